@@ -1,7 +1,8 @@
 /**
- * skein: Node processes form a cluster, replicate what should run, and keep it running.
+ * skein is Docker Swarm as a library: Node processes form a cluster, replicate the desired state, and keep services running.
+ * Start with `createPeer`, which makes this process a node, or `connect`, which returns a client of an existing cluster.
  *
- * This file and the subpaths in package.json are the whole public API. Importing has no side effects.
+ * These exports and the subpaths in package.json are the whole public API. Importing has no side effects.
  * @module
  */
 

@@ -1,17 +1,21 @@
+/**
+ * Enforces the import rules of ARCHITECTURE.md by parsing the sources in lib/. A layer is a top-level folder, and a part is a
+ * folder within one. A part's `index.ts` header may list the only parts that it can import.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import ts from 'typescript'
 
-// The compiled test stands at dist/test/, the sources beside dist/.
+// The compiled test runs from dist/test/, and lib/ is next to dist/.
 const lib = fileURLToPath(new URL('../../lib', import.meta.url))
 
 const read = (file: string): string => readFileSync(join(lib, file), 'utf8')
 
 /** A layer imports only those before it. Imports of types count too. */
 const layers = 'base model raft protocol overlay scheduler runtime control features peer lab frontends index.ts'.split(' ')
-/** "About 30". */
+/** The guideline is about 30 files per folder. */
 const filesInFolderMax = 32
 
 interface Import {
@@ -132,7 +136,7 @@ t.test('no two features import each other, also not through others', async (t) =
   t.strictSame(cycles(next), [])
 })
 
-t.test('each side of a feature is in its list', async (t) => {
+t.test('the client.ts and manager.ts of every feature are imported by the matching feature list', async (t) => {
   for (const side of ['client', 'manager']) {
     const listed = importsByFile.get(`features/${side}-list.ts`)?.map(({ to }) => to)
     const sides = files.filter((file) => new RegExp(`^features/[^/]+/${side}\\.ts$`).test(file))
@@ -188,7 +192,7 @@ t.test('a peer that the command line starts loads nothing of the servers except 
 })
 
 t.test('the command line and the dashboard reach a running cluster only through the public client', async (t) => {
-  // The process of the demo's peers is no door: it breaks its own links for the story.
+  // The demo's peer process is exempt, because it breaks its own links as part of the demo.
   const isDoor = (file: string): boolean =>
     /^(frontends\/cli|features\/web\/dashboard)\//.test(file) && file !== 'frontends/cli/demo/peer-process.ts'
   const cannotCall = [
@@ -222,7 +226,7 @@ t.test('the command line and the dashboard reach a running cluster only through 
     'protocol/security/access-key.ts',
     'base/storage/atomic-file.ts',
     'base/storage/busy-files.ts',
-    // An export tells programs from other local files.
+    // An export must distinguish executables from other local files.
     'runtime/files/windows-files.ts',
     // `cp` packs and unpacks local files.
     'runtime/files/copy/index.ts',
@@ -264,7 +268,7 @@ t.test("in ingress, the proxy's process shares no code with the peer and the app
   t.strictSame(crossing, [])
 })
 
-t.test('no code tests the name of a method', async (t) => {
+t.test('no code branches on the name of an RPC method', async (t) => {
   const test =
     /\b(?:verb|method)(?: [!=]== |\.(?:starts|ends)With\()'(?:control\.\w|[a-z]*\.|status|watch|logs|lease|backup|invite)/
   t.same(

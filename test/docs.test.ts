@@ -137,7 +137,7 @@ t.test('the commands of secrets-and-configs.md create what the page describes', 
   t.match(deps.out(), /"data": "events \{\}"/)
 })
 
-t.test('stack-files.md: the example is honoured to the last key', async (t) => {
+t.test('every key in the example of stack-files.md is supported', async (t) => {
   const [first, yaml] = blocks(page('guides/stack-files'), 'yaml')
   t.match(parseStack(first as string, { stack: 'shop', dir: '/stack', env: {} }), {
     services: { length: 2 },
@@ -177,7 +177,7 @@ t.test('the site redirects each merged guide to an existing section', async (t) 
   }
 })
 
-t.test('the index of the manual lists every page, and every page lies on a shelf', async (t) => {
+t.test('the index of the manual lists every page, and every page is in one of its four sections', async (t) => {
   const index = page('README')
   for (const path of documents.filter((each) => each.startsWith('docs/') && each !== 'docs/README.md')) {
     t.match(path, /^docs\/(start|guides|concepts|reference)\//)

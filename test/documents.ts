@@ -1,3 +1,4 @@
+/** Lists and reads the project's Markdown files, for the tests that check the documentation. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

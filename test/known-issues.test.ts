@@ -1,4 +1,7 @@
-/** Ties the exceptions for open bugs to the page that lists those bugs. */
+/**
+ * Checks the manual's known-issues page. The suites in test/pairs and test/drill list the failures that they tolerate
+ * ("exceptions"). One that cites a known issue must match a heading on that page.
+ */
 import t from 'tap'
 import { read } from './documents.js'
 import { exceptions as ofDrill } from './drill/exceptions.js'

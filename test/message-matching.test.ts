@@ -1,4 +1,7 @@
-/** Behaviour must not depend on the wording of skein's messages. Only `model/legacy-text` may match them. */
+/**
+ * Scans `lib/` for code whose behaviour depends on the wording of skein's own messages. Only `model/legacy-text` may match them.
+ * `foreignText` lists, for each file, how many matches of other programs' text are allowed.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
@@ -7,7 +10,7 @@ import { findTextMatches } from './support/text-matches.js'
 
 const lib = fileURLToPath(new URL('../../lib/', import.meta.url))
 
-t.test('no code outside the frozen module matches a message of ours', async (t) => {
+t.test('no code outside model/legacy-text matches the text of a skein message', async (t) => {
   const files = readdirSync(lib, { recursive: true, encoding: 'utf8' })
     .map((path) => path.replaceAll('\\', '/'))
     .filter((path) => /\.tsx?$/.test(path) && !path.startsWith('model/legacy-text/'))

@@ -1,3 +1,7 @@
+/**
+ * Checks the built type declarations, so that users with `exactOptionalPropertyTypes` can pass `undefined` for any optional
+ * setting. `exactMembers` lists the optional members of public parameters that lack `| undefined`.
+ */
 import { readFileSync } from 'node:fs'
 import { relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -5,10 +9,12 @@ import t from 'tap'
 import { exactMembers } from './support/exact-members.js'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
-/** Not options: records that skein makes and takes back, and what it hands to a driver. */
+/**
+ * Types that are exempt because they are not options: records that skein creates and takes back, and what it passes to a driver.
+ */
 const records =
   /^(Service|Progress|Remark|BackupEvent|LeftOut|Stack|DesiredStack|RuntimeDriver|Assigned|LocalImage|Message|ConfChange|WalBatch|WalFiles|CredentialsState|Operation)$/
-/** Nor are specs, whose types also describe what the cluster stores and returns. */
+/** Files that are exempt, such as those of specs, whose types also describe what the cluster stores and returns. */
 const files = /\/lib\/(model\/(?!dashboard-options)|raft\/core\/messages|protocol\/security\/credentials)/
 
 t.test('every optional member of a public parameter accepts undefined under exactOptionalPropertyTypes', async (t) => {

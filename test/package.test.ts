@@ -1,3 +1,7 @@
+/**
+ * Tests the published npm package in dist/npm: its exports, size, type declarations and bundles. Other tests run the compiled
+ * modules without bundling.
+ */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -75,7 +79,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   './testing': 1_090,
 }
 
-t.test('no entry loads more than its bound', async (t) => {
+t.test('no entry point loads more code than its size limit', async (t) => {
   for (const [entry, target] of Object.entries(exports)) {
     if (typeof target === 'string') continue
     const [loaded, most] = [Math.ceil(loadedBytes(join('skein', entry), root) / 1_000), loadedMax[entry] ?? 0]
@@ -157,7 +161,7 @@ t.test('the bundles import each other without cycles, and never for side effects
 })
 
 t.test('no module is bundled twice', async (t) => {
-  // The mover and the grader are programs of their own, and load no other file.
+  // The volume mover and the grader are standalone programs that load no other file.
   const files = readdirSync(published).filter((file) => file.endsWith('.js') && !/^skein-(mover|grader)\.js$/.test(file))
   const locations = new Map<string, Set<string>>()
   for (const file of files) {
@@ -172,12 +176,12 @@ t.test('no module is bundled twice', async (t) => {
   )
 })
 
-t.test('the program of the package says its version', async (t) => {
+t.test('the packaged CLI prints its version', async (t) => {
   const { stdout } = spawnSync(join(root, bin.skein as string), ['--version'], { encoding: 'utf8' })
   t.equal(stdout.trim(), version)
 })
 
-t.test('an app is one file after the command of tuning.md, and runs', { timeout: 60_000 }, async (t) => {
+t.test('the esbuild command in tuning.md bundles an app into one file that runs', { timeout: 60_000 }, async (t) => {
   const page = readFileSync(join(root, 'docs', 'reference', 'tuning.md'), 'utf8')
   const command = /^\$ npx (esbuild app\.mjs .*)$/m.exec(page)?.[1]
   t.ok(command !== undefined)

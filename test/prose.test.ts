@@ -1,4 +1,7 @@
-/** Compares the prose of the documents with names and limits in the code. */
+/**
+ * Checks that the documentation matches the code (metrics, CLI commands, limits and file names), and follows its own rules on
+ * length and release numbers. `page` reads a Markdown page under docs/.
+ */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command } from 'commander'
@@ -18,7 +21,7 @@ import type { RaftRunnerMetrics } from '../lib/raft/index.js'
 import { documents, handWrittenPages, page, read, root } from './documents.js'
 import { fakeDeps } from './frontends/cli/fake-deps.js'
 
-t.test('metrics.md names every metric, and no other, in both ways to write it', { timeout: 60_000 }, async (t) => {
+t.test('metrics.md lists exactly the existing metrics, with both names of each Raft metric', { timeout: 60_000 }, async (t) => {
   const rows = [...page('reference/metrics').matchAll(/^\| `(\w+)` \| (?:`(\w+)` \| )?[a-z0-9 ]+ \|/gm)]
   const peer = await createPeer()
   t.teardown(() => peer.stop())
@@ -34,7 +37,7 @@ t.test('metrics.md names every metric, and no other, in both ways to write it', 
   )
 })
 
-t.test('cli.md has every command that exists and no other, and the exit codes as they are', async (t) => {
+t.test('cli.md lists exactly the existing commands and exit codes', async (t) => {
   const names = (command: Command, before: string): string[] => {
     const own = command.commands.filter((each) => each.name() !== 'help')
     const runs = own.length === 0 || before === 'skein lab'
@@ -49,7 +52,7 @@ t.test('cli.md has every command that exists and no other, and the exit codes as
   t.strictSame(codes, Object.values(exitCodes))
 })
 
-t.test('limits.md gives the bounds that hold', async (t) => {
+t.test('limits.md matches the limits in the code', async (t) => {
   const bound = (what: string): string | undefined =>
     page('reference/limits')
       .split('\n')
@@ -115,14 +118,14 @@ t.test('only the upgrade guide, the formats and @since name a release or a featu
   t.strictSame(releasesIn('It listens on 0.0.0.0 or 127.0.0.1 within 0.5 s. Since 0.7.0.'), [])
 })
 
-t.test('each preview of stability.md says so in its guide', async (t) => {
+t.test('each feature that stability.md lists as a preview is marked as one in its guide', async (t) => {
   const features = page('reference/stability').match(/^\| \[.*(?=\| preview \|)/gm) ?? []
   const guides = features.join().match(/(?<=\]\()[^)#]+/g) ?? []
   t.not(guides.length, 0)
   for (const guide of guides) t.ok(/\[previews?\]\([^)]*stability\.md/.test(read(join('docs/reference', guide))), guide)
 })
 
-t.test('the indexes of examples/ and test/ list all that is there, and nothing else', async (t) => {
+t.test('the READMEs of examples/ and test/ list exactly the entries of their folders', async (t) => {
   for (const dir of ['examples', 'test']) {
     const listed = read(`${dir}/README.md`).match(/(?<=^\| [[`])[\w.-]+/gm) ?? []
     const present = readdirSync(join(root, dir)).filter((name) => name !== 'README.md' && !name.startsWith('.'))
@@ -130,7 +133,7 @@ t.test('the indexes of examples/ and test/ list all that is there, and nothing e
   }
 })
 
-t.test('the method that CONTRIBUTING.md shows stands in three files, as it is printed', async (t) => {
+t.test('the example method in CONTRIBUTING.md appears verbatim in exactly three source files', async (t) => {
   const sources = readdirSync(`${root}/lib`, { recursive: true, encoding: 'utf8' }).filter((path) => /\.tsx?$/.test(path))
   const files = sources.filter((path) => read(`lib/${path}`).includes("'nodes.label'"))
   t.same(files.toSorted(), ['control/client/nodes.ts', 'control/manager/api/nodes.ts', 'protocol/contract/nodes.ts'])

@@ -1,3 +1,7 @@
+/**
+ * Checks that the package's public API is backward compatible with a recorded release, using the tools in scripts/api.
+ * `openWithRecord` loads the type declarations of both, optionally with the text of some files replaced.
+ */
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

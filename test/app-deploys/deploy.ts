@@ -1,4 +1,10 @@
-/** Plays one deploy, and then an operator who does what the logs say. The outcome is what that operator had to do. */
+/**
+ * Simulates a hosting platform that redeploys an app which embeds skein. A `Pattern` is the deploy strategy, such as rolling or
+ * blue/green. A `Setup` says what happens to the instances' disks, or that the instances are only clients of separate managers.
+ *
+ * After the deploy, a simulated operator follows the recovery steps in the logs. The outcome is what that operator had to do.
+ * `expect` is the option that lets a given number of new managers bootstrap a cluster.
+ */
 import assert from 'node:assert/strict'
 import { randomBelow } from '../../lib/base/random.js'
 import { resignLevel } from '../../lib/control/manager/members/own-vote.js'
@@ -50,6 +56,7 @@ export class Deploy {
     return strangers.length > 0 ? this.#removeDuplicate(strangers, cluster) : this.#operate(cluster)
   }
 
+  /** Starts a new instance for each old one, without stopping the old ones. */
   replace(
     old: readonly Instance[],
     { hasOwnDisks = false, network = 1 }: { hasOwnDisks?: boolean; network?: number } = {},
@@ -58,6 +65,7 @@ export class Deploy {
     return old.map(({ disk }) => this.#start(options, this.setup === 'Kept disks' && !hasOwnDisks ? disk : undefined))
   }
 
+  /** Advances the simulation until each instance is ready or has exited. Returns whether all became ready in time. */
   isReady(instances: readonly Instance[], withinMs = 45_000): boolean {
     return (
       this.sim.until(withinMs, () => instances.every(({ isReady, isUp }) => isReady || !isUp)) &&
@@ -65,6 +73,7 @@ export class Deploy {
     )
   }
 
+  /** Sends SIGTERM, or SIGKILL if the seed selects it, without waiting for the instances to exit. */
   signal(instances: readonly Instance[]): void {
     this.wanted = this.wanted.filter((each) => !instances.includes(each))
     for (const each of instances) {
@@ -117,6 +126,7 @@ export class Deploy {
     return sim.now + 16_000
   }
 
+  /** Handles new instances that bootstrapped a second cluster. Any surviving old instances must report it. */
   #removeDuplicate(strangers: readonly Instance[], cluster: Cluster): Outcome {
     const old = this.wanted.filter(({ replica }) => replica?.cluster === cluster)
     if (old.length === 0) return 'empty'
@@ -132,6 +142,7 @@ export class Deploy {
     return 'empty'
   }
 
+  /** Acts as the operator: checks whether writes still succeed, and otherwise follows the logged recovery steps. */
   #operate(cluster: Cluster): Outcome {
     const { sim } = this
     const survivors = this.wanted.filter(({ isUp, phase }) => isUp && phase !== 'joining')

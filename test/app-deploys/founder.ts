@@ -1,4 +1,8 @@
-/** Drives the real Paxos core and probes of one instance, as `Bootstrap` does. */
+/**
+ * The bootstrap phase of one simulated app instance. Founders are new managers that agree on a cluster's initial members through
+ * Paxos, after probing the other addresses for an existing cluster. Uses the real Paxos core and probes, as the production
+ * `Bootstrap` class does, over a simulated network and disk.
+ */
 import {
   type AcceptorState,
   FoundingCore,
@@ -88,6 +92,9 @@ export class Founder {
     })
   }
 
+  /**
+   * Saves the Paxos acceptor state, if any, to the simulated disk. Calls `then` once this save and all earlier ones are complete.
+   */
   #save(memory: AcceptorState<Cluster> | undefined, then: () => void): void {
     const { sim, disk } = this.#host
     this.#savedAtMs = Math.max(this.#savedAtMs, sim.now) + (memory === undefined ? 0 : sim.saveMs)

@@ -1,4 +1,7 @@
-/** One process of the app. It stands in for the runners, and leaves their decisions to the code that they call. */
+/**
+ * One simulated process of an app that embeds a skein manager or client, from joining to exit. It replaces the production code
+ * that owns sockets, disks and timers, but calls the real functions that decide when a manager is ready and when it may exit.
+ */
 import { releaseLevel } from '../../lib/base/version.js'
 import { announcesStop, settleWithinMs } from '../../lib/control/manager/members/own-vote.js'
 import { describeQuorumLoss, type QuorumLoss, reportLossEveryMs } from '../../lib/control/manager/members/quorum-loss.js'
@@ -27,6 +30,10 @@ export class Instance {
   readonly level: number
   readonly duplicates = new DuplicatePeers()
   network: number
+  /**
+   * `settling`: it has joined and waits for the set of Raft voters to settle. `draining`: it finishes its jobs after SIGTERM.
+   * `departing`: it gives up its vote and leadership before it exits.
+   */
   phase: 'joining' | 'settling' | 'running' | 'draining' | 'departing' = 'joining'
   exitedAtMs = Number.POSITIVE_INFINITY
   pausedUntilMs = 0
@@ -108,6 +115,7 @@ export class Instance {
     this.sim.after(graceMs, () => this.kill())
   }
 
+  /** Called when the bootstrap has chosen a cluster. An instance that is not an initial member must join it. */
   decided(cluster: Cluster): void {
     this.founder = undefined
     if (cluster.founders.includes(this.disk)) this.#enter(cluster)
@@ -206,7 +214,7 @@ export class Instance {
       this.#begin('running')
   }
 
-  /** As `giveUpVote` and `leaveForGood`. */
+  /** Hands over leadership and the vote, then exits. Mirrors the production functions `giveUpVote` and `leaveForGood`. */
   #depart(replica: Replica): void {
     const [{ sim, id: self }, { conf, floor, records, isLeading, leader }, status] = [this, replica, replica.status()]
     const staying = [...records.values()]

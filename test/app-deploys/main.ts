@@ -1,4 +1,9 @@
-/** npm run app-deploys -- [--seeds N] [--from SEED] [--bail] [--write]. `--write` regenerates the guide's table. */
+/**
+ * Runs the seeded simulation of platforms redeploying an app that embeds skein. A cell is one deploy pattern with one disk setup.
+ *
+ * Usage: npm run app-deploys -- [--seeds N] [--from SEED] [--bail] [--write]
+ * `--write` regenerates the table in docs/guides/app-deploys.md.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { failures, guide, withTable } from './matrix.js'

@@ -1,4 +1,7 @@
-/** Runs every cell of the matrix, and renders the guide's table from the observed outcomes. */
+/**
+ * Simulates redeploying an app that embeds skein, for every combination of deploy pattern (such as rolling) and setup (such as
+ * empty disks). Checks the outcomes, and renders them as the table in the guide.
+ */
 import { messageOf } from '../../lib/base/errors.js'
 import { Deploy } from './deploy.js'
 import { expectedOutcome, type Outcome, type Pattern, patterns, type Setup, setups, variantOf } from './patterns.js'
@@ -36,6 +39,9 @@ const labels: Record<Outcome, string> = {
   empty: '[an empty cluster starts](#an-empty-cluster-starts)',
 }
 
+/**
+ * Renders one table cell. Seed 0 stops instances cleanly, seed 1 kills them, and seed 2 leaves the bootstrap option `expect` set.
+ */
 function cellOf(pattern: Pattern, setup: Setup): string {
   const [clean, killed, withExpect] = [0, 1, 2].map((seed) => labels[new Deploy(pattern, setup, seed).play()])
   return [clean, killed !== clean && `**If killed:** ${killed}`, withExpect !== clean && `**With \`expect\`:** ${withExpect}`]

@@ -1,3 +1,7 @@
+/**
+ * A longer run of the simulation in which a platform redeploys an app that embeds skein. `failures(count, firstSeed)` yields a
+ * line for each simulated deploy that fails its checks.
+ */
 import t from 'tap'
 import { failures } from './matrix.js'
 

@@ -1,15 +1,25 @@
 /** The ways in which platforms replace an app's instances, and the outcome that each must have. */
 import type { Deploy } from './deploy.js'
 
+/**
+ * What a new instance starts with: its predecessor's disk, an empty disk or none. `Clients` connect to separate managers instead.
+ */
 export const setups = ['Kept disks', 'Empty disks', 'No disks', 'Clients'] as const
 export type Setup = (typeof setups)[number]
-/** `empty` means that a new cluster was bootstrapped. The guide explains the others. */
+/**
+ * The result of a deploy. `ok`: nothing is lost. `wait`: writes stop until the old instances restart. `refused`: new instances
+ * fail to start. `recover`: the cluster must be recovered from a survivor. `reset`: all data is lost. `empty`: a new, empty
+ * cluster was bootstrapped.
+ */
 export type Outcome = 'ok' | 'wait' | 'refused' | 'recover' | 'reset' | 'empty'
 
 export interface Pattern {
   readonly name: string
   readonly count: 1 | 3
-  /** With kept, empty and no disks: after a clean stop / after a kill. `*` means `empty` if `expect` is still set. */
+  /**
+   * The expected outcomes with kept, empty and no disks. `a/b` means `a` after a clean stop and `b` after a kill. A trailing `*`
+   * means that the outcome is `empty` if the new instances still have the bootstrap option `expect`.
+   */
   readonly outcomes: readonly [string, string, string]
   run(deploy: Deploy): void
 }

@@ -1,4 +1,7 @@
-/** The real Raft core and membership planners of one manager, over a minimal state machine. */
+/**
+ * One manager in the simulation of app deploys: the real Raft core and membership planners, over a minimal state machine. It
+ * asserts Raft's safety properties as it runs.
+ */
 
 import assert from 'node:assert/strict'
 import { silentLogger } from '../../lib/base/logger.js'
@@ -80,6 +83,7 @@ export class Replica {
   readonly #contacts = new LastContacts()
   #controller: VoterController | undefined
   #appliedTerm = 0
+  /** The log index of the latest membership step. The next step waits until that entry is applied. */
   #stepIndex = 0
   #isSyncing = false
 

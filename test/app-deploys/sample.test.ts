@@ -1,3 +1,7 @@
+/**
+ * A short run of the simulation in which a platform redeploys an app that embeds skein. `failures(count, firstSeed)` yields a
+ * line for each simulated deploy that fails its checks. The guide's table of outcomes is generated from the same simulation.
+ */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { failures, guide, withTable } from './matrix.js'

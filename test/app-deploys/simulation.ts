@@ -1,4 +1,4 @@
-/** The simulated platform: time, the network, DNS and disks. */
+/** A seeded simulation of the hosting platform on which an app's instances are deployed: time, the network, DNS and disks. */
 import { type Random, randomBelow, seededRandom } from '../../lib/base/random.js'
 import { EventQueue } from '../../lib/lab/sim/event-queue.js'
 import type { AcceptorState } from '../../lib/peer/founding/paxos.js'
@@ -25,7 +25,7 @@ export class PlatformSimulation {
   /** Whether the address of an exited instance refuses connections. Otherwise they time out. */
   readonly refuses: boolean
   readonly syncMs: number
-  /** The time that it takes to save a ballot step. */
+  /** The time that it takes to save one Paxos step to disk during a bootstrap. */
   saveMs = 5
   readonly #staleMs: number
   readonly #deadAddresses: readonly number[]

@@ -1,3 +1,4 @@
+/** Tests the defensive copies of API arguments and results, which keep a caller's later mutations from affecting skein. */
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { copyInput, copyResult } from '../../lib/base/copy.js'
@@ -11,7 +12,7 @@ t.test('an input shares no data with its copy, also across realms', async (t) =>
   t.ok(copyInput(process.env) !== process.env && copyInput(process.env).PATH === process.env.PATH)
 })
 
-t.test('what is not data keeps its identity', async (t) => {
+t.test('signals, objects with methods and excluded keys are not copied', async (t) => {
   const input = {
     signal: new AbortController().signal,
     driver: { start() {} },

@@ -5,7 +5,7 @@ import t from 'tap'
 import { stderrLogger } from '../../lib/base/loggers.js'
 import { describeIgnoredOptions, missingLabels } from '../../lib/peer/joining/restart-options.js'
 
-t.test('without a logger warnings and errors go to stderr, one line each, and never a flood', (t) => {
+t.test('the default logger writes warnings and errors to stderr, one line each, with a rate limit', (t) => {
   const lines: string[] = []
   let nowMs = 0
   const logger = stderrLogger(

@@ -1,8 +1,9 @@
+/** Tests the mapping between paths on a client, which may run Windows, and the POSIX paths that nodes use. */
 import { win32 } from 'node:path'
 import t from 'tap'
 import { localPath, nodePath, relative, resolveOnNode } from '../../lib/base/paths.js'
 
-t.test('a Windows path has one name on the nodes, which leads back to it', async (t) => {
+t.test('a Windows path maps to one canonical node path, and back', async (t) => {
   for (const [path, onNode] of [
     ['C:\\shop\\site', '/mnt/c/shop/site'],
     ['c:/shop/x/../site/', '/mnt/c/shop/site'],

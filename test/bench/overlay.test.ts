@@ -1,4 +1,8 @@
-/** Tests the membership benchmark's table: seeds, durations, aggregation and bars. */
+/**
+ * Tests how the SWIM membership benchmark plans its runs and builds its result table. T1 to T17 are its numbered targets, and a
+ * bar is a pass threshold. A cell is one measurement at one cluster size. The form is the short or full version of the benchmark.
+ * "Peaceful" runs count false failure detections and traffic.
+ */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
@@ -32,7 +36,7 @@ t.test('every run lasts at least twice the longest suspicion, and T8 covers ten 
   }
 })
 
-t.test('the full form takes 30 seeds of every cell, 4 at 10,000, and T9 has all sizes', async (t) => {
+t.test('the full benchmark runs 30 seeds per cell, 4 at 10,000 members, and T9 at every size', async (t) => {
   const full = cellsToRun({ ...short, form: 'full' })
   for (const { cell, seeds } of full) t.equal(seeds.length, cell.members === 10_000 ? 4 : 30, cell.targets.join())
   const paused = full.filter(({ cell }) => cell.targets.includes('T9')).map(({ cell }) => cell.members)
@@ -60,7 +64,7 @@ t.test('false deaths are summed over seeds, and a single one in a thousand hours
     }
 })
 
-t.test('packets, bytes and processor time are the median of the seeds', async (t) => {
+t.test('packets, bytes and CPU time are the median over the seeds', async (t) => {
   const runs = [2, 2.5, 40].map((factor): Peace => {
     return { ...steady, packetsPerSecond: factor, bytesPerSecond: 100 * factor, cpuMsPerSecond: factor }
   })

@@ -1,3 +1,7 @@
+/**
+ * Tests the benchmark that compares this build (`ours`) with a released one. `compared` turns the samples of both sides into a
+ * result row.
+ */
 import t from 'tap'
 import { alternate, compared } from '../../bench/releases/comparison.js'
 

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { readChaosArguments } from './arguments.js'
 
-t.test('a command line that makes no sense is refused with the option', async (t) => {
+t.test('invalid arguments to the chaos test are rejected with the name of the option', async (t) => {
   t.match(readChaosArguments(['--minutes', '2', '--history', 'h', '--seed', '7']), {
     minutes: 2,
     historyFile: 'h',

@@ -1,4 +1,7 @@
-/** Computes from the history when writes were possible. Pure. */
+/**
+ * Computes when the cluster accepted writes during a chaos test, from the recorded client operations. The test alternates fault
+ * periods with quiet periods, in which no faults are injected.
+ */
 import type { Operation } from '../../lib/lab/sim/linearizability/index.js'
 
 /** In milliseconds since the clients started. */

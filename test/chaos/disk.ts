@@ -1,3 +1,7 @@
+/**
+ * Private disks for the chaos test's simulated hosts ("machines"), so that it can fill a disk or simulate a power cut. Needs root
+ * on Linux.
+ */
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { Namespace } from './namespace.js'
@@ -43,7 +47,7 @@ export class Disks {
     return disk
   }
 
-  /** The command line that runs a program where the disks are seen. */
+  /** Wraps a command line so that it runs in the mount namespace that contains the disks. */
   command(file: string, args: readonly string[]): readonly [file: string, args: readonly string[]] {
     return this.#mounts.command(file, args)
   }
@@ -101,7 +105,7 @@ export class Disk {
 
 /** A long commit interval means the journal is flushed almost only on fsync, so a power cut loses more. */
 const mount = 'mount -o loop,commit=300 "$2" "$1"'
-/** The kernel lets go of a killed process's files a moment after it is gone. */
+/** Retries, because the kernel releases a killed process's files shortly after it exits. */
 const unmount =
   'for turn in $(seq 100); do mountpoint -q "$1" || break; umount "$1" 2>/dev/null || sleep 0.05; done; ! mountpoint -q "$1"'
 

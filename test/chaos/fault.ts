@@ -1,8 +1,12 @@
+/**
+ * Types and helpers for the faults that the chaos test injects into a cluster of manager processes ("machines"). Each occurrence
+ * is first planned from a seed as plain data, then injected and undone.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Random, randomBelow, shuffle } from '../../lib/base/random.js'
 import type { Machine, Machines } from './machines.js'
 
-/** What a fault needs of the run. */
+/** What the chaos test provides to a fault. */
 export interface FaultDeps {
   readonly machines: Machines
   /** The leader's machine, if any manager responds. */
@@ -12,7 +16,7 @@ export interface FaultDeps {
   print(message: string): void
 }
 
-/** What a machine needs so that the fault can be made there. */
+/** A capability that the test host must have to inject the fault. */
 export type Need = 'network' | 'packet filter' | 'disk'
 
 /** A kind of fault. Each occurrence is determined by the seed alone. */
@@ -29,7 +33,7 @@ export interface Fault {
 export interface Drawn {
   /** Plain data: what is done, to whom, for how long. */
   readonly plan: unknown
-  /** Makes the fault once and undoes it, early when the signal aborts. Resolves to whether anything was done. */
+  /** Injects the fault once and undoes it, early if the signal aborts. Resolves to whether anything was injected. */
   make(deps: FaultDeps, signal: AbortSignal): Promise<boolean>
 }
 

@@ -1,3 +1,7 @@
+/**
+ * Unit tests of the chaos test's own helpers: seeded fault plans, partition shapes and the comparison of managers' state.
+ * `cutsOf` lists the [from, to] pairs of machines between which packets are dropped.
+ */
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
 import { faultNames, faults } from './faults/index.js'

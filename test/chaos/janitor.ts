@@ -1,6 +1,6 @@
 /**
- * Cleans up when its parent is gone, however it went: reads lines `pid N` and `dir PATH` from standard input, and when that ends kills and
- * removes what they name.
+ * A helper process that cleans up after the chaos test, even if the test is killed. It reads `pid N` and `dir PATH` lines from
+ * standard input. When the input closes, it kills those processes and removes those directories.
  */
 import { rm } from 'node:fs/promises'
 import { createInterface } from 'node:readline'

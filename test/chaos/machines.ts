@@ -1,3 +1,7 @@
+/**
+ * Starts, kills and pauses the chaos test's "machines": simulated hosts, each with one peer in a child process and a data
+ * directory. A separate janitor process removes them if the test itself dies.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -47,7 +51,7 @@ export class Machines {
   readonly all: readonly Machine[]
   /** Unexpected process exits, each with its last output. */
   readonly crashes: string[] = []
-  /** How often a machine took over a leader's snapshot. */
+  /** How often a machine installed a Raft snapshot from the leader. */
   restored = 0
   readonly #dir: string
   readonly #network: Network
@@ -153,7 +157,7 @@ export class Machines {
     })
   }
 
-  /** What the machine's own tables hold; undefined when it does not run, or ends meanwhile. */
+  /** A summary of the manager's replicated state. Undefined if it is not running, or exits before it responds. */
   async tables(machine: Machine): Promise<OwnTables | undefined> {
     if (machine.process === undefined) return undefined
     return await new Promise((resolve) => {
@@ -206,7 +210,7 @@ export class Machines {
     machine.process?.stdin?.write(`${JSON.stringify(order)}\n`)
   }
 
-  /** Kills every process, and removes network and directory. Any number of times. */
+  /** Kills every process, and removes the network and the directory. Idempotent. */
   async close(): Promise<void> {
     this.#closing = true
     await Promise.all(this.all.map((machine) => this.kill(machine)))

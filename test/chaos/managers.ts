@@ -11,7 +11,10 @@ export interface ManagersDeps {
   print(message: string): void
 }
 
-/** Acts as the cluster's operator: checks on the managers through the public API, and replaces a lost one. */
+/**
+ * Acts as the cluster's operator in the chaos test: checks on the managers through the public API, and replaces a lost one. A
+ * `Machine` is one manager's process and data directory.
+ */
 export class Managers {
   readonly #deps: ManagersDeps
   readonly #stopping = new AbortController()
@@ -47,7 +50,7 @@ export class Managers {
     }
   }
 
-  /** Replaces a dead machine in the background. That needs a quorum, so it may have to wait for a quiet period. */
+  /** Replaces a dead machine in the background. That needs a quorum, so it may have to wait until the faults have stopped. */
   replace(machine: Machine): void {
     this.#replacing = this.#replace(machine).catch((error: unknown) => {
       this.#replacementFailure = `${machine.name} could not be replaced: ${messageOf(error)}`

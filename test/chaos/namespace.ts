@@ -9,8 +9,8 @@ const flags = { network: '-n', mounts: '-m' } as const
 export type NamespaceKind = keyof typeof flags
 
 /**
- * An anonymous namespace, held by an idle child that exits whenever this process does. So the namespace, its links and its mounts
- * are never left behind.
+ * An anonymous Linux network or mount namespace, kept alive by an idle child that exits whenever this process does. So the
+ * namespace, its links and its mounts are never left behind.
  */
 export class Namespace {
   readonly #holder: Holder
@@ -23,7 +23,7 @@ export class Namespace {
 
   static async open(kind: NamespaceKind = 'network'): Promise<Namespace> {
     const flag = flags[kind]
-    // `cat` ends with its standard input, whose other end is here.
+    // `cat` exits when its standard input closes, which happens when this process exits.
     const holder = spawn('unshare', [flag, 'sh', '-c', 'echo && exec cat'], { stdio: ['pipe', 'pipe', 'inherit'] })
     const opened = await Promise.race([once(holder.stdout, 'data'), once(holder, 'exit').then(() => undefined)])
     if (opened === undefined) throw new Error(`no namespace for ${kind}: unshare ended with ${holder.exitCode}`)

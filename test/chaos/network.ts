@@ -1,3 +1,6 @@
+/**
+ * Networks for tests with real peer processes: plain loopback, or one Linux network namespace per peer, which allows partitions.
+ */
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { Namespace } from './namespace.js'
@@ -9,9 +12,9 @@ export type Cut = readonly [from: number, to: number]
 export interface Network {
   /** host:port for a peer to listen on. */
   listen(peer: number): string
-  /** The command line that runs a program where this peer lives. */
+  /** Wraps a command line so that it runs in this peer's network namespace, if it has one. */
   command(peer: number, file: string, args: readonly string[]): readonly [file: string, args: readonly string[]]
-  /** From now on exactly these directions lose every packet, silently; undefined where that cannot be done. */
+  /** Silently drops every packet in these directions, and heals all others. Undefined if the network cannot be partitioned. */
   readonly cut: ((cuts: readonly Cut[]) => Promise<void>) | undefined
   close(): Promise<void>
 }
@@ -29,7 +32,7 @@ const port = 7946
 const nowhere = '02:00:00:00:00:fe'
 const lost = `lladdr ${nowhere} nud permanent dev eth0`
 
-/** Why namespaces cannot be had here; undefined when they can. */
+/** Why network namespaces are unavailable on this host, or undefined if they are available. */
 export function namespaceSkipReason(): string | undefined {
   if (process.platform !== 'linux') return `network namespaces need Linux, this is ${process.platform}`
   if (process.getuid?.() !== 0) return 'network namespaces need root'
@@ -104,7 +107,7 @@ export async function resendAfter(network: Network, peer: number, ms: number): P
   if (code !== 0) throw new Error('ip route change failed')
 }
 
-/** A 10.x.y that no interface of this machine has. */
+/** Finds a 10.x.y subnet that no interface of this host uses. */
 function freeNet(): string {
   const { stdout } = spawnSync('ip', ['-4', '-o', 'addr'], { encoding: 'utf8' })
   for (let attempt = 0; ; attempt++) {

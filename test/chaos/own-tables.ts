@@ -1,4 +1,7 @@
-/** Instruments a manager's process: exposes its tables, and shrinks its log so that a lagging manager needs a snapshot. */
+/**
+ * Instruments a manager's process for the chaos test. Exposes digests of its tables (the replicated cluster state) so that
+ * managers can be compared, and shortens its Raft log so that a lagging manager needs a snapshot.
+ */
 import { createHash } from 'node:crypto'
 import { encode } from '../../lib/base/wire/codec.js'
 import { Store, tablesFromChunks } from '../../lib/protocol/store/index.js'
@@ -34,7 +37,7 @@ export function watchOwnTables(limits: LogLimits, restored: () => void): void {
   }
 }
 
-/** Undefined in a process that is no manager. */
+/** Undefined if this process is not a manager. */
 export async function readOwnTables(): Promise<OwnTables | undefined> {
   if (store === undefined) return undefined
   const tables = await tablesFromChunks(store.snapshot())

@@ -1,3 +1,4 @@
+/** Injects packet loss into a test peer's Linux network namespace, using nftables. */
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import type { Network } from './network.js'

@@ -1,6 +1,7 @@
 /**
- * One manager as a process. Takes its options as JSON in the first argument, and prints a JSON line when ready. With log limits
- * as JSON in the second argument, it also reports snapshot restores and answers queries for its tables.
+ * The child process that runs one manager in the chaos test. Takes its options as JSON in the first argument, and prints a JSON
+ * line when ready. With Raft log limits as JSON in the second argument, it also reports snapshot restores and responds to queries
+ * for digests of its state.
  */
 import { createInterface } from 'node:readline'
 import { createPeer, type PeerOptions } from '../../lib/index.js'
@@ -29,7 +30,7 @@ createInterface({ input: process.stdin }).on('line', async (line) => {
 process.stdin.unref()
 if (limits !== undefined) watchOwnTables(JSON.parse(limits) as LogLimits, () => send({ restored: true }))
 const peer = await createPeer(JSON.parse(options) as PeerOptions)
-// Only the founder's invite is needed. The call may fail after a restart into a broken cluster.
+// Only the first manager's join string is needed. The call may fail after a restart into a broken cluster.
 const invite = await peer.invite('manager', { deadlineMs: 1_000 }).catch(() => undefined)
 send({ address: peer.address, invite })
 const error = await peer.ended

@@ -1,4 +1,4 @@
-/** Measures and checks how the cluster recovers once every fault is healed. Pure. */
+/** Measures how quickly the cluster recovers once the chaos test has healed every fault, and checks that against time limits. */
 import type { Operation } from '../../lib/lab/sim/linearizability/index.js'
 
 /**

@@ -1,3 +1,4 @@
+/** Schedules one kind of fault during a fault period of the chaos test, with random pauses whose range is the fault's `restMs`. */
 import type { Random } from '../../lib/base/random.js'
 import { type Fault, type FaultDeps, pause } from './fault.js'
 

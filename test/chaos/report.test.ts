@@ -1,3 +1,7 @@
+/**
+ * Tests how the chaos test computes availability and recovery times, and decides whether it passed, using hand-written histories
+ * of client operations. A client is "served" once it has both written and read after the faults were healed.
+ */
 import t from 'tap'
 import { checkHistory, type Operation } from '../../lib/lab/sim/linearizability/index.js'
 import { availabilityOf } from './availability.js'

@@ -1,4 +1,7 @@
-/** The result of a run: whether it passed, and how it is printed. Pure. */
+/**
+ * The result of a chaos test: whether it passed, and its text and JSON formats. The test alternates fault periods with fault-free
+ * (quiet) periods, and checks that the clients' key-value operations are linearizable.
+ */
 import { describeOperation, type HistoryVerdict, type Operation } from '../../lib/lab/sim/linearizability/index.js'
 import { type Availability, lengthOf, outageOverMs, type Writable } from './availability.js'
 import type { FaultName } from './faults/index.js'
@@ -14,11 +17,11 @@ export interface ChaosReport {
   readonly crashes: readonly string[]
   /** Differences between the managers' tables at the same applied index. Null if the cluster did not recover. */
   readonly differences: readonly string[] | null
-  /** How often each kind of fault was made. */
+  /** How often each kind of fault was injected. */
   readonly faults: Readonly<Partial<Record<FaultName, number>>>
-  /** Kinds that cannot be made here. */
+  /** Kinds of fault that this host cannot inject. */
   readonly skipped: readonly { readonly fault: FaultName; readonly why: string }[]
-  /** How often a manager took over a leader's snapshot. */
+  /** How often a manager installed a Raft snapshot from the leader. */
   readonly snapshots: number
   readonly operations: {
     readonly acknowledged: number

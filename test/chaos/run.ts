@@ -1,3 +1,8 @@
+/**
+ * The chaos test: injects crashes, partitions and disk faults into a real cluster while clients use its key-value store, then
+ * checks that the recorded operations (the history) are linearizable. A `Machine` is one manager's process and data directory,
+ * and its tables are its replica of the cluster state.
+ */
 import { once } from 'node:events'
 import { createWriteStream, type WriteStream } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -25,7 +30,7 @@ export interface ChaosOptions {
   readonly durationMs: number
   /** Where the history is written, a line of JSON per operation, as it is recorded. */
   readonly historyFile: string
-  /** Kinds of fault to make. Default: all that can be made here. */
+  /** Kinds of fault to inject. Default: all that this host supports. */
   readonly only?: readonly FaultName[]
   /** Receives one line per event. */
   readonly print?: (message: string) => void
@@ -113,7 +118,7 @@ interface RunParts {
   readonly print: (message: string) => void
 }
 
-/** One chaos run on a cluster that is already founded. */
+/** One chaos run on a cluster that has already been bootstrapped. */
 class Run {
   readonly history: Operation[] = []
   readonly counts: Partial<Record<FaultName, number>> = {}
@@ -258,7 +263,7 @@ class Run {
   }
 }
 
-/** The first founds, the others join as managers; resolves to the join string. */
+/** Bootstraps the cluster on the first machine, and joins the others as managers. Resolves to the join string. */
 async function found(machines: Machines, print: (message: string) => void): Promise<string> {
   const [first, ...others] = machines.all as [Machine, ...Machine[]]
   const { invite } = await machines.startFirst(first)

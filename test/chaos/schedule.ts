@@ -1,4 +1,4 @@
-/** A fault period and the quiet period that follows it. */
+/** One round of the chaos test: a period in which faults are injected, then a quiet period without faults. */
 export interface Round {
   readonly faultsMs: number
   /** The minimum. A quiet period also lasts until the cluster has recovered. */

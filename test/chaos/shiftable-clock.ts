@@ -1,6 +1,6 @@
 /**
- * Makes this process's clocks jump while it runs. Everything that JavaScript reads of the time goes through here; timers keep their own pace, as
- * they do under a real jump of the wall clock.
+ * Simulates clock jumps in this process by patching `Date.now`, `performance.now` and `process.hrtime`. Timers are not affected,
+ * as with a real jump of the wall clock.
  */
 
 /** `wall` jumps either way, as ntp or an operator does it; `monotonic` only ahead, as after a machine was suspended. */

@@ -1,19 +1,23 @@
+/**
+ * The chaos test's clients. Each runs random key-value operations, and records their timing and outcome for the linearizability
+ * check. `ok: null` records an unknown outcome.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pick, type Random, randomBelow } from '../../lib/base/random.js'
 import type { Cluster } from '../../lib/index.js'
 import type { Operation, Value } from '../../lib/lab/sim/linearizability/index.js'
 
-/** What a client needs of the run. */
+/** What the chaos test provides to a client. */
 export interface WorkloadDeps {
   readonly random: Random
   /** Microseconds of the one clock that all operations are timed by. */
   nowUs(): number
-  /** The keys of this moment; they change now and then, so that no key's history grows without end. */
+  /** The keys to use now. They change periodically, which bounds the length of each key's history. */
   keys(): readonly string[]
   record(operation: Operation): void
 }
 
-/** Longest wait for an answer; past it the outcome is unknown. */
+/** The timeout of one operation. After it, the outcome is unknown. */
 const deadlineMs = 2_000
 /** Maximum think time between a client's operations. */
 const thoughtMs = 25
@@ -31,7 +35,7 @@ interface Seen {
   readonly version: number | 'absent'
 }
 
-/** A client: puts, gets and compare-and-sets one after the other, each recorded as it saw it. */
+/** Runs puts, gets and compare-and-sets one at a time, and records the outcome that it observed for each. */
 export class Client {
   readonly name: string
   readonly #cluster: Pick<Cluster, 'kv'>
@@ -58,7 +62,7 @@ export class Client {
     }
   }
 
-  /** Whether an answer came. */
+  /** Resolves to whether the read succeeded. */
   async get(key: string): Promise<boolean> {
     const head = { client: this.name, op: 'get', key, invokeUs: this.#deps.nowUs() } as const
     try {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { isSkeinError, type PeerOptions } from '../../lib/index.js'
 import { createPeer, eventually, freshDir } from './support.js'
 
-/** What keeps this process alive besides tap: ports and timers. */
+/** Counts the open ports and timers that keep this process alive. */
 function held(): number {
   return process.getActiveResourcesInfo().filter((kind) => /^(TCPServerWrap|UDPWrap|Timeout)$/.test(kind)).length
 }

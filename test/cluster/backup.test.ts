@@ -1,3 +1,7 @@
+/**
+ * Tests writing the cluster state to an encrypted backup file, and restoring that file into a data directory, which bootstraps a
+ * new cluster.
+ */
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'

@@ -15,6 +15,7 @@ t.test('the demo shows gossip, explains a lost quorum, and quits cleanly during 
     return exitCode
   })
   const screen = (): string => written.at(-1) ?? ''
+  /** Presses a key, and waits until each pattern has appeared on the screen. */
   async function press(key: string, ...expected: readonly RegExp[]): Promise<void> {
     const from = written.length
     keyboard.write(key)

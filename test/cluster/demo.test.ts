@@ -1,3 +1,4 @@
+/** Runs `skein demo --script`, which takes a local cluster through failures, scaling and rollouts, and checks each step itself. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'

@@ -1,4 +1,7 @@
-/** Real managers and a client whose every connection passes a relay, which puts the hosts 100 ms apart. */
+/**
+ * Tests that a client connected to a follower switches to the leader, saving a round trip per write. Every connection to the real
+ * managers passes through a relay that adds 100 ms per round trip.
+ */
 import { once } from 'node:events'
 import { type AddressInfo, connect as connectTcp, createServer, type Socket } from 'node:net'
 import t from 'tap'
@@ -26,7 +29,7 @@ async function distantAddress(port: number): Promise<string> {
   return `127.0.0.1:${(relay.address() as AddressInfo).port}`
 }
 
-/** Load only adds time, so the fastest call tells the distance. */
+/** Load can only add time, so the fastest call best reflects the network latency. */
 async function fastestMs(call: () => Promise<unknown>, count: number): Promise<number> {
   const times: number[] = []
   while (times.length < count) {

@@ -1,4 +1,4 @@
-/** Workers without a directory: a new worker replaces a dead worker of the same name. */
+/** Tests ephemeral workers, which have no data directory: a new worker replaces a dead worker of the same name. */
 import t from 'tap'
 import { createPeer } from '../../lib/index.js'
 import { freePorts } from '../support/ports.js'
@@ -31,7 +31,7 @@ t.test('a killed ephemeral worker is replaced at once by a new worker of the sam
   })
 })
 
-t.test('a worker that lives keeps its name, with a directory or without', { timeout: 180_000 }, async (t) => {
+t.test('the name of a running worker cannot be taken until it stops', { timeout: 180_000 }, async (t) => {
   const manager = await startPeer(t, { name: 'm1' })
   const join = await manager.invite('worker')
   const worker = await startPeer(t, { name: 'w1', join })

@@ -1,4 +1,10 @@
-/** Tries every method and stream with every role of an access key, in its own namespace and against another. */
+/**
+ * Tests authorisation and namespace isolation by calling every RPC method and stream with every access key role. The keys belong
+ * to the namespace `shop`. They must learn nothing about the namespace `rival`, or about `default`, whose objects are named
+ * `olden`. Values that a viewer must not see contain `hush`.
+ *
+ * `sampleOf(method, ref)` builds sample parameters that refer to the object `ref`.
+ */
 import '../support/short-watch.js'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
@@ -19,7 +25,10 @@ import { startPeer } from './support.js'
 
 const [viewer, coordinator, deployer, admin] = keyRoles
 
-/** The table of docs/guides/access.md, written down apart from the declarations. The first match counts. */
+/**
+ * Who may call each method, as in docs/guides/access.md. Written independently of the methods' declarations. The first match
+ * applies.
+ */
 const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s admin' | 'no key'])[] = [
   [
     /^(images\.(credentials|progress)|volumes\.(admit|confirm)|(files|networks)\.report|services\.wake|blobs\.locate|access\.used|audit\.report|webhook\.alarm|(topics|queues)\.handover|backups\.marker)$/,
@@ -50,7 +59,7 @@ const serve = async ({ signal }: { readonly signal: AbortSignal }) => void (awai
 const peer = await startPeer(t, { drivers: [inlineDriver({ functions: { serve } })] })
 const since = (await peer.services.list()).version
 
-/** Every object has `name` in its name and in its data. Returns all that refers to them. */
+/** Creates objects of many kinds, each with `name` in its name and data. Returns their ids, with a task id last. */
 async function populate(cluster: Cluster, name: string): Promise<readonly string[]> {
   const [data, [port = 0]] = [`${name}-hush`, await freePorts(1)]
   const made = [
@@ -80,7 +89,7 @@ async function keyOf(role: KeyRole, namespace: string | undefined): Promise<stri
   return (await peer.access.create({ name: `the-${role}`, role, namespace })).key
 }
 
-/** The link is up before the calls begin. Their work in this process would count against the time of its handshake. */
+/** Connects before the calls begin, because their load on this process would count against the handshake's timeout. */
 async function callerOf(key: string): Promise<LinkCaller> {
   const links = new ClientLinks({ clock: systemClock }, key)
   t.teardown(() => links.stop())
@@ -100,7 +109,7 @@ const tenants = await Promise.all(
   }),
 )
 
-/** The error's code, or `answered`, and all that the caller has learned. */
+/** Makes one call. Returns the error code, or `answered` on success, and the whole response or error as text. */
 async function attempt(caller: LinkCaller, method: AnyMethod, params: unknown, namespace?: string) {
   const format = (value: unknown) =>
     inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null }) +
@@ -109,7 +118,7 @@ async function attempt(caller: LinkCaller, method: AnyMethod, params: unknown, n
     if (!isStream(method)) {
       const head = { requestId: randomUUID(), deadlineMs: 30_000, namespace }
       const response = await caller.call(method, params as never, head)
-      // The trail also has these attempts, with the names that they have sent.
+      // The audit log also records this test's own calls, including the foreign names that they sent.
       const ofOthers = () => (response as MethodResult<'audit.list'>).items.filter(({ by }) => !by.startsWith('key shop/'))
       return { code: 'answered', text: format(method === 'audit.list' ? ofOthers() : response) }
     }
@@ -140,7 +149,7 @@ t.test('every method has a line in the table of rights', async (t) => {
   )
 })
 
-t.test('a watch shows each role its own kinds, and a viewer no values', async (t) => {
+t.test('a watch shows each role only the kinds of object that it may read, and hides values from a viewer', async (t) => {
   const last = await peer.namespace('shop').kv.put('last', 'x')
   await peer.namespace('shop').networks.create({ name: 'last' })
   await peer.nodes.label(peer.id, { last: 'x' })
@@ -188,7 +197,7 @@ t.test('each role may call exactly its methods, and learns and changes nothing o
     if (abroad.some((code) => code !== 'ERR_SKEIN_FORBIDDEN')) faults.add(`${method} as ${role} in another namespace: ${abroad}`)
     if (!may) return
     await request('shop', '*')
-    // The least role is enough here, because the others meet the same handler.
+    // Testing the least privileged role is enough, because the others reach the same handler.
     if (role !== allowed[0]) return
     const likeNone = async (none: string, refs: readonly string[]) => {
       const [expected, ...codes] = await Promise.all([none, ...refs].map((ref) => request(ref)))
@@ -215,7 +224,7 @@ t.test('each role may call exactly its methods, and learns and changes nothing o
   t.strictSame(await Promise.all(others.map(stateOf)), before)
 })
 
-t.test('the cluster’s admin passes the gate for every method but those of peers', async (t) => {
+t.test('a cluster-wide admin key is authorised for every method except those reserved for peers', async (t) => {
   const caller = await callerOf(await keyOf(admin, undefined))
   const codes = await Promise.all(
     methodNames.map(async (method) => (await attempt(caller, method, { no: 'sense' }, 'rival')).code),

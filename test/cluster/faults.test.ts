@@ -1,3 +1,7 @@
+/**
+ * Tests basic service behaviour and everyday failures on real peers: commands that fail, unschedulable tasks, invalid input,
+ * draining, logs and watches.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { execPath } from 'node:process'
@@ -61,7 +65,7 @@ t.test('an unschedulable task stays pending, with a reason for each node', { tim
   await eventually('it was placed once the label was there', async () => (await peer.tasks.get('fussy.1')).node !== undefined)
 })
 
-t.test('a spec that makes no sense is refused with its key path, and nothing is created', async (t) => {
+t.test('an invalid spec is rejected with the path of the bad key, and nothing is created', async (t) => {
   const peer = await solo(t)
   const rejected: [string, unknown][] = [
     ['task.command', { name: 'a', task: {} }],
@@ -75,7 +79,7 @@ t.test('a spec that makes no sense is refused with its key path, and nothing is 
   t.equal((await peer.services.list()).items.length, 0)
 })
 
-t.test('drained, a node gives its tasks away; active again, it may take new ones', { timeout: 180_000 }, async (t) => {
+t.test('tasks move off a drained node, which accepts new ones once it is active again', { timeout: 180_000 }, async (t) => {
   const peer = await solo(t)
   const worker = await startPeer(t, { name: 'w1', join: await peer.invite('worker') })
   await peer.services.create(spec('sleepers', [execPath, '-e', 'setInterval(() => 0, 1000)'], { mode: { replicas: 2 } }))
@@ -91,7 +95,7 @@ t.test('drained, a node gives its tasks away; active again, it may take new ones
   await worker.stop()
 })
 
-t.test('the lines of a service come from all its nodes, in order', { timeout: 180_000 }, async (t) => {
+t.test('service logs include stdout and stderr from all nodes', { timeout: 180_000 }, async (t) => {
   const peer = await solo(t)
   await startPeer(t, { name: 'w1', join: await peer.invite('worker') })
   const talk = 'console.log("one"); console.error("two"); setInterval(() => 0, 1000)'
@@ -105,7 +109,7 @@ t.test('the lines of a service come from all its nodes, in order', { timeout: 18
   t.same(lines.map(({ stream, text }) => `${stream}:${text}`).sort(), ['stderr:two', 'stderr:two', 'stdout:one', 'stdout:one'])
 })
 
-t.test('the lines of a task that failed can still be read, and its end is final', { timeout: 180_000 }, async (t) => {
+t.test('a failed task reports its exit code, and its logs can still be read', { timeout: 180_000 }, async (t) => {
   const peer = await solo(t)
   const last = 'console.error("my last words"); process.exitCode = 7'
   await peer.services.create(spec('dying', [execPath, '-e', last], { restart: { when: 'none' } }))
@@ -138,7 +142,7 @@ t.test('a watch delivers every change in order, starting at the version of a lis
   t.same(seen, [`set ${id}`, `set ${id}`, `removed ${id}`])
 })
 
-t.test('a second peer on a directory in use is refused, and what the first one keeps there stays', async (t) => {
+t.test('a second peer is rejected on a directory in use, and leaves the control file unchanged', async (t) => {
   const dir = freshDir(t)
   await startPeer(t, { name: 'm1', dir })
   const before = readFileSync(join(dir, 'control.json'), 'utf8')
@@ -146,7 +150,7 @@ t.test('a second peer on a directory in use is refused, and what the first one k
   t.equal(readFileSync(join(dir, 'control.json'), 'utf8'), before)
 })
 
-t.test('a peer that listens everywhere is reached at an address, never at a wildcard, also when it comes back', async (t) => {
+t.test('a peer that listens on a wildcard address advertises a concrete one, also after a restart', async (t) => {
   const dir = freshDir(t)
   const first = await startPeer(t, { dir, listen: `0.0.0.0:${await freePort()}` })
   const { address } = first

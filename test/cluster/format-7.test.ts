@@ -1,4 +1,7 @@
-/** The data that release 0.7.0 has written. */
+/**
+ * Tests that this build reads the data that release 0.7.0 wrote. Each of `sources` creates a manager's data directory from a
+ * checked-in directory or backup.
+ */
 import { join } from 'node:path'
 import t from 'tap'
 import { verifyBackup } from '../../lib/index.js'

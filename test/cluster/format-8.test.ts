@@ -1,4 +1,7 @@
-/** The data that release 0.8.0 has written. */
+/**
+ * Tests that this build reads the data that release 0.8.0 wrote, and that 0.7.0 rejects it. Each of `sources` creates a manager's
+ * data directory from a checked-in directory or backup. `ReleaseYard` unpacks the older release.
+ */
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,7 +20,10 @@ const { stored, offSite, sources } = storedFormat(8, 'format eight backup')
 const timeout = 120_000
 t.setTimeout(4 * timeout)
 
-/** A retired volume expires, so the stored directory opens in the hour after it was written. */
+/**
+ * Starts a peer whose wall clock is by default in the hour after the fixture was written, so that its retired volume has not
+ * expired.
+ */
 function open(dir: string, sinceMs = Date.now() - Date.parse('2027-01-01T07:51:00Z')) {
   return createPeerOver(realNetwork({ ...systemClock, wallMs: () => Date.now() - sinceMs }), { dir, logger: silentLogger })
 }

@@ -1,3 +1,7 @@
+/**
+ * Tests bootstrapping ("founding") a cluster from identically configured peers. These founders share a pre-generated founding
+ * token, wait until `expect` of them have met, and become the initial managers.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
@@ -25,7 +29,7 @@ async function managersOf(peer: Peer): Promise<readonly string[]> {
   return items.filter(({ role }) => role === 'manager').map(({ id }) => id)
 }
 
-t.test('three identical peers found one cluster, and each of them votes', { timeout: 180_000 }, async (t) => {
+t.test('three identical peers bootstrap one cluster, and all become voters', { timeout: 180_000 }, async (t) => {
   const ports = await freePorts(3)
   const join = joinString(ports)
   const peers = await Promise.all(
@@ -189,7 +193,7 @@ t.test(
   },
 )
 
-t.test('a peer that expects a different count does not block founding, and joins afterwards', { timeout: 180_000 }, async (t) => {
+t.test('a peer that expects a different count does not block the bootstrap, and joins afterwards', { timeout: 180_000 }, async (t) => {
   const ports = await freePorts(3)
   const join = joinString(ports)
   const start = (at: number, expect: number): Promise<Peer> => startPeer(t, { join, expect, listen: `127.0.0.1:${ports[at]}` })
@@ -235,11 +239,11 @@ t.test('an ordinary token with expect joins; expect without join is refused', { 
   await t.rejects(createPeer({ expect: 3 }), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'expect' } })
 })
 
-/** Which process is killed when. */
+/** Determines which process is killed, and when. */
 const seed = Number(process.env.SKEIN_FOUNDING_SEED ?? 1)
 const cli = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
 
-t.test('processes killed at any moment of founding come back as one cluster', { timeout: 180_000 }, async (t) => {
+t.test('processes killed at random moments of the bootstrap restart into one cluster', { timeout: 180_000 }, async (t) => {
   t.comment(`SKEIN_FOUNDING_SEED=${seed}`)
   const random = seededRandom(seed)
   for (let round = 0; round < 2; round++) {

@@ -9,7 +9,7 @@ const tickMsMax = 20
  * cannot keep up, because a busy machine would otherwise miss the shrunken timeouts.
  */
 export class HurriedClock extends ManualClock {
-  /** @param times milliseconds of this clock to one of the machine's */
+  /** @param times How many times faster than real time the clock runs. */
   constructor(times: number) {
     super({ wallStartMs: Date.now() })
     let lastMs = performance.now()

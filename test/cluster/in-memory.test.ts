@@ -46,7 +46,7 @@ t.test('a stopping leader notifies its app before another leader is elected', as
   await eventually('both vote', async () => first.status().quorum.voters === 2)
   await first.stop()
   await eventually('the second leads', async () => second.leading)
-  // It resigns while it still runs, so it may also hear of its successor.
+  // The first peer resigns while it is still running, so it may also receive an event about its successor.
   t.strictSame(
     seen.filter((line) => line !== `first: ${second.id}, false`),
     ['first: nobody, false', 'second leads'],

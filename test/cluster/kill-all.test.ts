@@ -1,3 +1,7 @@
+/**
+ * Tests durability when the whole cluster crashes at once. The fleet is five peers in child processes, which restart on their
+ * data directories.
+ */
 import t from 'tap'
 import { clientUrl } from '../../lib/frontends/cli/demo/observe.js'
 import { foundCluster } from '../../lib/frontends/cli/demo/scenario.js'

@@ -10,7 +10,7 @@ import { freshDir, type Teardown } from './support.js'
 
 const peerFile = fileURLToPath(new URL('../chaos/peer-process.bundle.js', import.meta.url))
 
-/** A peer as a process of its own, which can sleep. */
+/** A peer in a child process, so that a test can kill it, suspend and resume it, or make its clocks jump. */
 export class Laptop {
   readonly ready: Ready
   /** What it logged. */

@@ -1,3 +1,7 @@
+/**
+ * Tests that workers and their tasks are undisturbed when the leader is killed, or when a follower that relays their sessions
+ * stops. A session is a worker's registration with the leader, over which it receives its tasks.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import t from 'tap'

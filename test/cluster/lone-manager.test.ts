@@ -1,4 +1,7 @@
-/** A manager that is the only voter has nobody to wait for. */
+/**
+ * Tests a manager that is the only voter. In particular, it must become leader after a restart without waiting for an election
+ * timeout.
+ */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
@@ -34,7 +37,7 @@ t.test('a manager left alone by the others restarts without an election timeout'
   t.equal(again.leading, true)
 })
 
-t.test("an app that changes the bytes it has read does not change its manager's tables", async (t) => {
+t.test('mutating the bytes returned by a read does not change the stored state', async (t) => {
   const { kv, configs } = await startPeer(t, {})
   const changes = kv.watch('', { since: (await kv.read('k')).version })
   await kv.put('k', 'value')
@@ -53,7 +56,8 @@ t.test('a call and a watch that arrive while the manager starts are answered', {
   const { url } = JSON.parse(await readFile(join(dir, 'control.json'), 'utf8')) as { url: string }
   const since = await first.kv.put('a', '1')
   await first.stop()
-  // Datagrams open after the links and before the manager.
+  // The UDP socket is bound after the peer accepts connections and before its manager starts, so blocking it pauses the start
+  // there.
   const [isListening, mayGoOn] = [deferred(), deferred()]
   const datagrams = async (address: string): Promise<UdpSocket> => {
     isListening.resolve()

@@ -1,4 +1,7 @@
-/** Makes valid parameters for any method from its schema, so that a new method is tried without a line of its own. */
+/**
+ * Generates valid parameters for any RPC method from its schema, so that tests which call every method cover new ones
+ * automatically.
+ */
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
@@ -17,13 +20,13 @@ interface Schema extends v.GenericSchema {
 
 const specOf = (name: string) => ({ name, task: { driver: 'inline', command: ['serve'] } })
 
-/** The leader checks a login at the registry. This one hangs up. */
+/** A stub registry that closes every connection. The leader contacts it to verify credentials. */
 const registry = createServer((socket) => socket.destroy())
   .listen(0, '127.0.0.1')
   .unref()
 await once(registry, 'listening')
 
-/** For the parameters whose schema does not say enough. */
+/** Overrides for methods whose schema is not enough to generate usable parameters. */
 const special: { readonly [M in AnyMethod]?: (ref: string) => object } = {
   logs: (service) => ({ service }),
   'routes.confirm': (service) => ({ services: [service], withinMs: 0 }),
@@ -42,7 +45,10 @@ const special: { readonly [M in AnyMethod]?: (ref: string) => object } = {
   'topics.poll': () => ({ wait: false }),
 }
 
-/** Every text in the parameters is `ref`, where the schema allows that. @throws if the method needs a line in `special` */
+/**
+ * Every string in the parameters is `ref`, where the schema allows that.
+ * @throws if the method needs an entry in `overrides`
+ */
 export function sampleOf(method: AnyMethod, ref: string): unknown {
   return readParams(method, { ...(exampleOf(traitsOf(method).params, ref, '') as object), ...special[method]?.(ref) })
 }

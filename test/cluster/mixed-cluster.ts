@@ -1,4 +1,6 @@
-// Workers, managers and clients of an earlier release share a cluster with this build, through an upgrade from its feature level.
+// Tests a rolling upgrade in which workers, managers and clients of an earlier release share a cluster with this build. The
+// cluster's feature level (the features that all managers support) must rise only once every manager is upgraded. `ReleaseYard`
+// runs the peers as processes of either release, and `this` means this build.
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -80,7 +82,7 @@ async function upgrade(t: Test, earlier: EarlierRelease, level: number): Promise
     t.match(await status(), { leaderName: /m[23]/, level })
   })
 
-  await t.test("the old follower has applied the new leader's log alike", { timeout }, async (t) => {
+  await t.test('the old follower reaches the same state from the log of the new leader', { timeout }, async (t) => {
     await using ofOld = await connect(manager)
     const expected = await failedTasksOf(newClient)
     const { commitIndex } = await status()

@@ -1,3 +1,8 @@
+/**
+ * Tests that managers of release 0.1.0 are rejected once an upgrade has raised the cluster's feature level, and that holding the
+ * level keeps a downgrade possible. `ReleaseYard` runs peers as processes of that release, or of this build (`this`), on the same
+ * directories.
+ */
 import { once } from 'node:events'
 import { cpSync } from 'node:fs'
 import t from 'tap'

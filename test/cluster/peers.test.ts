@@ -1,3 +1,7 @@
+/**
+ * Tests the lifecycle of real peers through the public API: starting, joining, running a service, stopping and restarting, and
+ * the errors for bad options, join strings and data directories.
+ */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -27,7 +31,7 @@ t.test('one process alone is a cluster', async (t) => {
   await t.rejects(peer.kv.put('theme', 'light', { ifVersion: 'absent' }), { code: 'ERR_SKEIN_VERSION_CONFLICT' })
 })
 
-t.test('a process that asked with connect() ends by itself after stop()', { timeout: 60_000 }, async (t) => {
+t.test('a client process exits by itself after stop()', { timeout: 60_000 }, async (t) => {
   const peer = await startPeer(t, { name: 'solo' })
   const script = `import { connect } from ${JSON.stringify(new URL('../../npm/index.js', import.meta.url).href)}
     const cluster = await connect(process.argv[1])
@@ -109,7 +113,7 @@ t.test(
   },
 )
 
-t.test('a planned stop of the leader hands over, and the rest goes on', { timeout: 180_000 }, async (t) => {
+t.test('a leader that stops gracefully hands over, and the cluster keeps accepting writes', { timeout: 180_000 }, async (t) => {
   const first = await startPeer(t, { name: 'm1' })
   const join = await first.invite('manager')
   const [second, third] = await Promise.all([startPeer(t, { name: 'm2', join }), startPeer(t, { name: 'm3', join })])
@@ -125,7 +129,7 @@ t.test('a planned stop of the leader hands over, and the rest goes on', { timeou
   t.equal([second, third].filter(({ leading }) => leading).length, 1)
 })
 
-t.test('without a quorum reads are marked stale and writes are refused by name', { timeout: 180_000 }, async (t) => {
+t.test('without a quorum, reads are marked stale and writes fail with ERR_SKEIN_NO_QUORUM', { timeout: 180_000 }, async (t) => {
   const first = await startPeer(t, { name: 'm1', dir: freshDir(t) })
   const join = await first.invite('manager')
   const [second, third] = await Promise.all(
@@ -214,7 +218,7 @@ t.test('bad options are refused by name', async (t) => {
   await t.resolves(peer.stop('SIGTERM' as never), 'stop can be a listener')
 })
 
-t.test('a peer comes back from its directory as itself, with everything it acknowledged', { timeout: 180_000 }, async (t) => {
+t.test('a peer restarts from its directory with the same identity and all acknowledged writes', { timeout: 180_000 }, async (t) => {
   const dir = freshDir(t)
   const peer = await createPeer({ dir, name: 'm1' })
   const { id, address } = peer
@@ -246,7 +250,7 @@ t.test('a removed node is refused for ever', { timeout: 180_000 }, async (t) => 
   t.ok(isSkeinError(error, 'ERR_SKEIN_REMOVED'), String(error))
 })
 
-t.test('a worker whose managers have all moved finds them where its join string says now', { timeout: 180_000 }, async (t) => {
+t.test('a worker whose managers have all changed address finds them through an updated join string', { timeout: 180_000 }, async (t) => {
   const [managerDir, dir] = [freshDir(t), freshDir(t)]
   const before = await startPeer(t, { name: 'm1', dir: managerDir })
   const string = await before.invite('worker')

@@ -1,4 +1,7 @@
-/** Rebuilds and rehearsals of a cluster without containers. */
+/**
+ * Tests disaster recovery (a "rebuild") from an off-site backup (a "run"), for a cluster without containers. A rehearsal is a
+ * test restore, in which no service starts and no webhook or ACME server is contacted until the operator allows it.
+ */
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -54,7 +57,7 @@ const newest = await old.backups.run(source)
 await worker.stop()
 await old.stop()
 
-t.test('a rehearsal runs nothing and calls nobody, until a service is started or it ends', { timeout: 120_000 }, async (t) => {
+t.test('a test restore starts only the services that are requested, and contacts nothing outside until it ends', { timeout: 120_000 }, async (t) => {
   const dir = freshDir(t)
   started.length = 0
   requests.length = 0
@@ -68,7 +71,7 @@ t.test('a rehearsal runs nothing and calls nobody, until a service is started or
   t.match(JSON.stringify(await peer.tasks.why(task.id)), 'skein rehearsal start web')
 
   await peer.rebuild.start('db')
-  // The watch of a new task outlasts several times of the job, and several checks of the webhook.
+  // The update's monitoring period spans several scheduled times of the job, and several webhook checks.
   await peer.services.update(
     'db',
     (spec) => ({ ...spec, task: { ...spec.task, env: { A: '1' } }, update: { monitorMs: 2_500 } }),
@@ -100,7 +103,7 @@ t.test('old nodes are not listed, and a node with an old name gets its labels on
   }
 })
 
-t.test('a directory is founded once, and never from something else', { timeout: 120_000 }, async (t) => {
+t.test('a restore is idempotent, and rejects a directory from another backup or cluster', { timeout: 120_000 }, async (t) => {
   const dir = freshDir(t)
   await t.rejects(restoreRun({ ...source, dir, passphrase: 'another' }), { code: 'ERR_SKEIN_LOCKED' })
   await t.rejects(restoreRun({ ...source, dir, run: 'no-such-run' }), { code: 'ERR_SKEIN_NOT_FOUND' })

@@ -1,3 +1,7 @@
+/**
+ * Tests recovery from a permanent loss of quorum: `recoverRaftDir` makes a stopped manager the only Raft member. The fleet is
+ * three managers and two workers in child processes.
+ */
 import { rm } from 'node:fs/promises'
 import { execPath } from 'node:process'
 import t from 'tap'

@@ -1,4 +1,7 @@
-/** Peers as processes of an earlier release or of this build, on the same directories. */
+/**
+ * The harness of the upgrade tests. Runs peers as processes of an earlier release or of this build (`this`), on the same data
+ * directories.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
@@ -37,7 +40,9 @@ export interface ReleasePeer {
   end(signal: NodeJS.Signals): Promise<void>
 }
 
-/** A directory for both builds and all peers; `close` ends what runs and removes it. */
+/**
+ * A temporary directory with an unpacked earlier release and the peers' data directories. `close` kills the peers and removes it.
+ */
 export class ReleaseYard {
   readonly dir = mkdtempSync(join(tmpdir(), 'skein-releases-'))
   readonly #running = new Set<ChildProcess>()
@@ -47,7 +52,7 @@ export class ReleaseYard {
     symlinkSync(join(root, 'node_modules'), join(this.dir, earlier, 'node_modules'))
   }
 
-  /** The command line of a release. */
+  /** The path of a release's CLI script. */
   cli(release: Release): string {
     return join(release === 'this' ? root : join(this.dir, release), 'dist', 'npm', 'cli.js')
   }
@@ -103,10 +108,10 @@ export interface Writer {
   missing(): Promise<readonly string[]>
 }
 
-/** Without a pause the writes take both processors from the peers that restart. */
+/** Without a pause, the writes would starve the restarting peers of CPU time. */
 const writeEveryMs = 25
 
-/** Writes one key after the other, and tries each again until it is in. */
+/** Writes keys one after another in the background, retrying each until it is acknowledged. */
 export async function writer(url: string): Promise<Writer> {
   const client = await connect(url)
   const acknowledged: string[] = []

@@ -1,3 +1,7 @@
+/**
+ * Kills nodes in the middle of promotions and demotions. The fleet is three managers and two workers in child processes. A node's
+ * `becoming` is its target role while a change is in progress.
+ */
 import t from 'tap'
 import { clientUrl } from '../../lib/frontends/cli/demo/observe.js'
 import { foundCluster } from '../../lib/frontends/cli/demo/scenario.js'
@@ -22,7 +26,7 @@ t.test(
     }
     const leader = (): Promise<string> =>
       eventually('somebody leads', async () => (await cluster.nodes.list()).items.find((node) => node.leader)?.name)
-    /** The process is killed, something is written without it, and it comes back. */
+    /** Kills the node's process, writes a key while it is down, and restarts it. */
     const replace = async (name: string): Promise<void> => {
       await fleet.kill(fleet.peer(name))
       await write(`without ${name} ${acknowledged.length}`)

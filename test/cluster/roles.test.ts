@@ -1,3 +1,7 @@
+/**
+ * Tests promoting workers and demoting managers while they run: tasks, watches and clients must be undisturbed, and a demoted
+ * manager must lose its permissions. A node's `becoming` is its target role while a change is in progress.
+ */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
@@ -30,7 +34,7 @@ async function becomes(queried: Peer, names: string, roles: readonly (string | u
   })
 }
 
-/** A service of one process on this node, which writes down its pid. */
+/** Starts a one-process service on this node. `alive()` checks that its original process is still running. */
 async function pinned(t: Teardown, queried: Peer, node: string): Promise<{ alive(): boolean }> {
   const file = join(freshDir(t), 'pids')
   const command = ['sh', '-c', `echo $$ >> ${file}; exec sleep 1000`]
@@ -161,7 +165,7 @@ t.test('a node repeatedly demoted and promoted at once ends as a voter, and noth
   t.ok(task.alive())
 })
 
-t.test('a demoted manager’s old key is good for nothing but a new certificate, at managers and at workers', async (t) => {
+t.test('managers and workers reject calls made with the old certificate of a demoted manager', async (t) => {
   const { peers, dirs } = await managers(t)
   const at = peers.findLastIndex((peer) => !peer.leading)
   const [demoted, queried] = [peers[at] as Peer, peers.find((peer) => peer.leading) as Peer]
@@ -301,7 +305,7 @@ t.test('clients connect through a peer at every moment of its demotion and promo
   const through = (url: string, ...others: string[]): string => url.replace(/@.*/, `@${[moved.address, ...others].join()}`)
   const operator = through(await first.invite('manager'))
   const app = through(await first.invite('worker'))
-  // A worker cannot check an access key, so it names no managers to its holder.
+  // A worker cannot verify an access key, so it does not tell such a client where the managers are.
   const holder = through((await first.access.create({ name: 'ci', role: 'viewer' })).key, first.address)
   const failures: string[] = []
   let isMoving = true
@@ -330,7 +334,7 @@ t.test('clients connect through a peer at every moment of its demotion and promo
   t.same(failures, [])
 })
 
-t.test('an operator who reached a worker while the manager was away operates again once that is back', async (t) => {
+t.test('an operator client that connected to a worker during a manager outage works again once the manager is back', async (t) => {
   const dir = freshDir(t)
   const manager = await startPeer(t, { dir })
   const { address } = manager
@@ -358,7 +362,7 @@ t.test('a worker reconnects through its only known manager, even if that manager
   await back.kv.put('back', 'again')
 })
 
-t.test('a promoted worker’s endpoints are seen all the time', async (t) => {
+t.test('the endpoints of a worker stay visible throughout its promotion and demotion', async (t) => {
   const m1 = await startPeer(t, { name: 'm1', availability: 'drain' })
   const worker = await startPeer(t, { name: 'w1', join: await m1.invite('worker') })
   await m1.networks.create({ name: 'a' })
@@ -386,7 +390,7 @@ t.test('a promoted worker’s endpoints are seen all the time', async (t) => {
   await watching
 })
 
-t.test('managers that run are removed by force, down to the last, and the cluster goes on', { timeout: 180_000 }, async (t) => {
+t.test('all followers can be force-removed while running, and the leader keeps accepting writes', { timeout: 180_000 }, async (t) => {
   const { peers } = await managers(t)
   const leader = peers.find(({ leading }) => leading) as Peer
   const others = peers.filter((peer) => peer !== leader)

@@ -1,4 +1,7 @@
-/** A real peer, and the command line as a script calls it. */
+/**
+ * The fixture for tests that use the CLI as a shell script would. Importing it starts one real peer, against which the helpers
+ * run commands.
+ */
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -45,7 +48,10 @@ export function piped(input: string, commandLine: string): Promise<{ stdout: str
   ])
 }
 
-/** Runs in this process over a real connection, which saves a start of Node. */
+/**
+ * Runs a command with `--format json`, and returns its output with the exit code. It runs in this process, over a real
+ * connection, to avoid starting Node.
+ */
 export async function json(commandLine: string, ...more: string[]) {
   const deps = fakeDeps({ cwd: files, env: { SKEIN_DIR: dir }, clock: systemClock, random: systemRandom, connect })
   const code = await run(deps, `--format json ${commandLine}`, ...more)

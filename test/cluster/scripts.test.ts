@@ -1,4 +1,8 @@
-/** What a script can rely on: exit codes, JSON and the arguments of its commands, against a real peer. */
+/**
+ * Tests what a shell script can rely on from the CLI: exit codes, JSON output and argument passing, against a real peer.
+ * `skein()` spawns the CLI, `json()` returns a command's parsed output with its exit code, and `stack()` runs a stack command on
+ * the given Compose services.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -10,7 +14,7 @@ import { eventually, freshDir, startPeer } from './support.js'
 const sleeper = (name: string, more = {}) =>
   services.create({ name, task: { command: ['sleep', '1000'] }, update: { monitorMs: 100 }, ...more }, { wait: true })
 
-await t.test('the words after a command pass unchanged', async (t) => {
+await t.test('arguments after the task command are passed on unchanged', async (t) => {
   await sleeper('box')
   const commandLine = 'x -i -type -e A=1 -q -h --help --format json --timeout 1ms -d -- --dir y'
   for (const head of ['task exec box.1 -T', 'task exec box.1 --', 'service run box -e B=1', 'service run -- box'])
@@ -64,7 +68,7 @@ await t.test('the JSON of an update shows the end of its rollout, and a plan has
   )
 })
 
-await t.test('a timeout that ends during the trial of a rollout is no success', async (t) => {
+await t.test('a timeout while a rollout is still being monitored is not reported as success', async (t) => {
   await services.create({ name: 'brief', task: { command: ['sleep', '1000'] } })
   t.match(await json('service update brief --env-add A=1 --timeout 4s'), { code: 124, services: [{ outcome: 'timed-out' }] })
 })
@@ -84,7 +88,7 @@ await t.test('a paused rollout stays paused, and a scale succeeds once its tasks
   t.equal(await resumes(), 1)
 })
 
-await t.test('a program that has exited proves nothing while its driver still cleans up', async (t) => {
+await t.test('a task whose program has exited does not count as converged while its driver is still cleaning up', async (t) => {
   const cleaned = deferred<{ code: number }>()
   const unit = { programExited: Promise.resolve(), wait: () => cleaned.promise, stop: async () => cleaned.resolve({ code: 1 }) }
   const prepare = async () => ({ ...unit, start: async () => {}, remove: async () => {}, async *logs() {} })

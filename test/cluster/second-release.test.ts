@@ -1,4 +1,6 @@
-// A running cluster of release 0.4.0 upgrades, and its workers get nothing that they would misread.
+// Tests upgrading a running cluster of release 0.4.0, and that workers still on that release receive nothing that they would
+// misinterpret. `ReleaseYard` runs peers as processes of that release, or of this build (`this`). A tenant is the user of a
+// namespace other than `default`.
 import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
 import { connect, processDriver } from '../../lib/index.js'
@@ -112,7 +114,7 @@ t.test("a worker of 0.4.0 gets no tenant's task, and takes no tenant's service f
   t.strictSame([peer.endpoints.list().filter(({ service }) => service === id), peer.endpoints.pick(id)], [[], undefined])
 })
 
-t.test('a worker of 0.4.0 serves no guarded route, and no other spelling of its path', needs, async (t) => {
+t.test('a worker of 0.4.0 does not serve a route with an access rule, even under another spelling of its path', needs, async (t) => {
   const yard = new ReleaseYard('0.4.0')
   t.teardown(() => yard.close())
   const [httpPort = 0] = await freePorts(1)

@@ -1,3 +1,7 @@
+/**
+ * Backward compatibility tests: this build must open the data directories and backups that earlier releases wrote, which are
+ * checked in under test/data. `format-N` holds the kinds of data that feature level N introduced.
+ */
 import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -47,7 +51,7 @@ for (const [format, id, expected] of [
   })
 }
 
-t.test('a directory of format-3 keeps the rows that came with level 3', { timeout: 120_000 }, async (t) => {
+t.test('a directory of format-3 keeps the data introduced by feature level 3', { timeout: 120_000 }, async (t) => {
   const dir = join(freshDir(t), 'm1')
   cpSync(join(stored, 'format-3'), dir, { recursive: true })
   const peer = await startPeer(t, { dir })
@@ -67,7 +71,7 @@ t.test('a directory of format-3 keeps the rows that came with level 3', { timeou
   t.ok(events.includes('rollout completed web'))
 })
 
-t.test('a directory of format-4 keeps a machine: checkpoint, results and tail', { timeout: 120_000 }, async (t) => {
+t.test('a directory of format-4 keeps a state machine: its checkpoint, results and later commands', { timeout: 120_000 }, async (t) => {
   const dir = join(freshDir(t), 'm1')
   cpSync(join(stored, 'format-4'), dir, { recursive: true })
   const [peer, machine] = [await startPeer(t, { dir }), new Ledger()]
@@ -77,10 +81,10 @@ t.test('a directory of format-4 keeps a machine: checkpoint, results and tail', 
   t.match((await peer.machines.list()).items, { length: 1, 0: { name: 'ledger', tailCommands: 1_101 } })
 })
 
-t.test('a directory of format-5 keeps the rows that came with level 5', { timeout: 120_000 }, async (t) => {
+t.test('a directory of format-5 keeps the data introduced by feature level 5', { timeout: 120_000 }, async (t) => {
   const dir = join(freshDir(t), 'm1')
   cpSync(join(stored, 'format-5'), dir, { recursive: true })
-  // A queue drops a completed job after a day, so this peer lives in the hour after the directory was written.
+  // A queue drops a completed job after a day, so set this peer's clock to the hour after the directory was written.
   const sinceMs = Date.now() - Date.parse('2026-12-27T07:00:00Z')
   const clock = { ...systemClock, wallMs: () => Date.now() - sinceMs }
   await using peer = await createPeerOver(realNetwork(clock), { dir, logger: silentLogger })

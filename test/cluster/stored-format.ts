@@ -1,4 +1,7 @@
-/** A directory, a backup file and an off-site backup of the same cluster, in `test/data`. */
+/**
+ * Locates a checked-in fixture of an earlier storage format: a data directory, a backup file and an off-site backup of the same
+ * cluster. Each function in `sources` creates a manager's data directory from one of them.
+ */
 import { cpSync } from 'node:fs'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { restoreBackup, restoreRun } from '../../lib/index.js'

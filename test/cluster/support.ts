@@ -1,3 +1,4 @@
+/** Basic helpers for tests that run real peers in real time. */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -27,11 +28,15 @@ export async function startPeer(t: Teardown, options: PeerOptions): Promise<Peer
   return peer
 }
 
-/** A peer with a directory returns to its first port. While it is away, the kernel would give its own ports to other files. */
+/**
+ * Creates a peer, giving a new data directory a port from `freePort`. Such a peer reuses its port after a restart, and the kernel
+ * could meanwhile give a port that it had assigned itself to another test.
+ */
 export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   const { dir, listen, expect } = options
   const needsPort = dir !== undefined && listen === undefined && expect === undefined && !existsSync(join(dir, 'identity.json'))
   return await createPeerOver({}, needsPort ? { ...options, listen: `127.0.0.1:${await freePort()}` } : options)
 }
 
+/** Polls a condition until it holds, and resolves to its value. Rejects with the given description on timeout. */
 export const eventually = eventuallyBy(systemClock)

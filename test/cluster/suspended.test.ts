@@ -1,4 +1,7 @@
-/** A suspended machine: its process is paused, its traffic is dropped, and its wall clock is an hour later on resume. */
+/**
+ * Tests a host that is suspended like a laptop: its process is paused, its traffic is dropped, and its wall clock is an hour
+ * later on resume. `laptop.stop()` sends SIGSTOP, and `laptop.goOn()` sends SIGCONT.
+ */
 import t from 'tap'
 import { systemClock } from '../../lib/base/system.js'
 import { connect, type Peer, type PeerOptions, type ServiceSpec } from '../../lib/index.js'
@@ -13,7 +16,7 @@ t.setTimeout(240_000)
 
 const hourMs = 3_600_000
 
-/** Peers of this process, and how they are cut off from a machine that sleeps. */
+/** The peers that run in this process, with a way to cut them all off from the suspended host. */
 class Town {
   readonly #t: Teardown
   readonly #faults: LinkFaults[] = []

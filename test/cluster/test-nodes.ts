@@ -31,7 +31,7 @@ export interface TestNodeOptions {
   readonly options?: PeerOptions
 }
 
-/** A node of a cluster: its directory and its network outlive its process. */
+/** A node whose peer can be stopped and started again on the same directory and network. It can run the inline task `web`. */
 export class TestNode {
   readonly faults = new LinkFaults()
   readonly name: string
@@ -86,6 +86,7 @@ export interface Town {
   readonly nodes: readonly TestNode[]
 }
 
+/** Starts managers m1, m2, ... and workers w1, w2, ... Resolves when all are ready and every manager is a voter. */
 export async function found(t: Teardown, managerCount: number, workerCount: number, nodeOptions: TestNodeOptions): Promise<Town> {
   const nodesOf = (kind: string, count: number): TestNode[] =>
     Array.from({ length: count }, (_each, at) => new TestNode(`${kind}${at + 1}`, freshDir(t), nodeOptions))
@@ -123,7 +124,7 @@ export async function areReady(peer: Peer, count: number): Promise<boolean> {
   return items.length === count && items.every(({ state }) => state === 'ready')
 }
 
-/** Ids of every attempt there ever was, and of those that run. */
+/** The ids of all listed tasks of the service `web`, and of those that are running. */
 export async function attempts(peer: Peer): Promise<{ readonly all: readonly string[]; readonly running: readonly string[] }> {
   const { items } = await peer.tasks.list({ service: 'web' })
   const running = items.filter(({ observed, desired }) => observed === 'running' && desired === 'running')

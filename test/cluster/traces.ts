@@ -56,7 +56,7 @@ function ifThere<T>(read: () => T): T | undefined {
   }
 }
 
-/** Every byte that the links of one peer carry, either way, as they are before TLS hides them. */
+/** Records every byte that one peer's connections send and receive, in plaintext. */
 export class Recorder {
   readonly #output: Buffer[] = []
 

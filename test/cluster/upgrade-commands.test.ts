@@ -1,4 +1,7 @@
-/** Peers of 0.7.0 can neither attach a job's input nor copy files, and the caller learns which one to upgrade. */
+/**
+ * Tests that attaching to a job or copying files fails with a clear error when it involves a peer of release 0.7.0, which
+ * supports neither. `ReleaseYard` runs peers of that release, or of this build (`this`).
+ */
 import t from 'tap'
 import { type Cluster, connect } from '../../lib/index.js'
 import { lacksRelease } from '../support/earlier-releases.js'
@@ -11,7 +14,7 @@ const attached = async ({ jobs }: Cluster) =>
   await (await jobs.run({ task: { command: ['cat'] }, placement }, { onOutput() {} })).wait()
 const sleeper = { name: 'web', task: { command: ['sleep', '1000'] }, placement, update: { monitorMs: 0 } }
 
-t.test('an old worker is named', needs, async (t) => {
+t.test('the errors name the old worker that must be upgraded', needs, async (t) => {
   const yard = new ReleaseYard('0.7.0')
   t.teardown(() => yard.close())
   const { manager = '', worker = '' } = (await yard.start('this', 'new', '--invite', '--no-docker')).ready.invite ?? {}
@@ -24,7 +27,7 @@ t.test('an old worker is named', needs, async (t) => {
   t.equal(await client.tasks.exec('web', ['true']), 0)
 })
 
-t.test('an old manager refuses both by name', needs, async (t) => {
+t.test('an old manager rejects both calls, naming what it does not support', needs, async (t) => {
   const yard = new ReleaseYard('0.7.0')
   t.teardown(() => yard.close())
   await using client = await connect((await yard.start('0.7.0', 'old', '--invite', '--no-docker')).ready.invite?.manager ?? '')

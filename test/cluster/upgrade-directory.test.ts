@@ -1,4 +1,5 @@
-// This directory has been through every release since 0.4.0.
+// Tests that this build opens a checked-in data directory that has been upgraded through every release since 0.4.0, and that the
+// last release then refuses it. `ReleaseYard` unpacks that release.
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'

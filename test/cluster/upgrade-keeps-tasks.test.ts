@@ -1,4 +1,7 @@
-/** A worker compares its tasks with their assignments. What the last release has assigned must not count as different. */
+/**
+ * Tests that upgrading the manager restarts no task. A worker compares its running tasks with the leader's assignments, so an
+ * assignment from this build (`this`) must not count as different from the one that the last release sent.
+ */
 import t from 'tap'
 import { connect } from '../../lib/index.js'
 import { lacksRelease, lastRelease } from '../support/earlier-releases.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests a rolling upgrade from release 0.1.0 under continuous writes, and crashes in a cluster that mixes both releases.
+ * `ReleaseYard` runs peers as processes of that release, or of this build (`this`), on the same directories.
+ */
 import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
 import { connect } from '../../lib/index.js'
@@ -60,7 +64,7 @@ for (const order of ['leader first', 'leader last'] as const) {
   )
 }
 
-t.test('a cluster of two releases survives kill -9 of either kind', { skip: withoutRelease, timeout: 400_000 }, async (t) => {
+t.test('a mixed cluster loses no write when managers of either release are killed', { skip: withoutRelease, timeout: 400_000 }, async (t) => {
   const yard = new ReleaseYard('0.1.0')
   t.teardown(() => yard.close())
   const old = await yard.start('0.1.0', 'm1', '--invite')

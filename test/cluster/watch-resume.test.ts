@@ -1,3 +1,7 @@
+/**
+ * Tests that a client's watch resumes at the right change after its connection breaks, even among the many changes of one Raft
+ * command. A `mark` event carries no change.
+ */
 import { once } from 'node:events'
 import { createServer, connect as dial } from 'node:net'
 import t from 'tap'

@@ -1,4 +1,8 @@
-/** Compares skein's running containers of one app with those that Compose creates, and with what a user of Compose would see. */
+/**
+ * Compares the containers that skein runs for a Compose app (`ours`) with those that Docker Compose creates (`theirs`), and
+ * checks their networking and shared volumes. Every image is a busybox stand-in whose /cgi-bin/who returns its host name and the
+ * client's address. `outsider` is a client on another host.
+ */
 import { existsSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import { isDeepStrictEqual } from 'node:util'
@@ -18,7 +22,7 @@ export interface Compared {
 
 export interface Difference {
   readonly text: string
-  /** The key of the file that causes it. The deploy must name that key. */
+  /** The Compose key that causes the difference. The deploy's warnings must name that key. */
   readonly key?: string
 }
 
@@ -29,7 +33,7 @@ interface CompareContext {
   readonly outsider: Machine
 }
 
-/** These apps ask the engine for their own container. */
+/** Container names that must be kept, because these apps look up their own container in Docker by name. */
 const neededNames = ['nextcloud-aio-mastercontainer']
 
 export async function* differencesOf({ file, theirs, ours }: Compared, around: CompareContext): AsyncGenerator<Difference> {

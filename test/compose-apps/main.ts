@@ -1,4 +1,10 @@
-/** `npm run compose-apps [-- APP...]`. See the README beside this file. */
+/**
+ * Checks compatibility with real Compose projects: creates each app's containers with Docker Compose and with skein, and prints
+ * the differences. Busybox stand-ins replace the images, and everything runs in an isolated environment (the lab) with its own
+ * Docker engine. Fails if a difference comes without a warning, or if more than `differentMax` apps differ.
+ *
+ * Usage: `npm run compose-apps [-- APP...]`. See the README in this folder.
+ */
 import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'

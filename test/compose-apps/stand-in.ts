@@ -1,4 +1,7 @@
-/** A busybox image that stands in for every image of an app. It answers on the app's ports with its host name and the client's address. */
+/**
+ * Builds a busybox image that replaces every image of a Compose app in the compatibility test. It responds on the app's ports
+ * with its host name and the client's address.
+ */
 import type { TestEngine } from '../support/engine.js'
 
 /** A service as `docker compose config` prints it. */

@@ -1,3 +1,10 @@
+/**
+ * Tests specific races between deploys and removals of one stack. The one that began last wins, and "overtakes" the others.
+ *
+ * `onSite(seed, test)` runs three simulated hosts on virtual time. `fileOf` makes the stack `app` from each service's image tag:
+ * `bad` crashes, the `db` services share a volume, and `built` needs a build. Below feature level 7 the client executes a
+ * deploy's steps itself.
+ */
 import { rejects } from 'node:assert'
 import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
@@ -30,7 +37,7 @@ async function held<T>(site: DeploySite, at: UnaryMethod, run: (stacks: Stacks) 
 
 const failing = (at: UnaryMethod, error: Error) => (method: UnaryMethod) => method === at && Promise.reject(error)
 
-t.test('a write, an unchanged success, an older client and a removal each overtake a deploy that builds', (t) =>
+t.test('a deploy that is still building is overtaken by a later deploy (even an unchanged or older one) or a removal', (t) =>
   onSite(1, async (site) => {
     const { stacks } = site.client()
     const older = site.client(failing('releases.enter', new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', '', { method: '' })))
@@ -61,7 +68,7 @@ t.test('a later deploy that fails before its first write overtakes nobody', (t) 
   }),
 )
 
-t.test('equal deploys at once all succeed', (t) =>
+t.test('concurrent identical deploys all succeed', (t) =>
   onSite(3, async (site) => {
     const file = fileOf({ web: 'v1', db: 'v1' })
     const finish = await heldAt(site, 'releases.begin', file)
@@ -84,7 +91,7 @@ t.test('an overtaken deploy with equal files fails with the later deploy', (t) =
   }),
 )
 
-t.test('a removal takes what an earlier deploy has just written, and nothing of a later deploy', (t) =>
+t.test('a removal deletes what an earlier deploy has just written, and nothing of a later deploy', (t) =>
   onSite(7, async (site) => {
     const { stacks } = site.client()
     const remove = (own: Stacks) => own.remove('app')
@@ -106,7 +113,7 @@ t.test('a removal takes what an earlier deploy has just written, and nothing of 
   }),
 )
 
-t.test('a renamed service keeps its capacity, also for its return, but not for ever', (t) =>
+t.test('a renamed service’s capacity is reserved for its successor and for a rollback, but not for ever', (t) =>
   onSite(4, async (site) => {
     const { stacks } = site.client()
     const large = (versions: Record<string, string>) => fileOf(versions, { resources: { reservations: { memory: '3G' } } })
@@ -156,7 +163,7 @@ t.test('a confirmed prune removes no service that its plan did not show', (t) =>
   }),
 )
 
-t.test('the last deploy also wins if its first write outlasts its claim', (t) =>
+t.test('the last deploy also wins if its claim on the stack expires before its first write', (t) =>
   onSite(14, async (site) => {
     await site.client().stacks.deploy(fileOf({ web: 'v0' }))
     for (const [level, write] of [

@@ -1,4 +1,10 @@
-/** Deploys that are overtaken, time out, or follow a failed build. */
+/**
+ * Tests deploys that are overtaken by a later write, time out, or follow a failed release with a build. In a "takeover", a
+ * renamed service replaces the old one and gets its volume.
+ *
+ * `onSite(seed, test)` runs three simulated hosts on virtual time. `fileOf` makes the stack `app` from each service's image tag:
+ * `bad` crashes, the `db` services share a volume, and `built` needs a build.
+ */
 import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
 import { releasesRetained } from '../../lib/model/stacks/release.js'

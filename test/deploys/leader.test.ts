@@ -1,3 +1,11 @@
+/**
+ * Tests that the leader completes or undoes a submitted release (one deploy of a stack), even if the client dies or the leader
+ * changes. Below feature level 7 the client executes the release instead. In a "takeover", a renamed service replaces the old one
+ * and gets its volume.
+ *
+ * `onSite(seed, test)` runs three simulated hosts, and `clusterUnrest` returns undefined once their cluster is healthy. `fileOf`
+ * makes the stack `app` from each service's image tag: `bad` crashes, and the `db` services share a volume.
+ */
 import { deepStrictEqual, ok, rejects } from 'node:assert'
 import t from 'tap'
 import { nextStep } from '../../lib/model/stacks/release-run.js'
@@ -63,7 +71,7 @@ t.test('without its client, a rename is completed or undone although the leader 
   }),
 )
 
-t.test('both executors restore a takeover after a failure, an abort and a timeout', (t) =>
+t.test('both the client and the leader undo a takeover after a failure, an abort or a timeout', (t) =>
   onSite(2, async (site) => {
     await site.client().stacks.deploy(fileOf({ db: 'v0', mailer: 'v0' }))
     const slow = fileOf({ db1: 'v1' }, { update_config: { monitor: '30s' } })

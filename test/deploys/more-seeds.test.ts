@@ -1,3 +1,7 @@
+/**
+ * Races concurrent deploys of one stack on a simulated cluster, with the seeds 11 to 110, and checks that every possible outcome
+ * of a deploy occurs.
+ */
 import t from 'tap'
 import { raceSeeds } from './race-seeds.js'
 

@@ -2,7 +2,10 @@ import type { Test } from 'tap'
 import { messageOf } from '../../lib/base/errors.js'
 import { race } from './race.js'
 
-/** Plays every seed, also after one has failed. Resolves with the ways in which the deploys ended. */
+/**
+ * Runs the simulated race of concurrent deploys once for each seed, continuing after a failure. Resolves with the outcomes that
+ * the deploys had.
+ */
 export async function raceSeeds(t: Test, first: number, last: number): Promise<ReadonlySet<string>> {
   const endings = new Set<string>()
   for (let seed = first; seed <= last; seed++) {

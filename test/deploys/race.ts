@@ -1,4 +1,7 @@
-/** Two or three deploys of one stack at once, with slow builds, prunes, renames, bad versions and killed clients. */
+/**
+ * Races two or three deploys of one stack on a simulated cluster, with slow builds, prunes, renames, bad versions and killed
+ * clients. The deploy that began last must succeed, unless it has a bad version, and the stack must then match its file.
+ */
 import { deepStrictEqual, ok } from 'node:assert'
 import { deferred } from '../../lib/base/async/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
@@ -8,6 +11,7 @@ import { traitsOf } from '../../lib/protocol/contract/control.js'
 import { tagOf } from '../drill/simulated/programs.js'
 import { type DeploySite, fileOf, forever, onSite } from './site.js'
 
+/** The image tag of each service. The tag `bad` crashes. */
 type Versions = Readonly<Record<string, string>>
 type Ending = 'succeeded' | 'overtaken' | 'failed' | 'killed'
 

@@ -1,3 +1,8 @@
+/**
+ * Tests deploys that rename or split a service, so that its routes, ports or volumes pass to another service.
+ * `onSite(seed, test)` runs three simulated hosts on virtual time, and `site.running()` lists their containers as `service:tag`.
+ * An image with the tag `bad` crashes.
+ */
 import t from 'tap'
 import { onSite } from './site.js'
 

@@ -1,4 +1,7 @@
-/** The drill's three hosts, with clients that deploy one stack. The same seed always gives the same story. */
+/**
+ * The harness for deploy tests: the three simulated hosts of the drill (the fault-injection test), on virtual time, with clients
+ * that deploy one stack. The same seed always gives the same run. An image with the tag `bad` crashes.
+ */
 import '../../lib/features/images/index.js'
 import { createHash } from 'node:crypto'
 import { deferred } from '../../lib/base/async/deferred.js'
@@ -22,7 +25,7 @@ export const forever = new Promise<never>(() => undefined)
 export class DeploySite extends Site {
   readonly terminal = new Terminal(this)
   readonly admin = this.terminal.cluster
-  /** What the next pretended build pushes. */
+  /** The digest that the next fake build reports. */
   builtDigest = `sha256:${createHash('sha256').digest('hex')}`
   readonly escaped = deferred<unknown>()
   readonly checker: Witness = { mounted: () => undefined, check: () => undefined, escaped: this.escaped.resolve }
@@ -52,7 +55,7 @@ export class DeploySite extends Site {
       if (this.time.nowMs > endMs) throw new Error(`not within ${withinMs} ms: ${holds}`)
   }
 
-  /** Such as `app_web:v1`. */
+  /** The running containers, sorted, such as `app_web:v1`. */
   running(): readonly string[] {
     return this.containers()
       .filter(isRunning)
@@ -61,10 +64,10 @@ export class DeploySite extends Site {
   }
 
   /**
-   * A client in the namespace `team`. Its builds are pretended.
+   * A client in the namespace `team`. Its builds are faked.
    * @param before Delays or fails a call.
    * @param level The feature level that the client sees. Below 7 it executes its releases itself, as older clients do.
-   * @param onResponse Follows the answer to a call.
+   * @param onResponse Called after a call has settled.
    */
   client(
     before: (method: UnaryMethod) => unknown = () => undefined,
@@ -83,7 +86,9 @@ export class DeploySite extends Site {
   }
 }
 
-/** Rejects with the end of the story. */
+/**
+ * Bootstraps a simulated cluster and runs `play` on it. An error includes the seed and the last 60 lines of the simulation's log.
+ */
 export async function onSite(
   seed: number,
   play: (site: DeploySite) => Promise<void>,

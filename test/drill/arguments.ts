@@ -1,3 +1,7 @@
+/**
+ * Parses the command line of the drill, the fault-injection test that runs an example shop on three real or simulated hosts. A
+ * step is one operation or fault, and the "story" is the transcript of a run.
+ */
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'

@@ -1,3 +1,8 @@
+/**
+ * Unit tests of the checkers of the drill, the fault-injection test that runs an example shop on three hosts. The `Journal`
+ * records injected faults ("disturbances"), and an "exception" is a rule that tolerates a failure during one. A client's `door`
+ * is the host that it connects to, and its `errand` is its kind of request.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
@@ -82,7 +87,7 @@ t.test('a complaint of release 0.4.0 counts only if it names the disturbed host,
     t.equal(namesCause([complaint], errand, [{ kind: 'host', host: 'h1', startMs: 0, repairedMs: 1 }]), isNamed, complaint)
 })
 
-t.test('remedies are taken word for word', async (t) => {
+t.test('the commands that a message suggests are extracted verbatim', async (t) => {
   const advice = "run `skein volume bind '/my data' h1`, or `skein volume bind v h1 --empty`; see `skein doctor`"
   t.same(commandsIn(advice, 'volume bind'), [
     ['volume', 'bind', '/my data', 'h1'],

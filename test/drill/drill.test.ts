@@ -1,4 +1,4 @@
-/** Plays the fixed list of `ci.steps` on three real hosts. */
+/** Runs the drill, the fault-injection test of an example shop, on three real hosts with the fixed steps in `ci.steps`. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { dirname, join } from 'node:path'
@@ -12,14 +12,14 @@ import { previousRelease, projectDir } from './site/software.js'
 const dockerd = process.env.SKEIN_TEST_DOCKERD
 const skip =
   drillBlocker() ?? (dockerd === undefined && 'needs an engine with containerd’s store: npm run test:release -- --engine DIR')
-// The hosts install the previous release too. Building it must not count against the timeout.
+// The hosts install the previous release too. `lacksRelease` builds it, which must not count against the timeout.
 if (!skip) lacksRelease(previousRelease)
 const timeout = 580_000
 t.setTimeout(timeout)
 
-t.test('the shop keeps its promises through the fixed steps', { skip, timeout }, async (t) => {
+t.test('all guarantees hold through the fixed steps', { skip, timeout }, async (t) => {
   const main = fileURLToPath(new URL('main.js', import.meta.url))
-  // Builds would add to an already long test, and test/system/engine/travel proves them.
+  // Builds would add to an already long test, and test/system/engine/travel covers them.
   const flags = ['--pushed', '--steps', join(projectDir, 'test', 'drill', 'ci.steps'), '--engine', dirname(dockerd ?? '')]
   const drill = spawn(process.execPath, [main, ...flags])
   const [story, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])

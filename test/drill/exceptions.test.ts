@@ -1,10 +1,15 @@
+/**
+ * Tests the limits of each exception of the drill (the fault-injection test). An exception is a rule that tolerates an anomaly,
+ * such as a failed request, during a disturbance, such as a power cut. The number in each case is the second at which the anomaly
+ * occurs, and `door` is the host that the client connects to.
+ */
 import t from 'tap'
 import type { Anomalies, Disturbance } from './checkers/anomalies.js'
 import { Journal } from './checkers/journal.js'
 import { exceptions } from './exceptions.js'
 import type { Fault, HostName } from './steps.js'
 
-/** From second 100 to second 120, unless `more` says otherwise. */
+/** A disturbance from second 100 to second 120, unless `more` overrides that. */
 function during(kind: Disturbance['kind'], host?: HostName, more: Partial<Disturbance> = {}): Disturbance {
   return { kind, host, startMs: 100_000, repairedMs: 120_000, ...more }
 }
@@ -41,6 +46,7 @@ const damage = (
   second = 90,
 ) => found(type, second, { hosts: [host], startMs: second * 1_000 })
 const unexplained = (second: number, isStarting = false) => found('unexplained outage', second, { isStarting, door: 'h1' })
+/** Runs a case with these disturbances instead of those of its row. */
 const under =
   (disturbances: readonly Disturbance[], each: Case): Case =>
   () =>
@@ -53,6 +59,7 @@ const rebalance = (second: number) => command('service rebalance', 'PRECONDITION
 const spent = (requests: number, ms: number) => ({ spent: { requests, ms } })
 const [job, moveFailed] = [{ kind: 'job', role: 'report' }, 'PRECONDITION/transfer-failed']
 
+/** Columns: the exception's name, the disturbances, the cases that it must cover, and similar cases that no exception may cover. */
 const table: readonly [name: RegExp, disturbances: readonly Disturbance[], inside: readonly Case[], outside: readonly Case[]][] =
   [
     [

@@ -1,4 +1,11 @@
-/** Every anomaly that does not fail the real or the simulated drill. The first entry that covers an anomaly counts it. Pure. */
+/**
+ * The rules for what the drill (the fault-injection test, real or simulated) tolerates. Each exception covers an anomaly, such as
+ * a failed request, for a limited time around a disturbance, such as a power cut. Any other anomaly fails the run. An anomaly is
+ * counted under the first exception that covers it. Pure.
+ *
+ * `at` is what the drill had done by then. An outage's `door` is the client's host, and `needs` lists the services that its
+ * request uses. `isYearOver` means that the run has ended.
+ */
 import type { Exception } from '../support/exceptions.js'
 import type { Anomalies, Circumstances, Damage, Disturbance, Outage } from './checkers/anomalies.js'
 import type { Action } from './steps.js'
@@ -7,11 +14,11 @@ export type DrillException = Exception & {
   readonly covers: { readonly [Type in keyof Anomalies]?: (anomaly: Anomalies[Type], circumstances: Circumstances) => boolean }
 }
 
-/** For a process to stop and start. */
+/** The time allowed for a process to stop and start. */
 const restartMs = 15_000
-/** For a host to boot and start its tasks, or for the cluster to replace them. */
+/** The time allowed for a host to boot and start its tasks, or for the cluster to replace them. */
 const recoveryMs = 45_000
-/** docs/concepts/failures.md */
+/** The time allowed for detecting a failure; see docs/concepts/failures.md. */
 const detectionMs = 10_000
 /** What one client may lose to one failover. It sends 180 requests in `recoveryMs` when all is well. */
 const failoverMax = { requests: 9, ms: recoveryMs / 3 }

@@ -1,4 +1,7 @@
-/** `npm run drill`. Exits 0 if all promises held, 1 if not, and 2 if the drill cannot be played as asked. */
+/**
+ * The entry point of `npm run drill`, the fault-injection test that runs an example shop on three real or simulated hosts. Exits
+ * with 0 if all guarantees held, 1 if not, and 2 if the drill cannot run as requested.
+ */
 import { lacksRelease } from '../support/earlier-releases.js'
 import { type DrillArguments, readArguments, usage } from './arguments.js'
 import { drillBlocker, playReal } from './real.js'
@@ -11,7 +14,7 @@ if (args.isSimulated) {
 }
 const blocker = drillBlocker() ?? upgradeBlocker(args)
 if (blocker !== undefined) reject(`The drill cannot run here: ${blocker}. \`--simulated\` needs only Node.`)
-// The end of this process ends the lab, and with it every process of the hosts.
+// Exiting also tears down the test hosts and all their processes.
 process.exit((await playReal(args)) ? 0 : 1)
 
 function readOrExit(): DrillArguments {
@@ -20,7 +23,7 @@ function readOrExit(): DrillArguments {
     process.exit(0)
   }
   try {
-    // npm changes the directory, and says where it was called.
+    // npm changes the working directory, and passes the original one in INIT_CWD.
     return readArguments(process.argv.slice(2), process.env.INIT_CWD ?? '.', Math.floor(Math.random() * 1e6))
   } catch (error) {
     return reject(`${(error as Error).message}\n${usage}`)

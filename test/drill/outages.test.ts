@@ -1,3 +1,7 @@
+/**
+ * Tests `Outages`, with which the drill (the chaos test) stops its image registry. `during` keeps the server down while a
+ * callback runs, and `between` runs a callback, such as an image push, while it is up.
+ */
 import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { Outages } from './site/outages.js'

@@ -1,4 +1,8 @@
-/** Plays a year: opens the shop, plays step after step while the checker watches, and closes the shop. */
+/**
+ * Runs the drill, a chaos test of examples/shop on three hosts. One run is called a year: it deploys the shop, runs a sequence of
+ * steps, and removes the shop. A step is one change or fault, which a further fault may overlap. A checker verifies skein's
+ * guarantees ("promises") throughout.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DrillChecker } from './checkers/checker.js'
 import { findLeftovers } from './checkers/leftovers.js'
@@ -21,7 +25,7 @@ export class Year {
   readonly checker: DrillChecker
   readonly #site: Site
   readonly #transcript: Transcript
-  /** The number of reports when the shop was first calm after the last fault. */
+  /** The number of reports that the scheduled job had written when the shop first settled after the last fault. */
   #reportsAfterFaults: number | undefined
 
   readonly #builds: boolean
@@ -34,7 +38,7 @@ export class Year {
     this.checker = new DrillChecker(site.hosts, transcript)
   }
 
-  /** No step begins after `forMs`. Rejects with the first promise that breaks. */
+  /** No step begins after `forMs`. Rejects as soon as a guarantee is violated. */
   async play(steps: Iterator<Step>, forMs: number): Promise<void> {
     let next = steps.next()
     const operator = await this.#open(next.value?.action.kind)
@@ -83,7 +87,7 @@ export class Year {
     const [followUp] = await Promise.all([playAction(operator, action, scene), second])
     await operator.waitForCluster()
     await followUp?.()
-    // Two destroyed disks may have held both copies of an image. The operator builds one to run, and one to roll back to.
+    // Two destroyed disks may have held both replicas of an image. The operator builds one image to run, and one to roll back to.
     for (let left = operator.builds && operator.rejoinAfterMs > 0 ? 2 : 0; left > 0; left--)
       await playChange(operator, { kind: 'deploy', version: 'good' }, this.#calmScene(operator))
     if (scene.hasFault || action.kind === 'drain' || isRenewal(action)) this.#reportsAfterFaults = undefined
@@ -91,7 +95,10 @@ export class Year {
     await findLine()
   }
 
-  /** Looks up the roles, and moves the operator to a host that the step leaves alone. */
+  /**
+   * Resolves targets such as `leader` and `db` to hosts, and moves the operator's commands to a host that the step's faults do
+   * not affect.
+   */
   async #setScene(operator: Operator, actions: readonly Action[]): Promise<Scene> {
     const { hosts } = this.#site
     const { order, cart } = this.checker.data.owners
@@ -147,7 +154,10 @@ export class Year {
   }
 }
 
-/** A WebSocket that stays open holds each replica for 30 s. To fit more into a year, most changes of the app see brief visits. */
+/**
+ * Whether clients keep their WebSockets open during the action. An open WebSocket makes each replica drain for 30 s, so most
+ * changes of the app use short connections, to fit more steps into a run.
+ */
 function holdsSockets(action: Action): boolean {
   if (action.kind === 'deploy') return action.version === 'good'
   return ![

@@ -1,4 +1,7 @@
-/** Plays a year on real hosts, inside a lab, and reports its end. */
+/**
+ * Runs the drill (the chaos test of examples/shop) with real peers and Docker engines, and prints the result. The hosts live in a
+ * "lab": isolated Linux namespaces on this machine. A "year" is one run's sequence of steps.
+ */
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -22,11 +25,11 @@ export function drillBlocker(): string | undefined {
   return labBlocker() ?? imagesBlocker()
 }
 
-/** Runs the calling program again in a lab. There it resolves with whether all promises held. */
+/** Re-executes the calling program inside a lab. There it resolves with whether all guarantees held. */
 export async function playReal(args: DrillArguments): Promise<boolean> {
   const { seed, steps, minutes, release: archive, asRoot } = args
   const engineDir = args.engine ?? join(projectDir, 'node_modules', '.cache', 'skein-engine')
-  // Before the lab, which has no route to Debian's mirror.
+  // This must precede `isolate`, because the lab has no route to Debian's mirror.
   execFileSync(join(projectDir, 'scripts', 'unpack-engine.sh'), [engineDir], { stdio: 'inherit' })
   const site = new Site({ lab: isolate(), engineDir, archive, asRoot })
   const transcript = new Transcript(console.log)

@@ -1,4 +1,7 @@
-/** Plays seeds in the simulated cluster, and reports the first that breaks a promise. */
+/**
+ * Runs the drill (the chaos test of examples/shop) in a simulated cluster for a range of seeds. The first seed that violates a
+ * guarantee ("promise") is shrunk to a minimal list of steps and reported.
+ */
 
 import { usageLines } from '../support/exceptions.js'
 import type { DrillArguments } from './arguments.js'
@@ -9,7 +12,7 @@ import { secondsOf } from './transcript.js'
 
 const progressEvery = 100
 
-/** Resolves with whether all promises held. A single seed prints its story. */
+/** Resolves with whether all guarantees held. With a single seed, its event log is printed too. */
 export async function playSeeds({ seed: first, seeds, steps }: DrillArguments): Promise<boolean> {
   const uses = new Map<DrillException, number>()
   for (let count = 1; count <= seeds; count++) {

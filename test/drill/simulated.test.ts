@@ -1,3 +1,11 @@
+/**
+ * Tests the simulated drill, a seeded chaos test of examples/shop, mostly by planting a bug in the leader and requiring the
+ * checkers to find it. `simulate` runs a "year" (a list of steps, where `A + 3s B` starts fault B three seconds into A), and
+ * returns its event log (`story`) and the first violated guarantee (`broken`).
+ *
+ * The guarantees, or "promises", are: data (nothing is lost), truth (a successful command did its work), progress (commands
+ * finish without unexpected errors), service (no outage), candour (outages raise alerts) and rest (the cluster converges).
+ */
 import t, { type Test } from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
 import { NodeEngines } from '../../lib/control/manager/engines/engines.js'
@@ -15,7 +23,7 @@ function textOf(steps: readonly Step[]): string {
   return steps.map(formatStep).join('; ')
 }
 
-/** Lets the leader give another answer to one method. */
+/** Patches the leader to alter its response to one RPC method. */
 function falsify<Reply>(t: Test, method: string, change: (response: Reply) => Reply): void {
   const { carryOut } = ControlServer.prototype
   t.teardown(() => Object.assign(ControlServer.prototype, { carryOut }))
@@ -31,7 +39,7 @@ function falsifyList(t: Test, items: () => readonly Problem[]): void {
   ProblemCollector.prototype.list = () => ({ items: items(), omitted: 0, stale: false })
 }
 
-/** Lets the leader store another spec than that of the app's update. */
+/** Patches the leader to store an altered spec when the app is updated. */
 function falsifyUpdate(t: Test, change: (spec: ServiceSpec) => ServiceSpec): void {
   const { submit } = Store.prototype
   t.teardown(() => Object.assign(Store.prototype, { submit }))
@@ -48,7 +56,7 @@ async function promiseBrokenBy(steps: string, seed = 1): Promise<string | undefi
   return (await simulate({ seed, steps: parseSteps(steps) })).broken?.promise
 }
 
-/** For a situation that only some seeds meet. Which ones do changes with every timer that the code gains. */
+/** Tries ten seeds, for a situation that only some seeds reach. Which ones do changes whenever a timer is added to the code. */
 async function holdsForASeed(holds: (seed: number) => Promise<boolean>, from: number): Promise<boolean> {
   for (let seed = from; seed < from + 10; seed++) if (await holds(seed)) return true
   return false
@@ -64,14 +72,14 @@ t.test(
   },
 )
 
-t.test('a seed tells the same story twice, and another seed tells another', async (t) => {
+t.test('the same seed gives the same event log, and another seed gives a different one', async (t) => {
   const steps = parseSteps('upgrade; deploy slow + 3s power-cut leader 20s; backup; reinstall db; restore')
   const { story } = await simulate({ seed: 7, steps })
   t.notSame((await simulate({ seed: 8, steps })).story, story)
   t.same((await simulate({ seed: 7, steps })).story, story)
 })
 
-t.test('a binding starts the waiting task, although nothing else changes', async (t) => {
+t.test('binding a volume to a node starts the waiting task, although nothing else changes', async (t) => {
   // In some seeds the database is still starting at that moment, and its reports would wake the planners too.
   const startsFirst = async (seed: number): Promise<boolean> => {
     const { story, broken } = await simulate({ seed, steps: parseSteps('upgrade; restore') })
@@ -82,7 +90,7 @@ t.test('a binding starts the waiting task, although nothing else changes', async
   t.ok(await holdsForASeed(startsFirst, 243))
 })
 
-t.test('a leader that admits any data breaks the promise of data, and the year shrinks to its cause', async (t) => {
+t.test('a leader that skips the volume check breaks the promise of data, and the steps shrink to the cause', async (t) => {
   falsify<Admission>(t, 'volumes.admit', () => ({ type: 'go', existing: [], isGlobal: false }))
   const year = 'run-job; restart-engine h1 + 2s reinstall db; scale 3'
   t.equal(await promiseBrokenBy(year), 'data')
@@ -113,7 +121,7 @@ t.test('a leader that hides tasks from a drain breaks the promise of truth', asy
 
 const alarm = { kind: 'host', severity: 'warning', title: 'a node', detail: 'shop_db', remedy: '', since: new Date(0) } as const
 
-t.test('a list that has the right words about the wrong node breaks the promise of candour', async (t) => {
+t.test('an alert with the right text about the wrong node breaks the promise of candour', async (t) => {
   falsifyList(t, () => [{ ...alarm, id: 'node/x', kind: 'node', node: 'x' }])
   t.equal(await promiseBrokenBy('power-cut db 30s'), 'candour')
 })
@@ -162,7 +170,7 @@ t.test('an error that escapes from a method breaks the promise of rest', async (
   t.equal(await promiseBrokenBy('drain h1 2s'), 'rest')
 })
 
-t.test('a canary that fails a third of its requests is rolled back with its numbers, also by a new leader', async (t) => {
+t.test('a canary that fails a third of its requests is rolled back and the counts are reported, even by a new leader', async (t) => {
   for (const year of ['deploy faulty', 'deploy faulty + 6s power-cut leader 20s']) {
     const { story, broken } = await simulate({ seed: 1, steps: parseSteps(year) })
     t.equal(broken, undefined)
@@ -193,7 +201,7 @@ t.test("a read is retried if the leader's log fails while it waits", async (t) =
   t.ok(failures > 0)
 })
 
-t.test('a service grows, sleeps and is woken, also by a new leader', async (t) => {
+t.test('a service scales up, scales to zero and is woken, even by a new leader', async (t) => {
   for (const year of ['autoscale', 'autoscale + 5s power-cut leader 20s']) t.equal(await promiseBrokenBy(year), undefined, year)
 })
 

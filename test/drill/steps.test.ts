@@ -1,3 +1,7 @@
+/**
+ * Tests how the drill (the chaos test) generates, formats and parses its steps, and how it reads its command line. A "year" is
+ * the sequence of steps that a seed generates. `A + 2s B` starts fault B two seconds into A.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { readArguments } from './arguments.js'
@@ -9,7 +13,7 @@ function firstSteps(seed: number, count: number): Step[] {
   return Array.from({ length: count }, () => year.next().value)
 }
 
-t.test('a seed always draws the same year, and twenty seeds draw every kind', async (t) => {
+t.test('a seed always generates the same steps, and twenty seeds cover every kind', async (t) => {
   t.strictSame(firstSteps(7, 30), firstSteps(7, 30))
   t.strictNotSame(firstSteps(7, 30), firstSteps(8, 30))
   const steps = Array.from({ length: 20 }, (_, seed) => firstSteps(seed, 12)).flat()
@@ -17,7 +21,7 @@ t.test('a seed always draws the same year, and twenty seeds draw every kind', as
   t.ok(steps.some(({ meanwhile }) => meanwhile !== undefined))
 })
 
-t.test('the text of a year reads back as that year', async (t) => {
+t.test('formatted steps parse back to the same steps', async (t) => {
   for (let seed = 0; seed < 100; seed++) {
     const steps = firstSteps(seed, 20)
     t.strictSame(parseSteps(steps.map(formatStep).join(seed % 2 ? '; ' : ' # a; b\r\n')), steps)
@@ -42,7 +46,7 @@ t.test('a wrong step is refused with its line, its number and what was expected'
     t.throws(() => parseSteps(text), { message }, text)
 })
 
-t.test('any words are read as steps that read back, or are refused as a step', async (t) => {
+t.test('arbitrary text either parses to steps that round-trip, or is rejected with its line and step number', async (t) => {
   const word = fc.oneof(fc.constantFrom(...kinds, '+', ';', '#', '\n', '3s', '2', 'h1', 'db', 'good', 'app'), fc.string())
   let accepted = 0
   const readsBack = (words: string[]): boolean => {

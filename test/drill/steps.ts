@@ -1,5 +1,6 @@
 /**
- * What can happen to the shop, and how it is written down. The real drill and the simulated one play the same steps.
+ * The steps of the drill, a chaos test that runs examples/shop on three hosts, and their text format. The real drill and the
+ * simulated one run the same steps.
  *
  * A step is one action, or two that overlap: `deploy slow + 3s power-cut db 20s` cuts the power three seconds into the deploy.
  */
@@ -25,7 +26,7 @@ export const crowdedReplicas = 5
 export const versions = ['good', 'crashing', 'never-healthy', 'slow', 'faulty'] as const
 export type Version = (typeof versions)[number]
 
-/** What the operator asks of skein. */
+/** An operation that the operator performs with skein. */
 export type Change =
   | { readonly kind: 'deploy'; readonly version: Version }
   | { readonly kind: 'change-secret' }
@@ -43,20 +44,20 @@ export type Change =
   /** Deploys a good version, pauses its rollout for `seconds`, and resumes it. */
   | { readonly kind: 'pause'; readonly seconds: number }
   | { readonly kind: 'scale'; readonly replicas: number }
-  /** A service beside the shop grows with its visitors, sleeps without them, and is woken. */
+  /** An extra service scales up under load, scales to zero when idle, and is woken by a request. */
   | { readonly kind: 'autoscale' }
   | { readonly kind: 'routed' }
-  /** The app grows while only this host takes tasks. It is rebalanced, and shrinks again. */
+  /** The app scales up while only this host accepts tasks. It is then rebalanced, and scaled down again. */
   | { readonly kind: 'rebalance'; readonly host: Target }
   /** The host is activated again `seconds` after the drain has ended. */
   | { readonly kind: 'drain'; readonly host: Target; readonly seconds: number }
   /** The data goes to the next host. */
   | { readonly kind: 'move'; readonly service: 'db' | 'cache' }
-  /** The database is copied under load, and that copy is restored over it. */
+  /** A snapshot of the database is taken under load, and restored over it. */
   | { readonly kind: 'restore-copy' }
   | { readonly kind: 'restore-off-site' }
   | { readonly kind: 'run-job' }
-  /** A team gets a namespace beside the shop, deploys with an access key, and leaves. */
+  /** A second team gets its own namespace, deploys with an access key, and is removed again. */
   | { readonly kind: 'tenant' }
   /** Writes the cluster's backup and a dump of the database. */
   | { readonly kind: 'backup' }
@@ -80,7 +81,7 @@ export type Fault =
 export type Renewal =
   /** All managers lose their directories, and a new cluster is made from the last backup. The tasks' data stays. */
   | { readonly kind: 'restore' }
-  /** Only as the first step: the cluster is founded with the previous release, and is upgraded peer by peer. */
+  /** Only as the first step: the cluster is bootstrapped with the previous release, and is upgraded peer by peer. */
   | { readonly kind: 'upgrade' }
   /** Every peer keeps its tasks, and is replaced by another build of this release. */
   | { readonly kind: 'upgrade-build' }

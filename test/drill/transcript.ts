@@ -1,4 +1,10 @@
-/** What a drill did and saw, in order, and the promise that broke. */
+/**
+ * The timestamped log of the drill (the chaos test of examples/shop), and the error for a violated guarantee, or "promise".
+ *
+ * The promises are: data (nothing is lost), truth (a successful command did its work), progress (commands finish without
+ * unexpected errors), service (no request fails), candour (outages raise alerts), wall (namespaces are isolated) and rest (the
+ * cluster converges).
+ */
 
 export type PromiseName = 'data' | 'truth' | 'progress' | 'service' | 'candour' | 'wall' | 'rest'
 
@@ -29,7 +35,7 @@ export class Transcript {
     this.#print(line)
   }
 
-  /** What goes on after a broken promise is not told. */
+  /** Ignores further lines, such as those from work that continues after a failure. */
   end(): void {
     this.#hasEnded = true
   }

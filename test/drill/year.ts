@@ -1,4 +1,4 @@
-/** Draws the steps of a seed. */
+/** Generates a "year" from a seed: the sequence of changes and faults for one run of the drill, the chaos test of examples/shop. */
 import { createHash } from 'node:crypto'
 import { type Change, type Fault, type Step, usualTargets as targets } from './steps.js'
 
@@ -6,7 +6,7 @@ import { type Change, type Fault, type Step, usualTargets as targets } from './s
 export function* drawYear(seed: number): Generator<Step, never> {
   const dice = new Dice(seed)
   if (dice.below(3) === 0) yield { action: { kind: 'upgrade' } }
-  // Overlapping faults have their own deck, so that two of one kind can meet.
+  // Overlapping faults have their own deck, so that two faults of the same kind can overlap.
   const [change, fault, second] = [dice.deck(changes), dice.deck(faults), dice.deck(faults)]
   for (;;) {
     const share = dice.below(100)
@@ -73,7 +73,7 @@ function outage(dice: Dice): number {
   return dice.pick([2, 5, 10, 15, 20, 30, 50])
 }
 
-/** The real drill imports nothing from `lib/`, so it has its own source of chance. */
+/** A seeded random generator. The real drill imports nothing from `lib/`, so it has its own. */
 class Dice {
   readonly #seed: number
   #throws = 0
@@ -99,7 +99,7 @@ class Dice {
     return items[this.below(items.length)] as T
   }
 
-  /** No card comes twice before all have come, so that a short year still meets many kinds. */
+  /** Draws without replacement, and refills the deck when it is empty, so that even a short run covers many kinds of step. */
   deck<T>(cards: readonly Card<T>[]): () => T {
     const left: Card<T>[] = []
     return () => {

@@ -1,3 +1,7 @@
+/**
+ * Runs the examples express-app, nightly-report and invoice-lock as real processes. `start` spawns a file of `examples/`, and
+ * collects its stdout in `text`.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -64,7 +68,7 @@ t.test('nightly-report: each report is written once, also across a handover', as
   t.match(readFileSync(join(dir, files[0]!), 'utf8'), /^first \w+$/m)
 })
 
-t.test('invoice-lock: SQLite refuses the old fence', async (t) => {
+t.test('invoice-lock: SQLite rejects a write with an old fencing token', async (t) => {
   const main = start(t, 'invoice-lock/main.mjs', freshDir(t))
   t.equal(await main.exitCode, 0)
   t.match(main.text, /accepted total 200\n.*refused total 100\nthe total is 200\n$/)

@@ -1,4 +1,7 @@
-/** Runs examples/disposable-app with separate managers, and it and the manual's app without any. */
+/**
+ * Runs examples/disposable-app as a client of separate managers. Also runs that example, and the app of docs/guides/my-app.md,
+ * with no cluster configured.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import t from 'tap'

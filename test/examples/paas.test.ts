@@ -1,3 +1,4 @@
+/** Tests examples/paas, a small multi-tenant hosting platform, through its HTTP API against a real peer. */
 import '../support/short-watch.js'
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'

@@ -1,3 +1,4 @@
+/** Tests examples/raft-kv, an HTTP key-value store built on `skein/raft`, as three real processes. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -55,7 +56,7 @@ t.test('three skein/raft processes replicate writes and continue after the leade
   t.equal((await get(leader, 'colour')).status, 503, 'and reads nothing')
 })
 
-t.test('it is an example: at most sixty lines of code', async (t) => {
+t.test('the example has at most sixty lines of code', async (t) => {
   const code = readFileSync(serverFile, 'utf8')
     .split('\n')
     .filter((line) => !/^\s*(\/\/.*)?$/.test(line))
@@ -63,7 +64,8 @@ t.test('it is an example: at most sixty lines of code', async (t) => {
 })
 
 t.test('a member that was away for long is sent a snapshot, over the transport of the example', async (t) => {
-  // The same program, but it cuts its log after a few entries. Inside the package, so that skein resolves by its own name.
+  // The same program, but it compacts its log after a few entries. The copy is inside the package, so that imports of `skein`
+  // resolve.
   const folder = fileURLToPath(new URL('../../example-raft-kv', import.meta.url))
   mkdirSync(folder, { recursive: true })
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))

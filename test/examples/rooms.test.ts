@@ -1,4 +1,7 @@
-/** The parts of examples/rooms that need no other package. test/system/rooms-example runs the editor. */
+/**
+ * Tests the parts of examples/rooms that need no other package. Each room is owned by one app instance, which holds its lock. The
+ * bigints passed to `load` and `save` are fencing tokens. test/system/rooms-example runs the editor.
+ */
 import t from 'tap'
 import { connect } from '../../lib/index.js'
 import { eventually, startPeer } from '../cluster/support.js'

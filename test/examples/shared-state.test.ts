@@ -33,7 +33,7 @@ async function startThree(t: Teardown, ...args: string[]) {
   return await Promise.all([start(0), start(1), start(2)])
 }
 
-t.test('shared-cache: writes and expiry reach every copy, also after a kill', async (t) => {
+t.test('shared-cache: writes and expiry reach every instance, even after one is killed', async (t) => {
   const [one, two, three] = await startThree(t, 'examples/shared-cache/server.mjs')
   t.equal(await one.request('/theme', { method: 'PUT', body: 'dark' }), '204')
   for (const app of [two, three]) await eventually('the copy has it', async () => (await app.request('/theme')) === '200 dark')
@@ -74,7 +74,7 @@ t.test('my-app.md: one counter, and a poller that moves on SIGTERM', async (t) =
   const apps = await startThree(t, '--input-type=module', '--eval', code)
   for (const [at, app] of apps.entries()) t.equal(await app.request('/'), `200 visit ${at + 1}`)
   const poller = await eventually('a process polls', async () => apps.find(({ lines }) => lines.length > 0))
-  // Clients keep asking until the process reports that it leaves, as those behind a balancer do.
+  // Like clients behind a load balancer, these keep sending requests until the process reports that it is not ready.
   const responses: string[] = []
   const client = async () => {
     do responses.push(await poller.request('/'))

@@ -1,4 +1,4 @@
-/** Valid messages for every decoder, as input for mutation. */
+/** The fuzzing corpus: valid samples of skein's wire and disk formats, which the fuzz tests mutate and feed to the decoders. */
 
 import fc from 'fast-check'
 import type { NodeId } from '../../lib/base/ids.js'
@@ -180,7 +180,7 @@ const storeHistories = fc.sample(commands, { numRuns: 12, seed: 7 })
 
 export const storeCommands: readonly Uint8Array[] = storeHistories.flat().map(encodeCommand)
 
-/** The tables after some history. */
+/** The store's tables after the generated command sequence with this index. They are empty for -1. */
 export function tablesAfter(history: number): Tables {
   const tables = new Tables()
   storeHistories[history]?.forEach((command, at) => void applyCommand(tables, command, at + 1))

@@ -1,5 +1,6 @@
-// Every input from a peer, a disk or a user must decode or be refused with a SkeinError. Decoders must not throw anything else,
-// hang, or trust a claimed length. SKEIN_FUZZ_SEED repeats or varies a run.
+// Fuzzes the decoders with mutations of the valid samples in `corpus`. Every input from a peer, a disk or a user must decode or
+// be refused with a SkeinError. Decoders must not throw anything else, hang, or trust a claimed length. SKEIN_FUZZ_SEED repeats
+// or varies a run.
 
 import t, { type Test } from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
@@ -33,7 +34,10 @@ interface OutcomeCounts {
   rejected: number
 }
 
-/** Tries `times` mutated inputs; anything thrown but a SkeinError of one of `codes` fails the test and shows the input. */
+/**
+ * Generates `times` mutated inputs with `spoil`, and passes each to `use`. Any exception other than a SkeinError with one of
+ * `codes` fails the test and shows the input.
+ */
 async function fuzz(
   t: Test,
   {
@@ -109,7 +113,7 @@ t.test('configuration changes', (t) =>
   }),
 )
 
-t.test('a raft peer steps, drops or refuses whatever well-formed messages say', async (t) => {
+t.test('a raft peer processes, drops or refuses well-formed messages with any field values', async (t) => {
   const nodes = [makeNode(), makeNode({ leads: true })]
   const taken = { stepped: 0, dropped: 0 }
   await fuzz(t, {
@@ -188,7 +192,7 @@ function makeNode({ leads = false } = {}): { readonly node: RawNode; readonly in
 
 const storages = new WeakMap<RawNode, MemoryStorage>()
 
-/** Does what a Ready asks for, as far as it concerns storage. */
+/** Stores the snapshot and entries of each pending Ready (Raft's batch of output). Its messages are discarded. */
 function settle(node: RawNode, storage = storages.get(node)): void {
   for (let rounds = 0; node.hasReady() && rounds < 20; rounds++) {
     const ready = node.ready()
@@ -198,7 +202,7 @@ function settle(node: RawNode, storage = storages.get(node)): void {
   }
 }
 
-t.test('frames of links, put together to messages', (t) =>
+t.test('link frames, and their reassembly into messages', (t) =>
   fuzz(t, {
     times: 15_000,
     codes: [badMessage],
@@ -211,7 +215,7 @@ t.test('frames of links, put together to messages', (t) =>
   }),
 )
 
-t.test('calls', (t) =>
+t.test('RPC messages', (t) =>
   fuzz(t, { times: 20_000, codes: [badMessage], spoil: packedOf(corpus.rpcMessages), use: (input) => decodeRpc(input) }),
 )
 
@@ -276,7 +280,7 @@ t.test('commands of the store; those that decode are applied or refused, never a
   })
 })
 
-t.test('snapshots of the store, whole and cut anywhere', (t) =>
+t.test('store snapshots, split into two chunks at any offset', (t) =>
   fuzz(t, {
     times: 4_000,
     codes: [badMessage],
@@ -308,7 +312,7 @@ t.test('join strings and tokens', (t) => {
   })
 })
 
-t.test('records of the log and heads of snapshots, behind a checksum that fits', (t) => {
+t.test('log records and snapshot metadata, as if their checksum were valid', (t) => {
   const conf = { voters: [1, 2], votersOutgoing: [], learners: [3], learnersNext: [], autoLeave: false }
   const bodies = [
     encodeSeal(),
@@ -328,7 +332,7 @@ t.test('records of the log and heads of snapshots, behind a checksum that fits',
   })
 })
 
-t.test('segments of the log: read as far as they are good', async (t) => {
+t.test('log segments are read up to the first damage', async (t) => {
   const segments = [...(await corpus.raftFiles())].filter(([path]) => path.endsWith('.wal')).map(([, bytes]) => bytes)
   await fuzz(t, {
     times: 8_000,
@@ -382,7 +386,7 @@ t.test('raft directories: opened with a prefix of what they held, or refused wit
 
 let spoiltName = ''
 
-t.test('a claim of four billion bytes or items takes no memory', async (t) => {
+t.test('a length prefix of four billion bytes or items allocates no memory', async (t) => {
   const claim = [0xff, 0xff, 0xff, 0xff]
   const claims = [0xc6, 0xdb, 0xdd, 0xdf, 0xc9].map((token) => Buffer.from([token, ...claim]))
   const record = Buffer.alloc(64)

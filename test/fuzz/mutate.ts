@@ -1,4 +1,4 @@
-/** Makes bad input out of good: what a failing disk, a broken peer or an attacker would make of a valid message. */
+/** Mutators for the fuzz tests. They corrupt a valid message as a failing disk, a broken peer or an attacker might. */
 import { type Random, randomBelow } from '../../lib/base/random.js'
 import { decode, encode } from '../../lib/base/wire/index.js'
 
@@ -89,7 +89,7 @@ const byteMutations: readonly ((bytes: Buffer, random: Random, others: readonly 
   },
 ]
 
-/** A copy of `bytes` with one to three things wrong; `others` are what it may be mixed with. */
+/** Returns a copy of `bytes` with one to three random mutations. Parts of `others` may be spliced in. */
 export function mutateBytes(bytes: Uint8Array, random: Random, others: readonly Uint8Array[] = [bytes]): Buffer {
   let mutated: Buffer = Buffer.from(bytes)
   const times = randomBelow(random, 4) === 0 ? 2 + randomBelow(random, 2) : 1

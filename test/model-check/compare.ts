@@ -1,4 +1,7 @@
-/** Lets another build plan every searched state too, and counts the plans that change tasks differently. */
+/**
+ * Implements `npm run model-check -- --compare DIR`. In every state that the model checker visits, it also runs the service
+ * planner of another build, and counts the plans that change tasks differently.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { planServices } from '../../lib/control/orchestrator/index.js'
 import type { PlanStep } from '../../lib/control/orchestrator/plan.js'

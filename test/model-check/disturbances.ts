@@ -1,4 +1,8 @@
-/** The commands and faults that the search tries. A name is an action and at most one argument, such as `lose n1`. */
+/**
+ * The operator commands and faults ("disturbances") that the orchestrator's model checker tries in each state. A name is an
+ * action and at most one argument, such as `lose n1`. A deploy's argument is how the new version behaves: `good`, `hangs` or
+ * `crashes`.
+ */
 import {
   countOp,
   drainOps,
@@ -17,7 +21,7 @@ import { isMeantToRun, type Task, taskId } from '../../lib/model/tasks/task.js'
 import { migrationId, type State, webId } from './state.js'
 import { engineLost, hasStarted, ms, nextReport, report } from './workers.js'
 
-/** A node is passed by its id. */
+/** The effect of each action on the state. A node argument arrives as the node's id. */
 export const disturbances = {
   deploy(s, kind) {
     const command = [`${kind}${s.service.specVersion + 1}`]
@@ -55,12 +59,12 @@ export const disturbances = {
     s.set({ blamed: [...s.environment.blamed, s.programOf(task), s.programOf(task)] })
     s.observe(task, 'failed')
   },
-  /** The host becomes unresponsive. Progress marks it as degraded, and then as down. */
+  /** The host becomes unresponsive. Later steps mark it as degraded, and then as down. */
   lose(s, node) {
     blame(s, node)
     s.recordFact('lost', node, s.nowMs)
   },
-  /** The engine responds to nothing. */
+  /** The node's Docker engine stops responding, while the node stays ready. */
   away: (s, node) => s.recordFact('away', node, s.nowMs),
   back,
   /** The peer returns at once, without its tasks. */
@@ -69,7 +73,7 @@ export const disturbances = {
     for (const task of tasksOn(s, node).filter(hasStarted)) s.observe(task, 'failed', 'the peer restarted')
     back(s, node)
   },
-  /** The host shuts down in order, and stays off until it is back. */
+  /** The host shuts down gracefully, and stays off until the action `back`. */
   'shut-down'(s, node) {
     s.apply({ op: 'node.shutdown', id: node, isShuttingDown: true })
     for (const task of tasksOn(s, node)) s.observe(task, 'shutdown', 'the peer stopped')
@@ -100,7 +104,10 @@ function back(s: State, node: string): void {
   s.apply({ op: 'node.shutdown', id: node, isShuttingDown: false })
 }
 
-/** The host may get a task of the current version before its fault is noticed. */
+/**
+ * Records the versions that a fault of this node affects, which can excuse a failed rollout. The current version always counts,
+ * because the host may get a task of it before the fault is noticed.
+ */
 function blame(s: State, node: string): void {
   s.set({ blamed: [...s.environment.blamed, ...new Set([s.service, ...tasksOn(s, node)].map((each) => s.programOf(each)))] })
 }

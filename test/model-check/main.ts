@@ -1,4 +1,8 @@
-/** `npm run model-check`. Exits with 1 if a property is violated, and with 2 for wrong flags. */
+/**
+ * `npm run model-check` searches sequences ("histories") of commands and faults ("disturbances") for one in which the
+ * orchestrator's real planners violate a property. A "scope" is a small cluster with one service. Exits with 1 if a property is
+ * violated, and with 2 for wrong flags.
+ */
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'

@@ -1,10 +1,16 @@
-/** Each mutant takes one fix out of the planners. The search must then find a violation. */
+/**
+ * Proves that the orchestrator's model checker finds bugs. Each mutant overrides the result of one function that the planners
+ * use, in a child process. The search must then report the expected violation.
+ */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { mutantArguments } from '../support/mutant.js'
 
-/** The file below `lib/`, the function and what it returns; then the scope, its actions, the depth and the expected violation. */
+/**
+ * The file below `lib/`, the function and the expression that it returns instead; then the search's `--scope`, `--only` and
+ * `--depth`, and the start of the expected violation.
+ */
 type Mutant = readonly [
   file: string,
   name: string,

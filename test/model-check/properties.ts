@@ -1,4 +1,10 @@
-/** What every decision must respect. The properties use the model's environment, and none of the planners' rankings. */
+/**
+ * The safety and liveness properties that the model checker asserts of the orchestrator's planners. They rely on the model's own
+ * facts (`s.environment`), and on none of the planners' rankings.
+ *
+ * A "program" is the command of one service version, such as `good2` or `hangs3`. It has "passed" once it has run for a whole
+ * monitor period, and is "unproven" until then. `isGood` means that the store has recorded it as good. A "slot" is one replica.
+ */
 import type { Service } from '../../lib/model/spec/service.js'
 import { openCanaryOf } from '../../lib/model/tasks/canary.js'
 import { hasEnded, isUnderWay } from '../../lib/model/tasks/rollout.js'
@@ -24,6 +30,7 @@ export function recordPassed(s: State): void {
       s.set({ passed: [...s.environment.passed, s.programOf(task)] })
 }
 
+/** Checks the changes that a planner has just made. */
 export function checkDecision(s: State, before: Before): void {
   if (s.service.stopped) return
   checkFailure(s, before)
@@ -63,7 +70,7 @@ function checkStops(s: State, before: Before): void {
   }
 }
 
-/** False if the slot must stop first, and no other slot can come to work. Waiting would then not avoid the outage. */
+/** False if the slot must stop first, and no other slot can get a working task. Waiting would then not avoid the outage. */
 function canWait(s: State, { slot }: Task): boolean {
   const { update, task } = s.service.spec
   if (update?.order === 'start-first' && task.resources === undefined) return true
@@ -72,7 +79,7 @@ function canWait(s: State, { slot }: Task): boolean {
   return s.tasks.some((other) => other.slot !== slot && ((isAble(s, other) && other.node !== undefined) || isRebooting(other)))
 }
 
-/** No plan lets more slots than allowed depend on a version that has passed nowhere. */
+/** No plan lets more slots than allowed depend on an unproven version. */
 function checkRisk(s: State, before: Before): void {
   const { rollout, spec } = s.service
   if (rollout === undefined || rollout.rollback !== undefined || hasPassed(s, s.service)) return
@@ -167,7 +174,7 @@ function checkExclusion(s: State): void {
     }
 }
 
-/** A rollout that a fault holds up says what it waits for. */
+/** A rollout that is blocked by a fault must report what it waits for. */
 export function checkWait({ service: { rollout } }: State): void {
   if (isUnderWay(rollout) && rollout?.reason === '') throw new Violation('waits without naming a task')
 }

@@ -1,4 +1,7 @@
-/** Plays one history, and then lets it come to rest. */
+/**
+ * Replays one history of the orchestrator's model checker, and continues until the service has settled. A history such as
+ * `lose n1,2,scale 1` lists commands and faults ("disturbances"). A number stands for that many steps of normal progress.
+ */
 import { disturbancesIn } from './disturbances.js'
 import { checkRest } from './properties.js'
 import { stepsMax } from './search.js'

@@ -1,11 +1,16 @@
-/** The clusters that are searched. Each has one service, `web`, which starts at rest on a good version. */
+/**
+ * The small clusters ("scopes") that the orchestrator's model checker explores, with the commands and faults ("disturbances")
+ * that it tries in each. Each has one service, `web`, which starts settled on a working version.
+ *
+ * `lose` makes a host unresponsive, `away` only its Docker engine, and `back` ends either. `elect` changes the leader.
+ */
 import type { ServiceShape } from '../control/orchestrator/bench-cluster.js'
 
 export interface Scope {
   readonly shape: ServiceShape & { readonly replicas: number }
   /** Default: 3. */
   readonly nodes?: number
-  /** The beginnings of the names of the disturbances that are tried. */
+  /** The name prefixes of the disturbances to try. */
   readonly actions: readonly string[]
   /** Replaces `actions` in a search deeper than two. */
   readonly deepActions?: readonly string[]

@@ -1,3 +1,8 @@
+/**
+ * The breadth-first search of the orchestrator's model checker. In each state it tries every possible command or fault
+ * ("disturbance"), and then lets the cluster run until it settles. Each new state on the way is a starting point for the next
+ * depth. A "history" is the sequence of steps that leads to a state.
+ */
 import { hasEnded } from '../../lib/model/tasks/rollout.js'
 import type { Task } from '../../lib/model/tasks/task.js'
 import { disturbancesIn } from './disturbances.js'
@@ -29,7 +34,7 @@ export function search(
   const s = stepper.state
   const actions = o.actions ?? (o.depth > 2 ? s.scope.deepActions : undefined) ?? s.scope.actions
   const [seen, counterexamples] = [new Set<string>(), new Counterexamples()]
-  /** Follows progress until the service rests, or meets a state of another history. */
+  /** Runs until the service settles, or reaches a state that another history has visited. Collects the new states in `found`. */
   const follow = (found: Snapshot[] | undefined): void => {
     const own = new Set<string>()
     let steps = 0

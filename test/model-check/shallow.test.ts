@@ -1,3 +1,7 @@
+/**
+ * Model-checks the orchestrator with up to two commands or faults in every "scope" (a small cluster with one service). The files
+ * in deep/ try three. A "history" lists commands and faults, and a number in it stands for that many steps of normal progress.
+ */
 import { existsSync } from 'node:fs'
 import t from 'tap'
 import { holdScope } from './hold-scope.js'
@@ -18,7 +22,7 @@ const onceFailed = [
 
 for (const name of Object.keys(scopes)) holdScope(name, 2)
 
-t.test('the histories that once failed hold', async (t) => {
+t.test('the histories that once failed violate no property', async (t) => {
   for (const [name, history] of onceFailed) t.equal(replay(new Stepper(scopes[name] as Scope), history), undefined, history)
 })
 

@@ -1,4 +1,10 @@
-/** The real tables, and the facts that they lack: the true state of hosts and engines, and the leader's memory. */
+/**
+ * One state of the orchestrator's model checker, which the search can save and restore. It has the store's real tables, and an
+ * "environment" with the facts that they lack: the true state of hosts and engines, and the leader's memory.
+ *
+ * A "program" is the command of one service version. It names the behaviour and the version, such as `good1` or `hangs2`. A
+ * "disturbance" is an injected command or fault.
+ */
 import { ownSoftware } from '../../lib/model/level.js'
 import type { Node } from '../../lib/model/nodes/node.js'
 import type { Service } from '../../lib/model/spec/service.js'
@@ -28,11 +34,11 @@ export interface ModelEnvironment {
   readonly away: By<number>
   /** Until when a restarting engine rejects tasks, by node id. */
   readonly rejecting: By<number>
-  /** By task id. */
+  /** The period in which a task could not be observed because its engine was unreachable, by task id. */
   readonly gaps: By<ObservationGap>
   /** The programs that have run for a whole monitor period. */
   readonly passed: readonly string[]
-  /** The programs that the tables have called good. */
+  /** The programs that the store has recorded as good. */
   readonly good: readonly string[]
   /** The programs whose tasks a disturbance has ended. A crash counts twice, and two entries excuse a failed rollout. */
   readonly blamed: readonly string[]
@@ -42,6 +48,7 @@ export interface ModelEnvironment {
   readonly migrations: By<'complete' | 'cancelled'>
   /** Set until the workers have registered with a new leader. */
   readonly electedAtMs: number | undefined
+  /** When the planners want to run again. */
   readonly wakeAtMs: number
   /** The disturbances so far. A number stands for that many progress steps. */
   readonly history: readonly (string | number)[]

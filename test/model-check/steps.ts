@@ -1,4 +1,8 @@
-/** Advances a state by one disturbance or one deterministic progress step, and runs the real planners after each. */
+/**
+ * The transitions of the orchestrator's model checker. A state advances by one "disturbance" (an injected command or fault) or by
+ * one deterministic step of normal progress. After each, the real planners run until they change nothing more, and their
+ * decisions are checked.
+ */
 import { SkeinError } from '../../lib/base/errors.js'
 import { newTry, planJobRuns, planReaping, planServices } from '../../lib/control/orchestrator/index.js'
 import type { PlanStep } from '../../lib/control/orchestrator/plan.js'
@@ -28,7 +32,7 @@ export class Stepper {
     this.state.set({ history: [] })
   }
 
-  /** Returns false if the command is refused. */
+  /** Applies a command or fault by name, such as `lose n1`. Returns false if the command is refused. */
   disturb(name: string): boolean {
     const s = this.state
     const [action, argument = ''] = name.split(' ')
@@ -44,14 +48,15 @@ export class Stepper {
     return true
   }
 
-  /** Lets the next thing happen. Returns false at rest. */
+  /** Advances time to the next event or planner timer. Returns false once the service has settled. */
   progress(): boolean {
     const s = this.state
     const { history } = s.environment
     const last = history.at(-1)
     s.set({ history: typeof last === 'number' ? history.with(-1, last + 1) : [...history, 1] })
     const events = eventsIn(s)
-    // The wait for a fence is renewed for as long as the node responds, so it must not keep an engine away.
+    // The wait for a self-fencing task is extended for as long as its node responds. Ignore that timer eventually, or the
+    // engine's outage would never end.
     const isOverdue =
       s.service.spec.task.selfFenceAfterMs &&
       s.live.some(({ desired }) => desired === 'ready') &&
@@ -95,7 +100,7 @@ function checkingSkipped(plan: Iterable<PlanStep>): readonly PlanStep[] {
   return steps
 }
 
-/** Changes unless a pass has only recorded a rollout's reason or deadline. */
+/** A key that changes when the planners must run again. Recording only a rollout's reason or deadline does not change it. */
 function inputsOf({ commands, service: { rollout } }: State): string {
   return `${commands} ${rollout?.phase} ${rollout?.done} ${rollout?.failed.length}`
 }
@@ -137,6 +142,7 @@ function endWait(s: State): boolean {
   return true
 }
 
+/** Marks the tasks on unreachable engines as unobserved. */
 function openGaps(s: State): void {
   for (const task of s.allLive)
     if (s.environment.away[task.node ?? ''] !== undefined && !isOpen(s.environment.gaps[taskId(task)]))
@@ -146,7 +152,7 @@ function openGaps(s: State): void {
       })
 }
 
-/** Returns when to plan again. */
+/** Applies and checks each step of a plan. Returns when to plan again. */
 function carryOut(s: State, steps: Iterable<Pick<PlanStep, 'ops'> & Partial<PlanStep>>): number {
   let earliestMs = Number.POSITIVE_INFINITY
   for (const { ops, wakeAtMs = earliestMs } of [...steps]) {

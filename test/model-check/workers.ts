@@ -1,9 +1,13 @@
-/** Models what workers report, and when. A `hangs` program never gets healthy, and a `crashes` program exits 3 s after it does. */
+/**
+ * The workers of the orchestrator's model checker: which task state they report next, and when. A task's "program" is its
+ * command. A `hangs` program never gets healthy, and a `crashes` program exits 3 s after it does.
+ */
 import type { NodeSilence } from '../../lib/control/orchestrator/index.js'
 import { inheritedMs, type NodeReports, noGaps } from '../../lib/model/tasks/reports.js'
 import { isMeantToRun, type Task, type TaskState, taskId } from '../../lib/model/tasks/task.js'
 import { migrationId, type State } from './state.js'
 
+/** The model's durations. `degraded` and `down` count from the loss of a host, and `register` from a leader election. */
 export const ms = {
   step: 100,
   start: 1_000,
@@ -38,7 +42,10 @@ export function report(s: State, task: Task, state: TaskState): void {
   s.observe(task, state, state === 'rejected' ? engineLost : state)
 }
 
-/** What the leader knows of its nodes. A new leader knows no gaps, and assumes old reports. */
+/**
+ * What the leader knows of its nodes: how long each has been unresponsive, and the "gaps" in which tasks were not observed. A new
+ * leader knows no gaps, and assumes only that it has reports up to `inheritedMs` before its election.
+ */
 export function silenceOf(s: State): NodeSilence {
   const { nowMs, environment } = s
   const isNew = environment.electedAtMs !== undefined

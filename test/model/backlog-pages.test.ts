@@ -1,3 +1,7 @@
+/**
+ * Tests that backlogs of numbered messages can be split into pages for a handover, and rebuilt from all pages or only the first
+ * ones. Each expected string gives the numbers of the last dropped message, the newest and the oldest kept.
+ */
 import t from 'tap'
 import { fromPages, toPages } from '../../lib/model/apps/backlog-pages.js'
 import { MessageBacklog } from '../../lib/model/apps/topic-backlog.js'

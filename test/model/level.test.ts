@@ -1,3 +1,7 @@
+/**
+ * Tests the cluster's feature level, the set of features that all managers support. It rises once every manager runs a release
+ * that supports it, unless a "hold" label on a manager prevents that. `isPassing` marks a rejection as temporary.
+ */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { releaseLevel, releaseVersion } from '../../lib/base/version.js'

@@ -1,3 +1,7 @@
+/**
+ * Checks test/overlay/README.md, whose table maps bugs of other projects to the tests that cover them here. Renaming one of those
+ * tests requires updating the table.
+ */
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
@@ -10,7 +14,7 @@ const rows = readFileSync(`${root}/test/overlay/README.md`, 'utf8')
     return number === undefined || tests === undefined ? [] : [{ number: Number(number), tests: tests.split('<br>') }]
   })
 
-t.test('the table of what went wrong elsewhere has every number, and each test it names is there', async (t) => {
+t.test('the table of other projects’ bugs is numbered without gaps, and every test that it names exists', async (t) => {
   t.same(
     rows.map(({ number }) => number),
     Array.from({ length: 32 }, (_, at) => at + 1),

@@ -1,4 +1,8 @@
-/** The command line of `npm run pairs`. */
+/**
+ * Parses the command line of `npm run pairs`, which runs pairs of operations against a simulated cluster, into the cases to run.
+ * A shape is the configuration of the service under test, a triple is three random operations with an injected fault, and a story
+ * is a case's event log.
+ */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -26,7 +30,7 @@ Faults: ${faultNames.join(', ')}`
 
 export interface PairsArguments {
   readonly cases: Iterable<Case>
-  /** Set for triples, which have no end. */
+  /** The time limit. Set only when `cases` is an endless sequence of random triples. */
   readonly minutes?: number
   readonly output: 'report' | 'story' | 'list'
 }

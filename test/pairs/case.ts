@@ -1,4 +1,8 @@
-/** A case and its text, such as `stop-first: unready + shrink; deploy`. `+` means during, and `;` after. */
+/**
+ * Defines a case of the pairwise tests, and parses and formats its text form. `stop-first: unready + shrink; deploy @7` runs the
+ * step `shrink` during `unready`, and then `deploy`, with seed 7. `stop-first` is the shape: the configuration of the service
+ * under test.
+ */
 import { messageOf } from '../../lib/base/errors.js'
 import { hashText } from '../../lib/base/hash.js'
 import { type StepName, steps } from './operations/index.js'
@@ -6,7 +10,7 @@ import { type Shape, shapes } from './simulation/shapes.js'
 
 export interface Case {
   readonly shape: Shape
-  /** The service comes to rest after each group. Within a group, each step runs during the step before it. */
+  /** The service settles after each group. Within a group, each step runs during the step before it. */
   readonly groups: readonly (readonly StepName[])[]
   /** Decides the leader and all delays. Default: a hash of the case's text. */
   readonly seed?: number

@@ -1,4 +1,8 @@
-/** Damages skein on purpose, for the judgements that no case in `once-failed.cases` has called for. */
+/**
+ * Tests that the checkers of the pairwise tests detect bugs, for the checks that no case in `once-failed.cases` has triggered.
+ * Each test patches a bug into skein, runs one case on a simulated cluster, and expects a particular invariant (a promise) to be
+ * violated.
+ */
 import t, { type Test } from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
 import { ControlServer } from '../../lib/control/manager/index.js'
@@ -9,6 +13,7 @@ import { type Case, parseCases } from './case.js'
 import { play } from './play.js'
 import { names } from './simulation/shapes.js'
 
+/** Runs a case such as `start-first: shrink`, and returns the name of the violated invariant, if any. */
 async function brokenBy(text: string): Promise<string | undefined> {
   return (await play(parseCases(text)[0] as Case)).broken?.promise
 }
@@ -21,6 +26,7 @@ function replace<Owner, Key extends keyof Owner>(t: Test, owner: Owner, key: Key
   })
 }
 
+/** Makes a control API method fail after it has taken effect. */
 function rejectAfterwards(t: Test, method: string): void {
   const { carryOut } = ControlServer.prototype
   replace(t, ControlServer.prototype, 'carryOut', async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
@@ -30,22 +36,22 @@ function rejectAfterwards(t: Test, method: string): void {
   } as typeof carryOut)
 }
 
-t.test("a balancer that does not know a canary's percent breaks the promise of shares", async (t) => {
+t.test('a balancer that ignores a canary’s percentage violates the share invariant', async (t) => {
   replace(t, Catalog.prototype, 'service', () => undefined)
   t.equal(await brokenBy('stop-first: canary-abort; canary-promote'), 'share')
 })
 
-t.test('an autoscaler that does nothing breaks the promise of what is due', async (t) => {
+t.test('an autoscaler that does nothing violates the invariant that due work happens', async (t) => {
   replace(t, Autoscaler.prototype, 'round', () => undefined)
   t.equal(await brokenBy('start-first: shrink'), 'due')
 })
 
-t.test("a refusal of a team's work breaks the promise of progress", async (t) => {
+t.test('an unexpected refusal to create a namespace violates the progress invariant', async (t) => {
   rejectAfterwards(t, 'namespaces.create')
   t.equal(await brokenBy('named-volume: neighbour'), 'progress')
 })
 
-t.test('an expected refusal that follows a write breaks the promise of settings', async (t) => {
+t.test('a refused command that changes the service violates the settings invariant', async (t) => {
   const { carryOut } = ControlServer.prototype
   replace(t, ControlServer.prototype, 'carryOut', async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
     const [method, , context] = call
@@ -66,7 +72,7 @@ t.test("one host's fault excuses no outage on the others", async (t) => {
   t.equal(await brokenBy('start-first: power-cut'), 'serving')
 })
 
-t.test('a list that misses errors, or keeps them for ever, breaks the promise of candour', async (t) => {
+t.test('a problem list that omits errors, or never clears them, violates the alerting (candour) invariant', async (t) => {
   let errors = 0
   replace(t, UsageWatch.prototype, 'lastRequests', () => undefined)
   replace(t, UsageWatch.prototype, 'lately', () => ({ requests: 10, errors }))

@@ -1,4 +1,7 @@
-/** Lists the pairs, and draws samples and triples. */
+/**
+ * Generates the cases of the pairwise tests: every ordered pair of operations, both overlapping and in sequence, for each shape
+ * (configuration of the service under test). Also generates random triples of operations with an injected fault.
+ */
 import { mixBits } from '../../lib/base/hash.js'
 import { pick, seededRandom } from '../../lib/base/random.js'
 import { appliesTo, type Case, seedOf } from './case.js'
@@ -17,7 +20,7 @@ export function allPairs(): readonly Case[] {
   })
 }
 
-/** A fixed order without a pattern. A new operation leaves the order of the other cases as it is. */
+/** Shuffles the cases deterministically. Adding an operation does not change the relative order of the other cases. */
 export function mixed(cases: readonly Case[]): readonly Case[] {
   return cases
     .map((each) => ({ each, rank: mixBits(seedOf(each)) }))

@@ -1,4 +1,10 @@
-/** All anomalies that do not fail a case. No rule names an operation or a pair. Each is limited to a service, slot or host, and to a time. */
+/**
+ * Lists the invariant violations (anomalies) that the pairwise tests tolerate, each with the reason why. Any other anomaly fails
+ * its case. No rule names an operation or a pair: each is limited to a service, slot or host, and to a period of time.
+ *
+ * The rules consult `ledger` (what the operator has requested), `outages` (when hosts, the leader or all tasks were unavailable)
+ * and `records` (the leader's state). A visitor is a simulated HTTP client.
+ */
 
 import type { Exception } from '../support/exceptions.js'
 import type { Anomaly } from './checkers/anomaly.js'
@@ -19,7 +25,7 @@ const detectionMs = 10_000
 /** From a decision until the new task serves. */
 const startMs = 3_000
 
-/** Both mean that no task of a promoted version took a visitor. */
+/** Both kinds mean that no task of a promoted version served a request. */
 const unserved = ['no-answer', 'over-share'] as const
 const withoutLeader = ['NO_QUORUM', 'NOT_LEADER', 'OUTCOME_UNKNOWN', 'TIMEOUT', 'UNREACHABLE']
 const withoutData = ['transfer-refused', 'transfer-failed', 'engine-failed', 'backup-incomplete'].map(
@@ -308,7 +314,10 @@ function onHostWith(...causes: readonly Outage['cause'][]): Rule['covers'] {
   return ({ hosts, sinceMs }, { outages }) => outages.of(hosts, sinceMs).some(({ cause }) => causes.includes(cause))
 }
 
-/** True if other tasks served on after the fault, until the leader gave them up although it could have known better. */
+/**
+ * Whether healthy tasks kept serving after the fault, until the leader stopped them and kept the task on the failed host. That
+ * counts only if the scale-down came after the fault, or the host was already known to be unresponsive.
+ */
 function wasAvoidable({ sinceMs, untilMs, host, cause }: Outage, sim: PairSimulation): boolean {
   const { records } = sim
   const gapMs = gapSinceMs(sim)
@@ -327,6 +336,7 @@ function lacksAllData({ sinceMs }: Located, { checker, outages }: PairSimulation
   return hosts.length > 0 && hosts.every((host) => outages.of([host], sinceMs - startMs).length > 0)
 }
 
+/** The start of the latest period without a serving task. */
 function gapSinceMs({ outages }: PairSimulation): number {
   return outages.gaps.at(-1)?.sinceMs ?? 0
 }

@@ -1,6 +1,10 @@
-/** The writing methods that no operation plays, by reason. */
+/**
+ * Lists the control API's write methods that the pairwise tests (`npm run pairs`) do not exercise. table.test.ts requires every
+ * write method to be either declared by an operation or listed here.
+ */
 import type { UnaryMethod } from '../../lib/protocol/contract/control.js'
 
+/** The exempt methods, keyed by the reason for their exemption. */
 export const exemptions: Readonly<Record<string, readonly UnaryMethod[]>> = {
   'They change who may call, or who is informed, and no service.': [
     'access.create',

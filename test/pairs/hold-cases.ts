@@ -1,4 +1,7 @@
-/** Plays cases in a process of their own, because tap's hooks on promises and the source maps slow them down. */
+/**
+ * Registers a tap test that runs `npm run pairs` with the given flags, and fails if a case violates an invariant (a promise). The
+ * cases run in a child process, because tap's promise hooks and source maps slow them down.
+ */
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 import { watchPairs } from '../support/failed-cases.js'

@@ -1,6 +1,6 @@
 /**
- * Generates key pairs on the main thread. Virtual time would run on while the thread pool works, so that a call could time out.
- * Import this before `lib/`.
+ * Makes `promisify(generateKeyPair)` run on the main thread in simulations. Otherwise virtual time would advance while the thread
+ * pool works, and a call could time out. Import this before `lib/`.
  */
 import { createPrivateKey, createPublicKey, generateKeyPair, generateKeyPairSync } from 'node:crypto'
 import { promisify } from 'node:util'

@@ -1,4 +1,8 @@
-/** `npm run pairs`. Exits 0 if all promises held, 1 if not, and 2 if the flags are wrong. */
+/**
+ * The entry point of `npm run pairs`, which runs pairs of operations against a simulated cluster and checks invariants
+ * (promises). Failing cases are saved for `--replay`, and with `--minutes` they are minimised first. Exits with 0 if all
+ * invariants held, 1 if not, and 2 for invalid flags.
+ */
 import './instant-keys.js'
 import { appendFileSync, mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -21,7 +25,7 @@ else {
 
 function readOrExit(): PairsArguments {
   try {
-    // npm changes the directory, and says where it was called.
+    // npm changes the working directory, and passes the original one in INIT_CWD.
     return readArguments(process.argv.slice(2), process.env.INIT_CWD ?? '.')
   } catch (error) {
     console.error(`${messageOf(error)}\n${usage}`)

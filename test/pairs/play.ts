@@ -1,4 +1,8 @@
-/** Plays one case in virtual time. The same case always gives the same story. */
+/**
+ * Runs one case of the pairwise tests on a simulated cluster, in virtual time. A case is a list of groups of overlapping steps,
+ * and the service must settle after each group. Checkers verify invariants throughout, and the same case always gives the same
+ * result.
+ */
 import { seededRandom } from '../../lib/base/random.js'
 import { checkSkippedPlans } from '../control/orchestrator/rollout/skipped-plans.js'
 import { clusterKeys, found } from '../drill/simulated/founding.js'
@@ -16,14 +20,16 @@ import { isGood, versionOf } from './simulation/shapes.js'
 import { PairSimulation } from './simulation/simulation.js'
 
 export interface Played {
+  /** The event log. */
   readonly story: readonly string[]
+  /** The violation that failed the case, if any. */
   readonly broken: Anomaly | undefined
-  /** The exceptions that applied. */
+  /** The exception rules that tolerated a violation. */
   readonly met: readonly Rule[]
   readonly rejections: readonly ExpectedRejection[]
 }
 
-/** An operation goes on after this time, because the operation within it may be waiting for its end. */
+/** The longest that an operation waits for the one that overlaps it, which may itself be waiting for the outer operation to end. */
 const holdMs = 20_000
 /** In a case with a seed, an inner step begins up to this much later, and so meets the later phases of the outer step. */
 const seededLagMs = 4_000
@@ -93,7 +99,7 @@ async function finish(sim: PairSimulation, { service, waitsFor }: Settled): Prom
   await finish(sim, await playToRest(sim, async () => await (await again()).ended))
 }
 
-/** Plays each step during the step before it. Visitors come during the last step. */
+/** Runs each step during the step before it, and sends a burst of requests during the innermost step. */
 async function playWithin(sim: PairSimulation, [name, ...inner]: readonly StepName[], lagMsMax: number): Promise<void> {
   if (name === undefined) return await sim.visitors.sendGroup()
   sim.record(`STEP ${name}`)

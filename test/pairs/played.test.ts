@@ -1,3 +1,8 @@
+/**
+ * Runs a fixed sample of the pairwise tests (`npm run pairs`) and their regression cases on a simulated cluster. Messages are
+ * scrambled, to catch code that depends on their wording. Two cases run twice, to check that their event log (the story) is
+ * deterministic.
+ */
 import { fileURLToPath } from 'node:url'
 import { formatCase } from './case.js'
 import { allPairs, mixed } from './draw.js'
@@ -9,7 +14,7 @@ const repeated = 'named-volume: busy-worker + crash-leader + deploy; move'
 const withKeys = 'start-first: rename'
 const cases = [repeated, repeated, withKeys, withKeys, ...sample].join('\n')
 
-// One process plays all, because its first cases are the slowest.
+// All cases share one process, because the first cases in a process are the slowest.
 holdCases(
   'a fixed sample, and the cases that once failed, with scrambled messages',
   ['--story', '--case', cases, '--replay', onceFailed],

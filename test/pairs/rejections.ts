@@ -1,4 +1,8 @@
-/** The errors that are the right response to a command, by reason code. Any other error is an anomaly. */
+/**
+ * Lists the errors that the pairwise tests accept as the correct response to a command, and the circumstances in which each is
+ * correct. Any other error is reported as a violation. The `ledger` holds what the operator has requested, and `records` the
+ * leader's state.
+ */
 import { isSkeinError, type SkeinError } from '../../lib/base/errors.js'
 import { hasEnded } from '../../lib/model/tasks/rollout.js'
 import type { Service } from '../../lib/protocol/contract/service-state.js'
@@ -9,13 +13,13 @@ import type { PairSimulation } from './simulation/simulation.js'
 export interface Attempt {
   readonly label: string
   readonly sinceMs: number
-  /** The service before the command. Absent for the calls of `insist`. */
+  /** The service before the command. Absent for the calls that `Operator.insist` retries. */
   readonly before?: Service
-  /** The version that the command rolls out, or else finds. */
+  /** The version that the command rolls out, or else the service's current version. */
   readonly version?: string | undefined
   /** The host that the command names. */
   readonly target?: string | undefined
-  /** The start of the names of the services that the command is about. Default: the case's own service. */
+  /** The name prefix of the services that the command affects. Defaults to the service under test. */
   readonly about?: string | undefined
 }
 

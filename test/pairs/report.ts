@@ -1,4 +1,7 @@
-/** Counts the ends of many cases, their expected refusals, and the cases that needed each exception. */
+/**
+ * Builds the summary that `npm run pairs` prints. It counts the cases that passed, failed or hit a known bug, and how many used
+ * each expected rejection and each exception (a rule that tolerates an invariant violation).
+ */
 import { usageLines } from '../support/exceptions.js'
 import { exceptions, type Rule } from './exceptions.js'
 import type { Played } from './play.js'
@@ -24,7 +27,7 @@ export class Report {
   }
 
   *lines(): Generator<string> {
-    // Unused entries say nothing about a single case.
+    // For a single case, omit the entries that it did not use.
     const isVisible = (each: Rule | ExpectedRejection): boolean => this.cases > 1 || this.#uses.has(each)
     if (expectedRejections.some(isVisible)) yield '\nExpected refusals'
     for (const each of expectedRejections.filter(isVisible))

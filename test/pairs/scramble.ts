@@ -1,12 +1,12 @@
 /**
- * Scrambles what skein renders for people: the result of each `describe…` function in `model/reasons`, and the message of each
- * error. Load it with `node --import`. Code that still decides by such text then breaks a promise of the pairs.
+ * A module hook for `node --import` that scrambles skein's human-readable text: the result of each `describe…` function in
+ * `model/reasons`, and every error message. Code that depends on the wording of such text then fails the pairwise tests.
  */
 import assert from 'node:assert/strict'
 import { type LoadHook, register } from 'node:module'
 import { isMainThread } from 'node:worker_threads'
 
-/** Not its own inverse, because one sentence may contain another. */
+/** Scrambling twice must not restore the text, because one message may contain another. */
 function scramble(text: string): string {
   return text.replace(/[a-z]/g, (letter) => String.fromCharCode(letter.charCodeAt(0) + 0x3cf))
 }

@@ -1,7 +1,10 @@
-/** Cuts a failing case down. */
+/**
+ * Minimises a failing case of the pairwise tests. A case is a list of groups of overlapping steps, so it is simplified by
+ * dropping a step or splitting a group.
+ */
 import { type Case, seedOf } from './case.js'
 
-/** A case that still fails, and from which no step and no overlap can be taken. */
+/** Returns a case that still fails, but would pass if any one step or overlap were removed. */
 export async function shrink(failing: Case, fails: (simpler: Case) => Promise<boolean>): Promise<Case> {
   for (const groups of simplerGroups(failing.groups)) {
     const simpler = { ...failing, groups: groups.filter(({ length }) => length > 0), seed: seedOf(failing) }

@@ -1,3 +1,8 @@
+/**
+ * Tests the tooling of the pairwise tests (`npm run pairs`): their coverage of the API, and how cases are generated, sharded,
+ * minimised and parsed. In a case such as `stop-first: a + b; c`, operation b runs during a, and c afterwards. `stop-first` is
+ * the shape, the configuration of the service under test.
+ */
 import t from 'tap'
 import { methodNames, traitsOf } from '../../lib/protocol/contract/control.js'
 import { readArguments } from './arguments.js'
@@ -9,7 +14,7 @@ import { shrink } from './shrink.js'
 
 const chosen = (...flags: string[]): string[] => [...readArguments(flags, '.').cases].map(formatCase)
 
-t.test('each method that writes is an operation or an exemption, and not both', async (t) => {
+t.test('every write method is either covered by an operation or exempt, but not both', async (t) => {
   const played = new Set(Object.values(steps).flatMap(({ methods }) => methods))
   t.strictSame(
     [...played, ...Object.values(exemptions).flat()].sort(),
@@ -21,7 +26,7 @@ t.test('the shards together hold each pair once', async (t) => {
   t.equal([...chosen('--shard', '1/2'), ...chosen('--shard', '2/2')].sort().join(), allPairs().map(formatCase).sort().join())
 })
 
-t.test('a pair is played during and after, in the shapes to which it applies', async (t) => {
+t.test('a pair runs both overlapping and in sequence, in the shapes to which it applies', async (t) => {
   t.strictSame(chosen('--first', 'sleep', '--second', 'move').sort(), ['named-volume: sleep + move', 'named-volume: sleep; move'])
 })
 
@@ -53,7 +58,7 @@ t.test('an unknown operation is rejected with its line', async (t) => {
   )
 })
 
-t.test('a replay file may be UTF-16, but neither empty nor dropped for another', async (t) => {
+t.test('a replay file may be UTF-16, but an empty file and a second --replay are refused', async (t) => {
   const dir = t.testdir({ wide: Buffer.from('\ufeffstop-first: deploy\r\n', 'utf16le'), empty: '# a note\n' })
   t.strictSame(chosen('--replay', `${dir}/wide`), ['stop-first: deploy'])
   t.throws(() => chosen('--replay', `${dir}/empty`), /has no cases/)

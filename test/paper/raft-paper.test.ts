@@ -1,5 +1,10 @@
 /**
- * One test for each behaviour that chapter 3 of the Raft thesis (Ongaro 2014) asks of a server. Sections are those of the thesis.
+ * One test for each behaviour that chapter 3 of the Raft thesis (Ongaro 2014) requires of a server. Section numbers are those of
+ * the thesis.
+ *
+ * `Peer` drives one Raft core: `step(type, from, term)` delivers a message, `take` returns the messages sent, and
+ * `replicate(data, ids)` proposes an entry that those followers acknowledge. `Group` connects several peers. A log is written as
+ * the terms of its entries.
  */
 import t, { type Test } from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
@@ -8,7 +13,7 @@ import { entriesOf, entry, Group, Peer, type PeerStart } from '../raft/core/harn
 
 type Role = 'StateFollower' | 'StateCandidate' | 'StateLeader'
 
-/** A peer of three in a role at a term. */
+/** Server 1 of three, in the given role and term. */
 function inRole(role: Role, term: number): Peer {
   if (role === 'StateFollower') return new Peer(1, { hardState: { term, vote: 0, commit: 0 } })
   const peer = new Peer(1, { hardState: { term: term - 1, vote: 0, commit: 0 } })
@@ -106,7 +111,7 @@ function campaigns(t: Test, role: 'StateFollower' | 'StateCandidate'): void {
 t.test('§3.4: a follower that hears nothing for an election timeout begins an election [FollowerStartElection]', (t) =>
   campaigns(t, 'StateFollower'),
 )
-t.test('§3.4: a candidate whose election comes to nothing begins another [CandidateStartNewElection]', (t) =>
+t.test('§3.4: a candidate whose election times out begins another [CandidateStartNewElection]', (t) =>
   campaigns(t, 'StateCandidate'),
 )
 
@@ -141,7 +146,7 @@ t.test(
   },
 )
 
-t.test('§3.4: a voter gives one vote a term, to the first who asks, again if asked again [FollowerVote]', (t) => {
+t.test('§3.4: a voter grants one vote per term, to the first candidate, and repeats it if asked again [FollowerVote]', (t) => {
   const rows: [vote: number, candidate: number, rejected: boolean][] = [
     [0, 2, false],
     [0, 3, false],

@@ -1,5 +1,9 @@
 /**
- * What the papers claim, as tests: SWIM (Das, Gupta, Motivala, DSN 2002) and Lifeguard (Dadgar, Phillips, Currey, arXiv 1707.00788).
+ * Tests the failure detector against the claims of SWIM (Das, Gupta, Motivala, DSN 2002) and Lifeguard (Dadgar, Phillips, Currey,
+ * arXiv 1707.00788).
+ *
+ * `IsolatedMember(n)` runs only member 1 of a group of n. Its `receive` and `pass` (advance time) return the packets that it
+ * sent.
  */
 import t from 'tap'
 import type { NodeId } from '../../lib/base/ids.js'
@@ -109,7 +113,7 @@ t.test('SWIM §4.2: dead is final for an incarnation, and only the member itself
   t.equal(one.core.member(nodeId(3))?.state, 'dead')
 })
 
-t.test('SWIM §4.2: a member that hears it is suspected raises its incarnation and says so', async (t) => {
+t.test('SWIM §4.2: a suspected member refutes the suspicion with a higher incarnation', async (t) => {
   const one = new Lonely(6)
   const accusations = [{ by: nodeId(4), saw: 'silent' }] as const
   const sent = one.receive(2, { type: 'gossip' }, [{ ...alive(1), state: 'suspect', accusations, profile: undefined }])
@@ -121,7 +125,7 @@ t.test('SWIM §4.2: a member that hears it is suspected raises its incarnation a
   )
 })
 
-t.test('Lifeguard §IV-A: probes that fail make a member slower and more patient, probes that succeed less', async (t) => {
+t.test('Lifeguard §IV-A: failed probes raise a member’s health score and slow its probing', async (t) => {
   const one = new Lonely(10)
   one.pass(5000)
   const score = one.core.healthScore

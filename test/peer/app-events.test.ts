@@ -1,3 +1,7 @@
+/**
+ * Tests how a peer delivers events and log lines to the app that embeds it. An exception in the app's listener or logger must
+ * become a process warning instead of reaching the peer.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { safeLogger } from '../../lib/base/loggers.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests `OwnCaller`, which routes the API calls of the app that embeds a peer. They go to the peer's own manager if it has one
+ * that is not cut off, and otherwise through `relay` to another manager.
+ */
 import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
 import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
@@ -52,11 +56,12 @@ t.test('a watch resumes when its peer is promoted, cut off and demoted', async (
   t.equal(clock.pending, 0)
 })
 
-t.test('a call that its peer began as a manager ends as it would over a link', async (t) => {
+t.test('a call that the local manager fails to finish is retried or reported like a remote call', async (t) => {
   const stopped = new SkeinError('ERR_SKEIN_STOPPED', 'made for this test', { what: 'peer' })
   const left = new SkeinError('ERR_SKEIN_LINK_LOST', 'made for this test', { node: 'm1' })
   const rejected = new SkeinError('ERR_SKEIN_NO_QUORUM', 'made for this test', { voters: 3, reachable: 1 })
   const head = { requestId: 'r-1', deadlineMs: 1_000 }
+  // Returns the result or error code, and the number of attempts.
   const outcome = async (first: SkeinError, then: SkeinError | number, isStopping = false): Promise<unknown> => {
     const requests: string[] = []
     const respondingWith = (response: unknown): ControlCaller =>

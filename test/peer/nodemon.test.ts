@@ -1,3 +1,7 @@
+/**
+ * Tests the warning that a peer gives when nodemon watches its data directory, where the peer's own writes would restart the app.
+ * `settings` is nodemon's configuration.
+ */
 import t from 'tap'
 import { nodemonWarning } from '../../lib/peer/directory/nodemon.js'
 

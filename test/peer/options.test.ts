@@ -1,3 +1,4 @@
+/** Tests the defaults and the validation of the options of `createPeer`. */
 import { existsSync } from 'node:fs'
 import { inspect } from 'node:util'
 import t from 'tap'
@@ -9,7 +10,7 @@ import { inlineDriver } from '../../lib/runtime/drivers/index.js'
 
 const resolve = (options: unknown) => resolvePeerOptions(options as PeerOptions, 'my host', seededRandom(1))
 
-t.test('nothing given: every default, and a name from the host', async (t) => {
+t.test('empty options give the defaults, and a node name derived from the host name', async (t) => {
   const { name, drivers, ...rest } = resolve({})
   t.match(name, /^my-host-[0-9a-z]{4}$/)
   t.same(
@@ -19,6 +20,7 @@ t.test('nothing given: every default, and a name from the host', async (t) => {
   t.match(rest, { tickMs: 100, electionTicks: 10, availability: 'active', labels: {}, dir: undefined, join: undefined })
 })
 
+/** Columns: a description, the option that the error must name, and the options passed. */
 const rejected: readonly [string, string, unknown][] = [
   ['an unknown option', 'nmae', { nmae: 'x' }],
   ['an empty directory', 'dir', { dir: '' }],
@@ -65,7 +67,7 @@ t.test('any host name yields a valid node name', async (t) => {
   }
 })
 
-t.test('a passphrase function that returns nothing is refused, so that keys are not left unsealed', async (t) => {
+t.test('a passphrase function that returns nothing is refused, so that keys are not left unencrypted', async (t) => {
   const dir = t.testdir()
   for (const input of [undefined, '', 20240131]) {
     const passphrase = async () => input as string
@@ -78,7 +80,7 @@ t.test('a passphrase function that returns nothing is refused, so that keys are 
   t.notOk(existsSync(`${dir}/keys.json`))
 })
 
-t.test('a function that gives no join string founds no cluster by accident; a peer that comes back needs none', async (t) => {
+t.test('a join function that returns nothing is refused instead of bootstrapping a cluster, unless the peer is restarting', async (t) => {
   const { signal } = new AbortController()
   const empty = (async () => undefined) as unknown as () => Promise<string>
   await t.rejects(resolveJoinOption(empty, false, signal), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'join' } })

@@ -1,3 +1,4 @@
+/** Tests `PeerLifecycle`, which starts the components (parts) of a peer in order and stops them in reverse order. */
 import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
 import { PeerLifecycle, type PeerPart } from '../../lib/peer/parts.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests that `RoleChange`, which promotes a worker or demotes a manager, survives a crash at any disk write. A role change
+ * arrives as a renewed certificate. A manager must never run under a Raft id whose log was deleted, because it would have
+ * forgotten its votes.
+ */
 import t from 'tap'
 import type { NodeRole } from '../../lib/model/nodes/node.js'
 import type { StoredIdentity } from '../../lib/peer/directory/state-dir.js'
@@ -14,6 +19,7 @@ interface RoleResponse {
 /** A fake peer directory, with the history of the processes that used it. */
 class Disk {
   identity: RoleResponse
+  /** The role in the stored certificate. */
   keys: NodeRole
   /** The raft id whose log is on disk. */
   log: number | undefined

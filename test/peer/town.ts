@@ -1,4 +1,7 @@
-/** Runs the membership of several peers over in-memory links and datagrams, in virtual time. */
+/**
+ * A harness that runs the SWIM failure detector (`PeerMembership`) of several peers in virtual time, with in-memory connections
+ * (links) and UDP datagrams.
+ */
 import { makeId } from '../../lib/base/ids.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { seededRandom } from '../../lib/base/random.js'
@@ -16,6 +19,7 @@ export interface Resident {
   readonly node: string
   readonly role: 'manager' | 'worker'
   readonly pool: LinkPool
+  /** The peer's encrypted datagram channel, if datagrams are on. */
   readonly lane: DatagramLane | undefined
   readonly membership: PeerMembership
   readonly warnings: string[]
@@ -26,6 +30,7 @@ export interface Resident {
 export interface ResidentOptions {
   readonly role?: 'manager' | 'worker'
   readonly datagrams?: 'on' | 'off'
+  /** The file in which the peer saves its member list. */
   readonly file?: string
   readonly node?: string
   readonly epoch?: number
@@ -50,6 +55,7 @@ export class Town {
   readonly clock: ManualClock
   readonly switchboard: MemoryNetwork
   readonly datagrams: MemoryDatagrams
+  /** The running peers. */
   readonly residents: Resident[] = []
   /** Hosts from and to which no datagram passes. */
   readonly filtered = new Set<string>()
@@ -114,6 +120,7 @@ export class Town {
     return all.every(({ membership }) => all.every(({ node }) => membership.member(node)?.state === 'alive'))
   }
 
+  /** Adds `count` peers, and waits until all see each other as alive. */
   async form(count: number, overrides: ResidentOptions = {}): Promise<void> {
     for (let number = 0; number < count; number++) await this.add(overrides)
     await this.until(() => this.isOne(), 20_000)
@@ -176,6 +183,7 @@ export class Town {
     )
   }
 
+  /** Simulates the TCP test connection that the failure detector opens to an unresponsive peer. */
   #triage(name: string, credentials: Parameters<ReturnType<MemoryNetwork['host']>['dial']>[1]): TcpTriage {
     return async (address, timeoutMs) => {
       const giveUp = new AbortController()

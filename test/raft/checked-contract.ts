@@ -1,4 +1,7 @@
-/** The contract with every invariant checked after every step. */
+/**
+ * The adapter of contract.ts, through which etcd's test scripts drive the Raft core, but with a node that checks its invariants
+ * after every step.
+ */
 
 import type { RaftOptions } from '../../lib/raft/core/index.js'
 import { CheckedNode } from './core/harness.js'

@@ -1,3 +1,7 @@
+/**
+ * Runs etcd/raft's interaction scripts against skein's Raft core through two adapter modules, the second of which also checks
+ * invariants. The scripts are kept outside this repository, and the test is skipped without them.
+ */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'

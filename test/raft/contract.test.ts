@@ -1,9 +1,10 @@
-// Tests the adapter API that external scripts and test tables use.
+// Tests the adapter that exposes the Raft core under the names that etcd's test scripts and tables use. `Changer` computes the
+// next membership configuration, and `setTrk` makes a `Tracker` adopt it.
 import fc from 'fast-check'
 import t from 'tap'
 import { Changer, Joint, setTrk, Tracker } from './contract.js'
 
-/** `v1 l2 r3` as changes. */
+/** Parses membership changes. `v1 l2 r3` makes 1 a voter, makes 2 a learner and removes 3. */
 function changes(text: string) {
   return text
     .split(' ')
@@ -11,6 +12,7 @@ function changes(text: string) {
     .map((word) => ({ type: word[0] as 'v' | 'l' | 'r' | 'u', nodeId: Number(word.slice(1)) }))
 }
 
+/** Formats `voters|outgoing voters|learners|future learners`, then each member as `id@nextIndex`, with `l` for a learner. */
 function show({ config, progress }: Tracker): string {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = config
   const members = [...progress.values()].map(({ id, next, isLearner }) => `${id}@${next}${isLearner ? 'l' : ''}`)

@@ -1,6 +1,4 @@
-/**
- * The core under the names that etcd's interaction scripts and unit tables are run against. Names only, no protocol logic.
- */
+/** Exposes the Raft core under the names that etcd's interaction scripts and test tables expect. It adds no protocol logic. */
 import {
   type ConfChangeSingle,
   type ConfState,
@@ -51,7 +49,7 @@ export class Tracker extends MemberTracker {
     super({ maxMessages, maxBytes: maxBytes === 0 ? Number.POSITIVE_INFINITY : maxBytes })
   }
 
-  /** `conf` under the name tables know. */
+  /** An alias of `conf` for the test tables. */
   get config(): ConfState {
     return this.conf
   }
@@ -62,7 +60,7 @@ export class Tracker extends MemberTracker {
   }
 }
 
-/** The three kinds of change; each gives the next configuration and changes nothing, or throws. */
+/** Computes membership changes. Each method returns the next configuration without adopting it, or throws. */
 export class Changer {
   readonly tracker: MemberTracker
   /** The index at which new members are first probed. The test tables increment it. */
@@ -85,7 +83,7 @@ export class Changer {
   }
 }
 
-/** Puts a changed configuration into force, in a tracker or in that of a changer; members new to it are probed at `lastIndex`. */
+/** Makes a tracker, or a changer's tracker, adopt a configuration. New members are first probed at `lastIndex`. */
 export function setTrk(of: MemberTracker | Changer, conf: ConfState, lastIndex?: number): void {
   if (of instanceof Changer) of.tracker.adopt(conf, lastIndex ?? of.lastIndex)
   else of.adopt(conf, lastIndex ?? 0)

@@ -1,4 +1,7 @@
-/** One peer as a process of its own, for tests that stop it: frames and requests travel over the channel to the parent. */
+/**
+ * A Raft peer with lease reads that runs as a child process, so that tests can suspend or stall it. Raft frames and the test's
+ * requests pass over the IPC channel to the parent. The arguments are its id, all ids, and the clock to use.
+ */
 import type { Clock } from '../../lib/base/clock.js'
 import { SkeinError } from '../../lib/base/errors.js'
 import { systemClock } from '../../lib/base/system.js'

@@ -1,4 +1,10 @@
-/** Lease reads of real processes that are stopped, or busy, while others elect and write. */
+/**
+ * Tests lease reads, which a Raft leader serves without contacting a quorum while its followers have promised not to vote. They
+ * must not be stale after the leader was suspended or blocked.
+ *
+ * `Processes` runs three peers as child processes that replicate a sum, and `leased` reads until the lease is used. The `honest`
+ * clock is the system's, and the `dreaming` clock stops with its process. `Group` runs peers in this process.
+ */
 import t, { type Test } from 'tap'
 import { ids, Processes } from './processes.js'
 import { Group } from './raft-group.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests that a Raft peer stops when it finds that it has lost entries that it had acknowledged. `Group` runs peers in this
+ * process, with a state machine that sums the numbers of `add` commands.
+ */
 import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,7 +14,7 @@ async function freshDir(t: Test): Promise<string> {
   return dir
 }
 
-/** Three peers with directories; the leader, and a follower that is stopped with a copy of its directory from before the last write. */
+/** Starts three peers on disk, then stops the follower `id`. `copy` is a copy of its directory from before the last five writes. */
 async function withOldCopy(t: Test) {
   const peers = new Group()
   t.teardown(() => peers.end())
@@ -37,14 +41,14 @@ async function endsAsForgetful(t: Test, { raft }: Member): Promise<void> {
   await t.rejects(raft.apply({ add: 1 }), { code: 'ERR_SKEIN_CORRUPT' }, 'and takes no part any more')
 }
 
-t.test('a peer that was put back to an older copy of its directory ends, and says what to do', async (t) => {
+t.test('a peer restored from an older copy of its directory stops, and the error gives the remedy', async (t) => {
   const { peers, leader, id, copy } = await withOldCopy(t)
   const restored = await peers.start(id, { dir: copy })
   await endsAsForgetful(t, restored)
   t.equal(await leader.raft.apply({ add: 1 }), 7, 'the others go on')
 })
 
-t.test('a raft id that comes back with an empty directory ends: it could vote twice', async (t) => {
+t.test('a peer that reuses its raft id with an empty directory stops, because it could vote twice', async (t) => {
   const { peers, leader, id } = await withOldCopy(t)
   const empty = await peers.start(id, { dir: await freshDir(t) })
   await endsAsForgetful(t, empty)

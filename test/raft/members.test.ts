@@ -1,3 +1,7 @@
+/**
+ * Tests `planMember`, with which a Raft leader refuses membership changes that would endanger the quorum. It returns a change
+ * that makes a voter (`v`) or a learner (`l`), or removes a member (`r`).
+ */
 import t from 'tap'
 import { type MembersView, planMember } from '../../lib/raft/members.js'
 

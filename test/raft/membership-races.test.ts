@@ -1,4 +1,9 @@
-/** Races of membership known from the field, with whole peers. Those of the core: core/membership-races.test.ts. */
+/**
+ * Tests known races of membership changes with complete Raft peers. core/membership-races.test.ts does so for the core alone.
+ *
+ * `Group` runs peers in this process, with a state machine that sums the numbers of `add` commands. `found(...ids)` bootstraps a
+ * cluster and returns its leader, and `cut` disconnects a peer until `heal`.
+ */
 import t, { type Test } from 'tap'
 import { Group } from './raft-group.js'
 
@@ -8,7 +13,7 @@ function group(t: Test): Group {
   return made
 }
 
-t.test('of two peers the leader is demoted: the other one leads on, alone', async (t) => {
+t.test('when the leader of two peers is demoted, the other leads alone', async (t) => {
   const peers = group(t)
   const leader = await peers.found(1, 2)
   const other = peers.member(3 - leader.raft.id)
@@ -20,7 +25,7 @@ t.test('of two peers the leader is demoted: the other one leads on, alone', asyn
   t.equal(await leader.raft.read(() => leader.machine.sum), 2, 'and the demoted one follows')
 })
 
-t.test('of two peers the leader is removed while the other one is dead: refused, for nobody would be left', async (t) => {
+t.test('the leader of two peers cannot be removed or demoted while the other is dead', async (t) => {
   const peers = group(t)
   const { raft } = await peers.found(1, 2)
   const other = 3 - raft.id

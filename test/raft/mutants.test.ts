@@ -1,3 +1,7 @@
+/**
+ * Runs a short mutation test of Raft through scripts/mutants.mjs. A mutant is the code with one deliberate bug. A layer is a
+ * group of tests, and it kills a mutant if one of its tests fails.
+ */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -11,7 +15,7 @@ interface Report {
   readonly mutants: readonly { readonly name: string; readonly safety: boolean; readonly killedBy: readonly string[] }[]
 }
 
-// The other mutants, and which layers notice each: `npm run mutants`.
+// `npm run mutants` also runs the other mutants, and shows which layers detect each.
 t.test('a core that breaks one of twelve safety rules fails a test', { timeout: 120_000 }, (t) => {
   const { status, stdout, stderr } = run('--short', '--stop-at-kill', '--layers', 'paper,core,sim', '--seeds', '20')
   t.equal(status, 0, stderr)
@@ -44,7 +48,7 @@ t.test('a safety mutant that no layer notices is named, and the exit code says s
   t.end()
 })
 
-t.test('arguments that mean nothing are refused, each with its name', (t) => {
+t.test('invalid arguments are refused by name', (t) => {
   for (const [args, named] of [
     [['--layers', 'paper,moon'], /--layers: .* got moon/],
     [['--jobs', '0'], /--jobs: expected a whole number from 1, got 0/],

@@ -25,6 +25,7 @@ export class Processes {
   readonly #cut = new Set<number>()
   #requests = 0
 
+  /** `honest` selects the system clock. `dreaming` selects a clock that stops while its process is suspended. */
   constructor(t: Test, clockName: 'honest' | 'dreaming') {
     for (const id of ids) {
       const child = fork(program, [String(id), ids.join(), clockName])

@@ -1,10 +1,11 @@
+/** Runs complete Raft peers in one process and in real time, for tests of the public `Raft` class. */
 import { deferred } from '../../lib/base/async/deferred.js'
 import { Raft, type RaftId, type RaftPeerOptions, type RaftTransport, type StateMachine } from '../../lib/raft/index.js'
 import { isSettled } from './settled.js'
 
 export type TestCommand = { readonly add: number } | { readonly boom: string }
 
-/** A sum, and how often it was asked to change. */
+/** A state machine that sums numbers and counts the calls of `apply`. */
 export class SumMachine implements StateMachine<TestCommand, number> {
   sum = 0
   calls = 0
@@ -35,7 +36,7 @@ export interface Member {
   readonly machine: SumMachine
 }
 
-/** Peers in one process; frames travel by function calls that can be cut. */
+/** Peers that exchange frames through function calls. `cut` disconnects a peer until `heal`. */
 export class Group {
   readonly #members = new Map<RaftId, Member>()
   readonly #cut = new Set<RaftId>()
@@ -68,6 +69,7 @@ export class Group {
     return member
   }
 
+  /** Bootstraps a cluster with these voters, and resolves with its leader. */
   async found(...ids: readonly RaftId[]): Promise<Member> {
     for (const id of ids) await this.start(id, { bootstrap: ids })
     return this.leader()
@@ -106,7 +108,7 @@ export class Group {
     for (const { raft } of this.members) await raft.stop()
   }
 
-  /** Resolves once `claim` holds. Checks after every frame and event. */
+  /** Resolves once `condition` holds. Checks after every frame and event. */
   until(claim: () => boolean): Promise<void> {
     const { promise, resolve } = deferred()
     const check = (): void => {

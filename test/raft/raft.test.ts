@@ -1,3 +1,8 @@
+/**
+ * Tests the public `Raft` class: writes, reads, restarts and membership changes. `Group` runs peers in this process, with a state
+ * machine that sums the numbers of `add` commands. `found(...ids)` bootstraps a cluster and returns its leader, and `cut`
+ * disconnects a peer.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +20,7 @@ function others(group: Group, { raft }: Member): readonly Member[] {
   return group.members.filter((member) => member.raft.id !== raft.id)
 }
 
-t.test('apply answers with what the machine returned, and every peer comes to the same state', async (t) => {
+t.test('apply resolves with the state machine’s result, and every peer reaches the same state', async (t) => {
   const peers = group(t)
   const leader = await peers.found(1, 2, 3)
   t.equal(await leader.raft.apply({ add: 2 }), 2)
@@ -150,7 +155,7 @@ t.test('a removed id stays refused across leader changes and restarts', async (t
   t.same((await newcomer.addLearner(10)).learners, [10])
 })
 
-t.test('a change that would lose the quorum is refused; the dead one may go', async (t) => {
+t.test('a change that would lose the quorum is refused, but a dead voter can be removed', async (t) => {
   const peers = group(t)
   const { raft } = await peers.found(1, 2, 3)
   const [dead, live] = raft.status().conf.voters.filter((id) => id !== raft.id) as [RaftId, RaftId]

@@ -1,3 +1,7 @@
+/**
+ * Checks lib/raft/README.md against the code: its example, and its table that maps sections of the Raft thesis to files and
+ * tests.
+ */
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +12,7 @@ import ts from 'typescript'
 const here = fileURLToPath(new URL('.', import.meta.url))
 const root = join(here, '../../..')
 
-t.test('every file and every name in the table of the thesis is there', (t) => {
+t.test('every file and identifier in the thesis table exists', (t) => {
   const readme = readFileSync(join(root, 'lib/raft/README.md'), 'utf8')
   const [, table = ''] = /^## Where the thesis is\n([\s\S]*?)\n\n[^|\n]*\n\n```/m.exec(readme) ?? []
   const rows = [...table.matchAll(/^\| (§[^|]+) \|[^|]*\| ([^|]+) \| ([^|]+) \|$/gm)]
@@ -30,7 +34,7 @@ t.test('every file and every name in the table of the thesis is there', (t) => {
   t.end()
 })
 
-t.test('the example of the raft README compiles strictly and says what it should', { timeout: 60_000 }, async (t) => {
+t.test('the example in the raft README compiles strictly and prints the expected output', { timeout: 60_000 }, async (t) => {
   const readme = readFileSync(join(root, 'lib/raft/README.md'), 'utf8')
   const [, example] = /^```ts\n([\s\S]*?)^```$/m.exec(readme) ?? []
   t.ok(example?.includes("from 'skein/raft'"), 'there is one')

@@ -1,3 +1,9 @@
+/**
+ * Tests recovery from the permanent loss of a Raft quorum. `recoverRaft` appends entries to a stopped peer's log that make it the
+ * only member, and `planRecovery` previews them. A change makes a voter (`v`) or a learner (`l`), or removes a member (`r`).
+ *
+ * `Group` runs peers in this process, with a state machine that sums the numbers of `add` commands.
+ */
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +21,9 @@ async function freshDir(t: Test): Promise<string> {
   return dir
 }
 
-/** A log of raft id 1 with these changes of members (index 1 and on, term 2), committed up to `commit`. */
+/**
+ * Writes a log for raft id 1 and returns its directory. The changes are entries of term 2 from index 1, committed up to `commit`.
+ */
 async function logOf(t: Test, changes: readonly ConfChange[], commit: number, more: readonly WalBatch[] = []): Promise<string> {
   const dir = await freshDir(t)
   const { disk } = await RaftDisk.open({ dir, clusterId: 'sums', nodeId: 1 })
@@ -51,7 +59,7 @@ t.test('one of three voters goes on alone with all it had, and others may be add
   t.same(alone.status().conf, { voters: [3], votersOutgoing: [], learners: [4], learnersNext: [], autoLeave: false })
 })
 
-t.test('entries that were not known to be committed become so, and are named; a plan changes nothing', async (t) => {
+t.test('recovery commits the uncommitted entries; a plan reports them and changes nothing', async (t) => {
   const tail = { type: 'EntryNormal' as const, term: 2, index: 4, data: Buffer.from('maybe') }
   const dir = await logOf(t, three, 3, [{ entries: [tail] }])
   const [name] = await readdir(join(dir, 'log'))

@@ -1,4 +1,8 @@
-/** A snapshot holds the state of its index, whichever form the machine gives it. */
+/**
+ * Tests that a Raft snapshot holds the state at its index, however the state machine returns its chunks. `snapshotForms` wraps a
+ * function in each supported form of `snapshot()`. `Group` runs peers in this process with a state machine that sums numbers, and
+ * `found` bootstraps them and returns the leader.
+ */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'

@@ -1,4 +1,7 @@
-/** A follower whose event loop stands still, or whose process is stopped, while its leader lives. */
+/**
+ * Tests that a Raft follower causes no election after its event loop was blocked or its process suspended. `Processes` runs three
+ * peers as child processes that replicate a sum. `honest` selects the system clock.
+ */
 import t from 'tap'
 import { ids, Processes } from './processes.js'
 
@@ -10,7 +13,7 @@ for (const how of ['busy', 'stopped'] as const) {
     const before = await processes.request(sleeper, { type: 'read', consistency: 'linearizable', deadlineMs: 20_000 })
     if (how === 'busy') processes.send(sleeper, { type: 'stall', stallMs: 5_000 })
     else processes.signal(sleeper, 'SIGSTOP')
-    // Half a second is an election timeout here. The others go on meanwhile, one write after the other.
+    // The election timeout is half a second. The other two peers keep committing writes during the stall.
     const until = performance.now() + 5_000
     let sum = 0
     while (performance.now() < until) sum = (await processes.request(leader.id, { type: 'add', add: 1 })).value ?? 0

@@ -1,3 +1,10 @@
+/**
+ * Tests address allocation on routed networks, where each task has its own IP address and nodes are connected by WireGuard. A
+ * subnet is split into blocks, each owned by one node.
+ *
+ * `BenchCluster` simulates a cluster, and `plan()` runs the leader's planners. `report` submits a node's network status, which by
+ * default confirms that it has applied its latest routing plan.
+ */
 import t from 'tap'
 import { routedPlanOf } from '../../lib/control/dispatcher/routed-plans.js'
 import { chooseSubnets } from '../../lib/control/manager/api/routed-networks.js'
@@ -9,7 +16,7 @@ import { placementBlocker, summaryOf } from '../../lib/scheduler/index.js'
 import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 import { createRouted, engineNode, onNetwork, report } from './support.js'
 
-/** The subnet has three blocks of eight addresses. */
+/** A cluster of `count` nodes with the routed network `net`, whose subnet has three blocks of eight addresses. */
 function small(count: number) {
   const cluster = new BenchCluster({ level: 9 })
   const nodes = cluster.nodes(count, engineNode)

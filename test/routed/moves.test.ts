@@ -1,3 +1,8 @@
+/**
+ * Tests the warnings of a deploy that moves a service onto or off a routed network, one on which containers reach each other
+ * directly across nodes. A stopped service gets no warning. Each case lists the networks before and after, of which only `routed`
+ * is routed.
+ */
 import t from 'tap'
 import { moveWarnings } from '../../lib/features/stacks/routing/moves.js'
 import type { Stack } from '../../lib/model/stacks/loaded-stack.js'

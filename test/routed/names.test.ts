@@ -1,3 +1,7 @@
+/**
+ * Tests DNS on routed networks, where each task has its own IP address that other nodes can reach. A virtual address leads to the
+ * node's proxy instead. In the cases, "members" are tasks of the queried service, and a slot is one replica, such as `db-2`.
+ */
 import dns from 'dns-packet'
 import t from 'tap'
 import { toDocker, toSkein } from '../../lib/frontends/docker-api/service-spec/translate.js'
@@ -11,7 +15,10 @@ import { RoutedNames } from '../../lib/runtime/ingress/proxy/names/routed-names.
 const [db, app] = ['db0000000000', 'app000000000']
 type TaskShape = Partial<CatalogTask> & { slot?: number; hostname?: string; isHeld?: true }
 
-/** The task at index N has the address 10.1.0.N+1. */
+/**
+ * Resolves `name` for a task of the service `from`. `shapes` describes the tasks of `db`, where index N has the address
+ * 10.1.0.N+1. Returns the answer without the prefix `10.1.0.`, or undefined if the query would be forwarded.
+ */
 function query(name: string, from: string, shapes: readonly TaskShape[], service: Partial<CatalogService> = {}, isRouted = true) {
   const common = { networks: [{ id: 'net', name: 'shop_net' }], ports: [], stack: 'shop' }
   const services = [
@@ -78,7 +85,7 @@ const cases: readonly (readonly [what: string, question: Parameters<typeof query
   ['and others do not', ['db-1', app, [starting], {}, false], ''],
 ]
 
-t.test('the table of answers', async (t) => {
+t.test('each name resolves to the expected answer', async (t) => {
   for (const [what, question, expected] of cases) t.equal(query(...question), expected, what)
 })
 

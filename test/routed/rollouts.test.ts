@@ -1,3 +1,11 @@
+/**
+ * Tests that a rollout waits, rather than blaming the new version, while its nodes cannot reach each other on a routed
+ * (WireGuard) network.
+ *
+ * `RolloutSimulation` runs the service `web` on simulated nodes, and `run(ms)` lets time pass, by default 10 minutes. The command
+ * `crashes` fails after 3 s, and `hangs` never gets healthy. `report` submits a node's network status, which is healthy by
+ * default.
+ */
 import t from 'tap'
 import { presentService } from '../../lib/control/manager/api/present/present.js'
 import { isProven } from '../../lib/model/tasks/rollout.js'
@@ -5,7 +13,7 @@ import { routedMetrics } from '../../lib/peer/status/cluster-metrics.js'
 import { RolloutSimulation } from '../control/orchestrator/rollout/simulation.js'
 import { createRouted, engineNode, onNetwork, report } from './support.js'
 
-/** Four replicas of `v2` run on two nodes that no longer hear each other. */
+/** Four replicas of `v2` run on two nodes that can no longer reach each other. */
 function blocked(order: 'stop-first' | 'start-first') {
   const sim = new RolloutSimulation(
     { replicas: 4, task: { image: 'app' }, update: { order } },
@@ -50,7 +58,7 @@ t.test('the monitor period begins again after a repair', async (t) => {
   t.equal(sim.run().rollout.phase, 'completed')
 })
 
-t.test('the metrics name a pair until it can meet', async (t) => {
+t.test('the metrics list a pair of nodes until they can reach each other', async (t) => {
   const { sim, unblock } = blocked('stop-first')
   const series = () => routedMetrics(sim.tables).skein_network_unreachable
   t.same(series(), [{ labels: { network: 'net', node: 'n1', other_node: 'n2' }, value: 1 }])
@@ -58,7 +66,7 @@ t.test('the metrics name a pair until it can meet', async (t) => {
   t.same(series(), [])
 })
 
-t.test('a node that is down is no broken tunnel', async (t) => {
+t.test('a node that is down does not count as a broken tunnel', async (t) => {
   const { sim, other } = blocked('stop-first')
   const problem = () => presentService(sim.tables, sim.web).networkProblem
   t.match(problem(), 'routed network net')

@@ -1,6 +1,8 @@
 /**
- * Nodes fall behind, are partitioned and are removed, while services scale and crash on subnets that are too small. Each node acts on
- * the last plan and tasks that it has received.
+ * A seeded simulation of address allocation on routed networks, where each task has its own IP address from a block that its node
+ * owns. Nodes fall behind, are partitioned and are removed, while services scale and crash on subnets that are too small. Each
+ * node acts on the last routing plan and tasks that it has received. `BenchCluster` supplies the leader's real tables and
+ * planners.
  */
 import assert from 'node:assert/strict'
 import t from 'tap'
@@ -48,7 +50,7 @@ class Simulation extends BenchCluster {
       () => this.scale(this.#pick([0, 1, 2]), this.#pick([0, 0, 1, 3, 12])),
       () => this.scale(this.#pick([0, 1]), 0),
       () => this.nodeState(node, 'down'),
-      // The container runs on, as it does when its engine is away.
+      // The task fails but its container keeps running, as happens when the Docker engine is unreachable.
       () => task && this.observe(task, 'failed'),
       () => this.#random() < 0.2 && this.#replace(node),
     ]
@@ -62,6 +64,7 @@ class Simulation extends BenchCluster {
     this.update(`s${at}`.padEnd(12, '0'), { ...onNetwork(...this.services[at]!), replicas })
   }
 
+  /** Lets a node receive its plan and tasks, start containers and report. It stops unwanted containers only if `stops` is set. */
   sync(node: string, { stops }: { stops: boolean }): void {
     const host = this.hosts.get(node)!
     this.nodeState(node, 'ready')

@@ -1,8 +1,12 @@
-/** Routed networks on real tables and planners, with nodes that a test plays by hand. */
+/**
+ * Helpers for tests of routed networks, where each task has its own IP address and nodes are connected by WireGuard. They act on
+ * a `BenchCluster`, which has real tables and planners, but whose nodes the test simulates.
+ */
 import { routedPlanOf } from '../../lib/control/dispatcher/routed-plans.js'
 import type { RoutedReport } from '../../lib/model/routed/plan.js'
 import type { BenchCluster, ServiceShape } from '../control/orchestrator/bench-cluster.js'
 
+/** A node with Docker whose release supports feature level 9. */
 export const engineNode = { drivers: ['docker'], supports: 9 }
 
 export function onNetwork(...networks: string[]): ServiceShape {
@@ -13,7 +17,7 @@ export function createRouted(cluster: BenchCluster, name: string, routedSubnet: 
   cluster.apply({ op: 'network.create', id: name, name, labels: {}, routedSubnet })
 }
 
-/** By default, the node works and has applied its latest plan. */
+/** Submits a node's network status. By default, the node is healthy and has applied its latest routing plan. */
 export function report(cluster: BenchCluster, node: string, fields: Partial<RoutedReport> = {}): void {
   const confirmed = routedPlanOf(cluster.tables, node)?.revision ?? 0
   const usual = { publicKey: `key of ${node}`, port: 7471, obstacle: '', clashes: [], unreachable: [], confirmed }

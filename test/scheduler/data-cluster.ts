@@ -1,4 +1,7 @@
-/** A simulated cluster whose services mount data. */
+/**
+ * Test fixtures for scheduling services with volumes: a simulated cluster of three Docker nodes at a given feature level, with
+ * the real store and planners.
+ */
 import assert from 'node:assert/strict'
 import type { Mount } from '../../lib/model/data/mount.js'
 import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
@@ -15,7 +18,10 @@ export function clusterOfThree(level = 3): { cluster: BenchCluster; nodes: strin
   return { cluster, nodes }
 }
 
-/** A source that begins with a slash is a path that skein creates. */
+/**
+ * A service spec that mounts these sources. One that begins with a slash is a bind mount whose path skein creates, and any other
+ * is a volume.
+ */
 export function mounting(replicas: number, sources: readonly string[], more: object = {}) {
   const mounts = sources.map(
     (source, index): Mount =>

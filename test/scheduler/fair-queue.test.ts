@@ -1,3 +1,8 @@
+/**
+ * Tests how the scheduler shares scarce capacity between namespaces: by priority, then by weighted Dominant Resource Fairness
+ * (DRF). `TenantCluster` simulates a cluster with the real planners. `write` submits `namespace/service`, `plan` runs the
+ * planners, and `settle` also moves tasks to their desired states.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -9,7 +14,10 @@ const placed = (cluster: TenantCluster, id: string): number => cluster.tasks(id)
 
 type Demand = { readonly cpus: number; readonly gibibytes?: number; readonly weight?: number; readonly priority?: number }
 
-/** Each demand is a namespace with many pending tasks. Then one node joins. */
+/**
+ * Creates a namespace with many pending tasks for each demand, then adds one node of the given size. `counts` is the number of
+ * tasks that each namespace gets placed.
+ */
 function contest(demands: readonly Demand[], cpus: number, gibibytes: number, replicas = 30) {
   const cluster = new TenantCluster(
     Object.fromEntries(demands.map(({ weight = 1 }, at) => [`n${at}`, { weight, priorityMax: 5 }])),
@@ -62,7 +70,8 @@ t.test('the result is that of handing out one task at a time', async (t) => {
     priority: fc.constantFrom(0, 0, 0, 1),
   })
   const property = fc.property(fc.array(demand, { minLength: 2, maxLength: 4 }), (demands) => {
-    // With these sizes all shares are exact, so ties are real ties. The line that was served last goes behind its equals.
+    // With these sizes all shares are exact, so ties are real ties. In a tie, the namespace that was served last goes behind the
+    // others.
     const free = { cpus: 32, gibibytes: 64 }
     const lines = demands.map((each) => ({ ...each, count: 0 }))
     const share = ({ cpus, gibibytes, weight, count }: (typeof lines)[number]) =>
@@ -122,7 +131,7 @@ t.test('priorities order the services of a cluster without namespaces', async (t
   )
 })
 
-t.test('a report says who waits for whom, and names other namespaces only to those who see all', async (t) => {
+t.test('a report explains the queue position, and names other namespaces only to callers who may see them', async (t) => {
   const { cluster, ids } = contest([{ cpus: 1 }, { cpus: 4, priority: 1 }], 9, 18)
   const [small, large] = ids.map((id) => planPlacement(cluster.tables, 0).explanations.get(`${id}.1`)!)
   t.match([small, large], [{ unplaced: 29 }, { unplaced: 28 }])

@@ -1,7 +1,13 @@
+/**
+ * A scale-down can leave a service's only replica in slot 2 (`db.2`). Tests that the data of that slot is found again, by a
+ * redeploy and by other services. The cluster is simulated: `observe` reports a task's state, and `settleWithin` runs the
+ * planners for up to a minute of simulated time.
+ */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { clusterOfThree, mounting } from './data-cluster.js'
 
+/** The feature level, the mount's source, and the slot that runs after each of three redeploys. */
 const cases = [
   [6, '/d', [2, 2, 1]],
   [6, 'db-{{.Task.Slot}}', [2, 2, 1]],
@@ -13,6 +19,7 @@ for (const [level, source, expected] of cases)
   t.test(`at level ${level}, a service with ${source} that is removed in slot 2 returns in slot ${expected[0]}`, async (t) => {
     const { cluster } = clusterOfThree(level)
     let id = cluster.service('db', mounting(1, [source]))
+    // Scales up to 2, fails the task in `slot`, and scales down again, which removes that slot.
     const scaleAway = (slot: number): void => {
       cluster.update(id, mounting(2, [source]))
       cluster.settleWithin()

@@ -5,7 +5,10 @@ import { summaryOf } from '../../lib/scheduler/index.js'
 import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../control/orchestrator/bench-cluster.js'
 import { planPlacement } from './plan-placement.js'
 
-/** Tables at this release's level, in which services are written as the leader writes them. */
+/**
+ * A simulated cluster for placement tests, with the real store and planners at the current feature level. Service specs are
+ * resolved as on the leader.
+ */
 export class PlacementSimulation extends BenchCluster {
   constructor(...nodes: readonly (string | readonly [string, NodeShape])[]) {
     super({ level: releaseLevel })
@@ -26,7 +29,7 @@ export class PlacementSimulation extends BenchCluster {
     return id
   }
 
-  /** Lets exactly this time pass. */
+  /** Advances the simulated time by exactly `ms`, running the planners and moving tasks to their desired states. */
   pause(ms: number): void {
     const endMs = this.nowMs + ms
     this.settleWithin(ms)

@@ -1,3 +1,8 @@
+/**
+ * Tests placement rules: binpack, affinity (`with`), anti-affinity (`apartFrom`) and generic resources such as GPUs. A follower
+ * is a service that has `placement.with`. In the simulated cluster, `put` creates or updates a service and lets a minute pass,
+ * and `where` lists the nodes of its running tasks.
+ */
 import t from 'tap'
 import { blockedUpdateReason, drainOps, dryRun, planShortages } from '../../lib/control/orchestrator/index.js'
 import { type ServiceShape, specOf } from '../control/orchestrator/bench-cluster.js'
@@ -24,7 +29,7 @@ t.test('binpack packs within each zone, and keeps to maxPerNode', async (t) => {
   t.equal(sim.where('web'), 'a a b c c d')
 })
 
-t.test('apartFrom binds both services, and each side learns why', async (t) => {
+t.test('apartFrom constrains both services, and each reports the reason', async (t) => {
   const sim = new PlacementSimulation('a', 'b')
   sim.put('web', { replicas: 2, placement: { apartFrom: ['db'] } })
   sim.put('db')
@@ -107,7 +112,7 @@ t.test('a sleeping service holds no follower back', async (t) => {
   t.same([sim.where('api'), sim.where('web')], ['', 'a'])
 })
 
-t.test('rules that can never hold are refused by name', async (t) => {
+t.test('rules that can never be met are rejected with an explanation', async (t) => {
   const sim = new PlacementSimulation('a')
   sim.put('cache', { placement: { with: ['web'] } })
   const cases: readonly (readonly [ServiceShape, RegExp])[] = [
@@ -144,7 +149,7 @@ t.test('generic resources are counted, also through an update and when a node co
   t.same([sim.where('train'), sim.pendingReason('train')], ['a a', 'no suitable node: 2 nodes lack gpu (need 1, most free 0)'])
 })
 
-t.test('all takes a whole node of the kind', async (t) => {
+t.test('reserving all GPUs needs a node whose GPUs are all free', async (t) => {
   const sim = new PlacementSimulation(['a', { generic: { gpu: 2 } }], ['b', { generic: { gpu: 4 } }], 'c')
   sim.put('small', reserving({ generic: { gpu: 1 } }))
   sim.put('big', { ...reserving({ generic: { gpu: 'all' } }), replicas: 2 })
@@ -173,7 +178,7 @@ t.test('a plan explains each rule, with a remedy', async (t) => {
   )
 })
 
-t.test('a shortage is recorded once for each change, outlasts a new leader, and ends', async (t) => {
+t.test('a node shortage is recorded once for each change, survives a leader change, and resolves', async (t) => {
   const sim = new PlacementSimulation(['a', { generic: { gpu: 1 } }])
   const record = (afterMs: number, hasTried = true): void => {
     sim.pause(afterMs)

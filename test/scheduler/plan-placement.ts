@@ -1,3 +1,7 @@
+/**
+ * Runs the scheduler synchronously for tests, and collects its operations without applying them. A group is the pending tasks of
+ * one service version.
+ */
 import type { Op } from '../../lib/protocol/store/command.js'
 import type { StoreView } from '../../lib/protocol/store/view.js'
 import type { PlacementReport } from '../../lib/scheduler/explain.js'

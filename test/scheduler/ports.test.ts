@@ -1,3 +1,7 @@
+/**
+ * Tests the scheduling of tasks that need a fixed port on their host. `BenchCluster` simulates a cluster with the real planners,
+ * and `settleWithin` runs them for up to a minute of simulated time.
+ */
 import t from 'tap'
 import { ownSoftware } from '../../lib/model/level.js'
 import type { Task } from '../../lib/model/tasks/task.js'
@@ -14,7 +18,7 @@ function twoNodes(): BenchCluster {
   return cluster
 }
 
-t.test('a fixed port admits one task a node, and the rest are told who has it', async (t) => {
+t.test('a fixed port allows one task per node, and pending tasks report which service has it', async (t) => {
   for (const port of [{ published: 80, mode: 'host' }, '8080:80'] as const) {
     const cluster = twoNodes()
     const web = cluster.service('web', { replicas: 2, ports: [port] })

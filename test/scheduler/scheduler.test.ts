@@ -1,3 +1,8 @@
+/**
+ * Tests how the scheduler assigns pending tasks to nodes, and explains those that it cannot place. A group is the pending tasks
+ * of one service version. `BenchCluster` simulates a cluster with the real store: `observe` reports a task's state, and ids are
+ * names padded with zeros.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -42,7 +47,7 @@ t.test('tasks spread evenly, and a second plan has nothing to add', async (t) =>
   t.same(planPlacement(cluster.tables, cluster.nowMs), { ops: [], explanations: new Map(), more: false })
 })
 
-t.test('fewest tasks of the service come before fewest tasks in all', async (t) => {
+t.test('nodes are ranked by their tasks of this service, then by their total tasks', async (t) => {
   const cluster = new BenchCluster()
   const [a, b] = cluster.nodes(2) as [string, string]
   pending(cluster, 'other', { replicas: 4, placement: { constraints: [`node.id == ${a}`] } })
@@ -171,7 +176,7 @@ t.test('every reason is reported, and the counts sum to the nodes evaluated', as
   t.same(planPlacement(cluster.tables, cluster.nowMs).ops, [], 'reasons are never written')
 })
 
-t.test('a group that fits in part is placed in part, and the rest explained as the nodes are now', async (t) => {
+t.test('a group that only partly fits is partly placed, and the report accounts for those placements', async (t) => {
   const cluster = new BenchCluster()
   cluster.nodes(2)
   const web = pending(cluster, 'web', { replicas: 5, placement: { maxPerNode: 2 } })

@@ -1,3 +1,7 @@
+/**
+ * Checks the scheduler's bulk spreading against a greedy reference implementation. Water-filling hands out many tasks at once, by
+ * raising the least loaded nodes to a common level.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -5,6 +9,10 @@ import { NodeTable } from '../../lib/scheduler/node-table.js'
 import { spreadTasks, waterFill } from '../../lib/scheduler/spread.js'
 import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 
+/**
+ * A candidate node. `level` counts its tasks of this service, `total` all its tasks, and `headroom` how many more fit. A
+ * `penalty` for failures ranks it behind the others.
+ */
 interface Row {
   readonly level: number
   readonly headroom: number

@@ -1,3 +1,8 @@
+/**
+ * Tests that a replacement task stays on its node if the image declares a VOLUME (an image volume), whose data is on that node.
+ * The cluster is simulated: `observe` reports a task's state, and `settle` runs the planners and moves tasks to their desired
+ * states.
+ */
 import t from 'tap'
 import type { Task } from '../../lib/model/tasks/task.js'
 import { failuresMany } from '../../lib/scheduler/rank.js'
@@ -28,7 +33,7 @@ function database({ level = 5, hasVolume = true, task = {} } = {}) {
   return { cluster, db, owner, node, crash }
 }
 
-t.test('a crash keeps a slot with its image volume, until the node has failed often', async (t) => {
+t.test('a crashed task with an image volume restarts on its node, until it has failed there many times', async (t) => {
   const { owner, node, crash } = database()
   crash()
   t.equal(node(), owner)
@@ -45,7 +50,7 @@ t.test('a crash keeps a slot with its image volume, until the node has failed of
   t.same(nodes, [true, true, true, true, false])
 })
 
-t.test('a rejection by an engine that is away moves no other slot from its data', async (t) => {
+t.test('a rejection while the Docker engine is down moves no other slot away from its data', async (t) => {
   const { cluster } = clusterOfThree(5)
   const db = cluster.service('db', { ...shapeOf('db:1'), replicas: 6 })
   cluster.settle()
@@ -68,7 +73,7 @@ t.test('a rejection by an engine that is away moves no other slot from its data'
   )
 })
 
-t.test('an update stays, also if the successor needs the capacity of its predecessor', async (t) => {
+t.test('an updated task stays on its node, even if it needs the capacity of its predecessor', async (t) => {
   for (const task of [{}, { resources: { reserve: { cpus: 6 } } }]) {
     const { cluster, db, owner } = database({ task })
     cluster.update(db, shapeOf('db:2', task))
@@ -114,7 +119,7 @@ t.test('an image volume holds no task on a node that is down or no longer suits'
   t.not(node() ?? owner, owner)
 })
 
-t.test('a single container that started below level 5 stays too', async (t) => {
+t.test('a single container that started below feature level 5 also stays on its node', async (t) => {
   const { cluster, owner, node, crash } = database({ level: 4, hasVolume: false })
   cluster.apply({ op: 'cluster.level', level: 5 })
   crash()

@@ -1,3 +1,11 @@
+/**
+ * Tests that tasks are scheduled on the node that has their data. A binding records which node has a volume or a bind-mounted
+ * path.
+ *
+ * `clusterOfThree(featureLevel)` simulates a cluster, in which `settle` runs the planners and moves tasks to their desired
+ * states. `shape(replicas, sources)` is a service with mounts: a source with a leading slash is a host path, and any other is a
+ * volume.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -83,7 +91,7 @@ t.test('an update that excludes the volume’s node leaves the old task running'
   )
 })
 
-t.test('bindings and logins go into snapshots and backups', async (t) => {
+t.test('bindings and registry credentials are included in snapshots and backups', async (t) => {
   const {
     cluster,
     nodes: [node = ''],
@@ -137,7 +145,7 @@ for (const level of [4, 5]) {
   })
 }
 
-t.test('reaching level 5 binds paths where they run, keeps other bindings, and moves nothing', async (t) => {
+t.test('reaching feature level 5 binds paths to the nodes of their tasks, keeps other bindings, and moves nothing', async (t) => {
   const { cluster } = clusterOfThree(4)
   const web = cluster.service('web', shape(3, ['/srv/logs']))
   cluster.service('db', shape(1, ['data']))
@@ -164,7 +172,7 @@ t.test('a service follows the path of another, unless its constraints exclude th
   t.same([nodesOf(cluster, backup), nodesOf(cluster, apart).length], [[owner], 1])
 })
 
-t.test('services that exist together all start, however they tie their volumes', async (t) => {
+t.test('services that are created together all start, however they share volumes', async (t) => {
   const sources = fc.subarray(['aa', 'bb', 'cc', 'dd-1', 'dd-2', 'dd-{{.Task.Slot}}', '/srv/x'], { minLength: 1, maxLength: 3 })
   const property = fc.property(fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), sources), { maxLength: 4 }), (specs) => {
     const { cluster } = clusterOfThree(5)

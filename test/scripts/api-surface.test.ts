@@ -1,3 +1,7 @@
+/**
+ * Tests the check for breaking changes in CLI commands, spec fields, entry points and error codes. `surfaceBreaks` compares an
+ * old and a new listing of them, and returns what would break users.
+ */
 import { Command, Option } from 'commander'
 import t from 'tap'
 
@@ -39,7 +43,7 @@ t.test('a spec may gain optional fields only, and lose none', async (t) => {
   t.same(fieldBreaks({}, { http: { fields: { path: { isRequired: true } } } }), [])
 })
 
-t.test('entry points, error codes and exit codes stay', async (t) => {
+t.test('removed entry points, error codes and exit codes are reported', async (t) => {
   t.same(
     surfaceBreaks(
       'entry skein/sim: simulate\nerror ERR_A: exit=1\nexit codes: usage=2',

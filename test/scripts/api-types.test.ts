@@ -1,3 +1,7 @@
+/**
+ * Tests the check for breaking changes in the public TypeScript types, by comparing an old and a new version of small
+ * declarations.
+ */
 import t from 'tap'
 import ts from 'typescript'
 

@@ -1,3 +1,8 @@
+/**
+ * Tests the test runner's summary of failures, by running it in a temporary project. Stubs stand in for the pairwise tests
+ * (`pairs.js`) and the seeded fault-injection test (`drill.js`). `watchPairs` and `watchSeeds` turn their output into failed
+ * assertions with replay commands.
+ */
 import t from 'tap'
 import { createProject } from './project.js'
 

@@ -1,3 +1,7 @@
+/**
+ * Tests how the test runner selects and schedules test files. A part is a keyword on its command line, such as `volumes`. The
+ * record stores each file's wall and CPU time from earlier runs.
+ */
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -65,7 +69,7 @@ t.test('a part that matches no test fails, and lists the parts', async (t) => {
   t.match(result, { status: 1, stderr: /^No test matches "volums".*\n.*raft, .*volumes, / })
 })
 
-t.test('the record prefers the newest figures, forgets removed files, and names the ten dearest', async (t) => {
+t.test('the record prefers the newest timings, drops removed files, and lists the ten most expensive', async (t) => {
   const dir = t.testdir({ old: '9.0\t9.0\ta\n2.0\t1.0\tb\n1.0\t1.0\tgone\n', new: '4.0\t3.0\ta\ndamaged\n' })
   const record = new Record(['old', 'new', 'missing'].map((name) => join(dir, name)))
   t.strictSame(record.costOf(['a', 'b']), { wall: 6, cpu: 4 })
@@ -75,7 +79,7 @@ t.test('the record prefers the newest figures, forgets removed files, and names 
   t.equal(readFileSync(join(dir, 'new'), 'utf8'), 'wall\tcpu\tfile\n4.0\t3.0\ta\n20.0\t1.0\tf1\n')
 })
 
-t.test('the longest jobs begin first, and further ones only in idle time', async (t) => {
+t.test('the longest jobs start first, and extra ones only while CPUs are idle', async (t) => {
   const begun: number[] = []
   const jobs = [1, 30, 5].map((wall) => ({ cost: { wall, cpu: 1 }, run: async () => begun.push(wall) }))
   await runTogether(inOrder(jobs), 2, new AbortController().signal)

@@ -1,3 +1,4 @@
+/** Tests the test runner's progress line, in a log and on a terminal. */
 import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
 

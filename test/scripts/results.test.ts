@@ -1,3 +1,7 @@
+/**
+ * Tests the test runner's cache of passed files, which lets an interrupted release run resume. A result is valid only for the
+ * same sources and environment. `createProject` makes a temporary git repository with the real runner.
+ */
 import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -13,7 +17,7 @@ t.test('a killed run continues, and --fresh starts again', { timeout }, async (t
   const release = (...flags: string[]) => run('--suite', 'release', 'drill', ...flags)
   const [passing, failing] = ['pass', 'fail'].map((how) => `t.test('a', async (t) => t.${how}())`) as [string, string]
   writeTest('drill/simulated/seeds-1', passing)
-  // This file is solitary, so it runs after the other has ended.
+  // The runner runs this file on its own, after the other has finished.
   writeTest('drill/drill', `process.kill(process.ppid, 'SIGKILL'); process.exit()`)
   t.match(await release(), { end: 'SIGKILL' })
 
@@ -23,7 +27,7 @@ t.test('a killed run continues, and --fresh starts again', { timeout }, async (t
   t.match(await run('--suite', 'release', 'drill/simulated', '--fresh'), { end: 1, output: /\n1 passed, 1 failed\n$/ })
 })
 
-t.test('only a complete pass is kept, and a torn result is ignored', async (t) => {
+t.test('only a complete pass is cached, and a partly written result is ignored', async (t) => {
   const { dir, write } = createProject(t)
   const results = new Results(dir)
   const outcomes = { passed: pass, failed: { ...pass, failed: 1 }, skipped: { ...pass, skipped: 1 } }
@@ -66,7 +70,7 @@ t.test('any change of a source changes the hash, whether git tracks it or not', 
   t.ok(hasChanged(), 'a removal')
 })
 
-t.test('Node, the engine, flags and settings of the tests belong to a result', async (t) => {
+t.test('the cache key covers the Node and Docker versions, flags and test settings', async (t) => {
   const of = (options: object) => environmentOf({ node: process.execPath, flags: [], ...options })
   t.equal(of({}).node, process.version)
   t.equal(of({ variables: { SKEIN_TEST_DOCKERD: process.execPath } }).engine, process.version, 'the engine tells its version')

@@ -1,3 +1,7 @@
+/**
+ * Tests `runTapFiles`, with which the test runner runs tap files in one child process. In its outcome, `words` is the text of the
+ * failure report, and `reasons` are the reasons for skipped tests.
+ */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -21,7 +25,10 @@ type RunTapFiles = (
 const script = new URL('../../../scripts/test/tap-file.mjs', import.meta.url).href
 const { runTapFiles } = (await import(script)) as { readonly runTapFiles: RunTapFiles }
 
-/** Starts a process in a session of its own and one in the same group, says where they and its temporary directory are, and never ends. */
+/**
+ * A test file that starts a detached and an ordinary child process, writes their pids and its temporary directory to a file, and
+ * then hangs.
+ */
 const hanging = `
 import { spawn } from 'node:child_process'
 import { mkdtempSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,5 @@
-// The work of `bench:soak` in virtual time, without routes. The measured heap holds one manager and its clients.
+// Checks for memory leaks by running the workload of `bench:soak` (`churn`) in virtual time, without routes. The measured heap
+// holds one manager and its clients. `pass` advances the virtual clock.
 import t from 'tap'
 import { churnOf } from '../../bench/soak/churn.js'
 import { createQueue } from '../../lib/features/queues/index.js'

@@ -1,4 +1,7 @@
-/** Values that apps put into jobs, results and topics, each with what arrives. */
+/**
+ * Serialisation test cases: values that apps put into queue jobs, results and topics, each with the value that the receiver
+ * should get.
+ */
 import { runInNewContext } from 'node:vm'
 
 class Mail {

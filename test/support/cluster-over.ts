@@ -7,7 +7,7 @@ import type { Replication } from '../../lib/protocol/contract/apps/machines.js'
 import type { Cluster } from '../../lib/protocol/contract/cluster.js'
 import type { ControlCaller } from '../../lib/protocol/contract/control.js'
 
-/** The public object directly on a caller, without the queue and the gathering of puts that a client has. */
+/** Builds the public `Cluster` API directly on an RPC caller, without a real client's call queue and batching of puts. */
 export function clusterOver(caller: ControlCaller, clock: Clock, logger?: Pick<Logger, 'warn'>): Cluster & Replication {
   const deps = { caller, clock, random: systemRandom, logger: { ...silentLogger, ...logger }, self: () => ({ node: 'client' }) }
   return apiOver(deps, (name) => clusterOver(callerIn(name, caller), clock, logger)).api

@@ -1,4 +1,7 @@
-/** The real Docker Compose, and a shell in which it and `skein` talk to one engine and one peer of the lab. */
+/**
+ * Helpers for tests that use the real Docker Compose. They provide a shell in which Compose and `skein` talk to one Docker engine
+ * and one peer, inside the tests' network sandbox (the lab).
+ */
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,10 +10,12 @@ import { outcomeOf } from './servers.js'
 
 export const composeDir = process.env.SKEIN_TEST_COMPOSE ?? '/usr/local/lib/skein-test-compose'
 
+/** The reason to skip a test, or undefined. */
 export function composeBlocker(): string | undefined {
   return existsSync(join(composeDir, 'wordpress.tar')) ? undefined : `run scripts/unpack-compose.sh ${composeDir}`
 }
 
+/** `attempt` and `run` both execute a shell command line. Only `run` rejects if it fails. */
 export function shellOf(socket: string, peerDir: string) {
   const env = {
     PATH: `${composeDir}/bin:${process.env.PATH}`,

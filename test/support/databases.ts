@@ -1,4 +1,7 @@
-/** The manual's backup recipes, and images of real databases with the paths, users and variables of the official images. */
+/**
+ * Helpers for the database backup tests: the stack files (recipes) of the backup guide, and stand-in images. Those are built from
+ * locally installed databases, with the paths, users and variables of the official images.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { Readable } from 'node:stream'

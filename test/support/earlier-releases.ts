@@ -15,7 +15,7 @@ const commits = {
 
 export type EarlierRelease = keyof typeof commits
 
-/** CI mixes this release with the build, and `bench:releases` compares the two. */
+/** CI runs this release in one cluster with the current build, and `bench:releases` compares the two. */
 export const lastRelease = '0.8.0' satisfies EarlierRelease
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))

@@ -1,4 +1,4 @@
-/** What the tests with an engine do from the outside: run the command line, and look into containers. */
+/** Helpers for tests with a real Docker engine: running the skein CLI, running scripts in containers, and pushing images. */
 import { execFile } from 'node:child_process'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'

@@ -1,4 +1,8 @@
-/** Real Docker engines, a registry and images for tests and benchmarks. They have no route to the outside and need no teardown. */
+/**
+ * Real Docker engines, a registry and images for tests and benchmarks. They run in a lab: a sandbox of Linux network, mount and
+ * PID namespaces that has no route to the outside and needs no teardown. A machine is a network namespace in the lab that acts as
+ * a separate host.
+ */
 import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -18,7 +22,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
 import { isolate, labAddress, labBlocker } from './lab.js'
 
-/** An engine runs several short Go programs for each container. These settings save a quarter of their processor time. */
+/** An engine runs several short Go programs for each container. These settings save a quarter of their CPU time. */
 export const frugalGo = { GOGC: 'off', GOMEMLIMIT: '200MiB', GOMAXPROCS: '1' }
 
 let entered: Lab | undefined

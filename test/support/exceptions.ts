@@ -1,4 +1,7 @@
-/** What the pairs and the drill share about their lists of exceptions. */
+/**
+ * The allowlists of the pairwise tests and of the drill, the fault-injection test. An exception here is a tolerated anomaly, not
+ * a thrown error.
+ */
 
 /** An anomaly that does not fail a run. It is either unavoidable, or an open bug. */
 export type Exception = { readonly name: string } & (

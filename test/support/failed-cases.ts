@@ -5,20 +5,23 @@ import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
 
-/** Runs the pairs with these arguments for Node, and resolves with their output. */
+/** Runs the pairwise tests (`npm run pairs`) with these arguments for Node, and resolves with their output. */
 export async function watchPairs(t: Test, args: readonly string[]): Promise<string> {
   const { output, errors, code } = await runByLine(args, (line) => {
     const [, testCase, reason] = /^FAILED (.*?) {2}# (.*)/s.exec(line) ?? []
     if (testCase !== undefined)
       t.fail(testCase, { story: reason, replay: `npm run pairs -- --case '${testCase.replaceAll("'", "'\\''")}'` })
   })
-  // The cases stand above, and the runner deletes the file that the last line names.
+  // The failed cases are already reported, and the test runner deletes the file that the `Replay:` line names.
   const rest = output.replace(/^(FAILED .* {2}# |Replay: ).*\n/gm, '')
   t.equal(code, 0, 'the pairs exit 0', { story: `${rest.slice(-6_000)}${errors}` })
   return output
 }
 
-/** Runs the simulated drill. It stops at a seed that fails, so the later seeds get another process. */
+/**
+ * Runs the simulated drill, the fault-injection test, for a range of seeds. It stops at a seed that fails, so the later seeds get
+ * another process.
+ */
 export async function watchSeeds(t: Test, args: readonly string[], first: number, last: number): Promise<void> {
   const flags = ['--simulated', '--seed', `${first}`, '--seeds', `${last - first + 1}`]
   let played = last

@@ -1,4 +1,7 @@
-/** The text matches that are allowed outside `model/legacy-text`, by whose text they read. Each file has its count. */
+/**
+ * An allowlist for the rule that code outside `model/legacy-text` must not match on the text of messages. It gives the number of
+ * allowed matches for each file of lib/, grouped by where the text comes from.
+ */
 export const foreignText = {
   // Our own text is only shortened or decorated for display. No decision depends on it.
   display: {

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 
-/** Replaces whatever is installed in `dir`. Returns the path of the command line. */
+/** Replaces whatever is installed in `dir`. Returns the path of the CLI's entry point. */
 export function install(dir: string): string {
   rmSync(dir, { recursive: true, force: true })
   mkdirSync(dir)

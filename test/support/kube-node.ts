@@ -1,4 +1,7 @@
-/** Starts the programs of a one-node Kubernetes. It runs inside a lab, and vanishes with it. */
+/**
+ * Configures and starts the components of a one-node Kubernetes for tests. They run inside a lab, a sandbox of Linux namespaces,
+ * and vanish with it.
+ */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { selfSigned } from './self-signed.js'
@@ -12,7 +15,10 @@ export const server = `https://${nodeAddress}:6443`
 export const kubeconfig = `${home}/kubeconfig`
 export const containerdSocket = `${home}/containerd.sock`
 export const pauseImage = 'localhost/pause:1'
-/** One self-signed certificate, with its key, is the authority, the servers, the administrator and the signer of tokens. */
+/**
+ * One self-signed certificate, with its key, serves as the CA, the servers' and the administrator's certificate, and the token
+ * signer.
+ */
 export const identity = `${home}/identity.pem`
 export const authority = `${home}/authority.pem`
 
@@ -31,8 +37,8 @@ const sysctls = {
 }
 
 /**
- * No flag moves all that the kubelet keeps in /var. The lab's janitor removes the control groups.
- * The pods get the weight of six processes. By default all of them share that of one, and starve beside other tests.
+ * /var gets tmpfs mounts, because no flag moves all that the kubelet keeps there. The lab's cleanup script removes the cgroups.
+ * The pods get the CPU weight of six processes. By default they all share that of one, and starve while other tests run.
  */
 const setUp = `set -e
 mount -t tmpfs kube /var/lib
@@ -190,7 +196,7 @@ export function prepareNode(labName: string): void {
 export function start(name: Program): ChildProcess {
   const log = openSync(`${home}/${name}.log`, 'a')
   const args = Object.entries(flags[name]).map(([flag, value]) => `--${flag}=${value}`)
-  // Collecting garbage less often saves processor time.
+  // Collecting garbage less often saves CPU time.
   const child = spawn(pathOf(name), args, { env: { PATH: process.env.PATH, GOGC: '400' }, stdio: ['ignore', log, log] })
   closeSync(log)
   child.unref()

@@ -25,7 +25,10 @@ export async function joinKubernetes(manager: Peer, ns: KubeNamespace): Promise<
   )
 }
 
-/** Busybox, which the kubelet has already. Its registry refuses the leader, like one for which only Kubernetes has a login. */
+/**
+ * Simulates a private image for which only Kubernetes has credentials. It is busybox, already loaded on the node, under the name
+ * of a registry that responds to skein's leader with 403.
+ */
 export async function privateImage(): Promise<string> {
   const registry = createServer((_, response) => response.writeHead(403, { connection: 'close' }).end()).unref()
   await once(registry.listen(0, '127.0.0.1'), 'listening')

@@ -1,4 +1,7 @@
-/** A real Kubernetes of one node, with pods, Services, their names, and claims. It lives in a lab, so it needs no teardown. */
+/**
+ * A real one-node Kubernetes for tests, with pods, Services, DNS and persistent volume claims. It runs in a lab, a sandbox of
+ * Linux namespaces that vanishes with the process, so it needs no teardown.
+ */
 import { type ChildProcess, execFile } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
@@ -131,7 +134,7 @@ export class Kube {
     await this.api('POST', '/api/v1/persistentvolumes', { metadata: { name }, spec })
   }
 
-  /** Takes a rejection for "not yet". If the time runs out, the error has the end of the program's log. */
+  /** Polls `probe`, treating a rejection as "not yet". On a timeout, the error includes the end of the program's log. */
   async #until(program: node.Program, what: string, probe: () => Promise<unknown>): Promise<void> {
     await eventually(what, () => probe().catch(() => false)).catch((cause) => {
       throw new Error(`${cause.message}; ${program} logged:\n${node.lastOutputOf(program)}`)
@@ -187,7 +190,10 @@ export class KubeNamespace {
     return (await Promise.all([...lists, ...logs])).join('\n')
   }
 
-  /** Kills the pods, so that they take no processor time from the next test. The rest goes in the background. */
+  /**
+   * Deletes the namespace, and kills its pods so that they take no CPU time from the next test. The rest is deleted in the
+   * background.
+   */
   async remove(): Promise<void> {
     await this.#kube.api('DELETE', `/api/v1/namespaces/${this.name}`)
     await this.api('DELETE', 'pods?gracePeriodSeconds=1')

@@ -1,4 +1,7 @@
-/** `skein up` as a process on a machine of the lab, with that machine's engine. */
+/**
+ * Runs `skein up` as a child process with a test Docker engine. It runs on that engine's machine, a network namespace in the
+ * tests' sandbox (the lab).
+ */
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'

@@ -1,6 +1,7 @@
 /**
- * Runs the calling program again in network, mount and process namespaces of its own. Firewall rules, mounts, processes and the
- * files below /run and /dev/shm vanish with those namespaces, however the program ends.
+ * Creates the lab, the sandbox for tests with real Docker engines, by running the calling program again in its own network, mount
+ * and PID namespaces. Firewall rules, mounts, processes and the files below /run and /dev/shm vanish with those namespaces,
+ * however the program exits.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -8,7 +9,7 @@ import { randomUUID } from 'node:crypto'
 const programs = ['dockerd', 'docker-registry', 'busybox', 'tini', 'ip', 'iptables', 'unshare', 'nsenter', 'setpriv']
 const namespaces = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc']
 
-/** The lab's own address on the bridge that connects its machines. */
+/** The lab's own address on the bridge that connects its simulated hosts. */
 export const labAddress = '10.99.0.254'
 
 const setUp = `set -e

@@ -1,4 +1,7 @@
-/** Module hooks that apply the mutation in this module's query. */
+/**
+ * Module loader hooks for mutation testing. They make one function of lib/ return a given expression at once. The mutation is
+ * passed in the query string of this module's URL.
+ */
 import assert from 'node:assert/strict'
 import type { LoadHook } from 'node:module'
 import type { Mutation } from './mutant.js'

@@ -1,3 +1,5 @@
+/** Mutation testing: disables one function of the built code in a child process, to check that a test notices. */
+
 export interface Mutation {
   /** Below `lib/`, without the extension. */
   readonly file: string

@@ -14,10 +14,10 @@ import { get } from './web.js'
 export const hasPebble = spawnSync('pebble', ['-h']).error === undefined
 
 /**
- * This process trusts the server from now on.
+ * Starts Pebble, and makes this process trust its certificate.
  * @param addresses The IP address of each name that exists.
  * @param more The TXT records of a name, and the HMAC keys of the external accounts by their ids.
- * @param host Where the server listens. Any other address than loopback must be inside a lab.
+ * @param host Where the server listens. Any address but loopback must be inside the tests' network sandbox (the lab).
  */
 export async function startPebble(
   dir: string,

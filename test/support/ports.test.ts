@@ -1,3 +1,4 @@
+/** Tests the helper that reserves free ports for tests. */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:net'

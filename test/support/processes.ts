@@ -1,4 +1,6 @@
-/** Finds and signals processes inside a lab, whose /proc shows no process outside it. */
+/**
+ * Finds and signals processes inside a lab, the tests' sandbox. It has its own PID namespace, so /proc shows no outside process.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 
 export function processesOfUser(user: number, isWanted: (pid: number) => boolean = () => true): readonly number[] {

@@ -1,4 +1,4 @@
-/** A small server to run as a task, and clients for it. */
+/** A TCP and UDP echo server to run as a task, and clients that report which task they reached. */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -48,7 +48,7 @@ export async function requestTcp(host: string, port: number): Promise<string> {
   return task
 }
 
-/** Sends each text as a datagram from one socket, and returns the answers as [task, text]. */
+/** Sends each text as a datagram from one socket, and returns the responses as [task, text]. */
 export async function requestUdp(host: string, port: number, texts: readonly string[]): Promise<string[][]> {
   const socket = createSocket('udp4')
   const responses: string[][] = []

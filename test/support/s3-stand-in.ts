@@ -17,11 +17,12 @@ export class S3StandIn {
   readonly bucket = 'vault'
   readonly objects = new Map<string, { body: Buffer; at: Date }>()
   readonly seen: Seen[] = []
-  /** Returns true if it has dealt with the request. */
+  /** Injects a failure. It returns true if it has handled the request. */
   fault: ((seen: Seen, response: ServerResponse) => boolean) | undefined
   region = 'us-east-1'
   accessKeyId = 'the-key-id'
   sessionToken: string | undefined
+  /** How far the server's clock is ahead. */
   aheadMs = 0
   pageSize = 1_000
   availableBytes = Number.POSITIVE_INFINITY
@@ -46,7 +47,7 @@ export class S3StandIn {
     return { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_ENDPOINT_URL_S3: endpoint }
   }
 
-  /** Holds back the next request that fits. Resolves when it has come, with a function that lets it go on. */
+  /** Pauses the next matching request. Resolves when it arrives, with a function that resumes it. */
   hold(fits: (seen: Seen) => boolean): Promise<() => void> {
     return new Promise((arrived) => {
       this.#gate = (seen) => {

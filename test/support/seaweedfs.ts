@@ -1,4 +1,7 @@
-/** A second real S3 server. It listens on fixed ports, so it needs the network namespace of a lab. */
+/**
+ * Runs SeaweedFS as a real S3 server for tests, in addition to rclone. It listens on fixed ports, so it must run in the tests'
+ * network sandbox (the lab).
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,7 @@
-/** What a proxy would do with a URL after the latest commit of a store, by the real catalog, route index and access rules. */
+/**
+ * Predicts how a proxy would route a request after the store's latest commit, without any network. It uses the real route index,
+ * access rules and catalog (the services and tasks that the leader sends to nodes).
+ */
 import { CatalogSource } from '../../lib/control/dispatcher/catalog-source.js'
 import { emptyCatalog } from '../../lib/model/traffic/catalog.js'
 import { RouteIndex, withoutPrefix } from '../../lib/model/traffic/http-route.js'

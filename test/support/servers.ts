@@ -1,4 +1,7 @@
-/** Debian servers with real systemd, sshd, ufw and Docker, and a laptop on their network. Nothing there reaches the internet. */
+/**
+ * Boots Debian test servers with real systemd, sshd, ufw and Docker, under systemd-nspawn or QEMU. The laptop stands for the
+ * operator's computer: a home directory on their network, where tests run the CLI. Nothing there reaches the internet.
+ */
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
@@ -33,7 +36,7 @@ export async function outcomeOf(child: ChildProcessWithoutNullStreams, input = '
   return { code, stdout, stderr }
 }
 
-/** Boots h1 to hN. `stop` ends them, and so does the end of this process. */
+/** Boots the servers h1 to hN. They are destroyed by `stop`, or when this process exits. */
 export async function bootServers(count: number, mode: 'nspawn' | 'qemu' = 'nspawn') {
   // The runner deletes a test's own temporary folder, perhaps before the servers have ended.
   const state = mkdtempSync('/var/tmp/skein-servers-')

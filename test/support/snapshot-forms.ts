@@ -1,4 +1,4 @@
-/** The forms in which an app may write `snapshot`. Each reads the state as late as its form allows. */
+/** The forms in which an app may write its state machine's `snapshot` method. Each reads the state as late as its form allows. */
 import { setImmediate } from 'node:timers/promises'
 
 type Read = () => readonly Uint8Array[]

@@ -1,4 +1,7 @@
-/** Finds the expressions that search a message or compare with a sentence. It goes by syntax and names, without types. */
+/**
+ * A lint check that finds code which depends on the wording of messages: expressions that search a message, or compare a value
+ * with a sentence. It uses only syntax and names, without type information.
+ */
 import ts from 'typescript'
 
 const searches = /^(?:includes|startsWith|endsWith|indexOf|lastIndexOf|match|matchAll|search|split|replace|replaceAll)$/

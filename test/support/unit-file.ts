@@ -1,7 +1,7 @@
-/** Reads a unit file of systemd. */
+/** Parses a systemd unit file, so that tests can run a program with the unit's user and privileges. */
 import { readFileSync } from 'node:fs'
 
-/** The lab has no accounts of its own, so these names stand for numbers. */
+/** The tests' sandbox has no accounts of its own, so these names map to fixed user and group ids. */
 export const accounts: Readonly<Record<string, number>> = { skein: 4241, docker: 4242 }
 
 export class UnitFile {

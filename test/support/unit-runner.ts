@@ -1,4 +1,7 @@
-/** Runs a unit file as systemd would, inside a lab: with its user, groups, capabilities, `KillMode` and `ExecStopPost`. */
+/**
+ * Runs a unit file as systemd would, with its user, groups, capabilities, `KillMode` and `ExecStopPost`. It signals all processes
+ * of the unit's user, so it must run inside the tests' sandbox (the lab).
+ */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chownSync, mkdirSync } from 'node:fs'
@@ -12,13 +15,13 @@ export class UnitRunner {
   /** Resolves when the main process has ended and the unit has stopped. */
   stopped: Promise<void> = Promise.resolve()
 
-  /** @param path The PATH on which `skein` lies. */
+  /** @param path A PATH that contains `skein`. */
   constructor(file: string, path: string) {
     this.file = new UnitFile(file)
     this.#path = path
   }
 
-  /** @param flags As a drop-in would add them. */
+  /** @param flags Extra arguments for `ExecStart`, as a systemd drop-in would add them. */
   start(flags: readonly string[] = []): void {
     const state = `/var/lib/${this.file.words('StateDirectory')[0]}`
     mkdirSync(state, { recursive: true })

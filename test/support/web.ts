@@ -1,3 +1,4 @@
+/** An HTTP and WebSocket server to run as a task in proxy tests, and clients for it. */
 import { once } from 'node:events'
 import { type IncomingMessage, request as plain } from 'node:http'
 import { type RequestOptions, request as secure } from 'node:https'
@@ -28,6 +29,7 @@ export function begin(address: string, url: string, options: RequestOptions = {}
   return { request, response: once(request, 'response').then(([response]) => response as IncomingMessage) }
 }
 
+/** Makes a whole request, with `sent` as its body. `seen` is the request as the test server received it. */
 export async function get(address: string, url: string, options: RequestOptions = {}, sent?: string) {
   const begun = begin(address, url, options)
   begun.request.end(sent)

@@ -1,4 +1,10 @@
-/** What a container sees of its settings, files and variables. */
+/**
+ * Cases for the comparison with Docker Swarm: what a container sees of its settings, files and variables.
+ *
+ * Each case's `file` is deployed on both Swarm and skein (the two sides), and the results of `observe` are compared. `named`
+ * lists the expected differences, each with the warning that skein's deploy must print. `probe` runs scripts in a container, and
+ * `on(n)` pins a service to host n.
+ */
 import { existsSync } from 'node:fs'
 import { type Case, idle, image, on } from './side.js'
 

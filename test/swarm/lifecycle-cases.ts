@@ -1,8 +1,15 @@
-/** Placement, restarts, jobs, health checks and updates. The containers use their host's network, where they start sooner. */
+/**
+ * Cases for the comparison with Docker Swarm: placement, restarts, jobs, health checks and updates. The containers use their
+ * host's network, where they start sooner.
+ *
+ * Each case's `file` is deployed on both Swarm and skein (the two sides), in version 1 and then 2, and the observations are
+ * compared. `named` lists the expected differences, each with the warning that skein's deploy must print. A journal is the file
+ * in which a service's tasks record their starts and signals.
+ */
 import { eventually } from '../support/engine.js'
 import { type Case, idle, image, on, type Side } from './side.js'
 
-/** `lifeScript SECONDS CODE` records its start and its signals. It exits after that time, or with 0 on SIGTERM. */
+/** The command `life SECONDS CODE` records its start and its signals. It exits with CODE after SECONDS, or with 0 on SIGTERM. */
 export const lifeScript = `#!/bin/sh
 note() { echo "$1$VERSION" >>/journal/$NAME; }
 trap 'note stop; exit 0' TERM

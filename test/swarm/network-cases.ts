@@ -1,4 +1,10 @@
-/** Names, networks and ports. Swarm's virtual addresses and ingress ports need IPVS, so no case connects to them. */
+/**
+ * Cases for the comparison with Docker Swarm: DNS names, networks and ports. Swarm's virtual addresses and ingress ports need
+ * IPVS, so no case connects to them.
+ *
+ * Each case's `file` is deployed on both Swarm and skein (the two sides), and the results of `observe` are compared. `named`
+ * lists the expected differences, each with the warning that skein's deploy must print. `on(n)` pins a service to host n.
+ */
 import { type Case, idle, image, on, server } from './side.js'
 
 export const networkCases: Readonly<Record<string, Case>> = {

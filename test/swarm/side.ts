@@ -1,4 +1,7 @@
-/** One stack on Swarm or on skein, observed through the engines alone. */
+/**
+ * The harness for comparing skein with Docker Swarm. A side is one stack deployed on either of them, and is observed only through
+ * the Docker engines. A case is a part of the stack file, with the observations to compare.
+ */
 import { existsSync, readFileSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import type Dockerode from 'dockerode'
@@ -14,11 +17,11 @@ export interface Case {
   readonly files?: Readonly<Record<string, string>>
   observe(side: Side): Promise<Observations>
   observeUpdate?(side: Side): Promise<Observations>
-  /** The observations that differ, and the line of skein's deploy that says so. */
+  /** The observations that are expected to differ, each with the warning that skein's deploy must print about it. */
   readonly named?: Readonly<Record<string, RegExp>>
 }
 
-/** In the lab's registry. Placement of a local image would also depend on which engines report it. */
+/** The image comes from the tests' registry. Placement of a local image would also depend on which engines report it. */
 export const image = `${labAddress}:5000/busybox:latest`
 export const idle = { image, command: 'sleep 9999', stop_signal: 'SIGKILL' }
 export const server = { ...idle, command: 'httpd -f -p 0.0.0.0:80 -h /etc' }

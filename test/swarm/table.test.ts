@@ -49,7 +49,7 @@ t.test('each key that Swarm honours has a case', async (t) => {
   )
 })
 
-t.test('the migration guide has the table of differences, and the labels', async (t) => {
+t.test("the migration guide has the table of differences, and the replacements for Swarm's labels", async (t) => {
   const guide = readFileSync(new URL('../../../docs/guides/from-swarm-or-compose.md', import.meta.url), 'utf8')
   t.equal(/^\| In Swarm .*?(?=\n\n)/ms.exec(guide)?.[0], tableText())
   for (const [theirs, ours] of Object.entries(labelReplacements))

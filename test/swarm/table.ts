@@ -1,4 +1,7 @@
-/** The differences from Swarm that no deploy names. The migration guide shows this table, and `table.test.ts` compares the two. */
+/**
+ * The differences from Docker Swarm about which a deploy prints no warning. The migration guide shows this table, and
+ * `table.test.ts` checks that the two match.
+ */
 
 interface Difference {
   readonly swarm: string

@@ -1,3 +1,7 @@
+/**
+ * Tests that the CLI reads a stack file from bash's process substitution, `<(...)`. The error about the misspelt key proves that
+ * the file was read.
+ */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

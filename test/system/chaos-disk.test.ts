@@ -1,3 +1,4 @@
+/** Tests the fault-injecting disks that the chaos tests use, rather than skein itself. `loseUnsynced` simulates a power cut. */
 import { execFileSync } from 'node:child_process'
 import t from 'tap'
 import { Disks, diskSkipReason } from '../chaos/disk.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests the network that the chaos tests use, rather than skein itself. Each peer has a Linux network namespace.
+ * `cut([[from, to]])` drops the packets in that direction, and `cut([])` heals the network.
+ */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -7,7 +11,7 @@ import { Namespace } from '../chaos/namespace.js'
 import { namespaceSkipReason, openNamespaces } from '../chaos/network.js'
 import { packetFilterSkipReason } from '../chaos/packet-filter.js'
 
-/** An echo server; its port is the last thing in its address. */
+/** The source of an echo server that listens on `host:port`. */
 const echo = (address: string): string => {
   const [host, port] = address.split(':')
   return `require('net').createServer((c) => c.pipe(c)).listen(${port}, '${host}', () => console.log('up'))`
@@ -58,7 +62,7 @@ t.test(
       return execFileSync(file, argv, { input, encoding: 'utf8' })
     }
     inside('nft', ['-f', '-'], 'table inet docker {\nchain forward {\ntype filter hook forward priority 0; policy drop;\n}\n}\n')
-    // Without br_netfilter the kernel does not ask these rules about a bridge: then nothing is dropped anyway.
+    // Without br_netfilter, these rules do not apply to bridged traffic, so nothing is dropped anyway.
     inside('sh', ['-c', 'echo 1 >/proc/sys/net/bridge/bridge-nf-call-iptables || true'])
     const program = `
       import { spawn } from 'node:child_process'

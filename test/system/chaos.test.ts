@@ -1,3 +1,7 @@
+/**
+ * A short Jepsen-style test. `runChaos` runs five manager processes under kills, pauses and clock, network and disk faults. It
+ * records the clients' key-value operations, and checks that this history is linearizable.
+ */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { checkHistory, parseHistory } from '../../lib/lab/sim/linearizability/index.js'

@@ -1,4 +1,6 @@
-/** Real shells complete with the printed scripts. No skein is on their path, so nothing can wait for a cluster. */
+/**
+ * Tests the scripts of `skein completion` in real shells. skein is not on their PATH, so a completion cannot wait for a cluster.
+ */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the strings are shell scripts
 import { execFileSync, spawnSync } from 'node:child_process'
 import t from 'tap'

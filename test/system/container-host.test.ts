@@ -1,4 +1,7 @@
-/** The shipped unit files, on a host with an engine. */
+/**
+ * Tests the systemd unit files in docs/, with a real Docker engine in a sandbox (the lab). `UnitRunner` runs a unit with its user
+ * and capabilities, without systemd. A self-fencing container is one that must stop when its node loses contact with the cluster.
+ */
 import '../support/short-watch.js'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs'
@@ -42,7 +45,7 @@ t.test('systemd accepts both units', { skip }, async (t) => {
   }
 })
 
-t.test('under the unit for processes, the missing rights are named with their lines', async (t) => {
+t.test('under the unit for processes, missing permissions are reported with the unit settings that grant them', async (t) => {
   const unit = await start('skein.service')
   t.teardown(() => unit.stop())
   t.match((await skein('node ls --wide')).text, 'refuses this user; add the user to the group docker')
@@ -68,7 +71,7 @@ t.test('under the unit for containers', async (t) => {
     t.equal(await runIn(engine, 'a_app', 'wget -qO- http://web/word'), 'hello')
   })
 
-  await t.test('a process task, and a command beside it, have no capability', async (t) => {
+  await t.test('neither a process task nor a command executed in it has any capability', async (t) => {
     const none = /CapInh:\s0+\nCapPrm:\s0+\nCapEff:\s0+\nCapBnd:.*\nCapAmb:\s0+\n/
     t.match(await skein('service create --name plain -- sleep 1000'), { code: 0 })
     const pid = execFileSync('busybox', ['pidof', 'sleep'], { encoding: 'utf8' }).trim()

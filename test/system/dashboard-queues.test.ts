@@ -1,4 +1,8 @@
-/** The queue page with 100,000 jobs. Set SCREENSHOTS to a folder to keep pictures of it. */
+/**
+ * Tests the dashboard's queue page in Chromium, with 100,000 jobs. `manager` is a running peer, `markup` is HTML that must be
+ * shown as text, and `undo` collects teardown steps. `problems` collects console errors and requests to other origins. Set
+ * SCREENSHOTS to a folder to save screenshots.
+ */
 import { once } from 'node:events'
 import type { Page } from 'playwright-core'
 import t from 'tap'

@@ -1,3 +1,7 @@
+/**
+ * Tests the dashboard's Stop and Start buttons for services and stacks, in Chromium. `manager` is a running peer with a service
+ * `web`, and `undo` collects teardown steps. `problems` collects console errors and requests to other origins.
+ */
 import t from 'tap'
 import { manager, undo } from '../cluster/insight/dashboard-site.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests the dashboard in Chromium, against a manager m1 and a worker w1 with a service `web`. `skein` starts the CLI, whose
+ * `next()` reads a line of JSON, and `up` starts another peer. `markup` is HTML that must be shown as text, and `undo` collects
+ * teardown steps. `problems` collects console errors and requests to other origins.
+ */
 import { join } from 'node:path'
 import t from 'tap'
 import { dir, invite, manager, markup, skein, task, undo, up, worker } from '../cluster/insight/dashboard-site.js'
@@ -25,7 +30,7 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
   const scripts: string[] = []
   page.on('request', (request) => request.resourceType() === 'script' && scripts.push(new URL(request.url()).pathname))
 
-  await t.test('a service has an address, and its labels and the logs of all replicas are shown as text', async (t) => {
+  await t.test('a service has its own URL, and its labels and the logs of all replicas are shown as text', async (t) => {
     await page.getByText('Nothing is wrong.').waitFor()
     t.strictSame(scripts, [])
     await press('web')
@@ -58,7 +63,7 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
     t.equal((await manager.nodes.get('w1')).availability, 'drain')
   })
 
-  await t.test('a stack has a page, where a job runs now and a release comes back', async (t) => {
+  await t.test('a scheduled job can be run now, and a stack can be rolled back from its page', async (t) => {
     const deploy = (word: string) => {
       const text = `services: { shell: { command: [sh, -c, 'echo ${word} refused >&2; seq 400; exec sleep 600'], deploy: { update_config: { monitor: 1ms } } } }`
       return manager.stacks.deploy({ name: 'blog', text })
@@ -144,7 +149,7 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
     const managers = [first, ...(await Promise.all(['b', 'c'].map((name) => up(name, '--join', first.invite.manager))))]
     const { page } = await openPage(browser, (await skein('dashboard', '--dir', join(dir, 'a')).next()).url)
     await page.locator('#managers', { hasText: '3 / 3' }).waitFor()
-    // Usually the founder, which is the only manager that the command was given.
+    // Usually the manager that bootstrapped the cluster, which is the only one that the command was given.
     const name = await page.locator('#leader', { hasText: /^[abc]$/ }).textContent()
     const killedMs = performance.now()
     await managers.find((each) => each.name === name).end('SIGKILL')
@@ -182,7 +187,7 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
     t.ok((await page.locator('*').count()) < 1_000)
   })
 
-  await t.test('the page made no error and no foreign request, and says when its server is gone', async (t) => {
+  await t.test('the page logged no error, made no cross-origin request, and shows when its server is gone', async (t) => {
     t.strictSame(problems, [])
     t.equal(await command.end('SIGINT'), 0)
     await page.getByText('server is not responding').waitFor()

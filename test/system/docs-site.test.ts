@@ -7,6 +7,7 @@ import { root } from '../documents.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 import { downloadEnv } from '../support/download-env.js'
 
+/** Search terms, each with the guide that must be among its first three results. */
 const searches = {
   'leader election': 'coordination',
   'distributed lock': 'coordination',

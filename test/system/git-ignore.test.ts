@@ -1,3 +1,4 @@
+/** Tests that a peer keeps its data directory out of git, without hiding the user's own files or replacing their .gitignore. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,7 @@
-/** Runs the manifests of examples/kubernetes as they are, while a client counts through their Service. */
+/**
+ * Tests an app that embeds skein, a replicated counter, on a real one-node Kubernetes (`enterKube`). It applies the manifests of
+ * examples/kubernetes unchanged, while a client increments the counter through their Service.
+ */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { request } from 'node:http'

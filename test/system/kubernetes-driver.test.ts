@@ -1,3 +1,7 @@
+/**
+ * Tests the Kubernetes driver, which runs each task as a pod, on a real one-node Kubernetes (`enterKube`). `testDriver` is the
+ * contract suite that every driver must pass. A unit is the driver's handle for one task.
+ */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
@@ -27,7 +31,10 @@ const sleep = sh('trap "exit 0" TERM; echo ready; sleep 1000 & wait')
 const driverOf = (pod: string) =>
   kubernetesDriver({ cpus: 2, memoryBytes: 2 ** 30, server: kube.server, accountDir, pod, logBytesMax: 32 * 1024 })
 
-/** Stands for a peer's pod. No scheduler has its name, so it never runs. */
+/**
+ * Creates a stand-in for a peer's pod, and returns the label selector of its tasks' pods. It names a scheduler that does not
+ * exist, so it never runs.
+ */
 async function addOwner(name: string): Promise<string> {
   const spec = { schedulerName: 'none', containers: [{ name: 'peer', image }] }
   return `skein.peer=${(await ns.api('POST', 'pods', { metadata: { name }, spec })).metadata.uid}`
@@ -66,13 +73,15 @@ async function run(unit: Unit, command: string[], options: Partial<ExecOptions> 
 const podNameOf = async (unit: Unit): Promise<string> => (await run(unit, ['hostname'])).stdout.trim()
 
 const checks = new Map<string, (t: Test) => Promise<void>>()
+/** Only collects a test. All collected tests run concurrently further down. */
 const test = (name: string, body: (t: Test) => Promise<void>) => void checks.set(name, body)
 const [ofSuite] = await Promise.all(['suite', 'peer'].map(addOwner))
 const sideBySide: SuiteTest = { test: async (name, body) => test(name, body), equal: t.equal.bind(t), ok: t.ok.bind(t) }
 await testDriver(sideBySide, {
   name: 'kubernetes',
   make: () => driverOf('suite'),
-  // Only a kubelet can find a command missing. A user's name is what this driver cannot prepare.
+  // The suite needs a task that `prepare` rejects. Only a kubelet can detect a missing command, so this uses a non-numeric user
+  // instead.
   spec: (command) => ({ image, ...(command[0] === 'task.container.user' && { container: { user: 'nobody' } }) }),
   logBytesMax: 64 * 1024,
   mergesStreams: true,
@@ -168,7 +177,7 @@ t.test('the contract, and the cases above', { timeout: 480_000 }, async (t) => {
   await eventually("the suite's pods are gone", async () => (await ns.pods(ofSuite)).length === 0)
 })
 
-t.test('pods outlive an outage of the API server, and what was asked meanwhile happens afterwards', slow, async (t) => {
+t.test('pods survive an API server outage, and starts and stops requested meanwhile complete afterwards', slow, async (t) => {
   const driver = attached(t, 'peer')
   const counting = sh('trap "exit 0" TERM; i=0; while :; do echo $((i++)); sleep 0.2; done')
   const [lasting, stopped] = await Promise.all([started(driver, taskOf({ command: counting })), started(driver, taskOf({}))])

@@ -1,4 +1,7 @@
-/** What `skein stack export --kubernetes` prints, on a real Kubernetes and with no skein in it. */
+/**
+ * Tests that the manifests from `skein stack export --kubernetes` are valid and run on a real one-node Kubernetes (`enterKube`),
+ * without skein. `exportIn` runs that command in a directory.
+ */
 import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import t from 'tap'
@@ -14,7 +17,7 @@ const kube = await enterKube()
 const slow = { timeout: 300_000 }
 const registry = ['--registry', 'registry.test/team']
 
-/** The API server's objections. A dry run validates and stores nothing. */
+/** The API server's validation errors for these objects. It uses a dry run, which stores nothing. */
 async function rejections(ns: KubeNamespace, objects: readonly Json[]): Promise<string[]> {
   const found: string[] = []
   for (const object of objects) {
@@ -68,7 +71,7 @@ t.test('the shop runs under kubectl apply', slow, async (t) => {
   t.equal(await ns.api('GET', `pods/${report.metadata.name}/log`), 'orders so far: 1\n')
 })
 
-t.test('a stack with every kind of object passes strict validation, and its texts arrive unchanged', slow, async (t) => {
+t.test('a stack with every kind of object passes strict validation, and awkward strings reach the container unchanged', slow, async (t) => {
   const ns = await kube.namespace('wide')
   t.teardown(() => ns.remove())
   const { yaml, ids } = await exportIn(t.testdir(wideStack), ...registry)

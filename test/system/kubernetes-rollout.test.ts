@@ -1,4 +1,8 @@
-/** Restarts the example's Deployment under Kubernetes' default strategy, while its pods run jobs that outlast the grace period. */
+/**
+ * Tests that an app which embeds skein loses nothing in rolling restarts on a real Kubernetes. It restarts the Deployment of
+ * examples/kubernetes under the default strategy, while its pods run jobs that outlast the grace period. The pods write to a
+ * shared journal file, which is checked at the end.
+ */
 import { chmodSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

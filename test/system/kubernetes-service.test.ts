@@ -1,4 +1,5 @@
-// A service's lifecycle through the kubernetes driver: two nodes outside Kubernetes, and the manual's peer inside.
+// Tests a service's lifecycle with the Kubernetes driver, which runs tasks as pods. Two nodes run outside a real Kubernetes, and
+// the peer of examples/kubernetes/driver runs inside it.
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { startPeer } from '../cluster/support.js'

@@ -1,3 +1,7 @@
+/**
+ * A browser test of the dashboard's log page, which test files run with different numbers of lines. `problems` collects console
+ * errors and requests to other origins.
+ */
 import { readFile } from 'node:fs/promises'
 import t, { type Test } from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
@@ -40,7 +44,7 @@ async function play(t: Test, count: number): Promise<void> {
   const go = (address: string) => page.goto(`${peer.dashboard?.url}#/${address}`)
   const log = page.getByRole('log')
 
-  await t.test('it draws few lines, finds one with its trace and its neighbours, and downloads all', async (t) => {
+  await t.test('the page renders 500 lines, finds one with its stack trace and context, and downloads all', async (t) => {
     await go('logs/web')
     await log.locator('.line').nth(499).waitFor()
     t.equal(await log.locator('.line').count(), 500)
@@ -60,7 +64,7 @@ async function play(t: Test, count: number): Promise<void> {
     t.ok(top > 150 && top < 700, 'the line is on the screen')
   })
 
-  await t.test('odd lines stay text, and a field of a JSON line is a search', async (t) => {
+  await t.test('unusual lines are shown as text, and clicking a field of a JSON line searches for it', async (t) => {
     await go('logs/odd')
     await log.getByText(`\ufffd${markup}`, { exact: true }).waitFor()
     await log.getByRole('button', { name: 'Show all 1,000,006 characters' }).waitFor()
@@ -81,7 +85,7 @@ async function play(t: Test, count: number): Promise<void> {
     t.match(page.url(), /#\/logs\/broken\?task=1\.\d+$/)
   })
 
-  await t.test('a change that is sent has no Cancel, and its outcome outlives its dialog', async (t) => {
+  await t.test('a submitted change cannot be cancelled, and its outcome is shown after its dialog closes', async (t) => {
     const stall = deferred()
     await page.route('**/api/action', (route) => stall.promise.then(() => route.continue()))
     await go('services/odd')

@@ -1,4 +1,7 @@
-/** Two tenants run the shop on the same two hosts. Each keeps its names, addresses, data and images to itself. */
+/**
+ * Tests namespace isolation on real Docker engines, in a sandbox (the lab). Two tenants run examples/shop on the same two hosts,
+ * 10.99.0.1 and 10.99.0.2. Neither may reach the other's DNS names, addresses, data or images.
+ */
 import '../support/short-watch.js'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,7 @@
-/** Managers as processes in network namespaces, whose machines get other addresses while they run. */
+/**
+ * Tests that managers keep their quorum when their IP addresses change at run time. Each is a process in its own Linux network
+ * namespace.
+ */
 import { execFileSync } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'

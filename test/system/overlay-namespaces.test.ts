@@ -1,4 +1,8 @@
-/** Members as processes of their own in network namespaces, where packets are lost for real. */
+/**
+ * Tests the SWIM failure detector under real packet loss. Each member is a process in its own Linux network namespace. An
+ * accusation of type `failed` records that one member (the observer) declared another (the subject) dead. `cut` drops the packets
+ * of each [from, to] pair.
+ */
 import t from 'tap'
 import { MemberGroup } from '../../bench/overlay/group.js'
 import { stopInTurn, wait } from '../../bench/overlay/peace.js'
@@ -19,7 +23,7 @@ t.test('members whose packets are filtered', { skip: namespaceSkipReason() ?? pa
   t.teardown(() => group.stop())
   const failedSince = (start: number) => group.accusations.slice(start).filter(({ type }) => type === 'failed')
 
-  await t.test('twenty seconds in which a fifth of all packets is lost kill nobody', async (t) => {
+  await t.test('no member is declared dead during twenty seconds of 20% packet loss', async (t) => {
     const start = group.accusations.length
     await Promise.all(all.map((peer) => filterPackets(network, peer, { lossRate: 0.2 })))
     await wait(20_000)
@@ -49,7 +53,7 @@ t.test('members whose packets are filtered', { skip: namespaceSkipReason() ?? pa
     t.strictSame(failedSince(start), [])
   })
 
-  await t.test('where datagrams are blocked all say so, watch over links, and find a death and a newcomer', async (t) => {
+  await t.test('with UDP blocked, members fall back to streams, and still detect a crash and a join', async (t) => {
     const start = group.accusations.length
     await Promise.all(all.map((peer) => filterPackets(network, peer, { datagrams: 'drop' })))
     const streamOnly = async (): Promise<number> => {

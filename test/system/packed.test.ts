@@ -1,4 +1,7 @@
-/** The packed package in an empty project, with its dependencies and no optional peer, builds and runs containers. */
+/**
+ * Tests that the npm archive can build and run containers when it is installed in an empty project, without any optional peer
+ * dependency. It uses a real Docker engine in a sandbox (the lab).
+ */
 import { execFile } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

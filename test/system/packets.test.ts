@@ -1,4 +1,8 @@
-/** Whole peers in separate network namespaces with real packet loss, which includes TCP's retransmission behaviour. */
+/**
+ * Tests that short partitions and packet loss move no tasks. Complete peers run in separate Linux network namespaces, so the loss
+ * is real and includes TCP's retransmission behaviour. Peer 0 is the manager, and `cut` drops the packets of each [from, to]
+ * pair.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as wait } from 'node:timers/promises'
@@ -80,7 +84,7 @@ t.test('peers whose packets are lost', { skip: namespaceSkipReason() ?? packetFi
     })
   }
 
-  await t.test('where a fifth of all packets is lost no node is down, and no task is moved', async (t) => {
+  await t.test('with 20% packet loss no node is marked down, and no task is moved', async (t) => {
     await Promise.all([0, ...workers].map((peer) => filterPackets(network, peer, { lossRate: 0.2 })))
     const states = new Set<string>()
     for (const endMs = performance.now() + 30_000; performance.now() < endMs; await wait(250))

@@ -1,4 +1,7 @@
-/** The metrics of a real cluster, and the alert rules and the Grafana board that the package ships for them. */
+/**
+ * Checks the Prometheus metrics of a real cluster with promtool, along with the alert rules and the Grafana dashboard that the
+ * package ships. A duty is work that runs in one process at a time, such as a singleton.
+ */
 
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -89,7 +92,7 @@ await t.test('the series tell a failed job, rollout, task and duty from a good o
     t.match(await eventually(String(line), async () => line.exec(await scrape())?.[0], 60_000), line)
 })
 
-await t.test('every series that the rules, the board and the guide name is exported', { timeout: 200_000 }, async (t) => {
+await t.test('every series named in the alert rules, the Grafana dashboard or the guide is exported', { timeout: 200_000 }, async (t) => {
   const files = ['monitoring/alerts.yml', 'monitoring/grafana.json', 'docs/guides/monitoring.md']
   const named = new Set(files.flatMap((path) => read(path).match(/\bskein_\w+/g) ?? []))
   // This cluster has no engine. The test of disks scrapes the series of volumes, and routed/rollouts checks that of tunnels.
@@ -119,7 +122,7 @@ t.test('every alert rule has a test, and passes it', async (t) => {
   t.match(promtool(['test', 'rules', shipped('monitoring/alerts.test.yml')]), [0, /SUCCESS/])
 })
 
-t.test('every query of the board is valid', async (t) => {
+t.test('every query of the Grafana dashboard is valid', async (t) => {
   const { panels } = JSON.parse(read('monitoring/grafana.json')) as { panels: { targets?: { expr: string }[] }[] }
   const queries = panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr.replaceAll('$__rate_interval', '1m')))
   const file = join(freshDir(t), 'board.yml')

@@ -1,4 +1,7 @@
-/** Runs docs/start/container.md as written. The lab has no Docker Hub, so busybox stands in for nginx. */
+/**
+ * Runs the console blocks of docs/start/container.md as written, each in its own shell. The tests' sandbox (the lab) cannot reach
+ * Docker Hub, so busybox stands in for nginx.
+ */
 import t from 'tap'
 import { page } from '../documents.js'
 import { enterLab } from '../support/engine.js'
@@ -7,7 +10,7 @@ import { consoleBlocks, skip, terminalsOf } from './terminals.js'
 const lab = await enterLab()
 t.setTimeout(300_000)
 
-t.test('the quick start with a container answers, and leaves nothing in the engine', { skip, timeout: 300_000 }, async (t) => {
+t.test('the container quick start serves its page, and leaves nothing in the engine', { skip, timeout: 300_000 }, async (t) => {
   const [first = '', second = ''] = consoleBlocks(page('start/container'))
   const engine = await lab.sharedEngine()
   await engine.importBusybox('nginx:latest', {

@@ -1,11 +1,14 @@
-/** Runs the terminals of docs/start/processes.md as written. Only the port differs, because 8080 may be taken. */
+/**
+ * Runs the console blocks of docs/start/processes.md as written, each in its own shell. Only the port differs, because 8080 may
+ * be taken.
+ */
 import t from 'tap'
 import { page } from '../documents.js'
 import { freePort } from '../support/ports.js'
 import { unexplainedWarnings } from '../tutorials/warnings.js'
 import { consoleBlocks, skip, type Terminal, terminalsOf } from './terminals.js'
 
-t.test('the quick start with processes ends at a URL that answers', { skip, timeout: 300_000 }, async (t) => {
+t.test('the process quick start ends with a working URL', { skip, timeout: 300_000 }, async (t) => {
   const port = String(await freePort())
   const text = page('start/processes').replaceAll('8080', port)
   const [first = '', second = '', third = ''] = consoleBlocks(text)
@@ -29,7 +32,7 @@ t.test('the quick start with processes ends at a URL that answers', { skip, time
     t.match(operator.out, `demo_web: http://127.0.0.1:${port}\n`)
     t.match(operator.out, /\n\{"service":"[^\n]*"path":"\/"[^\n]*\}$/)
 
-    // The remaining steps stand in the page's sentences.
+    // The remaining commands are inline code in the page's prose.
     t.equal(await opened[0]?.interrupt(), 0, 'Ctrl-C stops the worker')
     const commands = [...text.matchAll(/`(skein (?:service|events|stack)[^`\n]*)`/g)].map(([, command]) => command)
     const again = 'until skein events | grep -q "moved: from w1 to m1"; do sleep 0.2; done'

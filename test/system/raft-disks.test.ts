@@ -16,7 +16,7 @@ async function tempDir(t: Test): Promise<string> {
   return dir
 }
 
-/** A file system of its own in memory; undefined where this process may not mount one. */
+/** Mounts a tmpfs of this size and returns its path, or undefined if this process may not mount one. */
 async function mountTmpfs(t: Test, sizeKiB: number): Promise<string | undefined> {
   const dir = await tempDir(t)
   if (process.platform !== 'linux' || !isRoot) return undefined
@@ -40,7 +40,7 @@ function batch(index: number, sizeBytes: number) {
   return { entries: [entry], hardState: { term: 1, vote: 2, commit: index - 1 } }
 }
 
-t.test('a full disk: the write is refused, and with space again all that was acknowledged is there', async (t) => {
+t.test('a write to a full disk fails, and every acknowledged entry is there once space is freed', async (t) => {
   const dir = await mountTmpfs(t, 400)
   if (dir === undefined) return skip(t, 'needs root and the right to mount a tmpfs')
   const raft = join(dir, 'raft')
@@ -78,7 +78,7 @@ t.test('a full disk: the write is refused, and with space again all that was ack
   }
 })
 
-t.test('a disk without space for the very first file is refused and leaves nothing that would count', async (t) => {
+t.test('opening a log on a disk too small for its first file fails, and leaves no segment', async (t) => {
   const dir = await mountTmpfs(t, 64)
   if (dir === undefined) return skip(t, 'needs root and the right to mount a tmpfs')
   const opened = await RaftDisk.open({ dir: join(dir, 'raft'), ...owner }).catch((error: unknown) => error)

@@ -1,3 +1,8 @@
+/**
+ * Tests the Raft lab in Chromium. It is the interactive Raft simulator that `skein lab --out` writes as one HTML file. The URL
+ * fragment holds its state: `script` lists actions as `time:action:arguments`, and `at` is the simulated time in ms. A lamp shows
+ * whether one of Raft's safety properties holds.
+ */
 import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -77,7 +82,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.match(await page.evaluate('location.hash'), 'slow', 'Back undoes the fork')
   })
 
-  await t.test('cuts lines by dragging, and opens a message by a click', patient, async (t) => {
+  await t.test('cuts links between servers by dragging, and opens a message by a click', patient, async (t) => {
     await visit('#servers=3&script=0:timeout:1&at=30')
     const [top, right] = await Promise.all([0, 1].map((at) => page.locator('.name').nth(at).boundingBox()))
     const drag = async (x: number, y: number, toX: number, toY: number) => {
@@ -104,7 +109,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.equal(await page.getByRole('img', { name: 'broken' }).count(), 3)
   })
 
-  await t.test('a switch turns the lamp red, and the headline gives the reason', patient, async (t) => {
+  await t.test('turning off a Raft rule shows the broken safety property, and the headline gives the reason', patient, async (t) => {
     await visit('#lesson=4')
     await page.getByLabel('Up-to-date check').uncheck()
     await page.getByLabel('Time', { exact: true }).press('End')

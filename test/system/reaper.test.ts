@@ -1,3 +1,7 @@
+/**
+ * Tests that the process driver reaps orphaned processes when it runs as PID 1, as in a container. `first-process.js` runs
+ * several tasks in a new PID namespace, and prints their outcomes as JSON.
+ */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'

@@ -1,4 +1,7 @@
-/** The example with a cache, a user's schedule and a progress bar, in Chromium, on three instances that lose their leader. */
+/**
+ * Tests examples/reports, an app with a cache, per-user job schedules and a progress bar. Three instances run as processes,
+ * Chromium opens a page on each, and then the leader is killed.
+ */
 import type { Page } from 'playwright-core'
 import t from 'tap'
 import { makeFoundingToken } from '../../lib/index.js'
@@ -14,7 +17,7 @@ const textOf = async (page: Page, selector: string) => (await page.textContent(s
 const percentOf = async (page: Page) => Number(await page.getAttribute('progress', 'value'))
 const isMoving = async (page: Page) => (await percentOf(page)) > 0 && (await percentOf(page)) < 80
 
-t.test('the schedule, the bar and the cache outlive the leader', { skip: noBrowser, timeout }, async (t) => {
+t.test('the schedule, the progress bar and the cache still work after the leader is killed', { skip: noBrowser, timeout }, async (t) => {
   const [dir, ports] = [freshDir(t), await freePorts(6)]
   const addresses = ports.slice(3).map((port) => `127.0.0.1:${port}`)
   const SKEIN_JOIN = `skein://${makeFoundingToken()}@${addresses.join(',')}`

@@ -1,4 +1,8 @@
-/** Installs examples/rooms as its README says, and edits one document in two browsers while its instances come and go. */
+/**
+ * Tests examples/rooms, a collaborative editor, installed with the commands from its README. Two browser windows edit one
+ * document while app instances are killed and restarted. No keystroke may be lost, and only one instance at a time may own the
+ * document.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync } from 'node:fs'
@@ -13,6 +17,10 @@ import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 import { freePorts } from '../support/ports.js'
 import { run, runPrinted, slow } from '../toolchains/support.js'
 
+/**
+ * A period during which one instance had the document open, parsed from its log. `fence` is the fencing token, which must
+ * increase with each owner.
+ */
 interface Ownership {
   readonly instance: number
   readonly fence: number

@@ -1,4 +1,8 @@
-/** Follows docs/start/shop.md on a laptop, with three servers that have real systemd, sshd, ufw and Docker. */
+/**
+ * Tests the tutorial docs/start/shop.md. `follow` types its commands into a shell on the reader's machine (the "laptop"), and
+ * compares their output with the page. The three servers have real systemd, sshd, ufw and Docker. tutorial/internet.ts stands in
+ * for Docker Hub, DNS and Let's Encrypt.
+ */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
@@ -15,8 +19,8 @@ import { Terminal } from '../tutorials/terminal.js'
 const acmeDirectory = `https://${laptopAddress}:14000/dir`
 
 /**
- * All that differs from the reader's servers. The page's text is replaced as listed here. Besides that, tutorial/npm.sh stands
- * in for `npm`, the public images are the drill's stand-ins, and the machines trust the test's authority.
+ * Replacements in the page's text. There are only three other differences from a reader's setup: tutorial/npm.sh replaces `npm`,
+ * the public images are the stand-ins from test/drill, and the machines trust the test's certificate authority.
  */
 const substitutions = {
   '10.0.0.': '10.77.0.',
@@ -24,7 +28,7 @@ const substitutions = {
   "Let's Encrypt (https://letsencrypt.org/repository/)": acmeDirectory,
 }
 
-/** Hosts, ids, durations, and the replica that is replaced first. */
+/** Output that differs between test runs: hosts, ids, durations, and which replica is replaced first. */
 const varying = [/\bh[123]\b/g, /^[a-z0-9]{12}\b/g, /(?<= in )\d.*s$/g, /shop_app\.[12]/g]
 
 const has = (program: string) => spawnSync(program, ['--version']).error === undefined
@@ -57,7 +61,9 @@ t.test('the tutorial leads from bare servers to the shop, and back', { skip, tim
   for (const n of [1, 2, 3]) t.equal(await servers.on(n, leftovers), '', `nothing of skein is left on h${n}`)
 })
 
-/** The domain leads to h2, so that server has a firewall. */
+/**
+ * Points a server at the test's DNS server and registry mirror. The shop's domain resolves to h2, so that server gets a firewall.
+ */
 function rent(servers: Servers, n: number): Promise<string> {
   const engine = { 'registry-mirrors': [`http://${laptopAddress}:5000`], 'insecure-registries': ['10.77.0.0/24'] }
   const firewall = n === 2 ? 'ufw allow 22/tcp; ufw --force enable' : ':'

@@ -1,3 +1,7 @@
+/**
+ * The process driver writes a task's secrets and configs to /dev/shm. This tests the error and the cleanup when they do not fit,
+ * in a mount namespace whose /dev/shm has 1 MiB.
+ */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { sharedMemory } from '../../lib/runtime/drivers/process/task-files.js'

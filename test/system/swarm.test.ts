@@ -1,6 +1,7 @@
 /**
- * Deploys the same files to Docker Swarm and to skein, on the same three engines. An observation may differ only if skein's deploy
- * names the difference, or test/swarm/table.ts lists it.
+ * Deploys the same stack files to Docker Swarm and to skein, on the same three engines, and compares the results. A `Case` has a
+ * part of a stack file, and functions that observe the deployed services. A `Side` is one tool's deployed stack. An observation
+ * may differ only if skein's deploy output mentions the difference, or test/swarm/table.ts lists it as harmless.
  */
 import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -15,7 +16,7 @@ import { networkCases } from '../swarm/network-cases.js'
 import { type Case, idle, image, Side } from '../swarm/side.js'
 import { harmless } from '../swarm/table.js'
 
-/** Debian's client knows no jobs in stack files. */
+/** Debian's Docker CLI does not support jobs in stack files, so the test needs another build. */
 const clientDir = '/usr/local/lib/skein-test-docker-cli/bin'
 if (!existsSync(clientDir)) {
   console.log(`TAP version 14\nok 1 - the comparison with Swarm # SKIP not installed: ${clientDir}/docker\n1..1`)
@@ -35,7 +36,7 @@ await lab.startRegistry()
 // A digest saves a request to the registry for each service.
 const pinned = `${image}@${/sha256:\w+/.exec(await cli('swarm', `push ${image}`))?.[0]}`
 for (const { socket } of others) await cli('swarm', `-H unix://${socket} pull ${image}`)
-// Swarm's gossip needs the lab's usual port.
+// Test peers usually listen on port 7946, which Swarm needs for its gossip.
 const listen = ({ machine }: TestEngine) => ['--listen', `${machine.address}:7470`]
 const manager = await upInLab(first, 'h1', listen(first))
 const workers = await Promise.all(
@@ -49,7 +50,7 @@ await prepareClusters()
 t.test('containers and networks', (t) => compare(t, 'a', { ...containerCases, ...networkCases }))
 t.test('lifecycles', (t) => compare(t, 'b', lifecycleCases))
 
-t.test('skein refuses the templates that only Swarm expands, with the place and an alternative', async (t) => {
+t.test('skein rejects templates that only Swarm expands, and gives the line and an alternative', async (t) => {
   const app = { ...idle, environment: { A: '{{if eq .Task.Slot "1"}}first{{end}}' }, configs: ['c'], deploy: { replicas: 0 } }
   const file = () => ({ services: { app }, configs: { c: { file: './text', template_driver: 'golang' } } })
   const cases = [{ file, files: { text: '{{ env "HOME" }}' } }]
@@ -72,7 +73,7 @@ function cli(tool: Tool, line: string, env?: NodeJS.ProcessEnv): Promise<string>
 }
 
 async function prepareClusters(): Promise<void> {
-  // The lab has its own /run.
+  // The isolated test environment has its own /run, so this does not affect the host.
   symlinkSync(first.socket, '/run/docker.sock')
   await cli('swarm', `swarm init --advertise-addr ${first.machine.address}`)
   const token = await cli('swarm', 'swarm join-token -q worker')

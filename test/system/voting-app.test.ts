@@ -1,4 +1,7 @@
-/** The voting app on two machines with engines, driven by the command line. The manager has no engine. */
+/**
+ * Tests examples/voting-app end to end through the CLI. Its two workers are network namespaces with a real Docker engine each, in
+ * an isolated test network (the "lab") with a private registry. The manager has no engine.
+ */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'

@@ -1,10 +1,17 @@
+/**
+ * Tests services that start again without their earlier data. A "retired" volume is one that skein keeps for a limited time, so
+ * that it can be restored.
+ *
+ * `runScenario` starts three simulated hosts with a service `db`, and writes a marker file into its storage. `site.seenOn()` is
+ * the host whose running container sees the marker, and `site.holders()` lists the volumes that contain it.
+ */
 import t from 'tap'
 import { play } from './play.js'
 import { token } from './site.js'
 
 const stackOf = (name: string) => ({ name, text: JSON.stringify({ services: { pg: { image: 'registry.test/store:v1' } } }) })
 
-t.test('a deploy names the retired volume of a removed namesake, and the command that brings it back', async (t) => {
+t.test('redeploying a removed service warns about its retired volume, and prints the command that restores it', async (t) => {
   await play({ kind: 'database', operation: 'remove', variant: 'plain' }, async ({ site, cluster: { stacks, services } }) => {
     await services.remove('db', { wait: true })
     await stacks.deploy(stackOf('shop'))

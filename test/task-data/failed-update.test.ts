@@ -1,4 +1,8 @@
-/** The data of a service whose update fails or is refused. */
+/**
+ * Tests what happens to a service's data when its update fails or is refused. `runScenario` starts three simulated hosts with a
+ * service `db`, and writes a marker file into its storage of the given `kind`, on `host`. `site.seenOn()` is the host whose
+ * running container sees the marker.
+ */
 import t from 'tap'
 import { specOf } from './kinds.js'
 import { play } from './play.js'

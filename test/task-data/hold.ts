@@ -1,3 +1,8 @@
+/**
+ * Runs cases of the task data matrix as a tap test. Each case applies one operation to one kind of storage on a simulated
+ * cluster, and checks what becomes of the data. A failure prints the simulation's log (`story`) and a command that replays the
+ * case.
+ */
 import t from 'tap'
 import { type Case, check, nameOf } from './play.js'
 

@@ -1,3 +1,8 @@
+/**
+ * Unit tests for how skein classifies a task's storage (named volume, bind mount, image VOLUME and so on). `specOf(kind)` is a
+ * sample service with that kind of storage, and `fateOf` is what an operation does to its data. A slot's volume is the one that
+ * skein creates for one replica at an image's VOLUME path.
+ */
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
 import { dataOperations, fateOf, placeKinds } from '../../lib/model/data/fates.js'
@@ -13,7 +18,7 @@ import { dataOf, ownerOfData, sourceOf, unscopedData } from '../../lib/model/dat
 import { resolveServiceSpec } from '../../lib/model/spec/resolve-service.js'
 import { examples, specOf } from './kinds.js'
 
-t.test('each kind of place is recognised, and each mount and VOLUME appears once', async (t) => {
+t.test('each kind of storage is recognised, and each mount and VOLUME appears once', async (t) => {
   // Only the files tell a database from any other VOLUME.
   for (const kind of placeKinds.filter((each) => each !== 'database')) {
     const { resolved } = resolveServiceSpec(specOf(kind))
@@ -36,7 +41,7 @@ t.test('only a purge erases data that tasks have written to a disk', async (t) =
   t.same([...new Set(erased)], ['upload', 'scratch'])
 })
 
-t.test("the name of a slot's volume gives back its parts, whatever its path holds", async (t) => {
+t.test("the name of a slot's volume parses back into its parts, whatever characters its path contains", async (t) => {
   const random = seededRandom(7)
   const pieces = ['a', '@', '.1', ' ', '\n', 'skein-image', '@db.2', 'é']
   const word = () =>

@@ -1,4 +1,7 @@
-/** A service for each kind of location. A new kind does not compile without one. */
+/**
+ * A sample service for each kind of storage that a task can use, for the tests of what happens to task data. The types require an
+ * example for every kind.
+ */
 import type { Mount } from '../../lib/model/data/mount.js'
 import type { PlaceKind } from '../../lib/model/data/storage-locations.js'
 import type { ServiceSpec } from '../../lib/model/spec/service.js'
@@ -10,7 +13,7 @@ export interface Example {
   readonly hasVolume?: true
   readonly isCompose?: true
   readonly files?: string
-  /** Why the pretended engine cannot play it. The inventory's own test, and the real engine, still cover it. */
+  /** Why the simulated Docker engine cannot run this kind. `inventory.test.ts` and the tests on a real engine still cover it. */
   readonly unsimulated?: string
 }
 

@@ -1,4 +1,7 @@
-/** Does each operation of the table of fates to the service `db`. A new operation does not compile without its entry. */
+/**
+ * Performs each operation that can affect a task's data (restart, drain, removal and so on) on the service `db` of a simulated
+ * cluster. The types require an entry for every operation. The tests track the data by a marker file that they wrote beforehand.
+ */
 import type { DataOperation } from '../../lib/model/data/fates.js'
 import type { ServiceSpec } from '../../lib/model/spec/service.js'
 import type { Cluster } from '../../lib/protocol/contract/cluster.js'
@@ -10,12 +13,12 @@ export interface Scene {
   readonly site: DataSite
   /** In the service's namespace. */
   readonly cluster: Cluster
-  /** Where the token was written. */
+  /** The host on which the marker file was written. */
   readonly host: Host
   readonly container: Container
 }
 
-/** May resolve with a function that brings the token's host back. */
+/** May resolve with a function that brings the marker's host back into service. */
 type Play = (scene: Scene) => Promise<unknown>
 
 const update = ({ cluster }: Scene, change: (spec: ServiceSpec) => ServiceSpec) => cluster.services.update('db', change)
@@ -28,7 +31,7 @@ async function drain({ site, host }: Scene, moveVolumes: boolean) {
   return () => nodes.activate(host.name)
 }
 
-/** A snapshot and a backup change no task, so `play` checks them by what they hold. */
+/** A snapshot and a backup change no task, so they do nothing here. `play.ts` checks what they contain. */
 export const operations: Readonly<Record<DataOperation, Play>> = {
   restart: async ({ host, container }) => host.engine.crash(container),
   update: (scene) => update(scene, withEnv),
@@ -44,7 +47,7 @@ export const operations: Readonly<Record<DataOperation, Play>> = {
     await site.sleep(15_000)
     await cluster.services.scale('db', 1)
   },
-  // The token is in the second slot, which goes.
+  // The marker is in the second replica, which this removes.
   'scale-down': ({ cluster }) => cluster.services.scale('db', 1),
   async reboot({ site, host }) {
     await host.peer?.drainForShutdown()

@@ -1,13 +1,17 @@
 /**
- * Writes a token into one kind of location, does one operation, and checks the invariants of task data:
- * 1. Every mount appears once in the inventory (`inventory.test.ts`, and on a real engine).
- * 2. The token is visible, or its task waits, or a report names it. The printed command recovers it.
+ * Checks what happens to a task's data, on three simulated hosts. Each case writes a marker file (the "token" in messages) into
+ * one kind of storage, and performs one operation. The outcome is the data's "fate": kept, moved, waits, named (left behind and
+ * reported), retired (kept for a limited time) or erased. A binding records which node has the data.
+ *
+ * The invariants:
+ * 1. Every mount appears once in the list of storage locations (`inventory.test.ts`, and on a real engine).
+ * 2. The marker is visible, or its task waits, or a report names it. The printed command recovers it.
  * 3. The planned fate and the actual fate agree.
- * 4. A snapshot or a backup holds the token, or names its location.
- * 5. Nothing is deleted that a cluster of 0.7.0 keeps.
- * 6. A loose binding delays no failover.
- * 7. Retired volumes are listed with their size and expiry, and a purge leaves no token in a volume.
- * 8. All managers compute the same tables. `protocol/store/replay` does that for the logs of earlier releases.
+ * 4. A snapshot or a backup contains the marker, or names its location.
+ * 5. Nothing is deleted that a 0.7.0 cluster keeps.
+ * 6. A binding that does not tie its task to the node delays no failover.
+ * 7. Retired volumes are listed with their size and expiry, and a purge leaves no marker in a volume.
+ * 8. All managers compute the same tables. `protocol/store/replay` checks that for the logs of earlier releases.
  */
 
 import assert from 'node:assert/strict'
@@ -28,7 +32,10 @@ import { examples, specOf } from './kinds.js'
 import { operations, type Scene } from './operations.js'
 import { DataSite, token } from './site.js'
 
-/** `old-worker`: the token's host runs 0.7.0 in a cluster at the newest level. `election`: the leader is killed after the command. */
+/**
+ * `old-worker`: the marker's host runs 0.7.0 in a cluster at the newest feature level. `election`: the leader is killed after the
+ * operation.
+ */
 export const variants = ['plain', 'election', 'compose', 'old-worker'] as const
 
 export interface Case {
@@ -40,9 +47,9 @@ export interface Case {
 export const allCases: readonly Case[] = placeKinds
   .filter((kind) => examples[kind].unsimulated === undefined)
   .flatMap((kind) => dataOperations.flatMap((operation) => variants.map((variant) => ({ kind, operation, variant }))))
-  // The mode makes these two kinds into each other.
+  // Compose mode is the only difference between `anonymous` and `compose-anonymous`, so they need no such variant.
   .filter(({ kind, variant }) => variant !== 'compose' || !kind.endsWith('anonymous'))
-  // Only a single replica's volume is held as a database, and no scale-down removes its slot.
+  // A volume is treated as a database only if its service has a single replica, and no scale-down removes that slot.
   .filter(({ kind, operation }) => kind !== 'database' || operation !== 'scale-down')
 
 export function nameOf({ kind, operation, variant }: Case): string {
@@ -52,7 +59,7 @@ export function nameOf({ kind, operation, variant }: Case): string {
 /** From a host's death until a task without data runs elsewhere. */
 const failoverMs = 20_000
 
-/** Rejects with the story if an invariant breaks. Only one case may be under way in a process. */
+/** Rejects with the simulation's log if an invariant is violated. Only one case at a time may run in a process. */
 export async function check(testCase: Case): Promise<void> {
   const isRetained = await play(testCase, (scene) => runCheck(testCase, scene))
   if (isRetained || testCase.variant !== 'plain') return
@@ -63,7 +70,10 @@ export async function check(testCase: Case): Promise<void> {
   assert(!wasRetained, 'invariant 5: a cluster of 0.7.0 keeps the token')
 }
 
-/** Resolves with true if some volume or path holds the token in the end. */
+/**
+ * Starts a cluster that suits the case, writes the marker, and calls `action`. It does not perform the case's operation itself.
+ * Resolves with true if some volume or path still contains the marker afterwards.
+ */
 export async function play(testCase: Case, action: (scene: Scene) => Promise<void>): Promise<boolean> {
   const hasFault =
     testCase.variant === 'election' || testCase.variant === 'old-worker' || ['failover', 'reboot'].includes(testCase.operation)
@@ -90,7 +100,7 @@ async function setUp(site: DataSite, { kind, operation, variant }: Case): Promis
     ;(await owner.stopPeer('keep-tasks'))()
     await site.within(60_000, () => clusterUnrest(site) === undefined)
   }
-  // The election is to be the only fault, so it must not hit the token's host.
+  // The election must be the only fault, so the leader that is killed must not be the marker's host.
   if (variant === 'election' && site.leader === owner) {
     const allow = await owner.stopPeer('keep-tasks')
     await site.within(10_000, () => site.leader !== undefined)
@@ -166,12 +176,12 @@ async function actualFate({ site, cluster, host }: Scene, operation: DataOperati
 }
 
 function agree({ kind, operation }: Case, planned: Fate, actual: Fate): boolean {
-  // A successor that starts beside its predecessor may get any node, and here gets the same.
+  // With start-first, the new task may be placed on any node. Here it gets the same one, so it still sees the data.
   const mayStay = (kind === 'host' || kind === 'per-node') && operation === 'start-first'
   return actual === planned || (mayStay && planned === 'named' && actual === 'kept')
 }
 
-/** Some report must name the token's location. If it prints a command, that must bring the token back. */
+/** An event must name the marker's location. If it prints a command, that command must restore the marker. */
 async function recover({ site, cluster, host }: Scene, { kind, variant }: Case): Promise<void> {
   const details: string[] = []
   for await (const { action, detail } of cluster.events()) if (action === 'unbound' || action === 'retired') details.push(detail)

@@ -1,3 +1,7 @@
+/**
+ * Tests the warning about data when a deploy prunes a service. `runScenario` starts three simulated hosts with a service `db`,
+ * which has database files in its image's VOLUME on h1.
+ */
 import t from 'tap'
 import { stackLabel } from '../../lib/model/stacks/stack-label.js'
 import type { StackEvent } from '../../lib/protocol/contract/stacks.js'

@@ -1,3 +1,7 @@
+/**
+ * Runs a sample of the cases in `all.test.ts`. Each applies one operation (update, drain, removal and so on) to one kind of
+ * storage on a simulated cluster, and checks that no data is lost unannounced.
+ */
 import { holdInvariants } from './hold.js'
 import { allCases } from './play.js'
 

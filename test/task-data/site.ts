@@ -1,4 +1,7 @@
-/** The drill's three pretended hosts, with one service whose data carries a token. */
+/**
+ * The simulated cluster for the task data tests. It extends `Site` from test/drill, which has three hosts with simulated Docker
+ * engines in virtual time. Tests write a marker file into a container's storage, and later look for it.
+ */
 import { pause } from '../../lib/base/pause.js'
 import type { Assigned } from '../../lib/runtime/drivers/driver.js'
 import { type Container, isRunning } from '../drill/simulated/engine.js'
@@ -56,12 +59,12 @@ export class DataSite extends Site {
     if (data !== undefined) this.files.set(data.content, files)
   }
 
-  /** The host of a running container that sees the token. */
+  /** The host of a running container that sees the marker file. */
   seenOn(): Host | undefined {
     return this.running().find(({ host, container }) => this.#holdsToken(host, container.source ?? ''))?.host
   }
 
-  /** The volumes and paths that hold the token. */
+  /** The volumes and paths that contain the marker file. */
   holders(): readonly { readonly host: Host; readonly source: string }[] {
     return this.hosts.flatMap((host) =>
       [...host.engine.data.keys()].flatMap((source) => (this.#holdsToken(host, source) ? { host, source } : [])),

@@ -1,4 +1,8 @@
-/** The data of a stopped service. */
+/**
+ * Tests that a stopped service keeps its data. `runScenario` starts three simulated hosts with a service `db`, and writes a
+ * marker file into its storage of the given `kind`, on `host`. `site.seenOn()` is the host whose running container sees the
+ * marker.
+ */
 import t from 'tap'
 import { play } from './play.js'
 

@@ -1,4 +1,7 @@
-/** A service switches from its image's VOLUME to a mount at the same path. */
+/**
+ * Tests a service that switches from its image's VOLUME to a mount at the same path. skein must raise an alert (a "problem") only
+ * if the data was not copied over. `runScenario` starts three simulated hosts with a service `db` that has data in that VOLUME.
+ */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import type { Mount } from '../../lib/model/data/mount.js'
@@ -28,7 +31,7 @@ for (const kind of ['database', 'image'] as const)
     })
   })
 
-t.test('nor over a directory to which a database was copied by hand', async (t) => {
+t.test('no problem advises a restore over a directory to which a database was copied by hand', async (t) => {
   await play({ kind: 'database', operation: 'remount', variant: 'plain' }, async (scene) => {
     const { data } = scene.host.engine
     const copy = async () => data.set('/srv/rows', { ...(data.get(scene.container.source ?? '') ?? assert.fail('no volume')) })

@@ -1,3 +1,8 @@
+/**
+ * When a service is removed, the data in its image's VOLUME is "retired": kept for a limited time. This tests the shorter time
+ * for a large volume. `runScenario` starts three simulated hosts with a service `db`, and resolves with true if its data still
+ * exists at the end. `site.story` is the simulation's log.
+ */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { play } from './play.js'

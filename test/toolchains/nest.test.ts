@@ -1,4 +1,7 @@
-/** A CommonJS project with the settings that `nest new` writes in NestJS 11, and so with TypeScript 5. */
+/**
+ * Tests that the packed skein package works with Jest and tsc in a NestJS project. The project is CommonJS, with the settings
+ * that `nest new` writes in NestJS 11, and so uses TypeScript 5.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import t from 'tap'

@@ -1,4 +1,7 @@
-/** A standalone build holds only the files that its tracer has found. */
+/**
+ * Tests the packed skein package in a Next.js standalone build, which contains only the files that Next's tracer has found. The
+ * app's `/tour` route uses each part of skein that is loaded from a separate file or package.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, renameSync, rmSync } from 'node:fs'

@@ -1,4 +1,7 @@
-/** The manual's pm2 recipe, applied to the manual's server. */
+/**
+ * Tests the pm2 recipe from docs/guides/supervisors.md with real pm2. The code is extracted from that page, and merged into the
+ * sample server from docs/guides/my-app.md.
+ */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -25,7 +28,7 @@ function serverText(): string {
 }
 
 writeFileSync(join(dir, 'server.mjs'), serverText())
-// A start that waits out this limit now fails the test, on a machine of any speed.
+// Raise the timeout so far that a start which waits for it fails the test, on a machine of any speed.
 writeFileSync(join(dir, 'ecosystem.config.cjs'), recipe('// ecosystem').replace('30_000', '3_000_000'))
 const home = join(dir, '.pm2')
 mkdirSync(home)

@@ -1,4 +1,7 @@
-/** pnpm links packages from a store, and runs no install scripts. */
+/**
+ * Tests the packed skein package under pnpm, which links packages from a store and runs no install scripts. The app runs a "tour"
+ * that uses each part of skein that is loaded from a separate file or package.
+ */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

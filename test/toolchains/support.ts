@@ -10,6 +10,7 @@ import { downloadEnv } from '../support/download-env.js'
 import { freePort } from '../support/ports.js'
 
 export const slow = { timeout: 840_000 }
+/** The correct result of tour.cjs, which uses each part of skein that is loaded from a separate file or package. */
 export const expectedTour: unknown = createRequire(import.meta.url)(join(root, 'test/data/toolchains/tour.cjs')).expected
 export const env = {
   ...downloadEnv,

@@ -1,3 +1,7 @@
+/**
+ * Tests that the packed skein package works under Vitest, using code samples extracted from the manual. `installProject` sets up
+ * the project from test/data/toolchains in a temporary directory.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

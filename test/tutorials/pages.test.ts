@@ -1,4 +1,7 @@
-/** Follows the pages that need only Node. test/system/shop-tutorial.test.ts follows the shop's. */
+/**
+ * Tests the tutorials that need only Node. `follow` types a page's commands into a real shell, and compares their output with the
+ * page, ignoring whatever matches `varying`. test/system/shop-tutorial.test.ts covers the shop tutorial.
+ */
 import { spawn } from 'node:child_process'
 import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,7 +13,7 @@ import { fits, follow } from './reader.js'
 import { Terminal } from './terminal.js'
 import { unexplainedWarnings } from './warnings.js'
 
-/** The package is linked in place of being installed, so these two ask no registry. */
+/** Shell functions that replace npm and npx. The package is symlinked instead of installed, so no registry is contacted. */
 const npmAndNpx = `npm() { [ "$1" = install ]; }
 npx() { [ "$1 $2" = "--no skein" ] && shift 2 && node node_modules/skein/dist/npm/cli.js "$@"; }`
 
@@ -98,7 +101,7 @@ t.test('simulation.md prints what it shows', { ...options }, async (t) => {
   t.ok((await follow(t, page('guides/simulation'), await openTerminal(t))).length >= 8)
 })
 
-t.test('output that differs from the page does not fit', async (t) => {
+t.test('output that differs from the page does not match', async (t) => {
   t.ok(fits(['a  b', 'c … e'], 'a b\nc d e\n', []))
   t.notOk(fits(['a', 'b'], 'b\na\n', []), 'another order')
   t.notOk(fits(['a'], 'a\nb\n', []), 'one more line')

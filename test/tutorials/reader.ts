@@ -1,4 +1,7 @@
-/** Follows a page as its reader would, and fails at the first command that does not print what the page shows. */
+/**
+ * Tests a tutorial page by typing its commands into real shells. It fails at the first command that does not print what the page
+ * shows.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { patternOf } from './pattern.js'
@@ -7,6 +10,7 @@ import type { Terminal } from './terminal.js'
 import { unexplainedWarnings } from './warnings.js'
 
 export interface Desk {
+  /** The shells, by the name in the page's prompt. A plain `$` prompt has the empty name. */
   readonly terminals: Readonly<Record<string, Terminal>>
   /** Parts of the output that differ between runs. If there are any, the order of the lines may differ too. */
   readonly varying?: readonly RegExp[]
@@ -38,7 +42,7 @@ export async function follow(t: Test, page: string, { terminals, varying = [] }:
     transcript.push([name, outputs[0] ?? ''])
     t.pass(name)
   }
-  // A run of the shop's page takes minutes, so one run reports all its warnings.
+  // The shop tutorial takes minutes, so all unexplained warnings are reported together at the end.
   if (unexplained.size > 0) throw new Error(`the page does not explain these warnings:\n${[...unexplained].join('\n')}`)
   return transcript
 

@@ -1,4 +1,4 @@
-/** Reads what a page asks its reader to do. */
+/** Parses a tutorial's Markdown into the steps that a test replays: files to save, and commands with their expected output. */
 
 /** `terminals` are the names in the prompt: `h1,h2#` gives two, and `$` gives the empty name. */
 export type Step = { readonly terminals: readonly string[] } & (

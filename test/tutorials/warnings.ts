@@ -1,3 +1,4 @@
+/** Finds warnings that a tutorial's commands print but its page does not mention, so that the tutorial's test can fail on them. */
 import { patternOf } from './pattern.js'
 
 /** How the command line, a peer's default logger and Node begin a warning. `skein server` puts a host's name before it. */

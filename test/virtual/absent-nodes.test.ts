@@ -1,4 +1,8 @@
-/** Workers whose certificates expired while they were off, and machines that were restored or cloned. */
+/**
+ * Tests nodes that return after their certificate has expired, or whose data directory was restored from a VM snapshot or cloned.
+ * The peers are real, and run in virtual time: `pass(ms)` advances it, and `calendar.aheadMs` moves only the date. A `TestNode`
+ * is a restartable peer. `begun` lists the tasks that it has ever started, and `executing` those that run now.
+ */
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join as pathOf } from 'node:path'
 import t, { type Test } from 'tap'
@@ -37,7 +41,7 @@ const web = (env: Record<string, string>, more?: Partial<ServiceSpec>): ServiceS
   ...more,
 })
 
-t.test('an expired worker is named, gets nowhere by its certificate, and returns with a join string', async (t) => {
+t.test('a worker with an expired certificate is reported, cannot connect with it, and rejoins with a join string', async (t) => {
   const { manager, worker, skip } = await setUp(t)
   const { id } = worker.peer
   await manager.peer.nodes.label('w1', { tier: 'web' })
@@ -100,7 +104,7 @@ t.test('an expired worker waits for managers that start later', async (t) => {
   t.equal((await manager.peer.nodes.get((await back).id)).state, 'ready')
 })
 
-t.test('a revoked token, another key and a removed node stay out', async (t) => {
+t.test('a node cannot rejoin with a revoked token, with another key, or after its removal', async (t) => {
   const { manager, worker, addNode, skip, join: revoked } = await setUp(t)
   const { id } = worker.peer
   await worker.stop()
@@ -141,7 +145,7 @@ t.test('a worker replaces the task whose id a restored manager has given to anot
   await manager.stop()
   rmSync(manager.dir, { recursive: true })
   cpSync(snapshot.dir, manager.dir, { recursive: true })
-  // The id is given out again before the worker hears of the restore.
+  // Cut the worker off, so that the restored manager reuses the task id before the worker reconnects.
   worker.faults.set(manager.peer.id, 'silent')
   worker.faults.set(manager.peer.address, 'silent')
   await manager.start()
@@ -199,7 +203,7 @@ t.test('an election replaces no task, also after a change of a label that its en
   t.strictSame([worker.begun.length, worker.executing.size], [1, 1])
 })
 
-t.test('a lone clone keeps the node, yields it to the original, and is listed', async (t) => {
+t.test('a clone acts as the node until the original returns, and is then rejected and reported', async (t) => {
   const { manager, worker, addNode } = await setUp(t, 3)
   const { id } = worker.peer
   await worker.stop()

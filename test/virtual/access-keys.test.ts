@@ -1,3 +1,7 @@
+/**
+ * Tests access keys, which are revocable client credentials with one role: failover, expiry, revocation, backups, namespaces and
+ * the audit trail. The peers are real, and run in virtual time on an in-memory network.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -73,7 +77,7 @@ t.test('a key works on every manager and after the leader’s death, until it is
   await t.rejects(connect(ci.key), rejected('revoked'))
 })
 
-t.test('keys outlast a rotation of the root and a restore, and no file has them', async (t) => {
+t.test('keys survive a root CA rotation and a restore, and no file stores their secret', async (t) => {
   const [dir, files] = [freshDir(t), freshDir(t)]
   const old = await startPeer(t, { dir })
   await old.namespaces.create({ name: 'shop' })
@@ -111,7 +115,7 @@ t.test('keys outlast a rotation of the root and a restore, and no file has them'
   await t.rejects(connect(at(unsaved.key, fresh)), rejected('unknown'))
 })
 
-t.test('an admin of a namespace manages its own keys only, and keys end with time or with their namespace', async (t) => {
+t.test('a namespace admin manages only its own keys, and keys stop working when they expire or their namespace is removed', async (t) => {
   const peer = await startPeer(t, {})
   await peer.namespaces.create({ name: 'shop', quota: { accessKeys: 2 } })
   await peer.access.create({ name: 'root', role: 'admin' })
@@ -157,7 +161,7 @@ t.test('an admin of a namespace manages its own keys only, and keys end with tim
   t.same((await peer.namespace('shop').access.list()).items, [])
 })
 
-t.test("a namespace's trail names the groups that were opened, and a key that the cluster's admin revokes by id", async (t) => {
+t.test("a namespace's audit trail records the permissions it was granted, and a key that the cluster admin revokes by id", async (t) => {
   const peer = await startPeer(t, {})
   await peer.namespaces.create({ name: 'shop', allow: ['privileged', 'devices'] })
   await peer.access.revoke((await peer.access.create({ name: 'ci', role: 'viewer', namespace: 'shop' })).id)
@@ -177,7 +181,7 @@ t.test("the cluster's admin follows a namespace's trail beyond its removal", asy
   await t.rejects(drain(peer.namespace('typo').audit()), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
-t.test("a viewer's read of a stack is no refusal in the audit trail, but its list of secrets is", async (t) => {
+t.test('a viewer reading a stack adds no refusal to the audit trail, but listing secrets does', async (t) => {
   const peer = await startPeer(t, {})
   const services = { web: { 'x-skein-driver': 'inline', command: 'web' } }
   await peer.stacks.deploy({ name: 'shop', text: JSON.stringify({ services }) }, { wait: false })

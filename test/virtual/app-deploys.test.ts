@@ -1,4 +1,8 @@
-/** Real peers go through the deploy rules whose decisions test/app-deploys simulates. */
+/**
+ * Tests redeploys of an app that embeds skein, where each instance is a manager: handing Raft votes to new instances, and
+ * detecting clones or an accidental second cluster. test/app-deploys simulates the same rules. Here the peers are real, and run
+ * in virtual time, which `pass(ms)` advances. The option `expect` is the number of managers that bootstrap the cluster.
+ */
 import { once } from 'node:events'
 import { cpSync } from 'node:fs'
 import t from 'tap'
@@ -10,6 +14,10 @@ import { split, TestNode } from '../cluster/test-nodes.js'
 import { network } from './network.js'
 import { clock, connect, eventually, freePorts, freshDir, pass, startPeer, type Teardown } from './support.js'
 
+/**
+ * Prepares `count` addresses that share one join string. `start(index)` starts a manager on one, and `logged` searches the
+ * warnings and errors of all.
+ */
 async function fleet(t: Teardown, count: number) {
   const [token, at] = [makeFoundingToken(), (await freePorts(count)).map((port) => `127.0.0.1:${port}`)]
   const lines: string[] = []
@@ -204,7 +212,7 @@ t.test('a replaced manager is left out of join strings, and can still return', a
   t.strictSame(await votersOf(fresh), ['m0', 'm1'])
 })
 
-t.test('a copied development directory never reports ready beside its clone', async (t) => {
+t.test('a copied development directory never reports ready while the original runs', async (t) => {
   const [{ start }, dir, copy] = [await fleet(t, 2), freshDir(t), freshDir(t)]
   await (await start(0, { dir, join: undefined })).stop()
   cpSync(dir, copy, { recursive: true })

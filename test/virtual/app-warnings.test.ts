@@ -1,4 +1,7 @@
-/** An app learns of a setup or a call that silently loses its state, its jobs or its access. */
+/**
+ * Tests the warnings about setups and calls that would otherwise go wrong unnoticed: state that is only in memory, jobs that are
+ * not added, and credentials that survive a revocation. The peers run in virtual time, which `pass(ms)` advances.
+ */
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createQueue } from '../../lib/features/queues/index.js'

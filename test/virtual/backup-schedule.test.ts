@@ -1,4 +1,7 @@
-/** The leader's schedule of off-site backups, with a directory as its target. */
+/**
+ * Tests scheduled off-site backups, which the leader takes, verifies and prunes. The target is a local directory, and the API
+ * calls one backup a "run". The peers run in virtual time: `pass(ms)` advances it, and `split` partitions the network.
+ */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, utimesSync, watch, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -32,7 +35,7 @@ const problemsOf = async (cluster: Cluster) => (await cluster.problems()).items.
 const listed = (cluster: Cluster, id: string) =>
   eventually(id, async () => (await problemsOf(cluster)).find((each) => each.id === id))
 
-/** Passes time until there is a newer good run, and lets the leader verify and prune. */
+/** Advances time until there is a newer successful backup, and lets the leader verify and prune. Returns the backup's name. */
 async function nextRun(cluster: Cluster): Promise<string> {
   const goodOf = async () => (await cluster.backups.status()).lastGood?.name ?? ''
   const before = await goodOf()
@@ -41,7 +44,7 @@ async function nextRun(cluster: Cluster): Promise<string> {
   return await goodOf()
 }
 
-t.test('a run that an election cuts is made up at once, and the schedule goes on with each leader', async (t) => {
+t.test('a backup that an election interrupts is repeated at once, and each new leader continues the schedule', async (t) => {
   const { client, managers } = await startCluster(t)
   const { dir, spec, runs } = targetIn(t)
   const first = await leaderOf({ managers })
@@ -68,7 +71,7 @@ t.test('a run that an election cuts is made up at once, and the schedule goes on
   t.same(await problemsOf(client), [])
 })
 
-t.test("retention removes this cluster's old and abandoned runs, and nothing else", async (t) => {
+t.test("retention removes this cluster's old and abandoned backups, and nothing else", async (t) => {
   const { client } = await startCluster(t, { managers: 1 })
   const { dir, spec, runs } = targetIn(t)
   const { cluster } = await client.clusterStatus()
@@ -100,7 +103,7 @@ t.test('retention stays off until it is turned on again', async (t) => {
   t.equal((await runs()).length, 1)
 })
 
-t.test('copies of an app that set the schedule at once all succeed, and none undoes the rule of another', async (t) => {
+t.test('app instances that set the schedule concurrently all succeed, and none overwrites the setting of another', async (t) => {
   for (const managers of [1, 3]) {
     const { client } = await startCluster(t, { managers })
     const { spec } = targetIn(t)
@@ -111,7 +114,7 @@ t.test('copies of an app that set the schedule at once all succeed, and none und
   }
 })
 
-t.test('a missing mount fails the run, writes nothing, and stays a problem until a run succeeds', async (t) => {
+t.test('a missing mount fails the backup, writes nothing, and stays a problem until a backup succeeds', async (t) => {
   const { client } = await startCluster(t, { managers: 1 })
   const { dir, spec } = targetIn(t)
   await client.backups.schedule(spec)
@@ -160,8 +163,8 @@ t.test('a scheduled directory can be set again while a manager is away', async (
   await nextRun(client)
 })
 
-t.test('below level 6 a run and a schedule are refused by name, before anything is written', async (t) => {
-  // A sole founder begins at the highest level, whatever its labels.
+t.test('below feature level 6, backups and schedules are refused before anything is written', async (t) => {
+  // Use three managers, because one that bootstraps alone starts at the highest feature level, whatever its labels.
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const options = {
     join: `skein://${makeFoundingToken()}@${addresses.join(',')}`,
@@ -176,7 +179,7 @@ t.test('below level 6 a run and a schedule are refused by name, before anything 
   t.same(readdirSync(dir, { recursive: true }), ['runs'])
 })
 
-t.test('the weekly verification finds a changed byte, and that run no longer counts as good', async (t) => {
+t.test('the weekly verification finds corrupted data, and that backup no longer counts as good', async (t) => {
   let aheadMs = 0
   const jumping = { ...network, clock: { ...clock, wallMs: () => clock.wallMs() + aheadMs } }
   const [node] = (await found(t, 1, 0, { network: jumping, options: { logger: silentLogger } })).managers as [TestNode]
@@ -209,7 +212,7 @@ t.test('the weekly verification finds a changed byte, and that run no longer cou
   t.same(await problemsOf(node.peer), [])
 })
 
-t.test("a restored schedule is paused, and once resumed it leaves the old cluster's runs alone", async (t) => {
+t.test("a restored schedule is paused, and once resumed it leaves the old cluster's backups alone", async (t) => {
   const { client, managers } = await startCluster(t, { managers: 1 })
   const { spec, runs } = targetIn(t)
   await client.backups.schedule({ ...spec, keep: { last: 1, daily: 0, weekly: 0 } })
@@ -231,7 +234,7 @@ t.test("a restored schedule is paused, and once resumed it leaves the old cluste
   t.same(await problemsOf(peer), [])
 })
 
-t.test("a rehearsal runs no schedule, and its own run does not pass for the real cluster's newest", async (t) => {
+t.test("a test restore runs no schedule, and its own backup is not mistaken for the real cluster's newest", async (t) => {
   const [{ spec, runs }, dir] = [targetIn(t), freshDir(t)]
   const source = { url: spec.url, passphrase }
   await (await startPeer(t, {})).backups.run(source)

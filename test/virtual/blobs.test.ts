@@ -1,4 +1,8 @@
-/** The leader keeps dialling a manager that has died. An upload must not wait for that link. */
+/**
+ * Tests uploads of blobs (files stored under their digest) when a manager dies or unused blobs are garbage-collected. The leader
+ * keeps trying to connect to a dead manager, and an upload must not wait for that. The peers run in virtual time, which
+ * `pass(ms)` advances. `faults.set(anyPeer, 'refused')` makes a node appear dead.
+ */
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
@@ -10,7 +14,7 @@ import { clock, connect, eventually, freshDir, pass, startCluster, startPeer } f
 
 const bytes = randomBytes(1_000_000)
 
-t.test('an upload outlives the manager that receives it', async (t) => {
+t.test('an upload succeeds although the manager that receives it dies', async (t) => {
   // A leader without a directory passes an upload on to a node with one.
   const leader = await startPeer(t, { name: 'm1' })
   const join = await leader.invite('manager')
@@ -42,7 +46,7 @@ const stackOf = (name: string) => ({
   files: { conf: 'given' },
 })
 
-t.test('a deploy sends the files that were collected since its plan found them', async (t) => {
+t.test('a deploy uploads files again if they were garbage-collected after its plan found them', async (t) => {
   const { stacks } = await startPeer(t, {})
   await stacks.deploy(stackOf('old'))
   await stacks.remove('old')

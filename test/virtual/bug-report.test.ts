@@ -1,3 +1,7 @@
+/**
+ * Tests `bugReport()`, which collects the cluster's state and the peers' logs. The cluster has three managers and two workers in
+ * virtual time, which `pass(ms)` advances.
+ */
 import t from 'tap'
 import type { BugReport } from '../../lib/index.js'
 import type { PeerReport } from '../../lib/protocol/contract/insight/bug-report.js'
@@ -10,7 +14,7 @@ const namesOf = (report: BugReport) =>
     .map(({ name }) => name)
     .sort()
 
-t.test('a report needs the admin but no quorum, and names what it lacks', async (t) => {
+t.test('a bug report needs the cluster admin role but no quorum, and lists what it could not collect', async (t) => {
   const { nodes, client } = await startCluster(t, { workers: 2 })
   const [m1, m2, m3, w1] = nodes as [TestNode, TestNode, TestNode, TestNode]
   await deployWeb(m1, 1)

@@ -1,3 +1,7 @@
+/**
+ * Tests the shared cache (`createCache`), which is kept in the leader's memory and bypasses the Raft log. The peers run in
+ * virtual time: `pass(ms)` advances it, and `split` partitions the network and returns a function that heals it.
+ */
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
@@ -180,7 +184,7 @@ t.test('namespaces share the memory fairly and nothing else, and a purge removes
   )
 })
 
-t.test('a backup keeps cacheBytes, and no entry', async (t) => {
+t.test('a backup keeps the cacheBytes setting, but no cache entries', async (t) => {
   const peer = await startPeer(t, {})
   await peer.caches.configure({ cacheBytes: 5 * MiB })
   await createCache(peer, 'c').set('k', 1)

@@ -1,3 +1,7 @@
+/**
+ * Tests the conventions that all public API calls share: copying of arguments and results, `wait`, `deadlineMs`, `onWarning` and
+ * helpful errors. The peer runs in virtual time, which `pass(ms)` advances. The inline driver runs its tasks as functions.
+ */
 import { once } from 'node:events'
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
@@ -33,7 +37,7 @@ t.test('every public method has a row in the table of calls', async (t) => {
   t.strictSame([...methodsOf((await start(t)).peer).keys()].sort(), Object.keys({ ...rows, ...lastRows }).sort())
 })
 
-t.test('the leader takes input at the call, and hands out copies', async (t) => {
+t.test('calls on the leader copy their input at once, and return copies', async (t) => {
   const { services, kv } = (await start(t)).peer
   const spec = { ...specOf('web'), labels: { customer: 'ada' } }
   const created = services.create(spec)
@@ -47,7 +51,7 @@ t.test('the leader takes input at the call, and hands out copies', async (t) => 
   t.ok(isDeepStrictEqual(value, new TextEncoder().encode('5 €')))
 })
 
-t.test('a wait says at once why a task does not start, and so does its error', async (t) => {
+t.test('a waiting call warns at once why a task does not start, and its error gives the same reason', async (t) => {
   const { peer, logged } = await start(t)
   for (const [spec, cause, message] of [
     [specOf('typo'), /^typo\.1 cannot start on a: /, /; typo\.1 cannot start on a: /],

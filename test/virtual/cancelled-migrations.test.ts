@@ -1,3 +1,8 @@
+/**
+ * Tests stopping a stack while its migration or pre-deploy task runs, in virtual time. The task command `serve LABEL` runs until
+ * it is stopped, and `work LABEL MS` runs for that time. `log` records `+LABEL` (started), `-LABEL` (stopped) and `LABEL done`,
+ * and `takeEvents()` drains it.
+ */
 import t from 'tap'
 import { depends_on, endOf, job } from './migrating-shop.js'
 import { stackOf, startStopping } from './stopping.js'
@@ -77,7 +82,7 @@ t.test('a deploy that only starts the stack retries its cancelled first migratio
   t.strictSame(log, ['+m1', '-m1', '+m1', 'm1 done', '+v1'])
 })
 
-t.test('a one-off command says that its version is not promoted', async (t) => {
+t.test('a one-off command warns if it runs in a canary version that has not been promoted', async (t) => {
   const { client } = await startStopping(t)
   const deploy = { replicas: 2, update_config: { 'x-skein-canary': { promote: 'manual' } } }
   const messages: string[] = []

@@ -1,6 +1,7 @@
 /**
- * The virtual time of this process. It moves only when Node has nothing left to do: no promise, no read from a disk, no key to
- * compute. So waiting costs nothing, and no timer fires because the machine is slow.
+ * The virtual clock that all peers in test/virtual share. It jumps to the next timer only when Node's event loop is empty, with
+ * no promise, disk read or key generation pending. Waiting therefore takes no real time, and a slow machine cannot make a timeout
+ * fire.
  */
 import t from 'tap'
 import type { Clock } from '../../lib/base/clock.js'
@@ -14,7 +15,7 @@ const timers = new EventQueue<Timer>()
 const wallStartMs = Date.now()
 let fired = 0
 let firedInTests = 0
-/** Far more than the start or the stop of a cluster takes. */
+/** The limit on timers that fire while no test runs. It is far more than starting or stopping a cluster needs. */
 const firedBetweenTestsMax = 20_000
 
 export const clock: Clock = {
@@ -32,7 +33,7 @@ export const clock: Clock = {
   },
 }
 
-/** As in Node, a timer takes at least a millisecond. Otherwise a loop of calls would stop the time. */
+/** As in Node, a timer takes at least a millisecond. Otherwise a loop of zero-delay timers would keep time from advancing. */
 function set(delayMs: number, timer: Timer): () => void {
   timers.after(Math.max(1, Math.ceil(delayMs)), timer)
   return () => {
@@ -54,7 +55,7 @@ process.removeAllListeners('beforeExit').on('beforeExit', (code) => {
   else for (const end of enders.splice(0)) end(code)
 })
 
-// A real socket, process or interval keeps the event loop busy for good. Say so, instead of hanging.
+// A real socket, process or interval keeps the event loop busy, so virtual time never advances. Report that instead of hanging.
 let firedBefore = -1
 setInterval(() => {
   const real = process.getActiveResourcesInfo().filter((kind) => /^(TCP|UDP|Process|Timeout)/.test(kind))
@@ -63,7 +64,7 @@ setInterval(() => {
   firedBefore = fired
 }, 10_000).unref()
 
-/** Tap would catch an error, and the process would go on waiting. */
+/** Exits instead of throwing, because tap would catch an error and the process would keep waiting. */
 function giveUp(reason: string): never {
   console.error(reason)
   process.exit(1)

@@ -1,3 +1,7 @@
+/**
+ * Basic tests of a cluster of real peers on an in-memory network, and of the virtual clock that drives it. `pass(ms)` advances
+ * that clock. The inline driver runs tasks as functions, and a node's `executing` holds those that run now.
+ */
 import { readFile } from 'node:fs/promises'
 import t from 'tap'
 import { makeKeyPair } from '../../lib/protocol/security/index.js'
@@ -16,7 +20,7 @@ t.test('a client deploys and updates a service, and the cluster outlives its lea
   t.equal(leader.executing.size, 0)
 })
 
-t.test('a wait that a newer update ends says that its own change was stored', async (t) => {
+t.test('if a newer update interrupts a wait, the error shows that the first change was stored', async (t) => {
   const { services } = (await startCluster(t, { managers: 1, workers: 1 })).client
   await services.create({ name: 'web', task: { driver: 'inline', command: ['web'] } }, { wait: true })
   const set = (name: string) =>

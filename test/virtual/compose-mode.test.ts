@@ -1,4 +1,7 @@
-/** Compose mode through the library, with pretended engines. */
+/**
+ * Tests Compose mode, in which a stack runs on one node and behaves as under `docker compose`, through the library API. The
+ * Docker engines are fakes, and the peers run in virtual time, which `pass(ms)` advances.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { loadStack } from '../../lib/features/stacks/compose/index.js'
@@ -110,7 +113,7 @@ t.test("a plan follows the engines' volumes and networks, and a namespace needs 
   await t.rejects(stacks.plan({ loaded }, compose), { message: /host-paths/ })
 })
 
-t.test('below level 7 the mode is refused by name, and the differences are still listed', async (t) => {
+t.test('below feature level 7, Compose mode is refused, and a plan still lists the differences', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const options = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '6' } }
   const [client] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]

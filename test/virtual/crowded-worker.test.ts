@@ -1,4 +1,7 @@
-/** A worker with more tasks, and more bytes of specs, than one message or a row for each could carry. */
+/**
+ * Tests a worker with 300 tasks whose specs add up to 30 MB. That is too much for one assignment message, and too many tasks to
+ * gossip one row for each endpoint.
+ */
 import t from 'tap'
 import { inlineDriver } from '../../lib/index.js'
 import { createPeer, eventually } from './support.js'

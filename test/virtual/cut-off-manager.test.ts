@@ -1,4 +1,8 @@
-/** One manager is cut off from the other managers. Clients and workers that still reach it must switch to another manager. */
+/**
+ * Tests a manager that is partitioned from the other managers. Clients and workers that still reach it must switch to another
+ * manager. The peers run in virtual time. `split(a, b)` blocks traffic between two groups of nodes, and returns a function that
+ * heals the partition.
+ */
 import t from 'tap'
 import type { Client } from '../../lib/index.js'
 import { leaderOf, split, type TestNode, type Town } from '../cluster/test-nodes.js'
@@ -63,7 +67,7 @@ t.test('calls and watches move from a manager without a leader to one that has o
   await end()
 })
 
-t.test('the app of a manager that is cut off from the leader alone goes on through another one', async (t) => {
+t.test('a manager that is cut off only from the leader sends its own calls and watches through another manager', async (t) => {
   const town = await startCluster(t, { managers: 3 })
   const { leader, cut } = await rolesOf(town)
   const { seen, end } = await keysReported(t, cut.peer, leader)

@@ -1,4 +1,8 @@
-/** Retention, backups and restores say what they delete, leave out or bring back. */
+/**
+ * Tests the warnings that tell a user what retention deletes, what a backup leaves out, and what a restore reactivates. In the
+ * API, `volumes.copy` takes a snapshot, and a "run" is one off-site backup. A `FileHost` is a fake Docker engine whose volumes
+ * are real directories. `pass(ms)` advances virtual time.
+ */
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -56,7 +60,7 @@ async function shop(t: Test, db: object = {}) {
 
 const snapshotsOf = async (cluster: Cluster) => (await cluster.volumes.copies()).items.map(({ id }) => id)
 
-t.test('a manual snapshot says when it expires and what it displaces, and a pinned one stays', async (t) => {
+t.test('a manual snapshot reports its expiry and the snapshots that retention deletes for it, and a pinned one is kept', async (t) => {
   const { peer, skein } = await shop(t, { 'x-skein-snapshots': { cron: '@yearly', keep: 2 } })
   const take = (pin = false) => peer.volumes.copy('shop_db', { wait: true, pin })
   const first = await take()
@@ -86,7 +90,7 @@ t.test('a manual snapshot says when it expires and what it displaces, and a pinn
   await t.rejects(peer.namespace('other').volumes.pin(last.id), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
-t.test('a manual backup says when it expires and what it displaces, and a pinned one stays', async (t) => {
+t.test('a manual backup reports its expiry and the backups that retention deletes for it, and a pinned one is kept', async (t) => {
   const peer = await startPeer(t, { listen: '127.0.0.1:0' })
   const [skein, target] = [await commandsOf(t, peer), { url: pathToFileURL(freshDir(t)).href, passphrase }]
   const names = async () => (await peer.backups.list()).map(({ name }) => name)
@@ -126,7 +130,7 @@ t.test('a new schedule says once that its retention covers earlier backups', asy
   t.notMatch((await skein(`backups schedule ${url}`)).err, /retention/)
 })
 
-t.test('pins are refused by name below feature level 8', async (t) => {
+t.test('pinning a backup is refused below feature level 8', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const founding = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '7' } }
   const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...founding, listen })))) as [Peer]

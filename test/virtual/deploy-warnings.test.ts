@@ -1,4 +1,7 @@
-/** Commands that do something harmful say so at that moment, and are silent otherwise. The engine and its registry are simulated. */
+/**
+ * Tests that deploys, drains and similar commands warn when they have a harmful effect, and only then. The Docker engine and its
+ * registry are fakes. The CLI runs in this process, and `pass(ms)` advances virtual time.
+ */
 
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
@@ -58,7 +61,7 @@ const inlineSpec = (name: string, more: Partial<ServiceSpec> = {}, task = {}): S
 const stackOf = (services: object, more = {}) => ({ name: 'shop', text: JSON.stringify({ services, ...more }) })
 const textsOf = ({ warnings }: { warnings: readonly { why: string }[] }) => warnings.map(({ why }) => why).join('\n')
 
-t.test('ensure says when it ignores a spec that does not run', async (t) => {
+t.test('ensure warns when it ignores a spec that differs from the running one', async (t) => {
   const { peer, state } = await setUp(t)
   const ensure = async (spec: ServiceSpec) => (await peer.services.ensure(spec, waiting)).warnings
   const version = (V: string, replicas = 1) => inlineSpec('web', { mode: { replicas } }, { env: { V } })
@@ -170,7 +173,7 @@ t.test('job run names the run that it interrupts, and --if-idle interrupts none'
   await eventually('the job starts over', async () => state.starts === 2)
 })
 
-t.test('a new namespace is told about the metadata service, unless it has decided', async (t) => {
+t.test('creating a namespace warns about the cloud metadata service, unless a flag blocks or allows it', async (t) => {
   const { peer, cli } = await setUp(t)
   t.match(await cli('namespace create a'), /warning: .*metadata service.*skein namespace update a --block-metadata/)
   t.equal((await cli('namespace create b --block-metadata')) + (await cli('namespace create c --no-block-metadata')), '')

@@ -1,3 +1,8 @@
+/**
+ * Nodes regularly check that they can "dial" (open a new connection to) each other, because existing connections can hide a
+ * closed firewall. Tests how the results affect `doctor`, the problem list, promotion and demotion. `mayLose` is how many
+ * managers can fail without losing the quorum. `pass(ms)` advances virtual time.
+ */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
@@ -33,7 +38,7 @@ async function behindFirewalls(t: Teardown) {
 const finding = async (peer: Peer, node: string, name: string) =>
   (await peer.doctor({ node })).findings.find(({ check }) => check === name)
 
-t.test('the results follow a firewall that closes and opens', async (t) => {
+t.test('the reported reachability changes when a firewall closes and opens', async (t) => {
   const { m1, m2, m3, closed, allMayLose } = await behindFirewalls(t)
   t.match(await finding(m2.peer, 'm1', 'addresses'), { state: 'fine' })
   closed.add(m2.peer.address).add(m3.peer.address)
@@ -54,7 +59,7 @@ t.test('the results follow a firewall that closes and opens', async (t) => {
   t.match(await finding(m1.peer, 'm1', 'quorum'), { state: 'stop' }, 'doctor dials anew')
 })
 
-t.test('a closed worker stays known across a change of leader, and a restart is no closed port', async (t) => {
+t.test('a new leader still knows that a worker is unreachable, and a restart is not mistaken for a closed port', async (t) => {
   const town = await behindFirewalls(t)
   const { m1, w1, closed, counts } = town
   closed.add(w1.peer.address)
@@ -73,7 +78,7 @@ t.test('a closed worker stays known across a change of leader, and a restart is 
   t.ok(counts.dials <= 20, `${counts.dials} dials in 30 s of rest; a round has 10`)
 })
 
-t.test('an address at which another node answers is not diallable', async (t) => {
+t.test('a node whose advertised address leads to another node cannot be promoted', async (t) => {
   const m1 = await startPeer(t, { name: 'm1' })
   const join = await m1.invite('worker')
   const w1 = await startPeer(t, { name: 'w1', join })
@@ -83,7 +88,7 @@ t.test('an address at which another node answers is not diallable', async (t) =>
   await t.rejects(m1.nodes.promote('w3'), { message: /leads back to this peer itself/ })
 })
 
-t.test('the control file leads to the bound address', async (t) => {
+t.test('control.json contains the listening address, not the advertised one', async (t) => {
   const dir = freshDir(t)
   await startPeer(t, { name: 'm1', dir, advertise: `127.0.0.1:${await freePorts(1)}` })
   await using client = await connect(JSON.parse(readFileSync(`${dir}/control.json`, 'utf8')).url)

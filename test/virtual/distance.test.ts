@@ -1,4 +1,8 @@
-/** Three managers and a client, on hosts that are 100 ms apart. */
+/**
+ * Tests that a client moves its connection from a follower to the leader when that is faster, without losing or reordering
+ * anything. Three managers and a client run in virtual time, with 100 ms round trips. A put takes three round trips through a
+ * follower, and two through the leader. `board.cut` disconnects two hosts.
+ */
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createQueue } from '../../lib/features/queues/index.js'
@@ -12,7 +16,10 @@ import { clock, eventually, freePorts, pass } from './support.js'
 const tripMs = 100
 const [leader, follower, third, app] = ['127.0.1.1', '127.0.1.2', '127.0.1.3', '127.0.1.4'] as const
 
-/** The switchboard's own delay lets a message arrive early, together with the one before it. This delays each in full. */
+/**
+ * Delays every message by the full one-way time. With the delay of `MemoryNetwork`, a message can arrive early, together with the
+ * one before it.
+ */
 function delayed(transport: Transport, oneWayMs: (to: string) => number): Transport {
   const slow = (connection: Connection): Connection => {
     const send = connection.send.bind(connection)
@@ -65,7 +72,7 @@ async function start(t: Test, input: readonly string[], { discover = false, lead
   const url = `${join?.replace(/@.*/, '')}@${input.map((host) => `${host}:${port}`).join(',')}`
   const cluster = await connectOver({ clock, transport }, url, { discover, logger: silentLogger })
   client = cluster
-  /** The round trips of the last of these puts. */
+  /** Performs this many puts, and returns how many round trips the last one took. */
   const tripsAfter = async (puts: number): Promise<number> => {
     let beginMs = 0
     for (let count = 0; count < puts; count++) {
@@ -132,7 +139,7 @@ t.test('a client finds a leader that its URL lacks only with discover', async (t
   t.equal(await (await start(t, [follower], { discover: true })).tripsAfter(20), 2)
 })
 
-t.test('a client stays with a follower that is faster, and its queue moves when that goes silent', async (t) => {
+t.test('a client stays with a faster follower, and its queue worker moves when that follower stops responding', async (t) => {
   const { board, cluster, tripsAfter } = await start(t, [follower, leader, third], { leaderTripMs: 3 * tripMs })
   t.equal(await tripsAfter(30), 3)
   const queue = createQueue(cluster, 'mail')

@@ -1,3 +1,7 @@
+/**
+ * Tests the built-in alert ("problem") for frequent unplanned leader elections. Three managers run in virtual time: `pass(ms)`
+ * advances it, and `split` partitions the network.
+ */
 import t from 'tap'
 import { areReady, leaderOf, split } from '../cluster/test-nodes.js'
 import { eventually, pass, startCluster } from './support.js'

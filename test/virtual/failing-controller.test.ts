@@ -1,3 +1,7 @@
+/**
+ * A controller is a background loop on the leader. Tests that one which keeps failing raises an alert ("problem") with the id
+ * `keeper/NAME`. The errors are injected by patching prototypes, and `pass(ms)` advances virtual time.
+ */
 import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
 import { NodeEngines } from '../../lib/control/manager/engines/engines.js'
@@ -31,7 +35,7 @@ for (const [title, error, expected] of [
   t.test(title, async (t) => {
     const { nodes, call } = NodeEngines.prototype
     t.teardown(() => void Object.assign(NodeEngines.prototype, { nodes, call }))
-    // No node of a virtual cluster has an engine, so the test names them all.
+    // No node of a virtual cluster has a Docker engine, so pretend that all of them have one.
     const { view } = Store.prototype
     t.teardown(() => void Object.assign(Store.prototype, { view }))
     Store.prototype.view = function () {

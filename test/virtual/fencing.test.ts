@@ -1,4 +1,7 @@
-/** Self-fencing: a worker without confirmed leader contact stops a fenced task before its replacement starts. */
+/**
+ * Tests self-fencing: a worker that has no confirmed contact with a leader for `selfFenceAfterMs` stops the task itself, before a
+ * replacement starts elsewhere. The peers run in virtual time, and their tasks are functions.
+ */
 import t from 'tap'
 import { inlineDriver, type Peer, type PeerOptions, type ServiceSpec } from '../../lib/index.js'
 import { LinkFaults } from '../../lib/overlay/transport/index.js'
@@ -7,7 +10,7 @@ import { withFaults } from '../cluster/test-nodes.js'
 import { network } from './network.js'
 import { clock, eventually, type Teardown } from './support.js'
 
-/** What one function call did, by the clock that all peers of this process share. */
+/** When and where one task ran, by the clock that all peers in this process share. */
 interface Run {
   readonly task: string
   readonly node: string
@@ -94,7 +97,8 @@ t.test(
     const join = { manager: await m1.peer.invite('manager'), worker: await m1.peer.invite('worker') }
     for (const name of ['m2', 'm3']) await town.add(name, { join: join.manager })
     const workers: TestNode[] = []
-    // With seven nodes, two silent nodes are too few to trigger the one-minute brake.
+    // If many nodes are unresponsive at once, the leader delays rescheduling for a minute. Two of seven are too few to trigger
+    // that.
     for (const name of ['w1', 'w2', 'w3', 'w4'])
       workers.push(await town.add(name, { join: join.worker, ...(['w1', 'w2'].includes(name) && edge) }))
     const managers = town.nodes.filter(({ name }) => name.startsWith('m'))

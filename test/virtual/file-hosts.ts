@@ -1,4 +1,8 @@
-/** Pretended engines whose hosts have real files, each below a directory of its own. They copy with the mover's own code. */
+/**
+ * A fake Docker host for tests in virtual time. Its tasks are functions, but its volumes and host paths are real files under a
+ * temporary directory. Data is copied between hosts by the same code that moves real volumes. A "pass" in the data calls is one
+ * round of such copying.
+ */
 // Virtual time would run on while these modules are read from the disk.
 import '../../lib/features/rebuild/restore-volume.js'
 import '../../lib/features/rebuild/restore-volumes.js'
@@ -24,9 +28,9 @@ type DataCalls = Awaited<ReturnType<NonNullable<EngineStore['data']>>>
 const volume = { driver: 'local', labels: {}, isOnNodeDisk: true, isOurs: true }
 
 export class FileHost {
-  /** The deploying process runs on this host. */
+  /** If true, the engine reports this machine's id, so the deploying process appears to run on this host. */
   isCaller = false
-  /** Every upload fails at its end. */
+  /** If true, every upload fails after its data has been written. */
   isFailing = false
   /** The services whose containers have been created, in order. */
   readonly started: string[] = []
@@ -37,7 +41,10 @@ export class FileHost {
     this.#root = freshDir(t)
   }
 
-  /** @param source A path of the host, or a volume's name followed by a path in it. */
+  /**
+   * Returns the real path at which the fake host stores `source`.
+   * @param source A path on the host, or a volume's name followed by a path in it.
+   */
   at(source: string): string {
     return join(this.#root, isPath(source) ? 'host' : 'volumes', source)
   }
@@ -51,7 +58,7 @@ export class FileHost {
     writeFileSync(this.at(source), text)
   }
 
-  /** Its command `serve` runs until it is stopped. */
+  /** A fake `docker` driver for this host. Its command `serve` runs until it is stopped. */
   driver(): RuntimeDriver {
     const inline = inlineDriver({ functions: { serve: async ({ signal }) => void (await once(signal, 'abort')) } })
     const data = this.#dataCalls()

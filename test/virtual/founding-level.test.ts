@@ -2,8 +2,9 @@ import t from 'tap'
 import { makeFoundingToken } from '../../lib/index.js'
 import { freePorts, freshDir, startPeer } from './support.js'
 
-// Several founders begin at level 1. The level rises once all of them have registered.
-t.test('the first calls of each founder may need the highest level', async (t) => {
+// A cluster that several managers bootstrap together starts at feature level 1, and the level rises once all of them have
+// registered. Calls that need a higher level must still succeed right after startup.
+t.test('each bootstrapping manager can use features of a higher feature level straight away', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const join = `skein://${makeFoundingToken()}@${addresses.join(',')}`
   const results = await Promise.all(

@@ -1,11 +1,15 @@
-/** Clocks that are days ahead make the nodes renew into the future. Once the clocks are right, nobody needs an operator. */
+/**
+ * A clock that is days ahead makes nodes renew their certificates with dates in the future. Tests that the cluster recovers
+ * without an operator once the clocks are corrected. `Calendar` gives each node a wall clock with its own skew, and `pass(ms)`
+ * advances virtual time.
+ */
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { areReady, leaderOf, TestNode } from '../cluster/test-nodes.js'
 import { Calendar, dayMs } from './calendar.js'
 import { eventually, freshDir, pass } from './support.js'
 
-/** A node finds a due renewal within a minute. */
+/** A node notices within a minute that its certificate is due for renewal. */
 const checkIntervalMs = 65_000
 
 for (const managerCount of [1, 3])

@@ -1,3 +1,7 @@
+/**
+ * Each worker prefers one manager, chosen by a hash of both ids, to carry its session with the leader. Tests that the worker
+ * fails over when that manager stops, and moves back ("homes") some time after it returns. `pass(ms)` advances virtual time.
+ */
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'

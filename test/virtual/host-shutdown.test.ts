@@ -1,4 +1,8 @@
-/** Peers that stop as `skein up` stops them when systemd shuts their host down. */
+/**
+ * Tests how a peer stops when systemd shuts its host down: it moves its tasks to other nodes first, but must not hold up the
+ * shutdown. The test stops peers as `skein up` does in that case. They run in virtual time: `pass(ms)` advances it, and `split`
+ * partitions the network.
+ */
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
@@ -93,7 +97,7 @@ t.test('when all hosts shut down at once, none hangs and the service returns', a
   await eventually('the task runs', async () => app.counts.at(-1) === 1)
 })
 
-t.test('a host that found no quorum at its shutdown is awaited, but one that fails later is not', async (t) => {
+t.test('a host that shut down without a quorum is reported as rebooting, but not when it fails later', async (t) => {
   const { client, appNode, others } = await startSite(t, 'w1')
   const detail = async () => {
     await pass(20_000)

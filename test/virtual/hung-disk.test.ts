@@ -1,4 +1,8 @@
-/** Whole peers whose disks hang, are slow, or are full. */
+/**
+ * Tests how a cluster detects and works around a node whose disk hangs, is slow or is full. The faults are injected by patching
+ * the database and file APIs. `pass(ms)` advances virtual time. A node's `begun` lists the tasks that it has ever started, and
+ * `executing` those that run now.
+ */
 import fs from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { ClassicLevel } from 'classic-level'
@@ -9,7 +13,7 @@ import { nodeFiles } from '../../lib/raft/wal/index.js'
 import type { TestNode } from '../cluster/test-nodes.js'
 import { connect, eventually, pass, startCluster } from './support.js'
 
-/** By directory, what each write waits for. */
+/** Maps a data directory to a function that every write in it awaits first. */
 const gates = new Map<string, () => Promise<void>>()
 
 function gateWrites(target: object, method: string, pathOf: (self: { location: string }, args: unknown[]) => unknown): void {
@@ -105,7 +109,7 @@ await t.test('unstarted tasks go elsewhere, and never start on the stalled node'
   t.equal(w1.begun.length, 2)
 })
 
-await t.test('a rollout that meets the stall succeeds, and a task without a successor keeps running', async (t) => {
+await t.test('a rollout succeeds despite a hung disk, and a task that cannot be replaced keeps running', async (t) => {
   const { client, workers } = await startCluster(t, { managers: 1, workers: 1 })
   const w1 = workers[0] as TestNode
   await client.services.create({ name: 'db', task, placement: { ...on('w1'), maxPerNode: 1 } }, { wait: true })

@@ -1,9 +1,12 @@
-/** Scheduled work that hangs is listed, although no run has failed. */
+/**
+ * Tests that scheduled work which hangs raises an alert ("problem"), although no execution has failed. `pass(ms)` advances
+ * virtual time, and the fake `sleep` command never exits by itself.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { pass, startPeer } from './support.js'
 
-t.test('a cron run that blocks its schedule, and a job whose runs are all replaced', async (t) => {
+t.test('a cron callback that blocks its schedule, and a job that is always replaced before it finishes, are reported', async (t) => {
   const peer = await startPeer(t, {})
   peer.cron('report', '* * * * *', async ({ signal }) => void (await once(signal, 'abort')))
   const mode = { job: {}, schedule: { cron: '* * * * *', overlap: 'replace' } } as const

@@ -1,4 +1,7 @@
-/** Job schedules and events on real peers. test/features/queues has the rules of timing. */
+/**
+ * Tests recurring queue jobs (`queue.schedule`) and queue events on real peers. test/features/queues covers the timing rules.
+ * `pass(ms)` advances virtual time, and `split` partitions the network.
+ */
 import { join } from 'node:path'
 import t from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
@@ -6,7 +9,7 @@ import { restoreBackup, writeBackup } from '../../lib/index.js'
 import { split } from '../cluster/test-nodes.js'
 import { connect, eventually, freshDir, pass, startCluster, startPeer } from './support.js'
 
-t.test('a schedule fires once for each time while the leader is cut off, and progress reaches its successor', async (t) => {
+t.test('a schedule never fires twice for one time when the leader is cut off, and job progress reaches the new leader', async (t) => {
   const { managers, client } = await startCluster(t)
   const [leader, others] = [managers.slice(0, 1), managers.slice(1)]
   t.equal(leader[0]!.peer.status().leader, leader[0]!.peer.id)
@@ -81,7 +84,7 @@ t.test('a namespace has its own schedules and events, within its quotas, until i
   t.strictSame([await peer.namespaces.contents('shop'), await peer.namespace('shop').queues.schedules('q')], [[], { items: [] }])
 })
 
-t.test('a schedule that adds no jobs says so', async (t) => {
+t.test('a schedule that keeps skipping is a problem, and setting a finished schedule again warns', async (t) => {
   const peer = await startPeer(t, {})
   const [queue, warnings] = [createQueue(peer, 'billing'), [] as string[]]
   const set = () => queue.schedule('s', null, { everyMs: 10_000, runsMax: 2, onWarning: (text) => void warnings.push(text) })

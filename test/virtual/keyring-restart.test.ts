@@ -1,3 +1,7 @@
+/**
+ * Peers encrypt their UDP datagrams with a key from the cluster's keyring. Tests that a restarted manager has that key as soon as
+ * it starts. The metric `skein_datagrams_key` is the number of the key in use.
+ */
 import t from 'tap'
 import { eventually, freshDir, startPeer } from './support.js'
 

@@ -1,7 +1,11 @@
+/**
+ * Tests the key-value API on a real peer in virtual time: large listings, conditional deletes, watches and the convenience
+ * methods.
+ */
 import t from 'tap'
 import { clock, connect, eventually, startPeer } from './support.js'
 
-t.test('keys of many MiB are listed whole and in order, over a link as well, while heartbeats go on', async (t) => {
+t.test('a listing of many MiB is complete and in order, on the peer and through a client', async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
   const keys = Array.from({ length: 40 }, (_, at) => `big/${String(at).padStart(2, '0')}`)
   const value = new Uint8Array(512 * 1024)
@@ -39,7 +43,7 @@ t.test('a conditional delete needs the current version, and a watch reports the 
   t.match(removed, { type: 'removed', was: { id: 'lock', version: now, value: Buffer.from('another’s') } })
 })
 
-t.test('everyday forms', async (t) => {
+t.test('the JSON and text helpers, touch, list options and locks.with work, also in a namespace', async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
   await peer.namespaces.create({ name: 'shop' })
   for (const { kv, locks } of [peer, peer.namespace('shop')]) {

@@ -1,4 +1,10 @@
-/** Partitions that outlast every timeout: heartbeat 1 s, grace 3 s, pause tolerance 30 s, brake 60 s. */
+/**
+ * Tests network partitions that outlast the failure detection timeouts: heartbeat 1 s, grace period 3 s, tolerance for a paused
+ * node 30 s, and the "brake" of 60 s. The brake holds back rescheduling when many nodes become unresponsive together.
+ *
+ * `pass(ms)` advances virtual time. The fault 'silent' drops a node's traffic, and `split` partitions two groups. `attempts`
+ * lists the task ids on record. `begun` and `executing` are the tasks that nodes have really started and still run.
+ */
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
 import { anyPeer } from '../../lib/overlay/transport/index.js'
@@ -64,8 +70,9 @@ t.test(
 )
 
 t.test('a cluster partitioned for longer than every timeout reunites with one running task per slot', async (t) => {
-  // The split lasts some 70 s of the peers: past the grace (3 s), the pause tolerance (30 s), the brake (60 s after the grace, since
-  // three of seven are away), the decisions after it and the replacements. Nothing more would expire in ten minutes.
+  // The partition lasts about 70 s of virtual time. That covers the grace period (3 s), the pause tolerance (30 s), the brake (60
+  // s after the grace period, since three of seven nodes are away) and the rescheduling that follows. No further timeout would
+  // expire within ten minutes.
   const town = await startCluster(t, { managers: 3, workers: 4 })
   const leader = await leaderOf(town)
   const follower = town.managers.find((each) => each !== leader) as TestNode

@@ -1,4 +1,10 @@
-/** Migrations that take minutes, or hang. */
+/**
+ * Tests deploys whose database migration takes minutes or hangs, in virtual time (`pass`). `startShop(t, ms)` provides a stack in
+ * which `web` and the cron job `report` wait for `migrate`, and version 2's migration takes `ms`.
+ *
+ * The arguments of `deploy` are the version, the migration's `deploy:` settings, call options and service overrides. `log`
+ * records how migrations ended, `serving` holds the running web versions, and a version in `broken` fails its migration.
+ */
 import t from 'tap'
 import { progressOfEnds } from '../../lib/control/client/follow/progress.js'
 import type { StackEvent } from '../../lib/protocol/contract/stacks.js'
@@ -134,7 +140,7 @@ t.test("a stack's first migration is neither replaced nor pruned while it runs",
   }
 })
 
-t.test('a deploy has converged although an operator has removed a held service', async (t) => {
+t.test('a deploy converges although an operator removes a service that waits for the migration', async (t) => {
   const { peer, deploy } = await startShop(t, 5_000)
   await deploy(1)
   const second = deploy(2)
@@ -143,7 +149,7 @@ t.test('a deploy has converged although an operator has removed a held service',
   t.match(await second, { converged: true, warnings: [{ why: /shop_report was removed/ }] })
 })
 
-t.test('a deploy that times out during its migration says what follows, and blames no service', async (t) => {
+t.test('a deploy that times out during its migration explains what happens next, and reports no service as failed', async (t) => {
   const { peer, deploy, serving } = await startShop(t, 10_000)
   const notes: string[] = []
   const onProgress = (event: StackEvent) => void ('text' in event && notes.push(event.text))

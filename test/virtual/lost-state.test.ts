@@ -1,3 +1,7 @@
+/**
+ * Tests nodes whose data directory was wiped, rolled back or cloned. Such a node must fail with a clear error instead of
+ * rejoining with state that contradicts the cluster's. The peers are real, and run in virtual time.
+ */
 import { cp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
@@ -13,7 +17,7 @@ interface Three {
   third(dir: string): Promise<Peer>
 }
 
-/** Three managers; the third is stopped, and its directory is given. */
+/** Starts three managers, and stops the third after `beforeStop`. The result's `dir` is that manager's data directory. */
 async function three(t: Teardown, beforeStop: (dir: string, m3: Peer) => Promise<Peer>): Promise<Three> {
   const dir = freshDir(t)
   const m1 = await startPeer(t, { name: 'm1' })
@@ -42,7 +46,7 @@ t.test('a manager whose raft log was wiped is refused, though the rest of its di
   await m1.kv.put('colour', 'green')
 })
 
-t.test('a manager that was put back to an older copy of its whole directory ends, and says what to do', async (t) => {
+t.test('a manager whose whole directory was restored from an older copy stops with a corruption error', async (t) => {
   const copy = join(freshDir(t), 'copy')
   const { m1, dir, third } = await three(t, async (own, m3) => {
     await m3.stop()
@@ -105,7 +109,7 @@ for (const role of ['worker', 'manager'] as const) {
   })
 }
 
-t.test('a copied data directory started beside the original is refused, and the original goes on', async (t) => {
+t.test('a copied data directory is refused while the original runs, and the original is unaffected', async (t) => {
   const m1 = await startPeer(t, { name: 'm1' })
   await startPeer(t, { name: 'm2', join: await m1.invite('manager') })
   for (const role of ['worker', 'manager'] as const) {

@@ -1,4 +1,8 @@
-/** State machines while the app's code changes: versions, digests, and managers without a working copy. */
+/**
+ * Tests an app's replicated state machine while new code is deployed to its managers, in virtual time. `codec.version` declares
+ * the code's version, a checkpoint is a stored snapshot of the state, and digests of the state reveal replicas that differ. The
+ * sample machine, `Till`, sums amounts minus a fee that depends on the code.
+ */
 import { cpSync } from 'node:fs'
 import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
@@ -11,7 +15,7 @@ const json = {
   decode: (bytes: Uint8Array) => JSON.parse(Buffer.from(bytes).toString()) as number,
 }
 
-/** One release of the app. Its `apply` keeps `fee` of each amount. */
+/** One release of the app. Its `apply` subtracts `fee` from each amount. */
 interface Code {
   readonly version?: number | string
   readonly fee: number
@@ -22,7 +26,7 @@ class Till implements StateMachine<number, number, null, number> {
   isBroken = false
   readonly codec
   readonly #fee: number
-  /** Not part of the state: the versions that this object was told of. */
+  /** The versions that were passed to `apply` and `restore`. They are not part of the replicated state. */
   readonly seen = new Set<string>()
 
   constructor({ version, fee }: Code) {
@@ -50,6 +54,10 @@ class Till implements StateMachine<number, number, null, number> {
   }
 }
 
+/**
+ * Starts one manager for each entry. A manager whose entry is undefined has no state machine. `deploy(at, code)` restarts one
+ * manager with other code.
+ */
 async function deployment(t: Teardown, codes: readonly (Code | undefined)[]) {
   const seeds = (await freePorts(codes.length)).map((port) => `127.0.0.1:${port}`)
   const join = `skein://${makeFoundingToken()}@${seeds.join(',')}`
@@ -108,7 +116,7 @@ t.test('acknowledged state survives a rolling deploy under the traffic of an old
   t.notMatch(cluster.errors.join('\n'), /differ/)
 })
 
-t.test('a canary can be taken back until it sends a command; then the old copies stop and say so', async (t) => {
+t.test('a canary can be rolled back until it proposes a command, after which the old replicas stop with an error', async (t) => {
   await using cluster = await deployment(t, [v1, v1, v1])
   await cluster.propose(1, 100)
   await cluster.deploy(0, v2)
@@ -130,7 +138,7 @@ t.test('a canary can be taken back until it sends a command; then the old copies
   t.equal(await cluster.propose(2, 100), 598, 'all at once, to the old code under a new number')
 })
 
-t.test('after a crash, other code does not replay: it stops until the old code has left a checkpoint', async (t) => {
+t.test('after a crash, changed code refuses to replay the log until the old code has written a checkpoint', async (t) => {
   await using cluster = await deployment(t, [v1])
   await cluster.propose(0, 100)
   const { machines } = cluster.app(0).peer
@@ -174,7 +182,7 @@ t.test('a version that is not a whole number from 1 is ignored, with one warning
   }
 })
 
-t.test('copies without a version report a difference by name, and go on', async (t) => {
+t.test('replicas without a version report which manager differs, and keep running', async (t) => {
   await using cluster = await deployment(t, [plain, plain, plain])
   await cluster.propose(0, 100)
   const leader = await cluster.leader()
@@ -213,7 +221,7 @@ t.test('another manager takes the checkpoints of a leader whose snapshot throws'
   t.equal(await cluster.propose((leader + 1) % 3, 100), 100, 'the checkpoint for a new version')
 })
 
-t.test('a command that the leader cannot decode is written, unless most copies reject it', async (t) => {
+t.test('a command that the leader cannot decode is written, unless most replicas reject it', async (t) => {
   await using cluster = await deployment(t, [plain, plain, plain])
   const leader = await cluster.leader()
   const [second, third] = [(leader + 1) % 3, (leader + 2) % 3]
@@ -244,7 +252,7 @@ t.test('a leader whose restore hangs blocks nobody', async (t) => {
   resumed.resolve()
 })
 
-t.test('a leader without a working copy passes calls to a manager that has one', async (t) => {
+t.test('a leader without a working replica forwards calls to a manager that has one', async (t) => {
   await using cluster = await deployment(t, [undefined, undefined, undefined])
   const leader = await cluster.leader()
   const [second, third] = [(leader + 1) % 3, (leader + 2) % 3]

@@ -1,3 +1,7 @@
+/**
+ * Tests the `managers` option, which sets how many managers vote in Raft. A further manager is a spare (a learner): it receives
+ * the log, and gets a vote when a voter is lost. The peers run in virtual time.
+ */
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests that concurrent key-value writes stay independent when they are batched: each has its own outcome and version, and is
+ * durable. `dumpRaftDir` reads a stopped manager's Raft log. The peers run in virtual time.
+ */
 import t from 'tap'
 import { dumpRaftDir } from '../../lib/peer/offline/inspect-raft.js'
 import { startCluster } from './support.js'

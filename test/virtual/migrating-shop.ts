@@ -1,4 +1,8 @@
-/** A stack on the inline driver: a migration, and a site and a cron job that wait for it. */
+/**
+ * A fixture for testing deploys with database migrations in virtual time. The stack `shop` has a migration, and a web service and
+ * a cron job that both wait for it. It comes in versions 1 to 3. Its tasks are functions (the inline driver) that record what
+ * they do.
+ */
 import { once } from 'node:events'
 import { pause } from '../../lib/base/pause.js'
 import { inlineDriver, type Peer } from '../../lib/index.js'
@@ -13,8 +17,9 @@ export const inline = (command: string, more = {}) => ({ 'x-skein-driver': 'inli
 export const depends_on = { migrate: { condition: 'service_completed_successfully' } }
 
 export class Shop {
-  /** The ends of the migrations. */
+  /** One entry for each migration that has completed or was stopped, such as `2 done` or `2 killed`. */
   readonly log: string[] = []
+  /** The versions of the web service that are running. */
   readonly serving = new Set<number>()
   /** The versions of the cron job's runs. */
   readonly reports: number[] = []
@@ -53,7 +58,11 @@ export class Shop {
   }
 }
 
-/** @param more Replaces or adds services. */
+/**
+ * The stack file of one version.
+ * @param settings The migration's `deploy:` section.
+ * @param more Replaces or adds services.
+ */
 export function shopOf(version: number, settings: object = job, more: object = {}) {
   const services = {
     migrate: inline(`migrate${version}`, { deploy: settings }),
@@ -73,7 +82,7 @@ export async function startShop(t: Teardown, takesMs?: number) {
   return { peer, deploy, log, serving, reports, broken }
 }
 
-/** Resolves with the code of the call's error. */
+/** Resolves with the call's error code, or with 'succeeds'. */
 export function endOf(call: Promise<unknown>): Promise<string> {
   return call.then(
     () => 'succeeds',
@@ -81,6 +90,7 @@ export function endOf(call: Promise<unknown>): Promise<string> {
   )
 }
 
+/** The outcome of each deploy in the stack's history, oldest first. */
 export async function outcomesOf({ stacks }: Pick<Peer, 'stacks'>): Promise<readonly string[]> {
   return (await stacks.history('shop')).items.map(({ outcome }) => outcome).reverse()
 }

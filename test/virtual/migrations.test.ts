@@ -1,9 +1,16 @@
+/**
+ * Tests deploys and rollbacks of a stack with a database migration, in virtual time (`pass`). A deploy (a "release") holds back
+ * the new specs of dependent services until the migration succeeds.
+ *
+ * `startShop(t, ms)` provides the stack, and version 2's migration takes `ms`. A migration fails if a newer one has already run.
+ * `log` records how migrations ended, and `serving` holds the running web versions.
+ */
 import t from 'tap'
 import { leaderOf } from '../cluster/test-nodes.js'
 import { endOf, job, outcomesOf, Shop, shopOf, startShop } from './migrating-shop.js'
 import { connect, pass, startCluster } from './support.js'
 
-t.test('a rollback reports a failed rerun, and restores the services', async (t) => {
+t.test('a rollback reports that rerunning the old migration failed, and still restores the services', async (t) => {
   const { peer, deploy, serving } = await startShop(t)
   for (const version of [1, 2]) await deploy(version, job)
   await t.rejects(peer.stacks.rollback('shop'), { message: /unknown migration/ })
@@ -16,7 +23,7 @@ t.test('a rollback reports a failed rerun, and restores the services', async (t)
   t.strictSame([...serving], [3], 'in a deploy, a failed migration still holds the services back')
 })
 
-t.test('a rerun that is retried without limit holds a rollback only until its deadline', async (t) => {
+t.test('a migration that is retried without limit delays a rollback only until its deadline', async (t) => {
   const { peer, deploy, serving } = await startShop(t)
   for (const version of [1, 2]) await deploy(version, { ...job, restart_policy: { max_attempts: 0 } })
   await peer.stacks.rollback('shop', { wait: false })

@@ -1,3 +1,7 @@
+/**
+ * A deploy converges only once the worker has reported that the new task survived its monitor period (`update.monitorMs`). Tests
+ * that this report is required, and that it comes promptly. `pass(ms)` advances virtual time, and `split` partitions the network.
+ */
 import t from 'tap'
 import { split } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster } from './support.js'

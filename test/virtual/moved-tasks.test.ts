@@ -1,3 +1,7 @@
+/**
+ * Tests the `moved` events that the cluster records when a task is rescheduled from a stopped or drained node. The manager m1 and
+ * the worker w1 run in virtual time, which `pass(ms)` advances.
+ */
 import t from 'tap'
 import type { Client } from '../../lib/index.js'
 import { eventually, pass, startCluster } from './support.js'
@@ -19,7 +23,7 @@ t.test('the events say where the task of a stopped worker went', async (t) => {
   t.strictSame(await movesOf(client), [`task ${moving?.name} moved: from w1 to m1`])
 })
 
-t.test('a drain names three moves of a service, and counts the rest', async (t) => {
+t.test('a drain records a few moves of a service individually, and summarises the rest as a count', async (t) => {
   const { client } = await startCluster(t, { managers: 1, workers: 1 })
   await client.services.create({ name: 'web', mode: { replicas: 40 }, task }, { wait: true })
   await client.nodes.drain('w1', { wait: true })
@@ -33,7 +37,7 @@ t.test('a drain names three moves of a service, and counts the rest', async (t) 
   t.ok(moves.length < 20, moves.join('\n'))
 })
 
-t.test('an update that places a task on another node is no move', async (t) => {
+t.test('an update that places a task on another node records no move', async (t) => {
   const { client } = await startCluster(t, { managers: 1, workers: 1 })
   const on = (node: string) => ({ name: 'web', task, placement: { constraints: [`node.name==${node}`] } })
   await client.services.create(on('w1'), { wait: true })

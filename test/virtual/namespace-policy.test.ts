@@ -1,3 +1,7 @@
+/**
+ * Tests that deploys and service calls obey a namespace's isolation rules (privileges, host paths, ports and host names) and its
+ * quotas. All tests share one peer in virtual time.
+ */
 import { once } from 'node:events'
 import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -35,7 +39,7 @@ secrets:
   key: { file: ./key }
 `
 
-t.test('a deploy that the namespace does not admit names its lines, and leaves nothing behind', async (t) => {
+t.test("a deploy that breaks the namespace's rules reports the offending lines, and creates nothing", async (t) => {
   await peer.namespaces.create({ name: 'team', ports: [8000], quota: { tasks: 2 } })
   const team = peer.namespace('team')
   const source = { name: 'app', text: closed, files: { key: 'x' } }
@@ -63,7 +67,7 @@ t.test('a deploy that the namespace does not admit names its lines, and leaves n
 const idle = (replicas: number, more = '') =>
   `{ x-skein-driver: inline, command: serve, deploy: { replicas: ${replicas}, update_config: { monitor: 100ms } }, ${more} }`
 
-t.test('a deploy and a rollback are judged by their end state', async (t) => {
+t.test('the quota applies to the final state of a deploy or rollback', async (t) => {
   await peer.namespaces.create({ name: 'full', allow: ['process'], quota: { tasks: 4 } })
   const { stacks } = peer.namespace('full')
   const deploy = (services: string, o = {}) => stacks.deploy({ name: 's', text: `services: { ${services} }` }, o)
@@ -82,7 +86,7 @@ t.test('a deploy and a rollback are judged by their end state', async (t) => {
   t.match(await deploy(`two: ${idle(4)}`, { prune: true }), { removed: ['s_one'] })
 })
 
-t.test('earlier values give way at the quota of secrets, but not that of the last good release', async (t) => {
+t.test('old secret values are deleted to stay within the quota, except that of the last successful release', async (t) => {
   await peer.namespaces.create({ name: 'keys', allow: ['process'], quota: { secrets: 2 } })
   const { stacks, secrets } = peer.namespace('keys')
   const text = `services: { a: ${idle(1, 'secrets: [key]')} }\nsecrets: { key: { file: key } }`
@@ -115,7 +119,7 @@ t.test("a deploy in default changes nothing if it needs a namespace's port or ho
   await t.rejects(client.stacks.plan({ name: 'late', text }), /8100 is given to a namespace;/)
 })
 
-t.test('the shop needs only its host name', async (t) => {
+t.test('examples/shop needs no permission other than its host name', async (t) => {
   await peer.namespaces.create({ name: 'shop', hosts: ['shop.localhost'], quota: { cpus: 2, memoryBytes: 2 ** 31 } })
   const dir = freshDir(t)
   cpSync('examples/shop', dir, { recursive: true, filter: (path) => !/\/(?:data|node_modules)$/.test(path) })
@@ -127,7 +131,7 @@ t.test('the shop needs only its host name', async (t) => {
   t.match(cache?.task.mounts, [{ type: 'volume', source: 'shop_dir.data' }])
 })
 
-t.test('the isolation rules and the quotas bind every way of writing a service, whoever calls', async (t) => {
+t.test('isolation rules and quotas apply to every way of writing a service, even for the cluster admin', async (t) => {
   await peer.namespaces.create({ name: 'blog', quota: { tasks: 2 } })
   const { services, tasks, images } = peer.namespace('blog')
   const web = { name: 'web', task }

@@ -1,3 +1,7 @@
+/**
+ * Tests that keys, locks, topics, singletons and replicated state machines are separate in each namespace. `Ledger` is a sample
+ * state machine of account balances, and `pay` returns the new balance. The peers run in virtual time.
+ */
 import { once } from 'node:events'
 import { join } from 'node:path'
 import t from 'tap'
@@ -20,7 +24,7 @@ async function pay(cluster: Replication, amount: number, memo = ''): Promise<unk
   return await (await cluster.replicate('ledger', { codec })).propose({ to: 'ada', amount, memo })
 }
 
-/** Fails if the lock is taken. A stop would wait for a lock that is not released. */
+/** Acquires a lock, or fails if it is taken. Releases it on abort, because stopping the peer would otherwise wait for it. */
 async function hold({ locks }: Cluster, name: string): Promise<void> {
   const lock = await locks.acquire(name, { waitMs: 0 })
   lock.signal.addEventListener('abort', () => void lock.release())
@@ -28,7 +32,7 @@ async function hold({ locks }: Cluster, name: string): Promise<void> {
 
 const entriesOf = async ({ kv }: Cluster) => (await all(kv.list(''))).map(({ key, value }) => `${key}=${Buffer.from(value)}`)
 
-t.test('namespaces use the same names and share nothing, and a namesake inherits nothing', async (t) => {
+t.test('namespaces can use the same names without sharing anything, and a recreated namespace starts empty', async (t) => {
   const peer = await startPeer(t, { machines })
   const client = await connect(await peer.invite('manager'), { logger: silentLogger })
   t.teardown(() => client.stop())

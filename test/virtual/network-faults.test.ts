@@ -1,10 +1,15 @@
+/**
+ * Tests that a cluster survives changed addresses, rolling restarts, short partitions and clock jumps, in virtual time (`pass`).
+ * The faults 'deaf', 'mute' and 'silent' drop a node's incoming, outgoing and all traffic. `attempts` lists the task ids of the
+ * service `web`, and `membersOf` counts the peers that a node's failure detector sees.
+ */
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
 import { anyPeer } from '../../lib/overlay/transport/index.js'
 import { areReady, attempts, deployWeb, leaderOf, membersOf, type TestNode } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster, startPeer, type Teardown } from './support.js'
 
-/** Another cluster takes the port a stopped peer listened on, so that it must find another. */
+/** Starts an unrelated peer on a stopped peer's address, so that the stopped one must choose another port when it restarts. */
 async function occupy(t: Teardown, address: string): Promise<void> {
   await startPeer(t, { listen: address })
 }
@@ -113,7 +118,7 @@ t.test('clocks that jump an hour ahead, and then two hours back, change nothing'
   for (const [at, hours] of [1, -1, 0].entries()) {
     clock.wallMs = () => trueWallMs() + hours * 3_600_000
     await leader.peer.kv.put(`jump-${at}`, 'taken')
-    // Long enough for heartbeats, probes and comparisons of rows under the new time.
+    // Long enough for heartbeats, probes and gossip to run with the new time.
     await pass(3_000)
     t.ok(await areReady(leader.peer, 4), `${hours} h: all are ready`)
     t.same(await attempts(leader.peer), before, `${hours} h: nothing was restarted`)

@@ -1,4 +1,7 @@
-/** The network of all virtual peers in this process. Each message takes a millisecond. */
+/**
+ * The in-memory replacement for TCP and UDP that all peers in test/virtual share. Each message takes one millisecond of virtual
+ * time.
+ */
 import { MemoryNetwork } from '../../lib/overlay/transport/index.js'
 import type { PeerNetwork } from '../../lib/peer/types.js'
 import { MemoryDatagrams } from '../overlay/datagram/memory-datagrams.js'
@@ -6,12 +9,13 @@ import { clock } from './clock.js'
 
 const switchboard = new MemoryNetwork(clock)
 const datagrams = new MemoryDatagrams()
-/** Far above the ports that the switchboard chooses. */
+/** Far above the ports that `MemoryNetwork` assigns by itself. */
 let nextPort = 40_000
 
 export const network: Required<PeerNetwork> = {
   clock,
   transport: switchboard.host('127.0.0.1'),
+  /** Replaces the TCP probe with which the failure detector checks whether a peer's port is still open. */
   triage: async (address) => (switchboard.isListening(address) ? 'accepting' : 'refused'),
   async datagrams(address) {
     const socket = datagrams.bind(address)

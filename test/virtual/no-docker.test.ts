@@ -1,3 +1,7 @@
+/**
+ * Tests the advice that the CLI and the API give when a user runs a container but no node has Docker. `run` executes the CLI in
+ * this process, and `fakeDeps` captures its output. `pass(ms)` advances virtual time.
+ */
 import { existsSync } from 'node:fs'
 import t from 'tap'
 import { inlineDriver } from '../../lib/index.js'

@@ -1,4 +1,8 @@
-/** Deploys of selected services, and removals that keep the history. */
+/**
+ * Tests deploys of only some of a stack's services (a "selection"), and removals that keep the stack's history, as
+ * `skein compose down` does. A release is one deploy in that history. Tasks are functions named after service and version, such
+ * as `db1`. `pass(ms)` advances virtual time.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { inlineDriver } from '../../lib/index.js'
@@ -28,7 +32,7 @@ function filesOf(db: string, web: string, more: { db?: object; web?: object; [ot
   return { name: 'shop', text: JSON.stringify({ services, ...top }) }
 }
 
-t.test('a selection brings its dependencies and profiles, and leaves the rest alone', async (t) => {
+t.test('a selection includes its dependencies and profiles, and leaves the other services alone', async (t) => {
   const { stacks, started, commands } = await setUp(t)
   const tool = inline('tool1', { profiles: ['tools'] })
   t.match(await stacks.deploy(filesOf('db1', 'web1', { tool }), { services: ['db'] }), { created: ['shop_db'], converged: true })
@@ -78,7 +82,7 @@ t.test('recreate replaces the named tasks once', async (t) => {
   t.strictSame(started, ['db1', 'web1', 'web1', 'web2', 'db1'])
 })
 
-t.test('only the selection is judged, and a failed rest is no target of a rollback', async (t) => {
+t.test('a partial deploy succeeds although another service has failed, but a rollback skips that release', async (t) => {
   const { peer, stacks, commands } = await setUp(t)
   const once = { deploy: { restart_policy: { condition: 'none' }, update_config: { failure_action: 'pause' } } }
   await stacks.deploy(filesOf('db1', 'web1', { web: once }))
@@ -91,7 +95,7 @@ t.test('only the selection is judged, and a failed rest is no target of a rollba
   t.equal(await commands(), 'db1,web1')
 })
 
-t.test('the rest keeps its secret', async (t) => {
+t.test('services outside the selection keep the old value of a secret', async (t) => {
   const { peer, stacks } = await setUp(t)
   const idle = { 'x-skein-driver': 'process', secrets: ['key'], deploy: { replicas: 0 } }
   const files = filesOf('db1', 'web1', { db: idle, web: idle }, { secrets: { key: { environment: 'KEY' } } })
@@ -102,7 +106,7 @@ t.test('the rest keeps its secret', async (t) => {
   t.strictSame((await stacks.get('shop')).secrets.map(({ name }) => name).sort(), ['shop_key', 'shop_key-2'])
 })
 
-t.test('a selection is refused during a migration, and down discards what the release holds back', async (t) => {
+t.test('a partial deploy is refused during a migration, and a removal discards the updates that wait for it', async (t) => {
   const { peer, deploy, serving, log } = await startShop(t, 60_000)
   await deploy(1)
   const second = endOf(deploy(2))
@@ -116,7 +120,7 @@ t.test('a selection is refused during a migration, and down discards what the re
   t.match((await peer.services.get('shop_report')).spec.task.command, ['report1'])
 })
 
-t.test('down keeps the history and the mode, and a later deploy wins over it', async (t) => {
+t.test('a removal can keep the history and the mode, and retrying it does not undo a later deploy', async (t) => {
   const { peer, stacks, commands } = await setUp(t)
   await stacks.deploy(filesOf('db1', 'web1'), { mode: 'compose' })
   t.match(await stacks.remove('shop', { keepHistory: true, requestId: 'down' }), { removed: ['shop_web', 'shop_db'] })

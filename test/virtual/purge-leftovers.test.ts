@@ -1,3 +1,7 @@
+/**
+ * A purge removes a namespace with all its contents. Tests what happens to the volumes and log files that its tasks left on
+ * nodes.
+ */
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -5,7 +9,7 @@ import t from 'tap'
 import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
-/** It mounts volumes, but has neither images nor a store. */
+/** A custom driver that supports mounts, but has no images and cannot list or delete volumes. */
 function sandbox(): RuntimeDriver {
   const driver = inlineDriver({
     functions: {

@@ -1,3 +1,7 @@
+/**
+ * Tests `namespaces.remove` with `purge`, which deletes a namespace with all its contents. The tests share one peer in virtual
+ * time.
+ */
 import t from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { connect, startPeer } from './support.js'
@@ -36,7 +40,7 @@ networks: { back: {} }`
   await count(name)
 }
 
-t.test('a purge lists what goes, spares the neighbour, and leaves a namesake nothing', async (t) => {
+t.test('a purge lists what it deletes, leaves other namespaces alone, and a recreated namespace starts empty', async (t) => {
   for (const name of ['shop', 'blog']) await fill(name)
   const before = await namespaces.contents('blog')
   t.match(Object.fromEntries(before.map(({ sort, count }) => [sort, count])), {

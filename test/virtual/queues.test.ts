@@ -1,4 +1,7 @@
-/** Queues on one cluster: three managers, a worker and a client. test/features/queues has the cases that need virtual time. */
+/**
+ * Tests job queues end to end. All tests share three managers, a worker and a client, and the last two stop some of them.
+ * test/features/queues has the cases that depend on timing.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
@@ -44,7 +47,7 @@ t.test('a client that stops lets its calls finish', async (t) => {
   t.equal(await m1.queues.purge('last', { states: ['waiting'] }), 1)
 })
 
-t.test('the largest jobs, results and commits fit their commands', async (t) => {
+t.test('jobs, results and commits of the maximum size fit into their Raft commands', async (t) => {
   const [data, result] = [new Uint8Array(1024 * 1024 - 5).fill(200), new Uint8Array(256 * 1024 - 5)]
   const writes = Array.from({ length: 1_000 }, (_, at) => ({ key: `big/${at}`, value: new Uint8Array(1_040), ttlMs: 60_000 }))
   const checks = writes.map((_, at) => ({ key: String(at % 10), version: 'absent' as const }))
@@ -107,7 +110,7 @@ t.test('a peer that stops finishes its jobs first, and hands back those that tak
   t.throws(() => createQueue(worker, 'slow').work(() => undefined), { code: 'ERR_SKEIN_STOPPED' })
 })
 
-t.test('an idle worker, a delay and an awaited result outlast the leader', async (t) => {
+t.test('an idle worker, a delayed job and an awaited result survive a change of leader', async (t) => {
   const queue = createQueue<number, number>(client, 'later')
   await using _ = createQueue<number>(m2, 'later').work(({ data }) => data + 1)
   await queue.pause()

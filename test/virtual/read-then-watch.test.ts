@@ -1,3 +1,7 @@
+/**
+ * Tests that reading keys and then watching from the read's version misses and repeats no write. Two counters are incremented
+ * continuously, so every change that a watch sees must add exactly one.
+ */
 import t from 'tap'
 import type { KV } from '../../lib/index.js'
 import { connect, eventually, startPeer } from './support.js'
@@ -71,7 +75,7 @@ t.test('a watch from the version of a read or list has every later write once, a
   watches.push(...watch(during), ...watch(before), ...watch(await read()))
   writing.abort()
   await Promise.all(writes)
-  // A last step shows a gap at the end too.
+  // One more increment reveals any changes that were missed at the end.
   for (const key of counters) await writer.kv.increment(key)
   await writer.kv.delete('n/a')
 

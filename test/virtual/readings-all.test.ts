@@ -1,4 +1,9 @@
-/** Every difference between the readings, across an upgrade. The real 0.7.0 reads the files for the first deploy. */
+/**
+ * A "reading" is the set of rules by which stack files are interpreted: Swarm's or Compose's. For each case in which they differ,
+ * this deploys the stack as the real release 0.7.0 reads it. Redeploying with this build must warn and change nothing until the
+ * user passes `--reading compose`. A case's `probe` extracts the value that differs, and `swarm` and `compose` are its expected
+ * results.
+ */
 import { execFileSync } from 'node:child_process'
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'

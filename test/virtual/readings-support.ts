@@ -1,4 +1,7 @@
-/** A cluster with a pretended engine, and the command line in this process. */
+/**
+ * The fixture for testing "readings", which are the rules (Swarm's or Compose's) by which stack files are interpreted. It starts
+ * a cluster with a fake Docker engine in virtual time, writes a project's files, and runs the CLI on them in this process.
+ */
 import { once } from 'node:events'
 import { type Client, inlineDriver, type RuntimeDriver } from '../../lib/index.js'
 import { type Project, put, scratchOf, skein } from '../features/stacks/compose/readings/support.js'

@@ -1,4 +1,8 @@
-/** Which rules read the files of a deployed stack. Swarm's reading in Compose mode is what 0.7.0 has deployed. */
+/**
+ * Tests which "reading" a stack gets: whether its files are interpreted by Swarm's rules or by Compose's.
+ * `--mode compose --reading swarm` reproduces a stack that 0.7.0 deployed. `differing` holds projects that the two readings
+ * interpret differently. In `envFile`, the variable A is `db` by Compose's rules, and `local` by Swarm's.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -12,7 +16,7 @@ const envFile = differing["an override's env_file"] as Case
 const stateOf = async (client: Client) =>
   (await specsIn(client)).map((spec) => `${spec.name} ${modeOfService(spec)} ${spec.task.env?.A}`).join()
 
-t.test('the loader follows Compose wherever the mode comes from, and a later deploy needs no flag', async (t) => {
+t.test("Compose's rules apply however Compose mode was chosen, and a later deploy needs no flag", async (t) => {
   const { client, cwd, run } = await startSite(t, envFile)
   const file = ['compose.yaml', 'compose.override.yaml']
   const answers = ['compose\n', 'y\n']

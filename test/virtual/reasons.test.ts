@@ -1,3 +1,4 @@
+/** Tests the machine-readable `reason` that explains the state of a task or node, on a cluster in virtual time. */
 import t from 'tap'
 import type { Task } from '../../lib/index.js'
 import { eventually, startCluster } from './support.js'

@@ -1,4 +1,7 @@
-/** What a rebuild holds back for a long time. */
+/**
+ * In a test restore of a backup (a "rehearsal"), a service's tasks are held back until `rebuild.start`. Tests that this wait does
+ * not count towards an update's progress deadline. `pass(ms)` advances virtual time.
+ */
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { restoreRun } from '../../lib/index.js'

@@ -1,4 +1,8 @@
-/** The call, `follow` and the history say the same of a release, and each has its warnings. */
+/**
+ * A release is one deploy of a stack. Tests that the deploy call, `stacks.follow` and `stacks.history` agree on its outcome and
+ * warnings, in virtual time (`pass`). `startShop(t, ms)` provides a stack with a migration, which takes `ms` in version 2 and
+ * fails for the versions in `broken`. `reports` lists the versions in which its cron job ran.
+ */
 import t from 'tap'
 import type { StackEvent } from '../../lib/index.js'
 import { inlineDriver } from '../../lib/index.js'
@@ -16,7 +20,7 @@ t.test('a detached release that has succeeded stays so, whatever happens to its 
   t.strictSame([await outcomesOf(peer), await endOf(peer.stacks.follow('shop'))], [['succeeded'], 'succeeds'])
 })
 
-t.test("a caller's timeout is no verdict", async (t) => {
+t.test("a caller's timeout does not fail the release", async (t) => {
   const { peer, deploy } = await startShop(t, 20_000)
   await t.rejects(deploy(2, job, { deadlineMs: 2_000 }), { code: 'ERR_SKEIN_NOT_CONVERGED' })
   t.strictSame(await outcomesOf(peer), ['under-way'])

@@ -1,3 +1,7 @@
+/**
+ * Tests `requestId`, the idempotency key of a call. A retry with the same method and target returns the first outcome. Reusing
+ * the id for another method or target is rejected. The tests share three managers in virtual time.
+ */
 import t from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { connect, eventually, startCluster, startPeer } from './support.js'
@@ -6,7 +10,7 @@ const reused = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'requestId'
 const idle = (name: string) => ({ name, mode: { replicas: 0 }, task: { driver: 'inline', command: ['web'] } })
 const { client, managers } = await startCluster(t)
 
-t.test('a second key is not reported as revoked', async (t) => {
+t.test('reusing an id to revoke another access key is rejected', async (t) => {
   const call = { requestId: t.name }
   for (const name of ['panel', 'laptop']) await client.access.create({ name, role: 'deployer' })
   await client.access.revoke('panel', call)
@@ -35,7 +39,7 @@ t.test('a batched put may be retried alone', async (t) => {
   t.equal(await put(99), versions[99])
 })
 
-t.test('another namespace carries the request out', async (t) => {
+t.test('the same id in another namespace is a separate request', async (t) => {
   const call = { requestId: t.name }
   await client.namespaces.create({ name: 'shop' })
   const shop = client.namespace('shop')
@@ -52,7 +56,7 @@ t.test('public methods that share an RPC method are different requests', async (
   await t.rejects(client.queues.resume('mail', { requestId: 'queue' }), reused)
 })
 
-t.test('the queue and the job are the target', async (t) => {
+t.test('reusing an id for another queue or job is rejected', async (t) => {
   const call = { requestId: t.name, id: 'a' }
   await createQueue(client, 'one').add(1, call)
   await t.resolves(createQueue(client, 'one').add(2, call))
@@ -70,7 +74,7 @@ t.test('a removal that waits can be retried', async (t) => {
   await t.rejects(client.services.scale('api', 1, call), reused)
 })
 
-t.test('a proposal is neither a removal nor a put', async (t) => {
+t.test('the id of a state machine proposal cannot be reused for a removal or a put', async (t) => {
   const call = { requestId: t.name }
   let sum = 0
   const codec = { encode: (by: number) => Uint8Array.of(by), decode: ([by = 0]: Uint8Array) => by }

@@ -1,7 +1,8 @@
+/** Tests that removals and rotations can be retried safely with the same `requestId`, which is a call's idempotency key. */
 import t from 'tap'
 import { startPeer } from './support.js'
 
-t.test('a retry with the same request id gets the same answer, even after its target is gone', async (t) => {
+t.test('a retry with the same request id gets the same response, even after its target is gone', async (t) => {
   const peer = await startPeer(t, { name: 'm' })
   await peer.services.create({ name: 'web', task: { command: ['sleep', '1000'] }, mode: { replicas: 0 } })
   await peer.secrets.create({ name: 'key', data: 'x' })

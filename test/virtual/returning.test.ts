@@ -1,4 +1,7 @@
-/** Peers that are started again: after the root was rotated, with join strings new, old and foreign, and with a part of their directory missing. */
+/**
+ * Tests peers that restart from their data directory: after the cluster's root CA was rotated, with a new, old or foreign join
+ * string, with missing or mismatched files, and after a drain. The peers are real, and run in virtual time.
+ */
 import { copyFileSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -27,7 +30,7 @@ async function rotateRoot(peer: Peer): Promise<void> {
   })
 }
 
-t.test('after a root was rotated, commands reach a manager and a worker by their directories', async (t) => {
+t.test('after a root CA rotation, clients can still connect through the data directory of a manager or a worker', async (t) => {
   const [managersDir, workersDir] = [freshDir(t), freshDir(t)]
   const manager = await startPeer(t, { dir: managersDir, name: 'm' })
   await startPeer(t, { dir: workersDir, name: 'w', join: await manager.invite('worker') })
@@ -158,7 +161,7 @@ t.test('a directory without its identity refuses to start and keeps its keys', a
   }
 })
 
-t.test('a directory with the keys of another node starts neither of the two', async (t) => {
+t.test('a directory with the keys of another node refuses to start', async (t) => {
   const manager = await startPeer(t, { name: 'm' })
   const join = await manager.invite('worker')
   const [dir, othersDir] = [freshDir(t), freshDir(t)]

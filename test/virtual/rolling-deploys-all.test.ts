@@ -1,3 +1,7 @@
+/**
+ * The long version of the first test in `rolling-deploys.test.ts`. Each deploy restarts three managers in turn, in virtual time,
+ * while subscribers check that they receive every broadcast and queue event.
+ */
 import t from 'tap'
 import { rollUnderTraffic } from './rolling-deploys.js'
 

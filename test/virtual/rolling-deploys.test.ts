@@ -1,3 +1,8 @@
+/**
+ * Tests that subscribers miss no broadcast or queue event when managers stop gracefully, as in a rolling deploy of an app that
+ * embeds skein. After a leader failure, they are notified of a gap instead. `startTraffic(t, sender, subscribers)` returns a
+ * function that stops the traffic and checks its delivery. `pass(ms)` advances virtual time.
+ */
 import t from 'tap'
 import { split } from '../cluster/test-nodes.js'
 import { listen, rollUnderTraffic, startTraffic } from './rolling-deploys.js'
@@ -34,7 +39,7 @@ t.test('subscribers get a gap after the leader has failed', async (t) => {
   t.strictSame(seen, { messages: ['gap'], events: ['gap'] })
 })
 
-t.test('the timeoutMs of a stop extends the time of a cron run', async (t) => {
+t.test('a longer timeoutMs lets a running cron job finish during a stop', async (t) => {
   const manager = await startPeer(t, {})
   const join = await manager.invite('worker')
   for (const kind of ['peer', 'client']) {

@@ -1,4 +1,7 @@
-/** Steady broadcasts and jobs, and subscribers that record what they receive. */
+/**
+ * Helpers for testing that subscribers miss nothing while managers restart. They send a steady stream of broadcasts and queue
+ * jobs in virtual time, and compare what each subscriber received with what was sent.
+ */
 import type { Test } from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
 import type { Cluster, Subscription } from '../../lib/index.js'
@@ -6,6 +9,7 @@ import { eventually, pass, startCluster } from './support.js'
 
 type App = Pick<Cluster, 'broadcast' | 'subscribe' | 'duties' | 'queues'>
 
+/** Records the broadcasts and queue events that `app` receives, and 'gap' wherever skein reports that some may be missing. */
 export async function listen(app: App) {
   const seen = { messages: [] as unknown[], events: [] as unknown[] }
   const collect = async <Item>(into: unknown[], items: Subscription<Item>, show: (item: Item) => unknown) => {
@@ -49,6 +53,7 @@ export async function startTraffic(t: Test, sender: App, subscribers: readonly A
   }
 }
 
+/** Restarts the three managers one after another, `deploys` times, under traffic. */
 export async function rollUnderTraffic(t: Test, deploys: number): Promise<void> {
   const { managers, workers, client } = await startCluster(t, { workers: 1 })
   const worker = workers[0]!.peer

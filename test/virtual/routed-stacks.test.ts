@@ -1,4 +1,7 @@
-/** How deploys choose routed networks. The services have no tasks; `system/servers/long-routed` runs containers. */
+/**
+ * Tests how a deploy decides which of a stack's networks are routed, which means that containers on different hosts connect
+ * directly through WireGuard. The services have no tasks. `system/servers/long-routed` runs real containers.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -50,7 +53,7 @@ t.test('--routed routes the default network, and the stack keeps that until it i
   t.strictSame(await routedNames(), [])
 })
 
-t.test('the key routes one network, with its subnet and MTU', async (t) => {
+t.test('x-skein-routed routes one network, with its subnet and MTU', async (t) => {
   const { peer, stacks, skein, routedNames } = await setUp(t)
   const back = {
     ...routed,
@@ -83,7 +86,7 @@ t.test('a network that is not routed fails the deploy, and the printed conversio
   await t.rejects(stacks.rollback('shop'), /shop_default/)
 })
 
-t.test('what cannot be routed is refused or named', async (t) => {
+t.test('a network that cannot be routed causes an error or a warning', async (t) => {
   const { peer, stacks } = await setUp(t)
   const external = (name: string) => shop({ [name]: { external: true, ...routed } })
   await peer.networks.create({ name: 'plain' })
@@ -109,7 +112,7 @@ t.test('plans and first deploys suggest --routed on several nodes', async (t) =>
   t.strictSame([await suggests('deploy -y'), await suggests('deploy -y'), await suggests('stack plan')], [true, false, true])
 })
 
-t.test('below level 9 routing is refused by name, and other files deploy as before', async (t) => {
+t.test('below feature level 9, routed networks are refused, and other files still deploy', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const options = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '8' } }
   const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]

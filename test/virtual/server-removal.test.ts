@@ -1,10 +1,14 @@
-/** What a cluster tells `server rm` before anything changes. */
+/**
+ * Tests the checks that `skein server rm` makes before it changes anything. A removal must keep the quorum, and must not "strand"
+ * a service, which means leaving it without a node that can run it. The peers run in virtual time.
+ */
 import t from 'tap'
 import { checkRemoval } from '../../lib/frontends/servers/remove-checks.js'
 import type { Client } from '../../lib/index.js'
 import { bare } from '../frontends/servers/server-info.js'
 import { eventually, startCluster } from './support.js'
 
+/** Checks the removal of the named nodes, and returns the blockers and notes, one on each line. */
 async function checkResultOf(client: Client, names: readonly string[], { force = false } = {}): Promise<string> {
   const { items } = await client.nodes.list()
   const staying = items.filter(({ name }) => !names.includes(name))

@@ -1,4 +1,7 @@
-/** Periodic services, and services that run once. */
+/**
+ * Tests deploys and rollbacks of services whose tasks are meant to exit. A "periodic" service runs again after a long restart
+ * delay, and a one-shot service is never restarted. `pass(ms)` advances virtual time.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { inlineDriver } from '../../lib/index.js'
@@ -9,7 +12,10 @@ import { eventually, pass, startPeer, type Teardown } from './support.js'
 const monthly = { restart_policy: { delay: '720h' } }
 const never = { restart_policy: { condition: 'none' } }
 
-/** `serve` exits with 0 when it is stopped. */
+/**
+ * `work` and `other` succeed after a second, and `fail` fails. `serve` runs until it is stopped, and then exits with 0. `runs`
+ * records each start.
+ */
 async function setUp(t: Teardown, policy: object, others = {}) {
   const runs: string[] = []
   const functions = Object.fromEntries(
@@ -57,7 +63,7 @@ t.test('a periodic task runs again after its delay', async (t) => {
   t.same(runs, ['work', 'work'])
 })
 
-t.test('a failure, or an exit with a short delay, completes no deploy', async (t) => {
+t.test('a deploy does not converge if the task fails, or exits with only a short restart delay', async (t) => {
   await t.rejects((await setUp(t, monthly)).deploy('fail'), { code: 'ERR_SKEIN_NOT_CONVERGED' })
   await t.rejects((await setUp(t, { restart_policy: { delay: '30s' } })).deploy('work'), { code: 'ERR_SKEIN_NOT_CONVERGED' })
 })
@@ -70,7 +76,7 @@ t.test('a server whose update exits with 0 is rolled back, unless the update set
   t.match(await deploy('work', monthly), { converged: true })
 })
 
-t.test('a service with a port or a route is a server, and a long delay needs level 9', async (t) => {
+t.test('a service with a port or a route is never periodic or one-shot, and a delay over a day needs feature level 9', async (t) => {
   const spec = { name: 'a', task: { command: ['a'] }, restart: { delayMs: 86_400_000 } }
   for (const more of [{ ports: ['80:80'] }, { routes: [{ host: 'a.test', port: 80 }] }])
     t.same([isPeriodic({ ...spec, ...more }), runsOnce({ ...spec, ...more, restart: { when: 'none' } })], [false, false])

@@ -1,4 +1,10 @@
-/** A stack in Compose mode changes its node by a move, a restore or a rebuild, and its project files come along. */
+/**
+ * A stack in Compose mode runs on one node. Tests that its volumes and its "project files" (read-only bind mounts from the
+ * project directory) follow it to another node in a move, a restore or disaster recovery ("rebuild").
+ *
+ * A `FileHost` is a fake Docker host with real files, and `isCaller` makes the deploy appear to run on it. `pass(ms)` advances
+ * virtual time.
+ */
 
 import { mkdirSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -73,7 +79,7 @@ async function reasonOf(cluster: Cluster, service: string): Promise<string> {
   return JSON.stringify(await cluster.tasks.why(`${service}.1`))
 }
 
-t.test('a move takes all data and files along, and neither a deploy nor a rollback returns', async (t) => {
+t.test('a move takes all data and files along, and neither a deploy nor a rollback moves the stack back', async (t) => {
   const { client, h1, h2, dir, data, contentsOf, lose } = await setUp(t)
   await client.stacks.deploy(projectIn(dir, { ...services, web: { ...services.web, environment: ['EDITION=2'] } }))
   const remedies = (await client.nodes.planDrain('h1')).map(({ unplaced }) => unplaced?.remedy)
@@ -116,7 +122,7 @@ t.test('a move is refused while data would stay behind, and overwrites no projec
   await t.rejects(client.stacks.move('other', 'h2'), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
-t.test('an interrupted copy of project files does not count as the files', async (t) => {
+t.test('project files are copied again after an interrupted copy', async (t) => {
   const { client, h2, dir } = await setUp(t, { web: services.web })
   h2.isFailing = true
   await t.rejects(client.stacks.move('shop', 'h2'), rejected(/html cannot be copied: .*crashed/))
@@ -140,7 +146,7 @@ t.test('a stack without volumes leaves a drained node, or a removed one when it 
   t.strictSame(await nodesOf(client), ['h2', 'h2'])
 })
 
-t.test('a drain with its volumes moves the stack, and a service that the file places stays', async (t) => {
+t.test('a drain with moveVolumes moves the stack, except a service that has its own placement constraint', async (t) => {
   const agent = { ...base, deploy: { ...base.deploy, placement: { constraints: ['node.name == h1'] } } }
   const { client, h2, dir, data, contentsOf } = await setUp(t)
   await client.stacks.deploy(projectIn(dir, { ...services, agent }))
@@ -310,7 +316,7 @@ t.test('a project that was copied while it was down does not write to its old di
   t.strictSame(await sources(), [join(copy, 'data'), join(copy, 'empty')])
 })
 
-t.test('a spec that is passed in place of a service stands for its name', async (t) => {
+t.test("a spec can be passed in place of a service's name", async (t) => {
   const { client } = await setUp(t, { db: services.db })
   const { spec } = await client.services.get('shop_db')
   t.match(await client.services.get(spec as never), { name: 'shop_db' })
@@ -321,7 +327,7 @@ function listener() {
   return { warned, onWarning: (text: string) => void warned.push(text) }
 }
 
-t.test('a stack does not move back to its old project files, and a restart beside them warns', async (t) => {
+t.test('a stack does not move back to outdated project files, and a restart from their machine warns', async (t) => {
   const { client, h1, h2, dir } = await setUp(t, { web: services.web })
   const [{ warned, onWarning }, conf] = [listener(), `${dir}/web.conf`]
   writeFileSync(conf, 'listen')

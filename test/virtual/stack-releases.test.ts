@@ -1,3 +1,7 @@
+/**
+ * Tests a stack's history and rollbacks. Each deploy that changes something is recorded as a numbered "release". A changed secret
+ * is stored as a new generation, such as `shop_key-2`. The peer runs in virtual time, and its tasks are functions.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { type Cluster, inlineDriver, type StackRelease } from '../../lib/index.js'
@@ -23,6 +27,7 @@ const stackOf = (services: Readonly<Record<string, string>>, key?: string) => ({
   files: { key: key ?? '' },
 })
 const web = (tag: number | string, more = ''): string => service(`environment: {TAG: v${tag}}, ${more}`)
+/** The history of the stack `shop`, newest first, with one line for each release. */
 const outline = async ({ stacks }: Cluster): Promise<readonly string[]> =>
   (await stacks.history('shop')).items.map(
     ({ number, outcome, changes }: StackRelease) =>
@@ -34,7 +39,8 @@ t.test('a rollback brings back a whole release, and passes over one that failed'
   const runs: string[] = []
   const peer = await startPeer(t, { drivers: driversCounting(runs) })
   await peer.namespaces.create({ name: 'team', allow: ['process'] })
-  // A release counts as its own what was created in its first millisecond, such as the namespace's network.
+  // Advance the clock. Otherwise the release would list the namespace's network as its own change, because both date from the
+  // same millisecond.
   await pass(1)
   const cluster = peer.namespace('team')
   const { stacks, services, secrets } = cluster
@@ -103,7 +109,7 @@ t.test('the history is bounded, and keeps the last success with its secret', asy
   await t.rejects(stacks.history('shop'), { code: 'ERR_SKEIN_NOT_FOUND' }, 'a history alone can be removed')
 })
 
-t.test('at its quota a namespace loses old releases, and is refused only when none can be spared', async (t) => {
+t.test('old releases are deleted to stay within the quota, and a deploy is refused only when none can be deleted', async (t) => {
   const peer = await startPeer(t, { drivers: driversCounting() })
   await peer.namespaces.create({ name: 'team', allow: ['process'], quota: { releaseBytes: 20_000 } })
   const cluster = peer.namespace('team')
@@ -125,7 +131,7 @@ t.test('at its quota a namespace loses old releases, and is refused only when no
   await t.rejects(cluster.stacks.history('shop'), { code: 'ERR_SKEIN_NOT_FOUND' }, 'a namesake inherits no history')
 })
 
-t.test('the cluster judges a deploy that does not wait, and adopts a stack without a history', async (t) => {
+t.test('the outcome of a detached deploy is recorded, and an existing stack without a history is adopted', async (t) => {
   const peer = await startPeer(t, { drivers: driversCounting() })
   const task = { driver: 'inline', command: ['serve'], env: { TAG: 'v0' } }
   await peer.services.create({ name: 'shop_web', labels: { 'com.docker.stack.namespace': 'shop' }, task }, { wait: true })

@@ -1,3 +1,7 @@
+/**
+ * Tests how the leader executes stack operations: a retry with the same `requestId` takes effect only once, and a deploy with
+ * large specs is submitted in batches. The peer runs in virtual time.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { inlineDriver } from '../../lib/index.js'

@@ -1,10 +1,14 @@
+/**
+ * A starting manager accepts connections before it has loaded the cluster state, which includes the access keys. Tests that a
+ * client which reconnects in between is not rejected for good. The test stretches that period to 10 s of virtual time.
+ */
 import t from 'tap'
 import { codeOf } from '../../lib/base/errors.js'
 import type { Transport } from '../../lib/overlay/transport/index.js'
 import type { TestNode } from '../cluster/test-nodes.js'
 import { connect, eventually, pass, startCluster } from './support.js'
 
-t.test("an access key's watch waits for a manager whose port opens long before its tables", async (t) => {
+t.test('a watch with an access key survives a manager that listens long before it has loaded its state', async (t) => {
   const { client, managers } = await startCluster(t, { managers: 1 })
   const manager = managers[0] as TestNode
   const { key } = await client.access.create({ name: 'panel', role: 'admin' })

@@ -1,3 +1,7 @@
+/**
+ * Tests the CLI commands that stop, start and restart stacks and services. `expect` runs a command in this process, and checks
+ * its exit code and output. The steps build on each other. The fake `sleep` command runs until it is stopped.
+ */
 import t from 'tap'
 import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { clock, connect, startPeer } from './support.js'
@@ -9,7 +13,7 @@ const fileOf = (web: string) => `services:
   tools: { command: sleep 1, profiles: [tools] }
 `
 
-t.test('the commands that stop and start', async (t) => {
+t.test('stop, start and restart give the right output and exit codes, and other commands show the stopped state', async (t) => {
   const peer = await startPeer(t, { listen: '127.0.0.1:0' })
   const cwd = t.testdir({ 'compose.yaml': `name: shop\n${fileOf('sleep 1')}`, 'next.yaml': fileOf('sleep 2') })
   const env = { SKEIN_CONNECT: await peer.invite('manager') }

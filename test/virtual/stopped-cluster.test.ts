@@ -1,4 +1,7 @@
-/** Stops and the cluster's own state: its backups and its feature level. */
+/**
+ * Tests that a stopped service stays stopped when the cluster is restored from a backup, and that stopping needs feature level 8.
+ * `holdLabel` keeps a cluster at a lower feature level. `pass(ms)` advances virtual time.
+ */
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { makeFoundingToken, type Peer, restoreRun } from '../../lib/index.js'
@@ -20,7 +23,7 @@ t.test('a restored cluster leaves the service stopped', async (t) => {
   t.match(await peer.services.start('db', { wait: true }), { running: 2 })
 })
 
-t.test('below level 8, a stop is refused by name', async (t) => {
+t.test('below feature level 8, a stop is refused with the required level, but a restart works', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const options = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '7' } }
   const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]

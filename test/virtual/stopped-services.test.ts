@@ -1,3 +1,8 @@
+/**
+ * Tests `services.stop` and `services.start`, in virtual time (`pass`). The task command `serve LABEL` runs until it is stopped,
+ * `work LABEL MS` runs for that time, and `crash LABEL` fails. `log` records `+LABEL` (started), `-LABEL` (stopped) and
+ * `LABEL done`, and `takeEvents()` drains it. `changeLeader(ms)` restarts the leader, and then waits that long.
+ */
 import t from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { split } from '../cluster/test-nodes.js'
@@ -33,7 +38,7 @@ t.test('a stop keeps the spec and the slots, frees the nodes, and lasts until a 
   t.strictSame(actions, ['created', 'stopped', 'started'])
 })
 
-t.test('a stopped service can be scaled, restarted and run in, and takes no other change', async (t) => {
+t.test('a stopped service allows scaling, restarts and one-off commands, and rejects other changes', async (t) => {
   const { client, changeLeader, takeEvents } = await startStopping(t)
   const { services } = client
   await services.ensure(spec('web', 'serve v1'), waiting)
@@ -59,7 +64,7 @@ t.test('a stopped service can be scaled, restarted and run in, and takes no othe
   t.strictSame(takeEvents(), ['+v2', '+v2'])
 })
 
-t.test('neither a queue nor a sleep changes a stopped service, and it starts with a replica', async (t) => {
+t.test('autoscaling does not wake a stopped service, and a start gives it one replica', async (t) => {
   const { client, changeLeader, takeEvents } = await startStopping(t)
   const { services } = client
   const autoscale = { min: 0, max: 3, queue: { name: 'mail', target: 1 }, downAfterMs: 5_000 }
@@ -81,7 +86,7 @@ t.test('neither a queue nor a sleep changes a stopped service, and it starts wit
   t.match(await services.start('woken', waiting), { running: 1 })
 })
 
-t.test('a stop cancels runs and skips times, and a start repeats only unfinished work', async (t) => {
+t.test('a stop cancels running jobs and skips scheduled ones, and a start repeats only unfinished work', async (t) => {
   const { client, changeLeader, takeEvents, log } = await startStopping(t)
   const { services } = client
   const schedule = { cron: '0 * * * * *' }
@@ -104,7 +109,7 @@ t.test('a stop cancels runs and skips times, and a start repeats only unfinished
   await eventually('the next time has its run', async () => log.includes('cron done'))
 })
 
-t.test('a rollout and its deadline freeze, and whoever waits for it learns of the stop', async (t) => {
+t.test('a stop freezes a rollout and its deadline, and rejects the call that waits for it', async (t) => {
   const { client, changeLeader, takeEvents } = await startStopping(t)
   const { services } = client
   await services.create(spec('web', 'serve v1', { mode: { replicas: 3 }, update: { progressDeadlineMs: 30_000 } }), waiting)
@@ -137,7 +142,7 @@ t.test('a stop ends the pre-deploy task, and a restart runs it again', async (t)
   t.strictSame(takeEvents(), ['+schema', 'schema done', '+web'])
 })
 
-t.test('a stop ends the problems of a service, and a waiting dependant names it', async (t) => {
+t.test("a stop resolves a service's problems, and a dependant reports that it waits for the stopped service", async (t) => {
   const { client, changeLeader } = await startStopping(t)
   const { services } = client
   const listed = async () => (await client.problems()).items.filter(({ service }) => service)
@@ -178,7 +183,7 @@ t.test('a drain starts nothing, and the start then uses another node', async (t)
   t.not(await nodeOf(), first)
 })
 
-t.test('the quota stays charged', async (t) => {
+t.test('a stopped service still counts towards the quota', async (t) => {
   const { client } = await startStopping(t)
   await client.namespaces.create({ name: 'team', quota: { tasks: 2 }, allow: ['process'] })
   const { services } = client.namespace('team')

@@ -1,3 +1,11 @@
+/**
+ * Tests stopping and starting stacks, and deploying to stopped ones, in virtual time (`pass`). A release is one deploy in the
+ * stack's history.
+ *
+ * The task command `serve LABEL` runs until it is stopped, `work LABEL MS` runs for that time, and `crash LABEL` fails. `log`
+ * records `+LABEL` (started), `-LABEL` (stopped) and `LABEL done`, and `takeEvents()` drains it. `changeLeader(ms)` restarts the
+ * leader, and then waits that long.
+ */
 import t from 'tap'
 import { depends_on as afterMigration, endOf, job, outcomesOf } from './migrating-shop.js'
 import { serviceStoppedError, stackOf, startStopping, waiting } from './stopping.js'
@@ -11,7 +19,7 @@ const migrating = (version: number, migration = `work m${version} 20000`, more =
     web: { command: `serve v${version}`, depends_on: afterMigration, ...more },
   })
 
-t.test('a stack stops in the order of removal, starts in reverse, and gets no release', async (t) => {
+t.test('a stack stops dependants first, starts dependencies first, and records no release for either', async (t) => {
   const { client, changeLeader, takeEvents } = await startStopping(t)
   const { stacks } = client
   await stacks.deploy(plain())
@@ -133,7 +141,7 @@ t.test('with start, a failure follows the update policy', async (t) => {
   }
 })
 
-t.test('a stop cancels a release, and discards the specs that it holds back', async (t) => {
+t.test('a stop cancels a release, and discards the updates that wait for its migration', async (t) => {
   for (const isStoppedBefore of [false, true]) {
     const { client, changeLeader, takeEvents, log } = await startStopping(t)
     await client.stacks.deploy(migrating(1))
@@ -151,7 +159,7 @@ t.test('a stop cancels a release, and discards the specs that it holds back', as
   }
 })
 
-t.test('a version that is stopped before its proof is no success', async (t) => {
+t.test('a release that is stopped during its monitor period succeeds only after the stack starts again', async (t) => {
   const { client, changeLeader } = await startStopping(t)
   await client.stacks.deploy(plain())
   const ended = t.rejects(client.stacks.deploy(plain('serve web2')), serviceStoppedError)

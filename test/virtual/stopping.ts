@@ -1,4 +1,8 @@
-/** Three managers and workers whose tasks record their starts and ends. Tasks run on workers, so any manager may be replaced. */
+/**
+ * The fixture for tests that stop and start services: three managers and some workers in virtual time. Tasks are functions that
+ * log `+LABEL` when they start, `-LABEL` when they are stopped, and `LABEL done` when they finish. They run only on workers, so
+ * any manager can restart without affecting them.
+ */
 import { once } from 'node:events'
 import { pause } from '../../lib/base/pause.js'
 import { inlineDriver, type ServiceSpec } from '../../lib/index.js'
@@ -40,7 +44,7 @@ export async function startStopping(t: Teardown, workers = 1) {
   return {
     ...cluster,
     log,
-    /** The entries since the last call. */
+    /** Returns the log's entries, and clears it. */
     takeEvents: () => log.splice(0),
     async changeLeader(thenMs = 10_000): Promise<void> {
       const leader = await leaderOf(cluster)

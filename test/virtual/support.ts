@@ -1,4 +1,8 @@
-/** Real peers and clients in virtual time, on a network in memory. The names are those of test/cluster/support.ts. */
+/**
+ * Starts real peers and clients in this process, on an in-memory network and a virtual clock. The clock jumps to the next timer
+ * whenever the process is idle, so waiting takes no real time. The helpers have the same names as those in
+ * test/cluster/support.ts.
+ */
 import { once } from 'node:events'
 import { silentLogger } from '../../lib/base/logger.js'
 import { pause } from '../../lib/base/pause.js'
@@ -56,7 +60,10 @@ export function pass(durationMs: number): Promise<void> {
   return pause(clock, durationMs)
 }
 
-/** A real process would stop virtual time. Here `sleep` runs until it is stopped. */
+/**
+ * Replaces the process driver, because a real child process would keep virtual time from advancing. Its only command, `sleep`,
+ * runs until it is stopped.
+ */
 function pretendedProcesses(): RuntimeDriver {
   const driver = inlineDriver({ functions: { sleep: async ({ signal }) => void (await once(signal, 'abort')) } })
   return { ...driver, name: 'process' }

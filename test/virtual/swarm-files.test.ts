@@ -1,4 +1,7 @@
-/** What plans, deploys and the list of problems say about files from Swarm. The engine is pretended. */
+/**
+ * Tests how plans, deploys and alerts ("problems") report the parts of a Docker Swarm stack file that behave differently on
+ * skein. The Docker engine is a fake, and `pass(ms)` advances virtual time.
+ */
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import t from 'tap'
@@ -48,7 +51,7 @@ async function setUp(t: Teardown) {
   return { peer, deploy: (services: object) => peer.stacks.deploy({ name: 'shop', text: textOf(services) }, { prune: true }) }
 }
 
-t.test('each difference comes with its edit', async (t) => {
+t.test('each difference from Swarm is reported with a suggested fix', async (t) => {
   const cases = [
     [{ ...two, volumes: ['data:/data'] }, /name: "shop_data-\{\{.Task.Slot\}\}"` under volumes.data/],
     [{ volumes: ['/run/docker.sock:/s:ro'] }, /skein docker-socket/],
@@ -92,7 +95,7 @@ t.test("Swarm's labels are found in a mounted directory", async (t) => {
   t.same((await configTextsOf(input, input.services)).get('shop_a'), [], 'a stack given as text reads no file of this machine')
 })
 
-t.test('an unsupported template is refused with its place and an alternative', async (t) => {
+t.test('an unsupported template is refused with its line and an alternative', async (t) => {
   const { deploy } = await setUp(t)
   for (const service of [
     { hostname: '{{.Node.Colour}}' },
@@ -113,7 +116,7 @@ t.test('a deployed service keeps its unsupported template, and its task', async 
   t.match(await peer.services.get('shop_a'), { specVersion: 2 })
 })
 
-t.test('a deploy names a difference when it is new, and a plan always', async (t) => {
+t.test('a deploy reports a difference only when it is new, and a plan always reports it', async (t) => {
   const { peer, deploy } = await setUp(t)
   const a = { ...app, volumes: ['data:/data'] }
   const isNamed = async (a: object) => (await deploy({ a })).warnings.some(({ why }) => why.includes('differs from Docker Swarm'))

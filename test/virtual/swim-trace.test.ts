@@ -1,3 +1,7 @@
+/**
+ * Tests the debug output of SWIM, the protocol by which peers probe each other to detect failures. The peers run in virtual time,
+ * and `split` cuts one worker off from the others.
+ */
 import { format } from 'node:util'
 import createDebug from 'debug'
 import t from 'tap'

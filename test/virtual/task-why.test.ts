@@ -1,9 +1,13 @@
+/**
+ * Tests how task failures are explained: by `tasks.why`, and by a CLI command that waits for a service. `run` executes the CLI in
+ * this process, and `pass(ms)` advances virtual time.
+ */
 import t from 'tap'
 import { inlineDriver } from '../../lib/index.js'
 import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { clock, connect, eventually, pass, startCluster, startPeer } from './support.js'
 
-t.test("a service's name stands for its first replica that has a problem", async (t) => {
+t.test('given a service name, tasks.why explains the first replica that has a problem', async (t) => {
   const { client } = await startCluster(t, { managers: 1 })
   const spec = { name: 'web', task: { driver: 'inline', command: ['web'] }, placement: { maxPerNode: 1 } }
   await client.services.create(spec, { wait: true })

@@ -1,4 +1,8 @@
-/** Time in which a worker cannot observe a task counts neither for nor against its version. */
+/**
+ * Tests rolling updates while a worker cannot observe its tasks because its container engine is unavailable. That time must count
+ * neither towards the monitor period nor towards the progress deadline. A version is "unproven" until it has passed a monitor
+ * period. The engine is a fake, and `pass(ms)` advances virtual time.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
@@ -7,7 +11,10 @@ import type { ExecOptions } from '../../lib/model/tasks/task-io.js'
 import { classifyExecError } from '../../lib/runtime/drivers/probe-failure.js'
 import { clock, eventually, pass, startCluster, startPeer, type Teardown } from './support.js'
 
-/** `away` refuses every request, `frozen` answers none, and `no-exec` fails only the commands in its tasks. */
+/**
+ * How the engine fails: `away` refuses every request, `frozen` never responds, and `no-exec` fails only commands run inside
+ * tasks.
+ */
 type Outage = 'away' | 'frozen' | 'no-exec'
 
 const monitorMs = 5_000
@@ -101,7 +108,7 @@ t.test('a good version gets a whole monitor period after the outage, also under 
   const deployed = deploy(specOf('better'))
   await reaches(2)
   const end = begin('away')
-  // A new leader assumes the reports that are older than a minute.
+  // Wait for over a minute, because a new leader assumes that reports older than that were received.
   await pass(70_000)
   const { leader } = await client.clusterStatus()
   await managers.find(({ peer }) => peer.id === leader)?.stop()
@@ -126,7 +133,7 @@ t.test('the deadline for a start does not run during an outage', async (t) => {
   t.equal(await deployed, 'converged')
 })
 
-t.test('a first deploy says why it waits, and a version that is replaced meanwhile is not good', async (t) => {
+t.test('a first deploy reports why it waits, and a version that is replaced during the outage stays unproven', async (t) => {
   const { services, specOf, reaches, begin, deploy } = await setUp(t)
   const created = services.create(specOf('good'), { wait: true, deadlineMs: 20_000 })
   await reaches(1)
@@ -158,7 +165,7 @@ t.test('a broken update returns to a first version that an outage left unproven'
   t.strictSame((await services.get('web')).spec.task.command, ['good'])
 })
 
-t.test('an outage holds up no other service, and no wait for tasks that have passed', async (t) => {
+t.test('an outage delays neither other services nor a wait for tasks that have passed their monitor period', async (t) => {
   const { services, specOf, begin } = await setUp(t)
   await services.create(specOf('good'), { wait: true })
   await pass(monitorMs)

@@ -1,4 +1,8 @@
-/** What the agent makes of a driver's commands, and what the driver learns of `minRunning`. */
+/**
+ * Tests how a worker interacts with a driver whose tasks run remotely, such as Kubernetes pods. A health probe that cannot reach
+ * its task must not fail that task. Also covers evictions, interrupted execs, and passing `minRunning` to the driver as a
+ * disruption budget. The tests control the fake driver through `far`, and run in virtual time.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
@@ -43,7 +47,7 @@ async function setUp(t: Teardown, size = { managers: 1 }) {
   return { client, managers, worker, far }
 }
 
-t.test("a probe that does not reach its task has no result, and shows as the node's trouble", async (t) => {
+t.test('a probe that cannot reach its task does not fail it, and is reported on the node', async (t) => {
   const { client, far } = await setUp(t)
   await client.services.create({ name: 'web', task: { ...task, health: check, ready: check } }, { wait: true })
   const reason = async () => (await client.nodes.get('w')).why
@@ -77,7 +81,7 @@ t.test("a probe that does not reach its task has no result, and shows as the nod
   }
 })
 
-t.test('a first start that no probe reaches says so, and goes on when they do', async (t) => {
+t.test('a first deploy reports that its probes cannot reach the task, and continues once they can', async (t) => {
   const { client, far } = await setUp(t)
   for (const name of ['health', 'ready']) {
     far.exec = failure('forbidden')
@@ -108,7 +112,7 @@ t.test('an eviction uses up no restart, and fails no rollout or job', async (t) 
   await runs('job', 2)
 })
 
-t.test('a driver learns each change of minRunning, and which tasks count', async (t) => {
+t.test('a driver is told each change of minRunning, and which tasks are serving', async (t) => {
   const { client, far } = await setUp(t)
   await client.services.create({ name: 'web', task: { ...task, ready: check } }, { wait: true })
   t.strictSame([far.isServing, far.budgets], [true, []])
@@ -132,7 +136,7 @@ for (const stopped of ['leader', 'worker'])
     t.equal((await ended).includes('a change of leader interrupted the exec'), stopped === 'leader', await ended)
   })
 
-t.test('an open exec ends with the refusal of its revoked key', async (t) => {
+t.test('a running exec fails when its access key is revoked', async (t) => {
   const { client, far } = await setUp(t)
   await client.services.create({ name: 'web', task }, { wait: true })
   const holder = await connect((await client.access.create({ name: 'ci', role: 'deployer' })).key)

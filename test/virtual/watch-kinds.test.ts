@@ -1,3 +1,7 @@
+/**
+ * Tests that the objects which `cluster.watch` delivers match their TypeScript types, and that the `kinds` option narrows those
+ * types.
+ */
 import t from 'tap'
 import type { Change, ChangeOf, Cluster, KeyObject, Kind, Meta, Node, Service, Task, WatchOptions } from '../../lib/index.js'
 import { startCluster } from './support.js'
@@ -33,7 +37,7 @@ t.test('a change of each kind carries the object that its type promises', async 
   }
 })
 
-// The build checks the functions below. They never run.
+// The functions below are compile-time tests. They never run.
 
 async function _narrows(cluster: Cluster, maybe: readonly 'node'[] | undefined) {
   for await (const change of cluster.watch({ kinds: ['node', 'task'] })) {
@@ -50,6 +54,7 @@ async function _narrows(cluster: Cluster, maybe: readonly 'node'[] | undefined) 
   cluster.watch({ kinds: ['node'], sinse: 1 })
 }
 
+/** Code that uses the general `Change` type, with casts or a mock of `watch`, must also compile. */
 async function _writtenForPlainChanges(cluster: Cluster, options: WatchOptions, object: Meta): Promise<Pick<Cluster, 'watch'>[]> {
   const made: Change = { type: 'set', kind: 'service', version: 1, object, was: undefined }
   const seen: unknown[] = []

@@ -1,3 +1,7 @@
+/**
+ * Tests what happens to running queue jobs and cron callbacks when their peer stops. Interrupted work must never be recorded as
+ * done. The peers run in virtual time, which `pass(ms)` advances.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { pause } from '../../lib/base/pause.js'
@@ -7,10 +11,10 @@ import { clock, eventually, pass, startCluster } from './support.js'
 import { testEndings } from './work-endings.js'
 
 t.setTimeout(120_000)
-// `work-endings-all` has the whole table.
+// One case of the matrix in `work-endings-all.test.ts`: the work runs on a manager, and all nodes stop at once.
 testEndings(t, 'manager', ['stop of all'])
 
-t.test('a manager waits only for an announced stop that needs its vote, and only for its own timeoutMs', async (t) => {
+t.test('a stopping manager waits only for another stopping peer that needs its vote, and at most for its own timeoutMs', async (t) => {
   const { managers, client } = await startCluster(t)
   const [m1, m2, m3] = managers as [TestNode, TestNode, TestNode]
   let isRunning = false

@@ -1,4 +1,8 @@
-/** Each kind of work, in each kind of process, meets each way to end it. Work that was cut short is never recorded as done. */
+/**
+ * A test matrix which checks that interrupted work is never recorded as done. It combines the kind of work, how the handler
+ * treats its abort signal, the process that runs it, and the way it is interrupted (its "ending"). `pass(ms)` advances virtual
+ * time, and `split` partitions the network.
+ */
 import type { Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { pause } from '../../lib/base/pause.js'
@@ -8,10 +12,11 @@ import { connectOver } from '../../lib/peer/client/connect.js'
 import { split, type TestNode } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster } from './support.js'
 
+/** A queue job, or a cron callback with one of the two `missed` policies. */
 const kinds = ['job', 'skip', 'run-once'] as const
 const endings = ['stop of one', 'stop of all', 'kill during the stop', 'lost lease', 'timeout'] as const
 
-/** Each resolves with whether it has done all of its work. */
+/** The ways in which a handler can treat its abort signal. Each resolves with true if it has done all of its work. */
 const behaviours = {
   finishes: (signal: AbortSignal) => steps(2, () => signal.aborted),
   reads: (signal: AbortSignal) => steps(3_600, () => signal.aborted),
@@ -34,7 +39,10 @@ const cases = kinds.flatMap((kind) =>
   Object.keys(behaviours).map((behaviour) => ({ kind, behaviour, name: `${kind}-${behaviour}` }) as Case),
 )
 
-/** A job's state, starts and errors, or a schedule's runs from the oldest on. */
+/**
+ * The expected record. For a job, that is its state, number of attempts and error reasons. For a cron callback, it is the outcome
+ * of each execution, oldest first.
+ */
 function expected({ kind, behaviour }: Case, ending: Ending): string {
   const isDone = behaviour === 'finishes' && ending !== 'kill during the stop'
   if (kind === 'job' && isDone) return ending === 'lost lease' ? 'completed 1 lost' : 'completed 1'
@@ -61,7 +69,7 @@ function offer(cluster: Cluster, { kind, name }: Case, work: (signal: AbortSigna
   else cluster.cron(name, '0 0 29 2 *', ({ signal }) => work(signal), { missed: kind, timeoutMs })
 }
 
-/** A namespace is one of a manager. */
+/** Adds a test for each chosen ending. With the host `namespace`, the work runs on a manager, inside a namespace. */
 export function testEndings(
   t: Test,
   host: 'manager' | 'worker' | 'client' | 'namespace',

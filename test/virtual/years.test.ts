@@ -1,3 +1,7 @@
+/**
+ * Simulates three years of a five-node cluster, with certificate renewals, root CA rotations, wrong clocks, and nodes that are
+ * off for months. The seed determines the order and details of these events.
+ */
 import t from 'tap'
 import { liveThreeYears } from './years.js'
 

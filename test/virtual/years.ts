@@ -1,4 +1,8 @@
-/** Takes three managers and two workers through three years, with renewals, a root rotation, wrong clocks and long pauses. */
+/**
+ * Simulates three years of a cluster with three managers and two workers: certificate renewals, root CA rotations, wrong clocks
+ * and long outages. After each event, every node must still have its identity, labels and volume. `calendar.aheadMs` moves the
+ * date without firing timers, and `pass(ms)` advances virtual time. A `FileHost` is a fake Docker host with real files.
+ */
 import type { Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { randomBelow, seededRandom } from '../../lib/base/random.js'
@@ -8,7 +12,7 @@ import { Calendar, dayMs } from './calendar.js'
 import { FileHost } from './file-hosts.js'
 import { eventually, freshDir, pass } from './support.js'
 
-/** A node finds a due renewal within a minute. */
+/** A node notices within a minute that its certificate is due for renewal. */
 const checkIntervalMs = 65_000
 
 class Machine {
@@ -73,7 +77,7 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
     const expected = all.map(({ name }, at) => [ids[at], at < 3 ? 'manager' : 'worker', name, ids[at], name])
     t.strictSame([nodes.length, found], [all.length, expected], `day ${Math.floor(calendar.aheadMs / dayMs)}: ${what}`)
   }
-  /** The nodes that run meanwhile get to renew. */
+  /** Advances the date by at most 70 days at a time, so that running nodes renew their certificates before they expire. */
   const run = async (days: number): Promise<void> => {
     for (let left = days; left > 0; left -= 70) {
       calendar.aheadMs += Math.min(left, 70) * dayMs
@@ -115,7 +119,7 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
 
   await settle('the start')
   while (calendar.aheadMs < 3 * 365 * dayMs) {
-    // Each round has every event, in an order of its own.
+    // Each round runs every event, in a new random order.
     const round = Object.entries(events).map((event) => ({ event, position: random() }))
     for (const { event } of round.sort((a, b) => a.position - b.position)) {
       if (calendar.aheadMs >= 3 * 365 * dayMs) break

@@ -1,3 +1,4 @@
+/** A deploy keeps a replica count that was set by hand. Tests the warning when that leaves a service with no replicas. */
 import t from 'tap'
 import { startPeer } from './support.js'
 

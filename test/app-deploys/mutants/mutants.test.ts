@@ -1,4 +1,7 @@
-/** Disables each rule that protects a cluster during deploys, and expects a test to notice. */
+/**
+ * Mutation tests: each disables one rule that protects a cluster while its app is redeployed, and expects a test to fail.
+ * `returns` names a function in `file` and the value that it is forced to return. `fails` must match the test's output.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'

@@ -1,3 +1,4 @@
+/** Tests `Cancellers`, a pool of reusable abort signals. `lend(parent)` borrows a signal, and `release()` returns it. */
 import t from 'tap'
 import { Cancellers } from '../../../lib/base/async/cancellers.js'
 

@@ -1,3 +1,7 @@
+/**
+ * Tests that `raceLasting` and `anySignal`, which replace `Promise.race` and `AbortSignal.any`, leak no memory when one input is
+ * long-lived.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import t from 'tap'
 import { anySignal } from '../../../lib/base/async/any-signal.js'
@@ -19,7 +23,7 @@ async function bytesPerCall(call: () => unknown): Promise<number> {
   return ((await runRounds(rounds)) - before) / (rounds * calls)
 }
 
-t.test('a lasting promise retains no finished race, and still ends the others', async (t) => {
+t.test('a long-lived promise retains no finished race, and still settles pending races', async (t) => {
   const [lasting, never] = [deferred<string>(), deferred().promise]
   const open = raceLasting(never, lasting.promise)
   const bytes = await bytesPerCall(() => raceLasting(Promise.resolve(1), lasting.promise))
@@ -30,7 +34,7 @@ t.test('a lasting promise retains no finished race, and still ends the others', 
   await t.rejects(raceLasting(never, Promise.reject(new Error('lasting'))), /lasting/)
 })
 
-t.test('a lasting signal retains no unused derived signal, and still aborts the others', async (t) => {
+t.test('a long-lived signal retains no unused derived signal, and still aborts those in use', async (t) => {
   const lasting = new AbortController()
   const [derived, heard] = [anySignal([lasting.signal]), deferred()]
   anySignal([derived]).addEventListener('abort', () => heard.resolve(), { once: true })

@@ -1,3 +1,7 @@
+/**
+ * Tests `SharedIntervals`, which runs many periodic callbacks on few timers. A round is the group of callbacks on one timer.
+ * `clock.pending` counts timers, and `clock.stall` simulates a blocked event loop.
+ */
 import t from 'tap'
 import { SharedIntervals } from '../../../lib/base/async/shared-intervals.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'

@@ -3,6 +3,7 @@ import { codeOf } from '../../../lib/base/errors.js'
 import { retryWhileBusy } from '../../../lib/base/storage/busy-files.js'
 
 t.test('only Windows retries, only a busy file, and only for about 5 s', async (t) => {
+  // Columns: platform, error code, how long the operation keeps failing, and the expected [error code, elapsed ms].
   for (const [platform, code, busyMs, expected] of [
     ['win32', 'EPERM', 50, [undefined, 70]],
     ['win32', 'EBUSY', 5_000, [undefined, 5_110]],

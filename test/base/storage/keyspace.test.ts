@@ -1,3 +1,7 @@
+/**
+ * Property tests for storage keys. `makeKey` encodes a tuple of strings and numbers (the parts) as bytes that sort in the tuple's
+ * order.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { compareBytes } from '../../../lib/base/bytes.js'
@@ -34,7 +38,7 @@ t.test('keysUnder holds exactly the keys that begin with the parts', async (t) =
   )
 })
 
-t.test('a prefix of ff bytes only has no upper end', async (t) => {
+t.test('a prefix that consists only of 0xff bytes has no upper bound', async (t) => {
   t.strictSame(prefixRange(Uint8Array.of(0xff, 0xff)), { gte: Uint8Array.of(0xff, 0xff) })
   t.strictSame(prefixRange(Uint8Array.of(1, 0xff)).lt, Uint8Array.of(2))
 })

@@ -1,7 +1,7 @@
 import { SkeinError } from '../../../lib/base/errors.js'
 import type { KeyPart } from '../../../lib/base/storage/keyspace.js'
 
-// The stored form, stated again so that a change of it fails the tests.
+// The encoding of storage keys is duplicated here on purpose, so that changing it fails the tests.
 const textTag = 0x01
 const numberTag = 0x02
 const end = 0x00

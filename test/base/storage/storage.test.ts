@@ -1,3 +1,7 @@
+/**
+ * Tests the in-memory and LevelDB implementations of the key-value `Storage` interface, including crashes and damaged files.
+ * `testStorage` is the conformance suite that both must pass.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
@@ -11,13 +15,13 @@ import { testStorage } from '../../../lib/lab/testing/storage-suite.js'
 let made = 0
 const freshDir = (dir: string): string => join(dir, `level-${made++}`)
 
-t.test('suites', async (t) => {
+t.test('both implementations pass the conformance suite', async (t) => {
   const dir = t.testdir()
   await testStorage(t, { name: 'memory', open: async () => new MemoryStorage() })
   await testStorage(t, { name: 'level', open: () => LevelStorage.open(freshDir(dir)) })
 })
 
-t.test('level and memory agree after any batches', async (t) => {
+t.test('LevelDB and memory storage hold the same data after any batches', async (t) => {
   const level = await LevelStorage.open(join(t.testdir(), 'db'))
   const key = fc.uint8Array({ maxLength: 3 })
   const write: fc.Arbitrary<Write> = fc.oneof(
@@ -87,7 +91,7 @@ t.test('a directory held by another process is ERR_SKEIN_DIR_IN_USE', async (t) 
   await (await LevelStorage.open(dir)).close()
 })
 
-t.test('a directory that cannot be one is ERR_SKEIN_DIR_UNUSABLE, naming it', async (t) => {
+t.test('a path that cannot be a directory fails with ERR_SKEIN_DIR_UNUSABLE and is named in the error', async (t) => {
   const dir = t.testdir({ file: 'not a directory' })
   for (const unusable of [join(dir, 'file'), join(dir, 'file', 'below'), '/proc/skein-test/db']) {
     await t.rejects(LevelStorage.open(unusable), { code: 'ERR_SKEIN_DIR_UNUSABLE', detail: { dir: unusable } })
@@ -150,7 +154,7 @@ t.test('a full disk is recognized from both Node and LevelDB errors', (t) => {
   t.end()
 })
 
-t.test('a table that was cut short is damage, with the remedy', async (t) => {
+t.test('a truncated table file is reported as corruption, with the remedy', async (t) => {
   for (const left of [0, 0.5]) {
     const dir = freshDir(t.testdir())
     const key = Uint8Array.of(1)

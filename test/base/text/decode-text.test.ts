@@ -1,3 +1,7 @@
+/**
+ * Tests `decodeText`, which detects a file's Unicode encoding and reports the numbers of lines with invalid bytes. A mark is a
+ * byte-order mark.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { decodeText } from '../../../lib/base/text/decode-text.js'
@@ -35,7 +39,7 @@ for (const [name, encode] of Object.entries(encodings)) {
   })
 }
 
-t.test('UTF-16 without a mark is known by its zeros', (t) => {
+t.test('UTF-16 without a byte-order mark is detected by its zero bytes', (t) => {
   const bytes = Buffer.from('AB=é\n', 'utf16le')
   t.equal(decodeText(bytes).text, 'AB=é\n')
   t.equal(decodeText(swapped(bytes)).text, 'AB=é\n')

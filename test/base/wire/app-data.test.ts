@@ -1,3 +1,7 @@
+/**
+ * Tests how values from an app are serialised. `packData` returns the bytes, or a description of why the value is rejected.
+ * `new Converted(x)` is an object whose `toJSON` returns `x`.
+ */
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { packData, unpackData } from '../../../lib/base/wire/app-data.js'
@@ -17,7 +21,7 @@ t.test("a DOMException of another realm, such as an abort's reason under Jest, a
   t.match(unpackData(pack(reason) as Uint8Array), { name: 'TimeoutError', message: 'late' })
 })
 
-t.test('what earlier releases gave straight to the codec has the same bytes', async (t) => {
+t.test('values that earlier releases passed directly to the codec still encode to the same bytes', async (t) => {
   class Itself {
     readonly a = 1
     toJSON() {

@@ -1,3 +1,7 @@
+/**
+ * Tests the MessagePack codec, including malformed input. `scanMessagePack` validates bytes without decoding them, and returns
+ * what is wrong, or undefined.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { SkeinBug } from '../../../lib/base/assert.js'
@@ -118,7 +122,7 @@ t.test('nesting is accepted up to the bound and refused above it', async (t) => 
   t.throws(() => decode(nested(100_000), limitBytes), { code: 'ERR_SKEIN_BAD_MESSAGE' })
 })
 
-t.test('a 64-bit integer beyond the safe ones arrives inexact, for the readers to refuse', async (t) => {
+t.test('a 64-bit integer outside the safe range decodes to an unsafe number, which validators must reject', async (t) => {
   t.equal(decode(Buffer.from('cf0020000000000000', 'hex'), limitBytes), 2 ** 53)
 })
 
@@ -134,7 +138,7 @@ function bytesAsText(_key: string, value: unknown): unknown {
   return Object.is(value, -0) ? 0 : value
 }
 
-t.test('lent encodings of a transfer share one buffer, and leave earlier results alone', async (t) => {
+t.test('encodeLent reuses one buffer, and does not overwrite earlier results of encode', async (t) => {
   const retained = encode('kept')
   const buffers = new Set([2, 1, 2, 1].map((mebibytes) => encodeLent(new Uint8Array(mebibytes << 20)).buffer))
   t.equal(buffers.size, 1)

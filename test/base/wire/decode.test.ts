@@ -1,3 +1,7 @@
+/**
+ * Tests the `wire` readers: composable validators that check the shape of a decoded message and report the path of an invalid
+ * field.
+ */
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import * as wire from '../../../lib/base/wire/index.js'
@@ -10,7 +14,7 @@ const task = wire.object({
   parts: wire.array(wire.object({ size: wire.integer })),
 })
 
-t.test('a good value is read, unknown keys left out, missing optional ones too', async (t) => {
+t.test('a valid value is read without its unknown keys and absent optional fields', async (t) => {
   const read = wire.read(task, { id: 'a', slot: 0, state: 'new', parts: [{ size: -1, more: 1 }], extra: true, log: null })
   t.strictSame(read, { id: 'a', slot: 0, state: 'new', parts: [{ size: -1 }] })
 })

@@ -1,3 +1,4 @@
+/** Tests how messages between peers are split into frames and reassembled. Channels, such as RPC and Raft, share one connection. */
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
@@ -19,7 +20,7 @@ t.test('each channel number equals its index in the table', async (t) => {
   )
 })
 
-t.test('a message of any size comes back from its frames, none of them over the bound', async (t) => {
+t.test('a message of any size is reassembled from frames that respect the size limit', async (t) => {
   for (const size of [0, 1, framePayloadMaxBytes - 1, framePayloadMaxBytes, framePayloadMaxBytes + 1, 1_000_000]) {
     const message = new Uint8Array(size).map((_, index) => index % 251)
     const frames = framesOf(1, channels.rpc, message)

@@ -1,3 +1,4 @@
+/** Tests compatibility with messages from newer releases. A sender appends `?` to a field's name to mark it as safe to ignore. */
 import t from 'tap'
 import { knownFields } from '../../../lib/base/wire/index.js'
 

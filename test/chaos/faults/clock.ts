@@ -1,7 +1,10 @@
 import { between, defineFault, find, planWho, type Who } from '../fault.js'
 import type { ClockJump } from '../shiftable-clock.js'
 
-/** The wall clock of one process jumps either way, by up to a day; or its monotonic clock ahead, as after a suspension. Neither goes back. */
+/**
+ * A chaos fault that makes one process's clock jump: the wall clock in either direction by up to 10^7 ms (almost 3 hours), or the
+ * monotonic clock forwards, as after a suspend. The jump is never undone.
+ */
 export const clock = defineFault<{ readonly who: Who; readonly jump: ClockJump }>({
   plan(random) {
     const isWall = random() < 0.7

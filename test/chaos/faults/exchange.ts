@@ -1,6 +1,9 @@
 import { defineFault, find, planWho, type Who } from '../fault.js'
 
-/** One manager is gone for good: it is removed from the cluster, and an empty machine of the same name and address joins. */
+/**
+ * A chaos fault that destroys one manager permanently. It is removed from the cluster, and an empty machine with the same name
+ * and address joins.
+ */
 export const exchange = defineFault<{ readonly who: Who }>({
   // Destroying managers faster than their replacements become voters would lose the quorum permanently.
   restMs: Number.POSITIVE_INFINITY,

@@ -1,6 +1,9 @@
 import { between, defineFault, find, pause, planWho, type Who } from '../fault.js'
 
-/** One machine's disk has no space for a while. Its process ends, is started again and again, and comes back when there is space. */
+/**
+ * A chaos fault that fills one machine's disk for a while, leaving `restBytes` free. A peer that runs out of space exits, and the
+ * harness keeps restarting it until there is space again.
+ */
 export const fullDisk = defineFault<{ readonly who: Who; readonly restBytes: number; readonly forMs: number }>({
   needs: 'disk',
   restMs: 10_000,

@@ -8,7 +8,7 @@ import { partition } from './partition.js'
 import { powerCut } from './power-cut.js'
 import { stall } from './stall.js'
 
-/** All faults that this machine supports run concurrently. */
+/** The faults that the chaos test can inject, by name. All that the test host supports run concurrently. */
 export const faults = {
   kill,
   pause: stall,

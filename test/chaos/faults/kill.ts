@@ -1,6 +1,6 @@
 import { between, defineFault, find, machinesCount, names, pause, planWho, type Who } from '../fault.js'
 
-/** SIGKILL to one machine, sometimes to two, sometimes to all at once. They come back from their directories. */
+/** A chaos fault that sends SIGKILL to one, two or all managers, then restarts them from their data directories. */
 export const kill = defineFault<{ readonly who: Who; readonly forMs: number }>({
   restMs: 9_000,
   plan(random) {

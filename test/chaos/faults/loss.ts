@@ -1,7 +1,10 @@
 import { between, defineFault, find, names, pause, planWho, type Who } from '../fault.js'
 import { filterPackets } from '../packet-filter.js'
 
-/** Some of the packets that arrive at some machines are lost; or all datagrams, as behind some firewalls. */
+/**
+ * A chaos fault that drops a share of the packets arriving at some machines. Sometimes it also drops all UDP, as some firewalls
+ * do.
+ */
 export const loss = defineFault<{
   readonly who: Who
   readonly lossRate: number

@@ -2,6 +2,7 @@ import { pick } from '../../../lib/base/random.js'
 import { between, defineFault, pause, planWho } from '../fault.js'
 import type { Cut } from '../network.js'
 
+/** `alone` isolates one machine. `unheard` drops only its outgoing packets, and `deaf` only its incoming ones. */
 const shapes = ['alone', 'unheard', 'deaf', 'two groups', 'ring'] as const
 type Shape = (typeof shapes)[number]
 
@@ -13,7 +14,7 @@ interface Plan {
   readonly forMs: number
 }
 
-/** Packets are lost silently between some machines, often for longer than any timeout of a link or an election. */
+/** A chaos fault that silently drops all packets between some machines, often for longer than any link or election timeout. */
 export const partition = defineFault<Plan>({
   needs: 'network',
   restMs: 5_000,
@@ -36,7 +37,7 @@ export const partition = defineFault<Plan>({
   },
 })
 
-/** The directions that lose packets; the first machine is the one that a shape is about. */
+/** The [from, to] pairs that drop packets. Shapes that single out one machine use the first in the list. */
 export function cutsOf(shape: Shape, [one = 0, ...others]: readonly number[]): readonly Cut[] {
   switch (shape) {
     case 'alone':

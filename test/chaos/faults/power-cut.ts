@@ -1,6 +1,6 @@
 import { between, defineFault, find, machinesCount, names, pause, planWho, type Who } from '../fault.js'
 
-/** One machine loses its power, or all at once: what was not synced to disk by then is gone. */
+/** A chaos fault that cuts the power of one machine or all of them. Writes that were not synced to disk are lost. */
 export const powerCut = defineFault<{ readonly who: Who; readonly forMs: number }>({
   needs: 'disk',
   restMs: 16_000,

@@ -1,6 +1,6 @@
 import { between, defineFault, find, names, pause, planWho, type Who } from '../fault.js'
 
-/** SIGSTOP to one or two machines: they miss everything, and do not know it. */
+/** A chaos fault that freezes one or two managers with SIGSTOP, and later resumes them. */
 export const stall = defineFault<{ readonly who: Who; readonly forMs: number }>({
   restMs: 7_000,
   plan: (random) => ({ who: planWho(random, random() < 0.8 ? 1 : 2), forMs: between(random, 200, 4_000) }),

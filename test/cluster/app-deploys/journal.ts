@@ -1,4 +1,7 @@
-/** Checks the journal of `instance.mjs` against the cluster. */
+/**
+ * Checks that redeploying an app loses no writes or jobs, and never gives a lock two holders. Every instance of the test app,
+ * `instance.mjs`, appends lines of the form `kind value node` to a shared file, the journal.
+ */
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'

@@ -1,4 +1,8 @@
-/** Replaces all instances of an app with processes on empty disks. The old ones run long jobs, and are killed 10 s after SIGTERM. */
+/**
+ * Redeploys an app that embeds a manager, replacing all its processes with new ones on empty disks. The old ones run long jobs,
+ * and are killed 10 s after SIGTERM. Each logs its writes, jobs and locks to a shared `Journal`, which then checks that nothing
+ * was lost.
+ */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync } from 'node:fs'

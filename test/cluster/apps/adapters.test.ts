@@ -1,4 +1,6 @@
-// The adapters with the real packages, on several peers.
+// Tests skein's session stores, rate limit store and socket.io adapter with the real npm packages, on three peers. `socketServer`
+// starts a socket.io server with a connected client: `names()` lists the clients of all servers, `counts(n)` waits until n
+// servers are known, and `notes` holds the events that its client received.
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -57,7 +59,7 @@ await t.test('socket.io stops waiting for a server whose peer is gone', slow, as
   t.strictSame(await collectAcks(a.io), ['a'])
 })
 
-await t.test('questions of socket.io that outlast an outage include the forgotten servers', slow, async (t) => {
+await t.test('socket.io requests that outlast an outage include the servers that timed out during it', slow, async (t) => {
   let outage = Promise.resolve()
   const topics: Topics = {
     subscribe: (topic, o) => manager.subscribe(topic, o),

@@ -1,4 +1,7 @@
-/** Keys, topics, ensure, announcements and events on one cluster: three managers, a worker and two clients. */
+/**
+ * Tests the API that apps use: the key-value store, pub/sub topics, `services.ensure`, endpoint announcements and events. The
+ * tests run in order on one cluster of three managers, a worker and two clients.
+ */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
@@ -60,7 +63,7 @@ t.test('concurrent increments all count, and a retry counts once', async (t) => 
   t.equal(await skein('kv', 'incr', 'n', '--by', '-2'), '40\n')
 })
 
-t.test('an ephemeral key ends with its writer, unless it was overwritten', async (t) => {
+t.test('an ephemeral key is deleted when its writer stops, unless it was overwritten', async (t) => {
   for (const writer of [await connect(workerUrl), await startPeer(t, { join: workerUrl })]) {
     for (const key of ['own/1', 'own/2']) await writer.kv.put(key, 'x', { ephemeral: true })
     const since = await m1.kv.put('own/2', 'taken over')
@@ -106,7 +109,7 @@ t.test('bad input is refused with its name', async (t) => {
   for (const [action, code, message] of cases) await t.rejects(async () => action(), { code: `ERR_SKEIN_${code}`, message })
 })
 
-t.test('ensure creates once, goes only forward, keeps a scale, and only confirms for a worker', async (t) => {
+t.test('ensure creates a service once, never reverts to an older spec, keeps a manual scale, and is read-only for a worker', async (t) => {
   const spec = (version: string) => ({
     name: 'web',
     task: { command: ['true', version] },
@@ -124,7 +127,7 @@ t.test('ensure creates once, goes only forward, keeps a scale, and only confirms
   await m1.services.remove('web')
 })
 
-t.test('events name the requester, keep last lines, and hide secrets from a worker’s key', async (t) => {
+t.test('events name the requester, include the last log lines of a failed task, and omit secrets for worker credentials', async (t) => {
   await m3.secrets.create({ name: 'password', data: 'x' })
   const task = { command: ['sh', '-c', 'seq 12; exit 3'] }
   await m1.services.create({
@@ -151,7 +154,7 @@ t.test('events name the requester, keep last lines, and hide secrets from a work
   t.strictSame(await until(m1.events({ since: new Date(Date.now() + 60_000) }), () => false), [])
 })
 
-t.test('ensure does not repeat a rollout that went back, and events say why it did', async (t) => {
+t.test('ensure does not repeat a rollout that was rolled back, and events give the reason for the rollback', async (t) => {
   const spec = (replicas: number, ...command: string[]) => ({ name: 'api', task: { command }, mode: { replicas } })
   const [good, bad] = [spec(1, 'sleep', '600'), spec(2, 'sh', '-c', 'exit 7')]
   await eventually('it runs', async () => (await m1.services.ensure(good)).running === 1)
@@ -183,7 +186,7 @@ t.test('all subscribers get all messages in one order', async (t) => {
   t.equal(new Set(received.map((messages) => messages.join())).size, 1)
 })
 
-t.test('an announcement reaches every peer and ends with its process', async (t) => {
+t.test('an announced endpoint reaches other peers, and is removed when its peer stops', async (t) => {
   const states: PeerEvents['member'][0][] = []
   m2.on('member', (event) => states.push(event))
   const extra = await startPeer(t, { name: 'w2', join: workerUrl })

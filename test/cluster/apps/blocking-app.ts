@@ -1,4 +1,5 @@
-// An app whose job blocks its event loop, or takes its time. Its parent calls `commands` over IPC, and reads the starts from stdout.
+// A test app whose queue job blocks the event loop for `blockMs`, then sleeps for `waitMs`. With `listens`, the job honours its
+// abort signal. The parent process calls `commands` over IPC, and reads a line from stdout for each job start.
 import { writeSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { silentLogger } from '../../../lib/base/logger.js'

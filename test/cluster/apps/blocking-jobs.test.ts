@@ -1,4 +1,8 @@
-// Three real managers, and jobs that block for longer than their lease. features/queues/hand-back has the same in virtual time.
+// Tests queue jobs that block the event loop for longer than their worker's lease, on three real manager processes.
+// `app.call(name)` runs a command of blocking-app.ts over IPC, and `jobHistory` lists the job's starts. "A listener" is a
+// follower whose job honours its abort signal.
+//
+// features/queues/hand-back tests the same in virtual time.
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { AppProcesses } from '../../features/coordination/app-processes.js'

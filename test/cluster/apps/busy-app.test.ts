@@ -1,4 +1,4 @@
-// An app that makes more calls than the cluster takes, and an app whose manager has no quorum.
+// Tests an app that makes more concurrent calls than the cluster accepts, and an app whose manager has lost its quorum.
 import t from 'tap'
 import { connect } from '../../../lib/index.js'
 import { methodNames, traitsOf } from '../../../lib/protocol/contract/control.js'
@@ -8,7 +8,7 @@ t.setTimeout(600_000)
 const leader = await startPeer(t, { name: 'a', dir: freshDir(t) })
 const worker = await startPeer(t, { name: 'w', join: await leader.invite('worker') })
 
-await t.test('an app that fills its link, and repeats refused calls at once, gets a lock and keeps it', async (t) => {
+await t.test('an app that saturates its connection, and retries rejected calls at once, still acquires and keeps a lock', async (t) => {
   await using client = await connect(await leader.invite('worker'))
   await Promise.all(Array.from({ length: 1_024 }, () => client.watch()[Symbol.asyncIterator]().next()))
   await using lock = await client.locks.acquire('held')
@@ -25,14 +25,14 @@ await t.test('a burst of writes waits and is applied in order', async (t) => {
   }
 })
 
-await t.test('a burst of locks is granted whole, and other calls go on', async (t) => {
+await t.test('every lock of a burst is granted, and other calls still succeed', async (t) => {
   const burst = Promise.all(Array.from({ length: 3_000 }, (_, at) => worker.locks.acquire(`lock-${at}`, { deadlineMs: 120_000 })))
   for (let count = 1; count <= 5; count++) t.equal(await worker.kv.increment('visits'), count)
   await Promise.all((await burst).map((lock) => lock.release()))
   t.same((await worker.locks.list()).items, [])
 })
 
-await t.test('without a quorum each answer is marked or refused, and the writer of an ephemeral key is told', async (t) => {
+await t.test('without a quorum, reads are marked stale or rejected, and the writer of an ephemeral key is notified', async (t) => {
   const second = await startPeer(t, { name: 'b', dir: freshDir(t), join: await leader.invite('manager') })
   await eventually('two voters', async () => leader.status().quorum.voters === 2)
   await leader.secrets.create({ name: 'password', data: 'right' })

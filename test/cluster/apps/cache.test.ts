@@ -1,4 +1,8 @@
-/** The cache and large messages on real sockets: threads, the command line, metrics, and an upgrade. */
+/**
+ * Tests the shared cache and large pub/sub messages over real sockets: with threads, the CLI, metrics and an upgrade.
+ * `ReleaseYard` runs peers of an older release, or of this build (`this`). `level.hold()` keeps the cluster's feature level from
+ * rising until `level.release()`.
+ */
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -48,7 +52,7 @@ t.test('a peer and a client with threads share a cache, which an operator sees a
   t.equal(await last, true, 'a stop lets calls finish')
 })
 
-t.test('below level 8 the cache stores nothing, and large messages are refused', { skip: lacksRelease('0.7.0') }, async (t) => {
+t.test('below feature level 8, the cache stores nothing and large messages are rejected', { skip: lacksRelease('0.7.0') }, async (t) => {
   const yard = new ReleaseYard('0.7.0')
   t.teardown(() => yard.close())
   const old = await yard.start('0.7.0', 'm1', '--invite')

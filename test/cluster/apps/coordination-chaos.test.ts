@@ -1,4 +1,6 @@
-// Three managers and a worker as real processes, under each kind of fault. SKEIN_ROUNDS=10 repeats the faults.
+// Tests duties (work that must run in one process at a time) and queue jobs in real processes, under kills, pauses, partitions
+// and clock shifts. `app.call('compete')` makes a process compete for the duties. `history` records their holders, and `resumed`
+// waits until the work runs again. SKEIN_ROUNDS=10 repeats the faults.
 import t from 'tap'
 import { type App, AppProcesses, resumed } from '../../features/coordination/app-processes.js'
 import { violations } from '../../features/coordination/history.js'
@@ -74,7 +76,7 @@ for (const hasDirs of [false, true]) {
           return voters === live.size && reachable === voters
         })
       }
-      /** Ends the holder of a duty. */
+      /** Terminates the process that holds a duty. */
       const end = async (duty: string, how: 'kill' | 'stop' | 'leave'): Promise<void> => {
         const holder = history.findLast(({ name, type }) => name === duty && type === 'begin')
         const victim = [...live].find(({ id }) => id === holder?.node)!

@@ -1,4 +1,5 @@
-// Locks, duties and schedules through the public API, over real links and disks.
+// Tests locks and duties (leader callbacks, singletons and cron jobs) through the public API, over real connections and disks. A
+// fence is a fencing token, which must increase with every new holder.
 
 import '../../support/short-watch.js'
 import { execFile } from 'node:child_process'
@@ -35,7 +36,7 @@ async function votersAre(peer: Peer, count: number): Promise<void> {
   await eventually(`${count} voters`, async () => peer.status().quorum.voters === count)
 }
 
-await t.test('a lock passes between a leader, a follower, a client and a worker in order of asking', async (t) => {
+await t.test('a lock passes between a leader, a follower, a client and a worker in request order', async (t) => {
   let held = await a.locks.acquire('invoice:42')
   const waits = []
   for (const each of [b, client, worker]) {
@@ -80,7 +81,7 @@ await t.test('skein duty ls shows holders, fences and outcomes', async (t) => {
   t.match(await skein('duty', 'runs', 'tick'), /\.000Z .* failed: disk full/)
 })
 
-await t.test('node-cron runs each time of a distributed task once, in its oldest and newest version', async (t) => {
+await t.test('the oldest and newest node-cron run each occurrence of a distributed task once', async (t) => {
   const [ran, skipped]: [number[], unknown[]] = [[], []]
   for (const each of [b, worker, client]) {
     const options = { name: 'backup', distributed: true, runCoordinator: runCoordinator(each) }
@@ -97,7 +98,7 @@ await t.test('node-cron runs each time of a distributed task once, in its oldest
   t.same([...new Set(skipped)], ['not-elected'])
 })
 
-await t.test('leader work moves before the tasks of a stopping leader have ended, and locks survive', async (t) => {
+await t.test('onLeader work moves before the tasks of a stopping leader have exited, and locks survive', async (t) => {
   await votersAre(a, 3)
   await using lock = await worker.locks.acquire('kept', { leaseMs: 60_000 })
   const turns: Turn[] = []
@@ -120,7 +121,7 @@ await t.test('leader work moves before the tasks of a stopping leader have ended
   t.notOk(lock.signal.aborted)
 })
 
-await t.test('fences rise across a recovery from a stale log, and across a restore of an older backup', async (t) => {
+await t.test('fencing tokens increase across a recovery from a stale log, and across a restore of an older backup', async (t) => {
   const nextFence = async (peer: Peer): Promise<bigint> => {
     await using lock = await peer.locks.acquire('fenced')
     return lock.fence

@@ -1,4 +1,4 @@
-/** An app's test fakes its timers. Jest and Vitest do that with the package of Sinon. */
+/** Tests that skein works inside an app's tests that use fake timers. Jest and Vitest use Sinon's implementation. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import t from 'tap'
@@ -17,7 +17,7 @@ async function run(program: string): Promise<string> {
   return (await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { timeout: 100_000 })).stdout
 }
 
-t.test('the fakes of Sinon may be on before the import', async (t) => {
+t.test('Sinon fake timers may be installed before skein is imported', async (t) => {
   const output = await run(`
     import fakes from '${import.meta.resolve('@sinonjs/fake-timers')}'
     fakes.install({ toFake: Object.keys(fakes.timers).filter((name) => name !== 'nextTick') })
@@ -27,7 +27,7 @@ t.test('the fakes of Sinon may be on before the import', async (t) => {
   t.equal(output, 'done\n')
 })
 
-t.test('the fakes of node:test are named if they hide the real timers, and are harmless afterwards', async (t) => {
+t.test('node:test mock timers cause a clear error if enabled before the import, and are harmless if enabled later', async (t) => {
   const output = await run(`
     import { mock } from 'node:test'
     mock.timers.enable()

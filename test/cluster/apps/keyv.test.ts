@@ -1,4 +1,7 @@
-/** Keyv's published test suite on both stores, and the packages that build on Keyv. No case of the suite is left out. */
+/**
+ * Runs Keyv's complete published test suite, and packages built on Keyv, against skein's Keyv store. With `durable: true` the
+ * store uses the replicated key-value store, and otherwise the cluster's cache.
+ */
 import assert from 'node:assert/strict'
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
 import { CACHE_MANAGER, CacheModule } from '@nestjs/cache-manager'
@@ -121,7 +124,7 @@ for (const durable of [false, true]) {
   })
 }
 
-await t.test('the caller must choose, and only a durable store writes keys', async (t) => {
+await t.test('the durable option is required, and only a durable store writes to the key-value store', async (t) => {
   for (const options of [undefined, {}, { durable: 'yes' }])
     t.throws(() => keyvStore(peer, options as never), { code: 'ERR_SKEIN_INVALID_OPTION', message: /durable/ })
   for (const durable of [false, true]) await keyvStore(peer, { durable, name: `choice-${durable}` }).set('k', 'v')

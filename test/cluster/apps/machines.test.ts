@@ -1,3 +1,7 @@
+/**
+ * Tests app-defined replicated state machines on real peers. The test machine, `Ledger`, adds a command's amount to an account
+ * and returns the new balance. A checkpoint is a stored snapshot of a machine, and the tail is the commands since then.
+ */
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
@@ -131,7 +135,7 @@ t.test('a worker catches up at each promotion, also from a Raft snapshot', async
   t.equal(await b.ledger.propose(ada), 3)
 })
 
-t.test('if no manager has the machine, the leader refuses with the remedy, and serves once it is named', async (t) => {
+t.test('if no manager has the machine, the leader rejects commands with the remedy, and accepts them once it is registered', async (t) => {
   const bare = await startPeer(t, { name: 'bare' })
   const b = await start(t, { join: await bare.invite('worker') })
   const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /the leader, bare, does not have it; name it in createPeer/ }
@@ -141,7 +145,7 @@ t.test('if no manager has the machine, the leader refuses with the remedy, and s
   t.equal(await proposed, 1)
 })
 
-t.test('a cluster of an earlier release takes a command as soon as it is upgraded', async (t) => {
+t.test('a cluster from an earlier release accepts a command as soon as it is upgraded', async (t) => {
   const dir = join(freshDir(t), 'm1')
   cpSync(new URL('../../../../test/data/format-3', import.meta.url), dir, { recursive: true })
   const { peer, ledger } = await start(t, { dir, drivers: [] })

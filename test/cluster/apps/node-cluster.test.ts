@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 import { freePorts } from '../../support/ports.js'
 
-/** What each of three workers sends: its address, or a refusal. */
+/** Forks three workers that each start a peer. Resolves to each one's address, or its error code. */
 async function startWorkers(t: Test, listen: string): Promise<readonly string[]> {
   cluster.setupPrimary({ exec: fileURLToPath(new URL('./worker-process.js', import.meta.url)) })
   const workers = Array.from({ length: 3 }, () => cluster.fork({ LISTEN: listen }))

@@ -1,4 +1,7 @@
-/** The commands for queues, and workers that scale to zero, on a real peer. */
+/**
+ * Tests the `skein queue` commands, queue metrics, and a worker service that sleeps (scales to zero) while its queue is empty, on
+ * a real peer. A dead job is one that has failed permanently.
+ */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
@@ -78,7 +81,7 @@ t.test('a service without jobs sleeps, and a delayed job wakes it when it falls 
   t.equal(await (await createQueue(peer, 'scaled').add(1, { delayMs: 200 })).result(), 'done')
 })
 
-t.test('a metric counts the skips of schedules, also of removed ones', async (t) => {
+t.test('a metric counts skipped schedule occurrences, including those of removed schedules', async (t) => {
   const idle = createQueue(peer, 'idle')
   await idle.schedule('s', null, { everyMs: 1_000 })
   await eventually('it skips', async () => (await idle.schedules()).items[0]?.skipped)

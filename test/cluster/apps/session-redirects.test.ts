@@ -1,3 +1,7 @@
+/**
+ * Tests that a session saved at login is already visible when the browser follows the redirect to another app instance. Three
+ * managers each serve an Express app, and replicate over an in-memory network with added latency.
+ */
 import express from 'express'
 import expressSession from 'express-session'
 import t from 'tap'

@@ -1,3 +1,7 @@
+/**
+ * Tests that the socket.io adapter warns when different apps, identified by their package.json names, share the default topic
+ * prefix. `counts(n)` waits until a server knows n servers.
+ */
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import type { AdapterOptions } from '../../../lib/frontends/adapters/socket-io/index.js'

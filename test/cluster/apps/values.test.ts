@@ -1,3 +1,7 @@
+/**
+ * Tests that queues, topics and keys serialise app values identically on a peer, a peer in a worker thread, and a client.
+ * `receivedValues` is the plain data that `sentValues` must arrive as. "Foreign" values come from another vm context.
+ */
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { createQueue } from '../../../lib/features/queues/index.js'

@@ -1,4 +1,7 @@
-/** A worker of node:cluster, as pm2 starts them too: a peer of its own, at the address in LISTEN. Sends its address, or the code of the refusal. */
+/**
+ * A node:cluster worker, as pm2 also starts them, that creates its own peer at the address in LISTEN. Sends the primary its
+ * address, or the error code if it cannot start.
+ */
 import { createPeer } from '../../../lib/index.js'
 
 const { LISTEN: listen = '127.0.0.1:0' } = process.env

@@ -1,4 +1,9 @@
-/** Every public call from a leader, a follower, a worker, a client and a thread. A thread needs real sockets and real time. */
+/**
+ * Calls every public method from a leader, a follower, a worker, a client and a peer in a worker thread. All must get equivalent
+ * results, and no input or result may share memory with skein. A row gives one method's arguments and expectations.
+ *
+ * Uses real sockets and real time, because the thread needs them.
+ */
 import { once } from 'node:events'
 import { inspect } from 'node:util'
 import t, { type Test } from 'tap'
@@ -48,7 +53,7 @@ async function dataOf(result: unknown): Promise<unknown> {
   return items
 }
 
-/** Makes one call, reuses its input at once, and then overwrites its result. */
+/** Makes one call, then mutates its input and its result, as a careless app might. Adds any sign of shared data to `mistakes`. */
 async function play(method: string, row: Row, name: string, mistakes: Set<string>): Promise<Outcome> {
   const context = { name, dir, leader, web }
   const { args, reuse } = lend(await row.input(context), (key) => mistakes.add(`${name}: read ${key} after the call`))
@@ -90,7 +95,8 @@ async function playAll(t: Test, table: readonly [string, Row][]): Promise<void> 
   for (const [method, row] of table) {
     const mistakes = new Set<string>()
     let found = await differences(method, row, mistakes)
-    // The second round shows what the first one's edits have done. The cluster may write between two reads, so they agree in time.
+    // Repeating a read reveals whether the first round's mutations reached skein's state. It is retried, because the cluster may
+    // write between two callers' reads.
     if (row.isRead)
       await eventually(`all places agree on ${method}`, async () => {
         found = await differences(method, row, mistakes)
@@ -110,9 +116,9 @@ t.test('every public method has a row', async (t) => {
     )
 })
 
-t.test('every call takes its input at once, and gives each place its own equal result', (t) => playAll(t, Object.entries(rows)))
+t.test('every call reads its input at once, and gives each caller an equal but separate result', (t) => playAll(t, Object.entries(rows)))
 
-t.test('no edit shows after a change of leader', async (t) => {
+t.test('no mutation by a caller is visible after a leader change', async (t) => {
   callers.delete('leader')
   await first.stop()
   await eventually('another manager leads', async () => follower.leading || thread.leading)

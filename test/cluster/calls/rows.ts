@@ -1,4 +1,8 @@
-/** One row for each public method. Rows run in this order, each from every caller before the next begins. */
+/**
+ * Test data for callers.test.ts, which calls every public method from a client, the leader, a follower, a thread and a worker,
+ * and compares the results. A row holds one method's arguments and expectations. Rows run in this order, each from every caller
+ * before the next begins.
+ */
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { pathToFileURL } from 'node:url'
@@ -18,11 +22,11 @@ export interface Row {
   readonly input: (context: Context) => unknown[] | Promise<unknown[]>
   /** The call changes nothing, and every caller gets the same value. */
   readonly isRead?: boolean
-  /** A worker's key sees less of the result. */
+  /** A worker's credentials reveal less of the result. */
   readonly isHiddenFromWorker?: boolean
   /** The error of every caller. Calls that need a container engine or a backup target are tested up to their refusal. */
   readonly fails?: ErrorCode
-  /** Resolves with `given` if the call stored its input as it was. */
+  /** Reads back what the call stored. Must resolve to `storedValue`. */
   readonly readBack?: (context: Context) => Promise<unknown>
   /** How to use a result that is not plain data. By default a stream is read to its end, and a handle is disposed. */
   readonly use?: (result: never) => unknown

@@ -1,8 +1,14 @@
-/** What a careless app does with the values that it passes and receives. */
+/**
+ * Helpers that mutate a call's arguments and result afterwards, as a careless app might, to detect data that skein has not
+ * copied.
+ */
 
 export const overwritten = 'overwritten by the app'
 
-/** Copies of the arguments that the app reuses after `reuse`. From then on, `onLateRead` gets each property that skein reads. */
+/**
+ * Returns instrumented copies of the arguments. `reuse()` overwrites their buffers, and from then on `onLateRead` is called for
+ * each property that skein reads.
+ */
 export function lend(args: readonly unknown[], onLateRead: (key: string) => void) {
   const buffers: Buffer[] = []
   let isReused = false

@@ -1,4 +1,7 @@
-/** Docker's API on real peers: the swarm, nodes, secrets, configs, networks, events and rights. */
+/**
+ * Tests skein's emulation of the Docker Engine API on real peers: the swarm, nodes, secrets, configs, networks, events and
+ * permissions. `startApi` serves the API for a peer or client, and `filtered` builds Docker's `filters` query parameter.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
@@ -39,7 +42,7 @@ async function names(api: TestApi, path: string, filters: Record<string, string[
   return body.map((each: { Name?: string; Spec: { Name: string } }) => each.Name ?? each.Spec.Name)
 }
 
-t.test('the cluster is an active swarm, whose own commands are refused with skein’s', async (t) => {
+t.test('the cluster appears as an active swarm, and unsupported requests name the skein command to use', async (t) => {
   t.match(await api.request('HEAD /_ping'), { status: 200, headers: { 'api-version': '1.50', swarm: 'active/manager' } })
   for (const prefix of ['', '/v1.1', '/v1.99']) t.match((await api.request(`GET ${prefix}/version`)).body, { ApiVersion: '1.50' })
   const { Swarm } = (await api.request('GET /info')).body
@@ -63,7 +66,7 @@ t.test('the cluster is an active swarm, whose own commands are refused with skei
     t.match(await api.request(line), { status: /^(?:409|501|503)$/, body: { message: /`skein \w+/ } }, line)
 })
 
-t.test('a node is updated by its version, and removed once it is down', async (t) => {
+t.test('a node update needs the current version, and a node can be removed once it is down', async (t) => {
   const worker = await startPeer(t, { join: await peer.invite('worker'), name: 'w1', dir: freshDir(t), labels: { old: '1' } })
   await eventually('a ready worker', async () => (await peer.nodes.get('w1')).state === 'ready')
   const { ID, Version, Spec } = (await api.request('GET /nodes/w1')).body
@@ -123,7 +126,7 @@ t.test('a template is kept with a warning, and a secret driver is refused', asyn
   )
 })
 
-t.test('a service warns of its templates, and is refused if one stands in for a secret', async (t) => {
+t.test('creating a service warns about templated configs, and fails if a template refers to a secret', async (t) => {
   const create = async (kind: 'Config' | 'Secret', Name: string, text: string) => {
     await api.request(`POST /${kind.toLowerCase()}s/create`, { Name, Data: base64(text), Templating: { Name: 'golang' } })
     const ContainerSpec = { Image: `a@sha256:${'0'.repeat(64)}`, [`${kind}s`]: [{ [`${kind}Name`]: Name, File: { Name } }] }
@@ -140,7 +143,7 @@ t.test('a service warns of its templates, and is refused if one stands in for a 
     t.match(await create(kind, 'login', 'requirepass {{ secret "pw" }}'), rejection(400, /login: .*no template/))
 })
 
-t.test('a network takes what a bridge can do, and warns of the rest', async (t) => {
+t.test('a network accepts the options that a bridge supports, and warns about the rest', async (t) => {
   const IPAM = { Config: [{ Subnet: '172.30.0.0/24' }, { Subnet: 'fd00::/64' }] }
   const created = await api.request('POST /networks/create', {
     Name: 'back',
@@ -174,7 +177,7 @@ t.test('a network takes what a bridge can do, and warns of the rest', async (t) 
   t.equal((await api.request('DELETE /networks/back')).status, 204)
 })
 
-t.test('events go from the past into the present, each once', async (t) => {
+t.test('the event stream replays past events and continues with live ones, without duplicates', async (t) => {
   const { id, createdAt } = await peer.services.create({
     name: 'ev',
     mode: { replicas: 0 },
@@ -202,7 +205,7 @@ t.test('events go from the past into the present, each once', async (t) => {
   t.match(await text(await api.open(`GET /events?${until}`)), /^\{"Type":"network","Action":"create".*"timeNano":\d{19}\}\n$/)
 })
 
-t.test('the life of a task gives the events of a container', async (t) => {
+t.test('the lifecycle of a task is reported as container events', async (t) => {
   const wanted = filtered({ type: ['container'], label: ['com.docker.swarm.service.name=once'] })
   const lines = await eventLines(t, wanted)
   await peer.services.create({ name: 'once', task: { command: ['sh', '-c', 'exit 3'] }, restart: { when: 'none' } })
@@ -221,7 +224,7 @@ t.test('the life of a task gives the events of a container', async (t) => {
   ])
 })
 
-t.test('the server has the rights and the namespace of its connection', async (t) => {
+t.test('the API server has the permissions and namespace of its cluster connection', async (t) => {
   await peer.namespaces.create({ name: 'shop' })
   const withKey = async (role: KeyRole) => apiOf(t, (await peer.access.create({ name: role, role, namespace: 'shop' })).key)
   const [viewer, admin, worker] = [await withKey('viewer'), await withKey('admin'), await apiOf(t, await peer.invite('worker'))]
@@ -256,7 +259,7 @@ t.test('the server has the rights and the namespace of its connection', async (t
   await eventually('the end of the key', async () => (await viewer.request('GET /nodes')).status === 403)
 })
 
-t.test('the command prints its context, outlives its peer, and removes its socket', async (t) => {
+t.test('skein docker-socket prints the docker context command, survives a peer restart, and removes its socket on exit', async (t) => {
   const [dir, path] = [freshDir(t), join(freshDir(t), 'docker.sock')]
   const first = await startPeer(t, { dir })
   const child = spawn(process.execPath, [cliMain, 'docker-socket', path, '--dir', dir], { stdio: ['ignore', 'pipe', 'inherit'] })

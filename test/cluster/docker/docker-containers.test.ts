@@ -1,4 +1,7 @@
-/** The processes of another node, as the containers of one engine. */
+/**
+ * Tests the container endpoints of skein's Docker Engine API emulation: inspect, stats, logs and exec. The tasks are plain
+ * processes on another node, which the API presents as containers of a single Docker engine.
+ */
 import { once } from 'node:events'
 import { request } from 'node:http'
 import type { Socket } from 'node:net'
@@ -23,7 +26,7 @@ async function run(name: string, script: string, replicas = 1): Promise<string> 
   })
 }
 
-/** Each frame as `STREAM:TEXT`. */
+/** Parses Docker's multiplexed stream into `STREAM:TEXT` strings, where 1 is stdout and 2 is stderr. */
 function framesOf(bytes: Buffer): string[] {
   const frames: string[] = []
   for (let at = 0; at < bytes.length; at += 8 + bytes.readUInt32BE(at + 4))
@@ -46,7 +49,7 @@ const web = await run('web', 'echo one; echo two; echo oops >&2; exec sleep 1000
 await eventually('both have written', async () => (await read('GET /services/web/logs?stdout=1&stderr=1')).length === 6)
 t.jobs = 8
 
-t.test('a process is inspected and measured as a container, and its task names it', async (t) => {
+t.test('a process task supports container inspect and stats, and the task reports its container id', async (t) => {
   const { body } = await api.request(`GET /containers/${web.slice(0, 12)}/json`)
   t.match(body, { Id: web, Path: 'sh', State: { Running: true }, Config: { Env: ['WORD=hush'], Image: '(process)' } })
   const task = await api.request(`GET /tasks/${body.Config.Labels['com.docker.swarm.task.id']}`)
@@ -56,7 +59,7 @@ t.test('a process is inspected and measured as a container, and its task names i
   t.match(await api.request('GET /containers/nope/json'), { status: 404, body: { message: 'No such container: nope' } })
 })
 
-t.test('logs have streams, a tail for each task, times and details', async (t) => {
+t.test('logs support stream selection, a tail per task, time ranges, timestamps and details', async (t) => {
   t.same(await read(`GET /containers/${web}/logs?stdout=1`), ['1:one\n', '1:two\n'])
   t.same(await read('GET /services/web/logs?stdout=1&tail=1'), ['1:two\n', '1:two\n'])
   t.same(await read(`GET /containers/${web}/logs?stdout=1&until=1`), [])
@@ -98,7 +101,7 @@ t.test('a process gets a terminal whose size follows the client', { skip: !offer
   t.equal((await api.request(`GET /exec/${id}/json`)).body.ExitCode, 3)
 })
 
-t.test('a command waits for a client that does not read, and ends when the client goes', async (t) => {
+t.test('exec applies backpressure when the client does not read, and ends the command when it disconnects', async (t) => {
   const flood = `echo $$ > ${dir}/pid; while head -c 1000000 /dev/zero; do echo >> ${dir}/megabytes; done`
   const { socket } = await attach(web, { Cmd: ['sh', '-c', flood] })
   const written = `cat ${dir}/megabytes 2>/dev/null | wc -l`
@@ -112,7 +115,7 @@ t.test('a command waits for a client that does not read, and ends when the clien
   await eventually('it has ended', async () => (await peer.tasks.exec('web', ['sh', '-c', `kill -0 $(cat ${dir}/pid)`])) !== 0)
 })
 
-t.test('a viewer and a worker run no command, and a tenant finds no foreign container', async (t) => {
+t.test('a viewer and a worker cannot exec, and a tenant sees no containers of other namespaces', async (t) => {
   await peer.namespaces.create({ name: 'shop' })
   const apiOf = async (url: string) => {
     const client = await connect(url)

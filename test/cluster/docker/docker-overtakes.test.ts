@@ -1,4 +1,7 @@
-/** Which of Docker's writes overtake a deploy that has begun. They pass a link, as those of `skein docker-socket` do. */
+/**
+ * Tests which writes through the Docker Engine API overtake (supersede) a skein deploy of the same stack that is in progress,
+ * making it fail. The API is served from a client connection, as in `skein docker-socket`.
+ */
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { connect } from '../../../lib/index.js'
@@ -24,7 +27,7 @@ async function update(name: string, spec?: object) {
   return await api.request(`POST /services/app_${name}/update?version=${Version.Index}`, spec ?? Spec)
 }
 
-/** Deploys another service of the stack, with Docker's write in place of a slow build. */
+/** Deploys another service of the stack, and runs `write` in the middle of that deploy, as could happen during a slow build. */
 async function deployAround(write: () => Promise<{ readonly status: number }>): Promise<void> {
   const text = JSON.stringify({ services: { own: { image, deploy: { replicas: 0 } } } })
   await peer.stacks.deploy({ name: 'app', text }, { confirm: async () => (await write()).status < 300 })

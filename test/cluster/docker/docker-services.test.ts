@@ -1,4 +1,7 @@
-/** Services and tasks through Docker's API. No node has an engine, so containers stay pending and functions run. */
+/**
+ * Tests services and tasks through skein's emulation of the Docker Engine API. No node has a Docker engine, so container tasks
+ * stay pending and only process tasks run. `filtered` builds Docker's `filters` query parameter.
+ */
 import '../../support/short-watch.js'
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
@@ -24,7 +27,7 @@ async function update(name: string, change: (spec: Awaited<ReturnType<typeof ins
   return await api.request(`POST /services/${name}/update?version=${Version.Index}${query}`, Spec)
 }
 
-t.test('a service refers to its networks, secrets and configs by id, and a second send writes nothing', async (t) => {
+t.test('a service refers to its networks, secrets and configs by id, and resending the original spec writes nothing', async (t) => {
   const [network, secret, config] = await Promise.all([
     peer.networks.create({ name: 'front', note: 'n' }),
     peer.secrets.create({ name: 'key', data: 'x', note: 's' }),
@@ -77,7 +80,7 @@ t.test('a service refers to its networks, secrets and configs by id, and a secon
   t.equal((await restricted.request('POST /services/create', container('other'))).status, 403)
 })
 
-t.test("bad requests get Docker's answers, and change nothing", async (t) => {
+t.test('bad requests get the same errors as from Docker, and change nothing', async (t) => {
   const [port] = await freePorts(1)
   const published = { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: port }] } }
   const { ID } = (await api.request('POST /services/create', container('door', {}, published))).body
@@ -108,7 +111,7 @@ t.test("bad requests get Docker's answers, and change nothing", async (t) => {
   t.strictSame(await listed(), before)
 })
 
-t.test("a process of skein's is scaled, forced, updated and rolled back as the docker command expects", async (t) => {
+t.test('a process service is scaled, force-updated, updated and rolled back as the docker CLI expects', async (t) => {
   const policy = { monitorMs: 300 }
   await peer.services.create({ name: 'proc', task: { command: ['sleep', '600'] }, update: policy, priority: 2 }, { wait: true })
   const current = async (): Promise<string[]> =>
@@ -147,7 +150,7 @@ t.test("a process of skein's is scaled, forced, updated and rolled back as the d
   t.hasStrict((await peer.services.get('proc')).spec, { priority: 2, update: policy })
 })
 
-t.test('a rollback restores the previous spec, also without a version, and warns of a guard', async (t) => {
+t.test('a rollback restores the previous spec, even if only routes changed, and warns when it removes an access rule', async (t) => {
   const route = { host: 'undo.test' }
   const { spec } = await peer.services.create({ name: 'undo', task: { command: ['a'] }, mode: { replicas: 0 }, routes: [route] })
   for (const [command, paths] of [
@@ -167,7 +170,7 @@ t.test('a rollback restores the previous spec, also without a version, and warns
   await peer.services.remove('undo')
 })
 
-t.test('a command that waits for an update hears of its rollback before it sees the old tasks as up to date', async (t) => {
+t.test('a client that polls an update sees its rollback before it sees the old tasks as up to date', async (t) => {
   const [trigger, policy] = [`${freshDir(t)}/fail`, { monitorMs: 1 }]
   await peer.services.create(
     { name: 'racy', task: { command: ['sleep', '600'] }, update: policy, rollback: policy },

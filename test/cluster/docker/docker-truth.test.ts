@@ -1,4 +1,7 @@
-/** Docker's socket reports what is true. No node has an engine, so containers stay pending and processes run. */
+/**
+ * Tests that skein's emulation of the Docker Engine API reflects the cluster's real state: for unchanged redeploys, rotated
+ * secrets, images, volumes and health. No node has a Docker engine, so container tasks stay pending and only process tasks run.
+ */
 import '../../support/short-watch.js'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -24,7 +27,7 @@ const specOf = (Name: string, container: object, more = {}) => ({
 })
 const command = ['sleep', '999']
 
-t.test('a deploy says that an unchanged job does not run again', async (t) => {
+t.test('a deploy warns that an unchanged job does not run again', async (t) => {
   await peer.services.create({ name: 'job', mode: { job: {} }, task: { command: ['true'] } })
   const deploy = () => write('/services/job', specOf('job', { Args: ['true'], Env: ['A=1'] }, { Mode: { ReplicatedJob: {} } }))
   t.equal((await deploy()).body.Warnings, null)
@@ -32,7 +35,7 @@ t.test('a deploy says that an unchanged job does not run again', async (t) => {
   t.match((await deploy()).body.Warnings, [/does not run again.*--force job/])
 })
 
-t.test("a stack's secret means the generation with the data that the client has sent", async (t) => {
+t.test('the name of a stack secret resolves to the generation whose data the client sent', async (t) => {
   const Labels = { [stackLabel]: 's' }
   await peer.secrets.create({ name: 's_key', data: 'one', labels: Labels })
   await peer.secrets.create({ name: 's_key-2', data: 'two', labels: { ...Labels, 'skein.generation-of': 's_key' } })

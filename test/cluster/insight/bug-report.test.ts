@@ -1,3 +1,7 @@
+/**
+ * Tests that the bug report of `skein doctor --report` leaks no user data. Values that contain `MARKER` are planted in options,
+ * secrets, specs and task output, and the report must contain none of them.
+ */
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,4 +1,7 @@
-/** A manager and a worker that each serve the dashboard, a service on them, and the command line. */
+/**
+ * The fixture of the dashboard tests. Importing it starts a manager and a worker that each serve the dashboard, and a service
+ * `web` whose label and logs contain HTML markup.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -23,6 +26,7 @@ t.teardown(async () => {
 export const dir = await mkdtemp(join(tmpdir(), 'skein-dashboard-'))
 undo.push(() => rm(dir, { recursive: true }))
 
+/** Spawns the CLI. `next()` reads its next line of JSON, and `end(signal)` stops it and resolves to the exit code. */
 export function skein(...args: string[]) {
   const child = spawn(process.execPath, [cliFile, ...args, '--format', 'json'], { stdio: ['ignore', 'pipe', 'ignore'] })
   const exited = once(child, 'exit')

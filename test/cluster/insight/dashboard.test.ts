@@ -1,3 +1,8 @@
+/**
+ * Tests sign-in, roles and namespace isolation in the dashboard's HTTP API. The imported `manager` and `worker` each serve a
+ * dashboard, and a service `web` runs in the default namespace. A link is a sign-in URL that contains a secret. `skein(...)`
+ * spawns the CLI, and `next()` reads its next line of JSON.
+ */
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -63,7 +68,7 @@ t.test('the server needs a session to read, and an operator’s session to write
   t.throws(() => worker.dashboard?.link({ operate: true }), { code: 'ERR_SKEIN_FORBIDDEN' })
 })
 
-t.test('the command only reads with a worker’s key, or with --read-only', async (t) => {
+t.test('skein dashboard is read-only with a worker join string, or with --read-only', async (t) => {
   for (const command of [
     skein('dashboard', '--connect', invite.worker),
     skein('dashboard', '--connect', invite.manager, '--read-only'),
@@ -73,7 +78,7 @@ t.test('the command only reads with a worker’s key, or with --read-only', asyn
   }
 })
 
-t.test('an access key acts as itself, also on a worker’s page, until it is revoked', async (t) => {
+t.test('a session has the identity and permissions of its access key, even on a worker, until the key is revoked', async (t) => {
   const { url } = worker.dashboard!
   // The addresses in a key's text are not dialled.
   const ann = await visit(url, (await keyOf('ann', 'deployer')).replace(/@.*/, '@unused.invalid:1'))
@@ -186,7 +191,7 @@ t.test('a key that is mistyped or sent in the clear is refused with the reason',
   })
 })
 
-t.test('the links of one namespace’s dashboard stay inside it, from the command and from code', async (t) => {
+t.test('sign-in links of a namespaced dashboard are confined to that namespace, from the CLI and from code', async (t) => {
   const command = skein('dashboard', '--connect', invite.manager, '--namespace', 'shop')
   await using served = await serveDashboard(shop)
   const web = await manager.services.get('web')
@@ -211,7 +216,7 @@ t.test('the links of one namespace’s dashboard stay inside it, from the comman
   t.equal(await command.end('SIGTERM'), 0)
 })
 
-t.test('the command serves TLS, and its --read-only holds for keys too', async (t) => {
+t.test('skein dashboard serves TLS, and --read-only also applies to access keys', async (t) => {
   await writeFile(join(dir, 'tls.pem'), pem)
   const command = skein('dashboard', '--connect', invite.manager, '--read-only', '--tls-cert', join(dir, 'tls.pem'))
   const { url } = await command.next()
@@ -222,7 +227,7 @@ t.test('the command serves TLS, and its --read-only holds for keys too', async (
   t.equal(await command.end('SIGTERM'), 0)
 })
 
-t.test('the differences of versions show no secret value', async (t) => {
+t.test('diffs between service versions show no secret values', async (t) => {
   const specOf = (word: string) => ({
     name: 'versioned',
     mode: { replicas: 0 },

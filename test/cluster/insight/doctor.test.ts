@@ -1,3 +1,7 @@
+/**
+ * Tests `skein doctor`, which checks a cluster's health and whether a node can safely be stopped. Each finding is `fine`, `watch`
+ * (a warning) or `stop` (unsafe). `ReleaseYard` runs peers of an older release, or of this build (`this`).
+ */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
@@ -10,7 +14,7 @@ import { eventually, freshDir, startPeer } from '../support.js'
 
 const withoutRelease = lacksRelease('0.1.0')
 
-t.test('skein doctor asks a real cluster: no second manager may stop while one is away', { timeout: 180_000 }, async (t) => {
+t.test('skein doctor reports that stopping a second manager is unsafe while one is down', { timeout: 180_000 }, async (t) => {
   const m1 = await startPeer(t, { name: 'm1', dir: freshDir(t) })
   const join = await m1.invite('manager')
   const dirs = [freshDir(t), freshDir(t)] as const
@@ -39,7 +43,7 @@ t.test('skein doctor asks a real cluster: no second manager may stop while one i
   t.not(healthy.clocks.state, 'stop', 'one machine, one clock')
 
   await m3.stop()
-  // Gossip and Raft each notice in their own time.
+  // Gossip and Raft detect the stopped manager at different times.
   const heldUp = await eventually('the others notice', async () => {
     const found = await examine()
     return /down/.test(found.nodes.text) && found.quorum.text.startsWith('2 of 3') ? found : undefined

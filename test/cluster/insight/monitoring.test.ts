@@ -1,3 +1,4 @@
+/** Tests a peer's monitoring server: Prometheus metrics, and the /livez, /readyz and /servingz probes. */
 import { connect } from 'node:net'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
@@ -32,7 +33,7 @@ t.test('bad settings and unknown paths are refused', async (t) => {
   t.equal((await get(first, '/')).status, 404)
 })
 
-t.test('idle connections make room for a probe', async (t) => {
+t.test('excess idle connections are closed, so that a probe still succeeds', async (t) => {
   const [host, port] = String(worker.monitoring?.address).split(':')
   const idle = Array.from({ length: 300 }, () =>
     connect(Number(port), host)

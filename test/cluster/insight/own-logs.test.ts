@@ -1,3 +1,7 @@
+/**
+ * Tests reading service logs from a worker, with and without a reachable manager. A notice in the stream marks missing lines:
+ * `tailed` (cut by `head` or `tail`), `deleted` (over the size limit) or `unanswered` (a node could not be queried).
+ */
 import '../../support/short-watch.js'
 import { once } from 'node:events'
 import t from 'tap'
@@ -21,7 +25,7 @@ async function texts(lines: AsyncIterable<LogLine>): Promise<string[]> {
   return found
 }
 
-t.test('an answer says what it leaves out, and a worker gives its own lines without a manager', async (t) => {
+t.test('a log response reports what it omits, and a worker serves its own logs without a manager', async (t) => {
   const options = { drivers: [inlineDriver({ functions: { talk } })], logs: { bytesMax: 1024 ** 2 } }
   const { managers, workers } = await found(t, 1, 1, { network: realNetwork(systemClock), options })
   const [manager, worker] = [managers[0] as TestNode, (workers[0] as TestNode).peer]

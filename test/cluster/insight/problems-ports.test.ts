@@ -1,3 +1,7 @@
+/**
+ * Tests that an HTTP port in use by another process raises a problem (a built-in alert), and that `peer.why(url)`, which
+ * diagnoses a route step by step, reports failed requests.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import t from 'tap'
@@ -7,7 +11,7 @@ import { eventually, startPeer } from '../support.js'
 
 t.setTimeout(300_000)
 
-t.test('a taken port is listed until it is open, and `why` then shows failed requests', { timeout: 200_000 }, async (t) => {
+t.test('a port conflict is a problem until the port is free, and `why` then reports failed requests', { timeout: 200_000 }, async (t) => {
   const httpPort = await freePort()
   const holder = createServer().listen(httpPort, '127.0.0.1').unref()
   await once(holder, 'listening')

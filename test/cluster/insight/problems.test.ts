@@ -1,4 +1,8 @@
-/** The list of problems and its webhook on three managers and a worker, whose clocks run six times faster. */
+/**
+ * Tests problems (skein's built-in alerts) and the webhook that reports them, on three managers and a worker whose clocks run six
+ * times faster. `split` partitions two groups of nodes, and returns a function that heals the partition. `hush` marks values that
+ * must not leak.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -37,7 +41,7 @@ const town = await found(t, 3, 1, { network: realNetwork(new HurriedClock(6)), o
 const [m1, m2, m3, w1] = town.nodes as [TestNode, TestNode, TestNode, TestNode]
 const invitation = await m1.peer.invite('manager')
 
-/** The machine's own disk and load are not this test's business. */
+/** Lists the problems, except those about the test host's own disk and load. */
 async function listOf(cluster: Cluster, deadlineMs = 60_000): Promise<readonly Problem[]> {
   return (await cluster.problems({ deadlineMs })).items.filter(({ kind }) => kind !== 'host')
 }
@@ -115,12 +119,12 @@ t.test('a problem begins once and ends once across a change of leader, and only 
   t.match(eventsOf(`tasks/${id}`).join(), new RegExp(`^began \\S+ from ${old.name},ended \\S+ from (?!${old.name})m\\d$`))
 })
 
-t.test('without a quorum the survivor names the silent managers, and reports the beginning and the end', slow, async (t) => {
+t.test('without a quorum, a manager names the unresponsive ones, and reports the loss and the recovery to the webhook', slow, async (t) => {
   await eventually('all vote', async () => (await m1.peer.clusterStatus()).quorum.reachable === 3)
   const task = { driver: 'inline', command: ['web'] }
   await m1.peer.services.create({ name: 'each', mode: 'global', task })
   await eventually('all have a task', async () => (await m1.peer.services.get('each')).running === 4)
-  // The leader gave that answer. After the cut, m1 answers from the entries that it has applied itself.
+  // That count came from the leader. After the partition m1 responds from its own replica, so wait until it has caught up.
   await m1.peer.kv.put('before-the-cut', '')
   await eventually('m1 knows it', async () => (await m1.peer.kv.get('before-the-cut', { stale: true })) !== undefined)
   // The two others are cut off from each other too, and see the same loss from their side.

@@ -1,3 +1,7 @@
+/**
+ * Tests the service logs that a node retains on disk. Besides lines, a result can contain notices: `cut` if it was truncated, and
+ * `unanswered` if a node did not respond.
+ */
 import '../../support/short-watch.js'
 import t from 'tap'
 import type { LogLine } from '../../../lib/index.js'
@@ -9,7 +13,7 @@ async function texts(lines: AsyncIterable<LogLine>): Promise<string[]> {
   return found
 }
 
-t.test("a service's lines outlive its tasks and its node's peer, and are searched there", { timeout: 180_000 }, async (t) => {
+t.test('service logs can be searched after the tasks are gone and the node has restarted', { timeout: 180_000 }, async (t) => {
   const manager = await startPeer(t, { name: 'm1', availability: 'drain' })
   const options = { name: 'w1', dir: freshDir(t), join: await manager.invite('worker') }
   const worker = await startPeer(t, options)
@@ -19,7 +23,7 @@ t.test("a service's lines outlive its tasks and its node's peer, and are searche
     await services.scale('web', 0)
     await eventually('no task is listed', async () => (await tasks.list()).items.length === 0 || undefined)
   }
-  // More than the driver holds of a task.
+  // Prints more output than the driver keeps for a task.
   const script = 'echo payment refused >&2; seq -f %0200g 15000; printf "no line break"; exec sleep 1000'
   await services.create({ name: 'web', task: { command: ['sh', '-c', script] } })
   await eventually('the last number', async () => (await search('015000'))[0])

@@ -1,4 +1,7 @@
-/** Usage of real processes behind the proxies of three managers: live, by the command line, and after the leader is gone. */
+/**
+ * Tests usage metrics (CPU, memory and requests) of real processes behind the proxies of three managers: live values,
+ * `skein top`, and the history after a leader change.
+ */
 import { once } from 'node:events'
 import { get as getWith } from 'node:http'
 import { connect as dial } from 'node:net'
@@ -141,14 +144,14 @@ await t.test('open connections and unanswered requests count until they end', sl
   t.ok(await reads('0,0,0'))
 })
 
-await t.test("an app's requests on a kept connection count", slow, async (t) => {
+await t.test('requests from an app on a keep-alive connection are counted', slow, async (t) => {
   const agent = a.endpoints.agent()
   const request = async () => once((await once(getWith('http://site_web/', { agent }), 'response'))[0].resume(), 'end')
   // The first connection alone would make half a request a second.
   t.ok(await under(request, 'the rate rises', async () => ((await usageOf('site_web'))?.requestsPerSecond ?? 0) > 2))
 })
 
-await t.test('the gauge is read from the task, and a gauge without a value is named', slow, async (t) => {
+await t.test('a custom gauge is scraped from the task, and a non-numeric value is reported', slow, async (t) => {
   t.equal(await eventually('the gauge arrives', async () => (await usageOf('site_web'))?.metric), 7)
   await a.services.update('site_web', (spec) => ({ ...spec, autoscale: { ...autoscale, metric: { name: 'broken', target: 1 } } }))
   const fault = await eventually('the fault arrives', async () => (await usageOf('site_web'))?.metricFault)
@@ -179,7 +182,7 @@ await t.test('top shows an admin everything, and a tenant only its own', slow, a
   await a.namespace('shop').services.remove('family')
 })
 
-await t.test('the next leader has the hour', slow, async (t) => {
+await t.test('the next leader has the last hour of usage history', slow, async (t) => {
   const failedIn = async (peer: Peer, of: Parameters<Peer['usage']['history']>[0]) =>
     (await peer.usage.history(of)).points.find(({ errorsPerSecond }) => errorsPerSecond)
   const before = await eventually('a step has the errors', () => failedIn(a, { service: 'site_web' }))

@@ -1,4 +1,7 @@
-/** The commands and calls of off-site backups on real sockets, for a cluster without containers. */
+/**
+ * Tests the CLI commands and API calls for off-site backups, on a real peer without containers. A run is one backup, and the
+ * target is the bucket or directory that stores it. `S3StandIn` is a fake S3 server whose `fault` hook can intercept requests.
+ */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, existsSync, readdirSync, statSync } from 'node:fs'
@@ -29,7 +32,7 @@ function skein(line: string, more = {}): Promise<{ code: unknown; out: string; e
   )
 }
 
-t.test('a run is written, listed and verified, and then counts as the last good one', async (t) => {
+t.test('a backup is written, listed and verified, and then counts as the last good one', async (t) => {
   const isUnsaved = async () => (await peer.doctor()).findings.find(({ check }) => check === 'backups')
   t.match(await isUnsaved(), { state: 'watch', text: "no off-site backup holds the cluster's keys" })
   const { code, out, err } = await skein(`backup --to ${url} --format json`)
@@ -49,7 +52,7 @@ t.test('a file may have any name, and bad usage exits with 2', async (t) => {
     t.equal((await skein(line)).code, 2, line)
 })
 
-t.test('a directory gets private files, and only its last part is created', async (t) => {
+t.test('a directory target gets owner-only files, and only its last path segment is created', async (t) => {
   const target = { url: `${pathToFileURL(cwd).href}/with space`, passphrase }
   await t.rejects(listBackups(target), /there is no such directory/)
   await t.rejects(peer.backups.run({ ...target, url: `${target.url}/unmounted` }), /there is no such directory/)
@@ -97,7 +100,7 @@ t.test('only an admin sets or reads the target, and nothing shows its credential
 
 const withoutProc = !existsSync('/proc/self/cwd') && 'needs /proc'
 
-t.test('a schedule is refused if another manager has another directory at its path', { skip: withoutProc }, async (t) => {
+t.test('a schedule is rejected if its path leads to a different directory on another manager', { skip: withoutProc }, async (t) => {
   const [first, other] = [await startPeer(t, { name: 'm1' }), freshDir(t)]
   const flags = ['up', '--name', 'm2', '--listen', '127.0.0.1:0', '--join', await first.invite('manager')]
   const child = spawn(process.execPath, [cliMain, ...flags], { cwd: other, env: {}, stdio: 'ignore' })
@@ -117,7 +120,7 @@ t.test('a schedule is refused if another manager has another directory at its pa
   t.match(rejected, { code: 'ERR_SKEIN_PRECONDITION', message: /m\d does not see the same directory/ })
 })
 
-t.test('the kept run of format 1 verifies, and restores', async (t) => {
+t.test('a checked-in backup of format 1 verifies and restores', async (t) => {
   const copy = join(freshDir(t), 'kept')
   cpSync(fileURLToPath(new URL('../../../../test/data/run-1', import.meta.url)), copy, { recursive: true })
   const source = { url: pathToFileURL(copy).href, passphrase }

@@ -1,4 +1,8 @@
-/** What Amazon's documentation of S3 says about paging, retries, limits, regions and clocks, against a stand-in. */
+/**
+ * Tests the S3 client for off-site backups against the paging, retries, limits, regions and clock skew that Amazon documents.
+ * `S3StandIn` is a fake S3 server: `seen` lists its requests, and a `fault` hook that returns true replaces the normal response.
+ * `write` stores one backup (a "run") in the target.
+ */
 import { randomBytes } from 'node:crypto'
 import { inspect } from 'node:util'
 import t, { type Test } from 'tap'
@@ -20,7 +24,7 @@ async function start(t: Test) {
   return { server, open, target: open() }
 }
 
-t.test('a list follows its pages, with any characters in the prefix', async (t) => {
+t.test('listing follows pagination, with any characters in the prefix', async (t) => {
   const { server, open } = await start(t)
   const prefix = 'a b+c&d/<ü>"%41\'*?#/'
   const keys = Array.from({ length: 2_500 }, (_, at) => `runs/${1_000 + at}`)
@@ -39,7 +43,7 @@ t.test('a list follows its pages, with any characters in the prefix', async (t) 
   await t.rejects(open().list('runs/'), /after 4 attempts, the server has sent an incomplete list/)
 })
 
-t.test('a run survives a passing fault of every request', async (t) => {
+t.test('a backup succeeds although every request fails once', async (t) => {
   const faults: Record<string, NonNullable<S3StandIn['fault']>> = {
     SlowDown: (_, response) => sendS3Error(response, 503, 'SlowDown'),
     InternalError: (_, response) => sendS3Error(response, 500, 'InternalError'),
@@ -87,7 +91,7 @@ for (const [minutes, isOutlasted] of [
     t.same([reads, warnings.length], [1, 1])
   })
 
-t.test('a lasting fault ends after its attempts, and is named', async (t) => {
+t.test('a persistent failure exhausts the retries, and the error names the cause', async (t) => {
   const { server, open, target } = await start(t)
   server.fault = (_, response) => sendS3Error(response, 503, 'SlowDown')
   await t.rejects(target.put('a', body), /after 4 attempts, the server is busy or failing.*\(503 SlowDown\)/)
@@ -103,7 +107,7 @@ t.test('a lasting fault ends after its attempts, and is named', async (t) => {
   await t.rejects(target.get('a', stop.signal), { code: 'ERR_SKEIN_ABORTED' })
 })
 
-t.test('a refusal is not repeated, and shows no credential', async (t) => {
+t.test('a rejected request is not retried, and its error shows no credentials', async (t) => {
   const { server, open, target } = await start(t)
   const rejections = [
     [{ accessKeyId: 'another' }, /the key is wrong/],
@@ -137,7 +141,7 @@ t.test('the region and the time are learnt from the server, and Object Lock gets
   await t.rejects(open().get('a'), /the bucket is elsewhere; check AWS_REGION/)
 })
 
-t.test('a full target fails the run, and keeps the earlier runs', async (t) => {
+t.test('a full bucket fails the backup, and earlier backups stay intact', async (t) => {
   const { server, open } = await start(t)
   const target = open({ prefix: `${'p'.repeat(899)}/` })
   const { run } = (await write(target)).manifest

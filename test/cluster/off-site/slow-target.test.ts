@@ -1,4 +1,7 @@
-/** Changes of the schedule while the leader waits for its target. */
+/**
+ * Tests changes to the off-site backup schedule while the leader is waiting for a slow bucket (the target). A run is one backup.
+ * `S3StandIn` is a fake S3 server: `hold(matches)` stalls a matching request, and resolves to a function that releases it.
+ */
 import t, { type Test } from 'tap'
 import { markerKey } from '../../../lib/features/backup/off-site/layout.js'
 import { S3StandIn, type Seen, sendS3Error } from '../../support/s3-stand-in.js'
@@ -53,7 +56,7 @@ for (const url of [undefined, 's3://vault/b'])
     t.equal((await backups.status()).schedule?.url, url)
   })
 
-t.test("the leader's own calls end at their deadline, and change nothing", async (t) => {
+t.test('calls made on the leader time out while the bucket hangs, and change nothing', async (t) => {
   const { server, backups, target } = await start(t)
   const late = { code: 'ERR_SKEIN_STORAGE', message: /within the call's deadline/ }
   await backups.schedule(target)

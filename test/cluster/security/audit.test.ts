@@ -9,7 +9,7 @@ async function trail(cluster: Cluster): Promise<readonly AuditEntry[]> {
   return entries
 }
 
-t.test('the trail has changes, exec and refusals that came through a follower, and is part of a backup', async (t) => {
+t.test('the audit log records changes, exec and denied calls made through a follower, and is included in a backup', async (t) => {
   const leader = await startPeer(t, { name: 'm1', dir: freshDir(t), listen: '127.0.0.1:0' })
   const follower = await startPeer(t, {
     name: 'm2',

@@ -1,4 +1,7 @@
-/** Datagram keys are rotated through Raft in a running cluster, while some nodes are cut off. */
+/**
+ * Tests the rotation of the shared keys that encrypt UDP gossip. The leader rotates them through Raft, periodically and after a
+ * node is removed. The tests trigger a rotation by moving its wall clock forward.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
@@ -16,7 +19,7 @@ import { realNetwork, withFaults } from '../test-nodes.js'
 
 t.setTimeout(240_000)
 
-/** A peer whose wall clock jumps and whose network fails when the test says so. */
+/** Starts a peer whose wall clock and network faults the test controls. */
 async function fieldPeer(t: Teardown, options: PeerOptions) {
   const clock = new JumpingClock()
   const faults = new LinkFaults()

@@ -14,7 +14,7 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   return found
 }
 
-t.test('two namespaces have objects of the same names, and neither finds those of the other', async (t) => {
+t.test('two namespaces can use the same object names, and neither can see or change the objects of the other', async (t) => {
   const peer = await startPeer(t, { drivers: drivers(), monitoring: { listen: '127.0.0.1:0' } })
   const client = await connect(await peer.invite('manager'))
   t.teardown(() => client.stop())

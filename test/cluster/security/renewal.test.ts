@@ -1,4 +1,7 @@
-/** Ages the certificates of a running cluster by advancing the wall clock, while timers and links run in real time. */
+/**
+ * Tests the automatic renewal of the nodes' 90-day certificates. The tests age them by advancing the wall clock, while short
+ * timers and connections run in real time.
+ */
 import { X509Certificate } from 'node:crypto'
 import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
@@ -71,7 +74,7 @@ async function settled(transport: Watched): Promise<ReadonlySet<Connection>> {
   return last
 }
 
-// Alone, because an election would fail it.
+// Runs before the parallel tests, because a leader election would fail it.
 await t.test(
   'certificates are renewed between 5 and 10 % of their lifetime without losing a link or a node',
   { timeout: 180_000 },

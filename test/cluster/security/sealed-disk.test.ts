@@ -1,4 +1,7 @@
-/** Managers' files reveal no key, value, spec, label or name. */
+/**
+ * Tests encryption at rest ("sealing"): a manager's Raft log, snapshots and database must reveal no key, value, spec, label or
+ * name. They are encrypted with the data key in keys.json, which a passphrase can encrypt in turn.
+ */
 import { existsSync, lstatSync, readFileSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -92,7 +95,7 @@ t.test(
   },
 )
 
-t.test('with a passphrase no file shows a key: without it no start, with it everything is there', async (t) => {
+t.test('with a passphrase, no file reveals a key, and the peer starts only with that passphrase', async (t) => {
   const dir = freshDir(t)
   const passphrase = 'correct horse battery staple'
   const peer = await startPeer(t, { dir, passphrase, availability: 'drain' })
@@ -124,12 +127,12 @@ function filesShowing(secret: Buffer, dir: string): readonly string[] {
   })
 }
 
-/** An unsealed key file holds its keys in base64. */
+/** An unencrypted key file holds its keys in base64. */
 function bodyOf(file: string, bytes: Buffer): string {
   return file.endsWith('keys.json') ? (JSON.parse(bytes.toString()) as { readonly body: string }).body : ''
 }
 
-t.test('unsealed commands in an older log are applied', async (t) => {
+t.test('unencrypted commands in an older log are applied', async (t) => {
   const dir = freshDir(t)
   const peer = await startPeer(t, { dir, availability: 'drain' })
   await peer.stop()

@@ -1,4 +1,7 @@
-/** A secret's plaintext reaches only the node that runs its task. No file, log line, metric or other link reveals it. */
+/**
+ * Tests that a secret's plaintext reaches only the node that runs its task, and that no file, log line, metric or other
+ * connection reveals it. `hasTrace` and `filesWith` search for a text in raw, hex, base64 and other encodings.
+ */
 import { rmSync, writeFileSync } from 'node:fs'
 import { inspect } from 'node:util'
 import t from 'tap'

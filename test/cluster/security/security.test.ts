@@ -1,3 +1,7 @@
+/**
+ * Tests cluster security on real peers: rotating the root CA and join tokens, client permissions, passphrases, connection floods
+ * and removed nodes. Some tests use a bare `LinkPool`, a peer's connection layer, to connect with chosen credentials.
+ */
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
@@ -236,7 +240,7 @@ t.test('tokens and root keys are encrypted at rest, and only the owner can read 
   t.equal((await new KeyStore(dir).read(undefined))?.founding, undefined, 'the founding record is gone from the file')
 })
 
-t.test('a stolen join token cannot take a node’s place', { timeout: 180_000 }, async (t) => {
+t.test('a stolen join token cannot be used to impersonate an existing node', { timeout: 180_000 }, async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
   const string = await peer.invite('worker')
   const dir = freshDir(t)
@@ -261,7 +265,7 @@ t.test('a stolen join token cannot take a node’s place', { timeout: 180_000 },
   await t.rejects(thief, { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /another key/ })
 })
 
-/** Descriptors this process may have open; undefined where the system does not tell. */
+/** This process's limit on open file descriptors, or undefined if it is unknown. */
 function descriptorsMax(): number | undefined {
   if (!existsSync('/proc/self/limits')) return undefined
   const [, soft] = readFileSync('/proc/self/limits', 'utf8').match(/^Max open files +(\d+|unlimited)/m) ?? []

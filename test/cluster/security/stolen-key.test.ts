@@ -1,4 +1,7 @@
-/** Checks what a stolen certificate permits, using raw links to the test's own peers. */
+/**
+ * Tests what a stolen certificate permits. It calls RPC methods directly on links (authenticated connections) to the test's own
+ * peers, bypassing the public client. `linkMethods` declares which certificate roles may call each method.
+ */
 
 import t from 'tap'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'

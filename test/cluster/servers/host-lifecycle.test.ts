@@ -1,4 +1,7 @@
-/** What `skein up` does under systemd, beside root, and when npm replaces its files. */
+/**
+ * Tests how `skein up` behaves under systemd, when root uses another user's data directory, and when npm replaces its files while
+ * it runs.
+ */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
@@ -36,7 +39,7 @@ function up(t: Test, line: string, env: NodeJS.ProcessEnv = {}, main = cliMain) 
   return Object.assign(peer, { ended, stop, prints })
 }
 
-t.test('systemd is told of a start that has succeeded or waits for others, and not of one that fails', async (t) => {
+t.test('systemd is notified when a peer has started or is waiting for others, but not when it fails to start', async (t) => {
   const bin = join(top, 'bin')
   fs.mkdirSync(bin)
   fs.writeFileSync(join(bin, 'systemd-notify'), '#!/bin/sh\necho "$@" >>"$NOTIFY_SOCKET"\n', { mode: 0o755 })

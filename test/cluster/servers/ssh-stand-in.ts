@@ -1,6 +1,7 @@
 /**
- * Stands in for `ssh -W`. The file of `-F` maps each host to the port of its peer, to `silent`, or to what ssh says as it fails.
- * Each run leaves a file with its process id beside that file.
+ * A fake `ssh -W` for the tunnel tests. The `-F` file is JSON that maps each host to its peer's port, to `silent` for a host that
+ * never responds, or to the error message with which ssh fails. Each invocation creates a file named with its process id next to
+ * that file.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'

@@ -1,3 +1,7 @@
+/**
+ * Tests connecting a client to a cluster through ssh tunnels, with failover between servers. A fake `ssh` on the PATH (the
+ * stand-in) forwards to a local port, hangs or fails, as `hosts` specifies.
+ */
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -17,7 +21,8 @@ const manager = await createPeer({ name: 'm' })
 const worker = await createPeer({ name: 'w', join: await manager.invite('worker') })
 t.teardown(() => worker.stop().then(() => manager.stop()))
 const portOf = ({ address }: { address: string }) => Number(address.split(':')[1])
-// The stand-in takes 127.0.0.1 for the server's own peer, and any other name for the manager's host.
+// The fake ssh forwards 127.0.0.1 to the server's own peer. For any other host name it uses the requested port, here the
+// manager's.
 const connect = (await manager.access.create({ name: 'laptop', role: 'admin' })).key.replace('@127.0.0.1', '@inner.invalid')
 const hosts = {
   h1: portOf(manager),
@@ -51,7 +56,7 @@ for (const targets of [['silent', 'dead', 'locked', 'h1'], ['worker']])
     await eventually('one ssh stays', async () => running().length === 1)
   })
 
-t.test('a watch goes on through another server when its own is lost', async (t) => {
+t.test('a watch continues through another server when its tunnel is lost', async (t) => {
   await using client = await connectThroughSsh({ connect, targets: ['h1', 'h2'], sshConfig })
   const keys: string[] = []
   const stopping = new AbortController()
@@ -97,7 +102,7 @@ t.test('failover survives the EPERM with which macOS refuses to signal a group o
   t.match(await client.clusterStatus(), { name: 'm' })
 })
 
-t.test('a pipeline stores such a context, and commands use it', async (t) => {
+t.test('skein context add stores a key from stdin with its ssh targets, and commands connect through them', async (t) => {
   const ran = async (line: string) => {
     const deps = fakeDeps({ cwd: dir, env: { HOME: dir }, readStdin: async () => Buffer.from(connect) })
     return { code: await run(deps, line), text: deps.out() + deps.err() }

@@ -1,4 +1,6 @@
-/** Embedding apps: leadership events, and isolation from the app's exceptions and aborts. */
+/**
+ * Tests a peer embedded in an app: leadership events, warnings about misuse, and isolation from the app's exceptions and aborts.
+ */
 import { createServer, type Socket } from 'node:net'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'

@@ -1,4 +1,7 @@
-/** One-off commands with input, output and a terminal, and the logs of a stack, on real processes. */
+/**
+ * Tests one-off commands with attached input, output and a terminal, as in `docker run -it`, and the logs of a stack. The tasks
+ * are real processes.
+ */
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -51,7 +54,7 @@ t.test('without onOutput, the run yields lines', async (t) => {
   t.match(events, [{ text: 'a' }, { text: 'b' }, { type: 'exit', exitCode: 0 }])
 })
 
-t.test('input that fails is not taken for the whole, and the job is removed', async (t) => {
+t.test('an error in the input stream is not treated as end of input, and the job is removed', async (t) => {
   const [marker, input] = [join(freshDir(t), 'whole'), new PassThrough()]
   input.write('half')
   const script = `trap '' TERM; cat; : >${marker}`
@@ -69,7 +72,7 @@ t.test('a prompt is answered on a terminal', { skip: !offersTerminals() && 'need
   t.match(stdout.toString(), /30 90.*hello Ada/s)
 })
 
-t.test('what cannot be attached or copied is refused by name', async (t) => {
+t.test('unsupported attach and copy requests are rejected with the reason', async (t) => {
   const onOutput = () => {}
   const inline = await peer.jobs.run({ task: { driver: 'inline', command: ['nothing'] } }, { onOutput })
   t.match(await inline.wait(), { exitCode: 1, why: /inline driver passes no input/ })
@@ -83,7 +86,7 @@ t.test('what cannot be attached or copied is refused by name', async (t) => {
 const deploy = { update_config: { monitor: '0s' } }
 const talks = (text: string) => ({ command: ['sh', '-c', `echo ${text}; exec sleep 999`], deploy })
 
-t.test('a run from the files deploys only what is missing', async (t) => {
+t.test('stacks.run deploys only the dependencies that are missing or stopped', async (t) => {
   const source = (db: object) => ({
     name: 'shop',
     text: JSON.stringify({

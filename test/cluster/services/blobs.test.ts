@@ -1,3 +1,7 @@
+/**
+ * Tests uploading, replicating, repairing and backing up blobs: image layers or uploaded files that the cluster stores under
+ * their digest.
+ */
 import '../../support/short-watch.js'
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -22,7 +26,10 @@ t.jobs = 3
 const { signal } = new AbortController()
 const digestOf = (bytes: Uint8Array): string => `sha256:${createHash('sha256').update(bytes).digest('hex')}`
 
-/** A peer with a directory, whose driver runs idle tasks and lends its access to blobs. */
+/**
+ * Starts a peer whose driver runs idle tasks. `fetch` reads a blob as the driver would for a task, and `copies` lists the blob
+ * files on the peer's disk.
+ */
 async function startNode(t: Teardown, name: string, options: PeerOptions = {}) {
   const { abilities: _, ...inline } = inlineDriver({
     functions: { idle: async ({ signal }) => void (await once(signal, 'abort')) },
@@ -56,7 +63,7 @@ function using(stored: string, node: string): ServiceSpec {
   return { name: 'app', task, placement: { constraints: [`node.name == ${node}`] } }
 }
 
-t.test('a blob is sent once, lies encrypted on two nodes, survives damage and loss, and is collected', async (t) => {
+t.test('a blob is uploaded once, is stored encrypted on two nodes, survives corruption and node loss, and is garbage-collected', async (t) => {
   const m1 = await startNode(t, 'm1')
   const invitation = await m1.peer.invite('worker')
   const w1 = await startNode(t, 'w1', { join: invitation, listen: 'none' })
@@ -116,7 +123,7 @@ t.test('an upload outlives the leader, and a restore names the image that its ba
   await stopped
   await eventually('the survivors hold it', async () => others.every(({ copies }) => copies().length === 1) || undefined)
   await peer.services.create({ ...using(digest, 'new'), mode: { replicas: 0 } })
-  // As a deploy below level 5 writes it.
+  // The spec that a deploy writes below feature level 5.
   const task = { driver: 'idle', command: ['idle'], image: 'old', localImage: { name: 'old', ids: { new: digest } } }
   await peer.services.create({ name: 'old', task, placement: { constraints: ['node.id == gone'] } })
 

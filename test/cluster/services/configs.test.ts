@@ -1,3 +1,7 @@
+/**
+ * Tests configs, the stored files that tasks receive as in Docker Swarm: their size limit, permissions, delivery, cleanup and
+ * persistence across a restart.
+ */
 import { createHash, randomBytes } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,8 @@
-/** Clusters founded with `expect`, under what a deployment does to them: new addresses, crashes, scaling. */
+/**
+ * Tests a cluster of identically configured managers, bootstrapped with `expect`, under what a hosting platform does to them:
+ * scaling, pauses, crashes and new addresses. `up` and `down` start and stop instances by index. A pod is a manager in a child
+ * process, which `stop` suspends and `goOn` resumes.
+ */
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { createPeer, makeFoundingToken, type Peer, type PeerOptions } from '../../../lib/index.js'
@@ -54,7 +58,7 @@ for (const [hasDirs, managers] of [[true], [false], [true, 3]] as const) {
   })
 }
 
-t.test('a silent manager loses its vote and regains it, also without a directory', async (t) => {
+t.test('an unresponsive manager without a directory loses its vote, and regains it when it resumes', async (t) => {
   await using app = await deployment(t, false)
   await app.up(0, 1, 2)
   const [first] = app.peers as [Peer]
@@ -80,7 +84,7 @@ t.test('crashed managers without directories are removed when others join at new
   t.notOk((await first.nodes.list()).items.some(({ name }) => name.startsWith('pod')))
 })
 
-t.test('leave removes a manager or a worker for good, and refuses to end the cluster', async (t) => {
+t.test('leave removes a manager or a worker permanently, but not the last manager', async (t) => {
   await using app = await deployment(t, true)
   await app.up(0, 1, 2)
   await voting(app.peers[0] as Peer, 3)
@@ -100,7 +104,7 @@ t.test('leave removes a manager or a worker for good, and refuses to end the clu
   await t.rejects(last.leave(), { code: 'ERR_SKEIN_STOPPED' })
 })
 
-t.test('fences rise across foundings without directories, and stay small with them', async (t) => {
+t.test('fencing tokens increase across bootstraps of in-memory clusters, and stay small with data directories', async (t) => {
   const fenceOf = async (peer: Peer | undefined): Promise<bigint> => (await (peer as Peer).locks.acquire('row')).fence
   await using app = await deployment(t, false)
   const fences: bigint[] = []

@@ -1,3 +1,7 @@
+/**
+ * Tests uploading a project's files for process tasks (`x-skein-files`), and how a stack's relative bind mounts behave when it is
+ * deployed from another checkout of the project.
+ */
 import '../../support/short-watch.js'
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -22,7 +26,7 @@ async function outputOf(job: AsyncIterable<JobEvent>): Promise<string> {
   return lines.join(' ')
 }
 
-t.test('the code of a process travels to every node, changes with its folder, and is removed when unused', async (t) => {
+t.test('the files of a process are uploaded to every node, updated by a deploy, and removed when unused', async (t) => {
   const [dir, app] = [freshDir(t), freshDir(t)]
   const manager = await startPeer(t, { name: 'm', dir })
   await startPeer(t, { name: 'w', join: await manager.invite('worker') })
@@ -87,7 +91,7 @@ secrets: { key: { file: ./key.txt } }`
   await eventually('all folders are removed', async () => readdirSync(code).join() === 'written')
 })
 
-t.test('a deploy from another checkout hides neither data nor sent files', async (t) => {
+t.test('a deploy from another checkout keeps the existing data directories and uploaded files mounted', async (t) => {
   const peer = await startPeer(t, {})
   const root = freshDir(t)
   const checkOut = (name: string, mounts: Readonly<Record<string, string>>, files = {}) => {
@@ -137,6 +141,7 @@ t.test('the data of a removed stack is found from another checkout', async (t) =
   const mount = { type: 'bind', source: '/new/data', target: '/data', createSource: true } as const
   const specs = [{ name: 's_db', task: { image: 'app', mounts: [mount] } }]
   const [group] = groupsOf('s', [{ service: 's_db', path: mount.source, name: 'data', target: mount.target }], specs)
+  // Columns: the known data locations (mostly `path@slot`), and the paths that must be recognised as another checkout's.
   const cases = [
     [['/old/data@s_db.1', '/old/data@s_db.2'], ['/old/data']],
     [['/old/data@s_db.1', '/new/data@s_db.1'], []],

@@ -1,3 +1,7 @@
+/**
+ * Tests command, TCP and HTTP health checks of real process tasks. The tests switch a task's health by creating and removing
+ * files.
+ */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,3 +1,7 @@
+/**
+ * Tests jobs (services that run to completion), one-off commands, pre-deploy tasks and global services, with real processes on
+ * three managers.
+ */
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -31,7 +35,7 @@ function skein(...args: string[]): Promise<{ code: unknown; stdout: string; stde
   })
 }
 
-await t.test('a global service follows a new node, a pause and a drain', async (t) => {
+await t.test('a global service adapts when nodes join, are paused or are drained', async (t) => {
   await services.create({ name: 'agent', mode: 'global', task: sh('exec sleep 1000') })
   const late = await joining('worker')
   await converged('agent')
@@ -89,7 +93,7 @@ await t.test("`service run` has the service's variables and secrets, and exits w
   })
 })
 
-await t.test('a failed pre-deploy task ends the command with its last lines, and replaces nothing', async (t) => {
+await t.test('a failed pre-deploy task fails the command with its last log lines, and no task is replaced', async (t) => {
   const { id } = await peer.tasks.get('web.1')
   const stderr = /pre-deploy task failed: exited with code 9.*no such table/s
   t.match(await skein('service', 'update', 'web', '--env-add', 'V=2'), { code: 3, stderr })

@@ -1,4 +1,5 @@
-// Drivers of other authors get the tasks that they declare they can run.
+// Tests third-party runtime drivers. A driver declares its abilities, such as `images` or `mounts`, and receives only the tasks
+// that it can run. A driver without a declaration receives its tasks as they were specified.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -16,7 +17,7 @@ t.setTimeout(240_000)
 const mounts = [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' }] as const
 const digest = `sha256:${'a'.repeat(64)}`
 
-/** A driver whose tasks only wait, and the tasks that it was given. */
+/** A driver whose tasks idle until they are stopped. `prepared` records the tasks that it received. */
 function waiting(name: string, abilities?: readonly DriverAbility[]): RuntimeDriver & { readonly prepared: Assigned[] } {
   const inline = inlineDriver({ functions: { wait: async ({ signal }) => void (await once(signal, 'abort')) } })
   const prepared: Assigned[] = []
@@ -32,7 +33,7 @@ function explained(peer: Peer, service: string, pattern: RegExp): Promise<boolea
   return eventually(`${service}: ${pattern}`, async () => pattern.test(JSON.stringify(await peer.tasks.why(`${service}.1`))))
 }
 
-t.test('a declaration decides where a task runs, and whether its tag is pinned', async (t) => {
+t.test('declared abilities decide where a task runs, and whether its image tag is pinned', async (t) => {
   const registry = createServer((_, response) => response.writeHead(200, { 'docker-content-digest': digest }).end())
   await once(registry.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => void registry.close())
@@ -125,7 +126,7 @@ t.test('a remote driver states the size of its node, explains a delay, and gets 
   t.equal((await peer.services.list()).items.length, 1)
 })
 
-t.test('a driver of an earlier release that is named kubernetes gets what it got', async (t) => {
+t.test('a custom driver named kubernetes that declares no abilities is not treated as the built-in one', async (t) => {
   const own = waiting('kubernetes')
   const peer = await startPeer(t, { drivers: [own] })
   const task = { driver: 'kubernetes', image: 'web', mounts, env: { UP: 'http://shop_app/' } }
@@ -141,7 +142,7 @@ t.test('an unknown ability is refused with the known ones', async (t) => {
   await t.rejects(startPeer(t, { drivers: [waiting('typo', ['image' as DriverAbility])] }), /abilities: .*images, mounts/)
 })
 
-t.test('a manager of 0.4.0 accepts a worker that declares', { skip: withoutRelease }, async (t) => {
+t.test('a manager of 0.4.0 accepts a worker whose driver declares abilities', { skip: withoutRelease }, async (t) => {
   const yard = new ReleaseYard('0.4.0')
   t.teardown(() => yard.close())
   const flags = ['--no-docker', '--listen', '127.0.0.1:0']

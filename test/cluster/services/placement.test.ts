@@ -1,4 +1,7 @@
-/** Generic resources, shortages and rebalancing on real peers, through the command line. */
+/**
+ * Tests generic resources (such as GPUs) and rebalancing on real peers, through the CLI. A service's `shortage` is the capacity
+ * that its pending tasks lack. The imported `skein` and `json` run commands against the imported `peer`.
+ */
 import t from 'tap'
 import { processDriver } from '../../../lib/index.js'
 import { json, peer, services, skein } from '../script-support.js'
@@ -10,7 +13,7 @@ const actionsOf = async (name: string): Promise<readonly string[]> => {
   return actions
 }
 
-t.test('a node that joins ends a shortage, gives out its ids, and takes its share', async (t) => {
+t.test('a new node resolves a shortage, assigns its GPU ids to tasks, and receives tasks in a rebalance', async (t) => {
   await services.create(
     { name: 'web', mode: { replicas: 4 }, task: { command: ['sleep', '1000'] }, update: { monitorMs: 100 } },
     { wait: true },

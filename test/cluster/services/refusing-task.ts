@@ -1,6 +1,7 @@
 /**
- * An h2c server. It ends the first TIMES requests for /HOW/TIMES/BYTES/NAME after BYTES of their body, and echoes later requests.
- * The header `seen` counts the requests for a path. Node cannot send every GOAWAY, so a relay in front writes that frame.
+ * A cleartext HTTP/2 (h2c) server for testing the proxy's retries. For the path /HOW/TIMES/BYTES/NAME, it aborts the first TIMES
+ * requests in the way HOW, after BYTES of their body, and echoes later requests. The response header `seen` counts the requests
+ * for that path. Node cannot send every kind of GOAWAY, so a TCP relay in front writes that frame.
  */
 const program = `
 const net = require('net'), seen = {}, outers = {}, ignore = () => {}

@@ -1,4 +1,7 @@
-/** A cluster without any engine, and a mock registry that hands out tokens. */
+/**
+ * Tests stored registry credentials, with which the cluster resolves image tags to digests. Uses a mock registry with token
+ * authentication, and no Docker engine.
+ */
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -24,7 +27,7 @@ t.teardown(() => server.close())
 const registry = `127.0.0.1:${(server.address() as AddressInfo).port}`
 const image = `${registry}/app`
 
-t.test('a login resolves tags, also after a restore, until the logout', async (t) => {
+t.test('stored credentials resolve tags, also after a restore, until logout', async (t) => {
   const dir = t.testdir()
   const [file, passphrase] = [join(dir, 'backup'), 'a long passphrase']
   const old = await createPeer({ listen: '127.0.0.1:0' })

@@ -1,4 +1,7 @@
-/** What the commands keep and print when they roll back, or plan a drain. */
+/**
+ * Tests what the CLI prints for rollbacks and drain plans, and what a rollback does to a route's access rule (a "guard"). An
+ * automatic rollback keeps the rule. A manual one removes it with a warning.
+ */
 import '../../support/short-watch.js'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -45,7 +48,7 @@ t.test('each rollback of a service prints its changes, without secret values', a
   t.match(await skein('rollout abort web'), { code: 0, err: /- env V.*canary-promote/s })
 })
 
-t.test("a stack's failed deploy leaves a later guard, and its rollback undoes the guard with a warning", async (t) => {
+t.test('a failed stack deploy keeps an access rule that was added later, and stack rollback removes it with a warning', async (t) => {
   const deploy = (V: string) => {
     const web = { command: server, environment: { V }, 'x-skein-routes': [{ host: 'shop.test' }] }
     writeFileSync(join(dir, 'stack.yaml'), JSON.stringify({ services: { web } }))

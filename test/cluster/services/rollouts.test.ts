@@ -1,4 +1,7 @@
-/** Rollouts through the command line, on peers and tasks that are real processes, under 200 requests a second. */
+/**
+ * Tests rolling updates through the CLI, under 200 requests a second. The fleet is three managers and two workers in child
+ * processes, and the tasks are real HTTP servers. A slot is one replica's stable identity, such as `web.2`.
+ */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -23,7 +26,10 @@ const idle = ({ signal }: { signal: AbortSignal }) =>
 const app = await startPeer(t, { join: await cluster.invite('worker'), drivers: [inlineDriver({ functions: { idle } })] })
 await cluster.services.create({ name: 'client', task: { driver: 'inline', command: ['idle'] } })
 
-/** Answers with its release. It is unhealthy while its slot has a `hold` file, and crashes when asked for /crash. */
+/**
+ * Responds with its release name. It is unhealthy while its slot has a `hold` file, and crashes on a request for /crash. The
+ * release `deaf` never listens, and `brittle` crashes after 3 s.
+ */
 const server = `
 const { RELEASE, PORT, SKEIN_SLOT } = process.env
 const crash = () => { console.error('out of luck in ' + RELEASE); process.exit(1) }
@@ -69,7 +75,7 @@ const allServe = (release: string) =>
     async () => (await Promise.all(endpoints().map(urlOf).map(fetchText))).join() === [release, release, release].join(),
   )
 
-/** Keeps the successor in a slot from getting healthy. */
+/** Stalls a rollout at this slot by keeping the slot's new task unhealthy until `release()` is called. */
 function hold(release: string, slot: number) {
   const file = join(fleet.dir, `hold-${release}${slot}`)
   writeFileSync(file, '')
@@ -129,7 +135,7 @@ await t.test('a version that never gets healthy, or crashes after 3 s, stops no 
   t.strictSame(await runningIds(), before)
 })
 
-await t.test('a crash of the first replica while the third is exchanged takes all back', slow, async (t) => {
+await t.test('a crash of the first new replica while the third is being replaced rolls back all replicas', slow, async (t) => {
   const third = hold('late', 3)
   await underLoad(t, async () => {
     const deployed = deploy('late')
@@ -142,7 +148,7 @@ await t.test('a crash of the first replica while the third is exchanged takes al
   await allServe('v2')
 })
 
-await t.test('of two deploys at once, one wins as a whole and the other is told', slow, async (t) => {
+await t.test('a later deploy supersedes one in progress, whose command reports that', slow, async (t) => {
   const second = hold('loser', 2)
   await underLoad(t, async () => {
     const loser = deploy('loser')
@@ -222,7 +228,7 @@ await t.test('the next leader continues a rollout at its step', slow, async (t) 
   t.equal((await tasks()).filter((task) => task.specVersion === specVersion).length, 3, 'no slot was exchanged twice')
 })
 
-await t.test('a drain keeps serving, keeps the budget, and names what it had to stop', slow, async (t) => {
+await t.test('a drain loses no request, respects minRunning, and lists the tasks that it had to stop', slow, async (t) => {
   const budget = (minRunning: number) => cluster.services.update('web', (spec) => ({ ...spec, availability: { minRunning } }))
   await budget(3)
   await underLoad(t, async () => t.match(await skein('node drain w1'), { code: 0 }))

@@ -1,3 +1,7 @@
+/**
+ * Tests secrets with real process tasks: delivery as files, permissions and cleanup, also when peers are killed. `hasTrace` and
+ * `filesWith` search for the plaintext in several encodings. The fleet is five peers in child processes.
+ */
 import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -14,7 +18,7 @@ import { filesWith, hasTrace } from '../traces.js'
 /** Long and without repeats: no compression of a database could hide it. */
 const plaintext = 'Zq8xW3vK1nB7mT5rY2pL9sD4fG6hJ0cA-this-is-what-nobody-may-find'
 
-/** As large as a secret may be, and found again by its beginning. */
+/** A secret of the maximum size. It starts with `plaintext`, so the same search detects it. */
 const large = Buffer.concat([Buffer.from(plaintext), randomBytes(payloadBytesMax.secret - plaintext.length)])
 
 /** Prints where its secrets are and how long they are, never what they are. */
@@ -130,7 +134,7 @@ async function client(t: { teardown(action: () => unknown): void }, url: string)
   return app
 }
 
-/** Directories of the secrets of `count` tasks that run, each on another node, and each with the right content. */
+/** Waits until `count` tasks run on different nodes, each with the right secret. Returns their secret directories. */
 async function secretDirs(cluster: Cluster, count: number): Promise<readonly string[]> {
   return await eventually(`${count} tasks with their secret`, async () => {
     const running = (await cluster.tasks.list({ service: 'web' })).items.filter(

@@ -1,4 +1,9 @@
-/** What a script that deploys stacks can rely on: outcomes, pruning and the order of removal, against a real peer. */
+/**
+ * Tests what a script that deploys stacks can rely on: outcomes, pruning and the order of removal.
+ * `stack(command, name, services)` runs the CLI against a real peer, and returns its JSON output and exit code: 3 for rolled
+ * back, 4 for failed and 124 for a timeout. `good` is a service that sleeps, and `broken` cannot start. A successor is the
+ * service that replaces a pruned one.
+ */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -13,7 +18,7 @@ const server = {
   deploy,
 }
 
-await t.test('a stack names the outcome of each service, and the worst decides the code', async (t) => {
+await t.test('a deploy reports the outcome of each service, and the worst outcome decides the exit code', async (t) => {
   await stack('deploy', 's', { a: good, b: good })
   t.match(await stack('deploy', 's', { a: broken, b: { ...good, environment: { A: '1' } }, c: broken }), {
     code: 4,
@@ -122,7 +127,7 @@ await t.test('a pruned service also returns if the deploy ends before it has beg
   await t.rejects(services.get('late_next'), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
-await t.test('a new successor passes its whole trial before anything is pruned', async (t) => {
+await t.test('a new successor must pass its whole monitoring period before anything is pruned', async (t) => {
   await stack('deploy', 'w', { old: good })
   const next = { command: ['sh', '-c', 'sleep 7; exit 1'], deploy: { ...deploy, update_config: { monitor: '10m' } } }
   t.match(await stack('deploy --prune', 'w', { next }), { code: 4 })

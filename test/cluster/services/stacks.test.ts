@@ -1,3 +1,7 @@
+/**
+ * Tests the `stacks` API, which plans, deploys and removes Compose files from code. The tasks are functions that the inline
+ * driver runs in this process.
+ */
 import '../../support/short-watch.js'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,3 +1,7 @@
+/**
+ * Tests the `wait` option, with which a call resolves only once its change has taken effect. A service "gives up" when it has
+ * exhausted its restart attempts.
+ */
 import t from 'tap'
 import { inlineDriver, type Peer } from '../../../lib/index.js'
 import { eventually, startPeer } from '../support.js'

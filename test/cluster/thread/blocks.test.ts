@@ -1,4 +1,6 @@
-// What a blocked app keeps and loses. No turn of the event loop passes between a loss and the reading of its signal.
+// Tests `thread: true`, which runs the peer in a worker thread, while the app blocks its main event loop. The app must keep its
+// locks, and must see a lost lock's signal as aborted without a turn of the event loop. `block` and `blockUntil` block
+// synchronously.
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { promisify } from 'node:util'
@@ -29,12 +31,12 @@ async function runningJob(cluster: Cluster) {
   return { queue, job: await began.promise }
 }
 
-/** Lets the calls that were made leave for the thread. Their answers need a turn of the event loop. */
+/** Flushes microtasks, so that pending calls are sent to the thread. Their responses would need a turn of the event loop. */
 async function sent(): Promise<void> {
   for (let step = 0; step < 100; step++) await Promise.resolve()
 }
 
-t.test('a peer and a client, blocked', async (t) => {
+t.test('a peer and a client whose event loop is blocked', async (t) => {
   const peer = await start(t, { thread: true, drivers })
   const spawned = once(process, 'worker')
   const client = await connect(await peer.invite('manager'), { thread: true, logger: silentLogger })
@@ -78,7 +80,7 @@ t.test('a peer and a client, blocked', async (t) => {
     await cancelled
   })
 
-  await t.test('see a thread that ends without a word', async (t) => {
+  await t.test('see a thread that is terminated abruptly', async (t) => {
     const [lock, [worker]] = [await client.locks.acquire('c', { leaseMs: 4_000 }), (await spawned) as [Worker]]
     void worker.terminate()
     block(1_000)
@@ -123,7 +125,7 @@ t.test('an app that hangs loses its leases and announcements and fails /livez, u
   t.ok((await peer.locks.with('a', ({ fence }) => fence)) > lock.fence)
 })
 
-t.test('bad options are refused by name, with the cure', async (t) => {
+t.test('bad options are rejected by name, with the remedy', async (t) => {
   const cases: readonly [object, RegExp][] = [
     [{ thread: 'yes' }, /^thread: expected true or false/],
     [{ hangMs: 5_000 }, /^hangMs: needs thread: true/],

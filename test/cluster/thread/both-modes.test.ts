@@ -1,4 +1,4 @@
-// The apps' API, with a thread and without.
+// Tests that the API behaves the same with `thread: true`, which runs the peer or client in a worker thread, and without it.
 import { once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -24,7 +24,7 @@ import { eventually, freshDir } from '../support.js'
 import { drivers, start } from './support.js'
 
 type Data = string | number | boolean | undefined | Uint8Array | readonly Data[]
-/** True if a value of this type arrives in the thread as it is. */
+/** True if this type is plain data, which reaches the worker thread unchanged. */
 type IsData<T> = T extends Data
   ? true
   : T extends (...all: never[]) => unknown
@@ -32,8 +32,8 @@ type IsData<T> = T extends Data
     : { [K in keyof T]-?: IsData<T[K]> }[keyof T]
 type NotData<T> = { [K in keyof T]-?: false extends IsData<T[K]> ? K : never }[keyof T]
 
-// A new option or event that is not plain data fails to compile here, until lib/peer/thread treats it and this file tries it.
-// `ThreadedPeer implements Peer` does the same for members.
+// Records how each option and event crosses the thread boundary. A new one that is not plain data fails to compile here, as a
+// reminder to handle it in lib/peer/thread and to test it below. `ThreadedPeer implements Peer` does the same for members.
 export const decisions = {
   peer: {
     join: 'runs in the app',
@@ -128,7 +128,7 @@ for (const thread of [false, true]) {
       })
     }
 
-    await t.test('the synchronous members answer at once', async (t) => {
+    await t.test('synchronous properties and methods return their values at once', async (t) => {
       t.same([peer.name, peer.role, peer.leading, peer.ready(), peer.live()], ['one', 'manager', true, true, true])
       const node = await peer.nodes.get('one')
       t.has(node, { id: peer.id, address: peer.address, labels: { zone: 'a' } })

@@ -1,3 +1,8 @@
+/**
+ * The full chaos test of `thread: true`, on three manager processes and one worker. Injects every fault (such as a blocked event
+ * loop, kill, pause or partition) into the current holder of each kind of exclusive work. No two processes may hold the same work
+ * with an unaborted signal.
+ */
 import t from 'tap'
 import { faults, play } from './chaos.js'
 

@@ -1,3 +1,7 @@
+/**
+ * One case of the chaos test of `thread: true`, on three manager processes and no workers. The leader is partitioned while its
+ * event loop is blocked, and the signal of its leader callback must abort before another manager's callback starts.
+ */
 import t from 'tap'
 import { play } from './chaos.js'
 

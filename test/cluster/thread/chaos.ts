@@ -1,4 +1,6 @@
-// Real processes with threads. A blocked app goes on reading its signals, and records each that has not aborted.
+// The harness of the chaos tests of `thread: true`. Real app processes compete for duties (work that must run in one process at a
+// time) and run queue jobs, while faults hit the current holder. An app whose event loop is blocked keeps polling its abort
+// signals and records each that has not aborted, so `violations` can detect two holders at once.
 import type { Test } from 'tap'
 import { type App, AppProcesses, resumed } from '../../features/coordination/app-processes.js'
 import { violations } from '../../features/coordination/history.js'
@@ -39,7 +41,7 @@ export const faults = {
   },
 } satisfies Record<string, Fault>
 
-/** Each step is a fault, and the name whose holder it hits. */
+/** Each step is a fault, and the name of the duty whose current holder it hits. */
 export async function play(t: Test, steps: readonly (readonly [keyof typeof faults, string])[], workers: number): Promise<void> {
   await using cluster = new AppProcesses<Commands>(undefined, { thread: true, hangMs })
   const { apps, history } = cluster

@@ -1,4 +1,5 @@
-// The drivers of a peer with a thread. Their functions run in that thread, so they can also end it.
+// The drivers module for test peers with `thread: true`. Task functions run in the peer's worker thread, so `crashOnRequest` can
+// crash that thread.
 import { once } from 'node:events'
 import { BroadcastChannel } from 'node:worker_threads'
 import { inlineDriver } from '../../../lib/runtime/drivers/inline/inline-driver.js'

@@ -1,4 +1,5 @@
-// The published package, in the ways in which apps are started. Each program must end by itself.
+// Tests that `thread: true`, which runs the peer in a worker thread, works from the published package however an app is started:
+// with Node flags, bundled, or under node:cluster. Each program must exit by itself.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -50,7 +51,7 @@ t.test('a CommonJS bundle with skein external runs under node:cluster', async (t
   t.equal(run([bundled(source, ['skein'])]), 'manager\n')
 })
 
-t.test("a bundle without the thread's file or the native module names the cure", async (t) => {
+t.test('a bundle that lacks the worker thread script or the native module fails with the remedy', async (t) => {
   const source = `import { createPeer } from 'skein'
     const show = (error) => console.log(error.code, error.message)
     createPeer({ thread: true }).catch(show).then(() => createPeer({ dir: 'data' })).catch(show)`

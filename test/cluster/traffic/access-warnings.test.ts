@@ -1,4 +1,7 @@
-/** A route's access rules and certificate do not hold as the user expects, and skein says so. */
+/**
+ * Tests the warnings for an HTTP route whose access rules or certificate would not work as the user expects, for example because
+ * a published port bypasses the rules.
+ */
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { createPeer } from '../../../lib/index.js'
@@ -72,7 +75,7 @@ t.test('forwarded headers from an untrusted private address are a problem for a 
   await eventually('a rule for the balancer itself ends it', async () => (await listed()).length === 0)
 })
 
-t.test('the leader names a certificate that another authority has issued', async (t) => {
+t.test('the leader warns about a certificate from a different ACME server', async (t) => {
   const issuers = { 'new.test': acme.directory, 'old.test': `https://127.0.0.1:${acmePort}/staging` }
   for (const [host, issuer] of Object.entries(issuers))
     await peer.secrets.create({

@@ -1,4 +1,8 @@
-/** Autoscaling and sleep through the command line, with real tasks behind the proxies of two nodes. */
+/**
+ * Tests autoscaling through the CLI, with real tasks behind the proxies of two nodes. A sleeping service is scaled to zero until
+ * a request or connection wakes it. `greet` and `requestTcp` connect to an echo task and return which task responded, and `greet`
+ * leaves the connection open.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -86,7 +90,7 @@ t.test('a connection wakes a service, and keeps it awake while it is open', slow
   await a.services.create({ ...spec, name: 'echo', task: onNetwork, ports: [{ published }] }, { wait: true })
   await asleep('echo')
   const { socket, task } = await greet(far, published)
-  // The second service is the clock: it begins later, and sleeps twice meanwhile.
+  // The second service proves that enough time has passed: it starts later, and falls asleep twice meanwhile.
   await a.services.create({ ...spec, name: 'inner', ports: [{ name: 'echo' }] }, { wait: true })
   await asleep('inner')
   const { host, port } = await b.endpoints.address('inner')

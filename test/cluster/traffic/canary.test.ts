@@ -1,4 +1,7 @@
-/** Ready checks and canaries through the command line, with real tasks behind the proxies of two nodes. */
+/**
+ * Tests readiness checks and canary deploys through the CLI, with real tasks behind the proxies of two nodes. Exit code 3 means
+ * that the update was rolled back, and 4 here means that a canary is waiting to be promoted.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -28,7 +31,7 @@ t.teardown(async () => {
   rmSync(dir, { recursive: true, force: true })
 })
 
-/** Answers with its release. It is not ready while the file `outage` exists. */
+/** A server that responds with its release name. It is not ready while the file `outage` exists. */
 writeFileSync(
   join(dir, 'server.cjs'),
   `const { RELEASE, PORT } = process.env
@@ -65,7 +68,7 @@ services:
   return skein('stack deploy -c stack.yaml shop')
 }
 
-/** Counts the answers by their release, or by their status if that is not 200. */
+/** Sends requests, and counts the responses by release, or by status if that is not 200. */
 async function responses(count: number): Promise<Record<string, number>> {
   const counts: Record<string, number> = {}
   for (let at = 0; at < count; at++) {
@@ -103,7 +106,7 @@ t.test('tasks that are not ready get no request, keep running, and say why', slo
   t.same(await runningIds(), before)
 })
 
-t.test('a manual canary ends the deploy with 4, also for a service that depends on it, and gets its share', slow, async (t) => {
+t.test('a deploy with a manual canary exits with 4, even with a dependent service, and the canary gets its share of requests', slow, async (t) => {
   t.match(await deploy('v2', '{ percent: 25 }'), { code: 4, text: /skein rollout promote shop_web/ })
   await eventually('the share is a quarter', async () => (await responses(40)).v2 === 10)
   t.match(await skein('rollout status shop_web'), { code: 0, text: /canary +waiting: 1 replica, 25% of the requests/ })

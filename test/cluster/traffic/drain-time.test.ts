@@ -1,6 +1,7 @@
 /**
- * Which connections delay a stop signal. Each case shows the order of two things: a drain that ran to its limit would also cut
- * the open request, which has the same limit.
+ * Tests connection draining: which open connections delay a task's stop signal, and which are closed early. Tasks run on the node
+ * `near`, and are also reached through the proxy of `far`. The cases check the order of events: a drain that ran to its time
+ * limit would also cut the open request, which has the same limit.
  */
 import { once } from 'node:events'
 import { type Agent, type IncomingMessage, request } from 'node:http'
@@ -80,7 +81,7 @@ async function subscribe(way: Way): Promise<Socket> {
   return (response as IncomingMessage).resume().socket
 }
 
-/** Returns the function that ends the request, and resolves with its answer. */
+/** Starts a request. Returns a function that finishes it and resolves to the response body. */
 async function beginRequest(way: Way): Promise<() => Promise<string>> {
   const sent = send(way, 'POST', '/')
   const [response] = await once(sent, 'response')
@@ -96,7 +97,7 @@ async function echoes(socket: Socket): Promise<boolean> {
   return socket.writable && (await Promise.race([once(socket, 'data').then(() => true), once(socket, 'close').then(() => false)]))
 }
 
-t.test('without another task, streams are closed, requests finish, and silent connections delay nothing', async (t) => {
+t.test('when the only task stops, streams are closed, requests finish, and idle connections cause no delay', async (t) => {
   const ways = await serve('alone')
   const http = [ways.near, ways.far, ways.app]
   const streams = await Promise.all([...http.map(upgrade), ...http.map(subscribe)])
@@ -113,7 +114,7 @@ t.test('without another task, streams are closed, requests finish, and silent co
   await converged(a, 'alone')
 })
 
-t.test('a transfer on a TCP port keeps its time, also when its service is removed', async (t) => {
+t.test('an active transfer on a TCP port may finish, even when its service is removed', async (t) => {
   const ways = await serve('busy')
   const stream = await upgrade(ways.far)
   const upload = send(ways.tcp(far), 'POST', '/upload')
@@ -127,7 +128,7 @@ t.test('a transfer on a TCP port keeps its time, also when its service is remove
   t.equal(await text(response), 'stored')
 })
 
-t.test('a pool that keeps asking delays the only task of its service briefly', async (t) => {
+t.test('a busy connection pool delays the stop of the only task just briefly', async (t) => {
   const ways = await serve('pooled')
   const pool = await Promise.all([near, far].map((node) => upgrade(ways.tcp(node))))
   const beat = setInterval(() => pool.map((socket) => socket.write('.')), 50)
@@ -137,14 +138,14 @@ t.test('a pool that keeps asking delays the only task of its service briefly', a
   await converged(a, 'pooled')
 })
 
-t.test('idle connections keep their time if another task serves, or if the service sets one', async (t) => {
+t.test('idle connections stay open during a drain if another task serves, or if the service sets drainMs', async (t) => {
   const [pair, own, marker] = await Promise.all([serve('pair', { mode: { replicas: 2 } }), serve('own'), serve('marker')])
   const updated = await a.services.update('own', (spec) => ({ ...spec, drainMs: 300_000 }))
   t.equal(updated.specVersion, 1, 'no task is replaced')
   // The balancer gives the second connection to the other task.
   const idle = [await upgrade(pair.near), await upgrade(pair.near), await upgrade(own.far), await upgrade(own.tcp(far))]
   for (const name of ['pair', 'own']) await a.services.restart(name)
-  // This drain begins later, and lasts as long as the silence of a new connection counts.
+  // This drain starts later, and lasts until its new connection counts as idle. The older connections must outlast it.
   const later = await upgrade(marker.tcp(far))
   await a.services.restart('marker')
   await closed([later])

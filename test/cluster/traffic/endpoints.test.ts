@@ -1,4 +1,7 @@
-/** Endpoints on real peers of one process: who sees what, from the first task to the last, and while managers are away. */
+/**
+ * Tests which nodes see which endpoints (the addresses of running tasks), as services scale and as nodes are partitioned, stopped
+ * or killed. An eligible endpoint may receive new connections.
+ */
 import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
 import { foundCluster } from '../../../lib/frontends/cli/demo/scenario.js'

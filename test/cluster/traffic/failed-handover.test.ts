@@ -1,3 +1,7 @@
+/**
+ * Tests stack deploys that move an HTTP route from one service (the holder) to another (the successor). The holder must keep a
+ * route with an access rule until the successor has it, or a wider route would serve that path unprotected.
+ */
 import { once } from 'node:events'
 import t from 'tap'
 import { inlineDriver, type Service } from '../../../lib/index.js'
@@ -16,7 +20,7 @@ const service = (command: string, ...routes: object[]) => ({
   deploy: { update_config: { monitor: '100ms', failure_action: 'rollback', 'x-skein-skip-port-check': true } },
 })
 
-t.test('a guarded route stays with its holder if its successor is rolled back', async (t) => {
+t.test('a route with an access rule stays with its holder if the successor is rolled back', async (t) => {
   const { stacks, services } = await startPeer(t, { drivers: [inlineDriver({ functions })], httpPort: 0 })
   const deploy = (web: object, office: object, o = {}) =>
     stacks.deploy({ name: 'shop', text: JSON.stringify({ services: { web, office } }) }, o)
@@ -39,7 +43,7 @@ t.test('a guarded route stays with its holder if its successor is rolled back', 
   await t.rejects(services.create(rival), /admin is taken by service shop_web/, 'an open route stays with its holder too')
 })
 
-t.test('a dependency is updated first, and drops its guarded route only after the successor has it', async (t) => {
+t.test('a dependency is updated first, and drops its protected route only after the successor has it', async (t) => {
   const peer = await startPeer(t, { drivers: [inlineDriver({ functions })], httpPort: 0 })
   const deploy = (services: object) => peer.stacks.deploy({ name: 'shop', text: JSON.stringify({ services }) })
   const site = { host: 'shop.test' }
@@ -56,7 +60,7 @@ t.test('a dependency is updated first, and drops its guarded route only after th
     if (change.type !== 'set') continue
     const { name, spec } = change.object as Service
     const holds = spec.routes?.some(({ path }) => path === '/admin') ?? false
-    // The changes of one write share the whole number above their versions.
+    // The changes of one write have fractional versions that round up to the same integer.
     if (holds === (name === 'shop_office') && !movedAt.has(name)) movedAt.set(name, Math.ceil(change.version))
     if (movedAt.size === 2) break
   }

@@ -1,4 +1,7 @@
-/** A guarded path stays closed at the proxy while it moves between services, and after a move that has failed. */
+/**
+ * Tests that the real proxy keeps enforcing the access rule of /admin when a deploy moves that route from `web` to `office` (the
+ * successor), also if the deploy fails. The wider route is the one for the whole host, which has no access rule.
+ */
 import t from 'tap'
 import { freePort } from '../../support/ports.js'
 import { get } from '../../support/web.js'
@@ -17,6 +20,7 @@ const failing = { environment: { TAG: '2' }, 'x-skein-pre-deploy': { command: [p
 const dependant = { ...service(own, admin), depends_on: ['web'] }
 const ports = [{ published: await freePort() }]
 
+// Columns: the test's name, and the stack's services before and after the move.
 for (const [name, before, after] of [
   [
     'a dependency gives up a port too',

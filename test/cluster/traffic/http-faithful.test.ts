@@ -1,4 +1,7 @@
-/** The proxy passes bytes unchanged or fails loudly, and says whether it serves. Requests to `far` pass a tunnel. */
+/**
+ * Tests that the HTTP proxy passes bytes unchanged or fails visibly, and that certificate and proxy failures are reported. The
+ * task runs on the node `near`, so requests to `far` pass through a tunnel between the nodes.
+ */
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { connect as connectTls } from 'node:tls'
@@ -18,7 +21,7 @@ if (process.platform !== 'linux') {
 }
 t.setTimeout(600_000)
 
-/** `/raw?HEX` answers with those bytes and closes. Other paths answer with the request's headers, body and trailers. */
+/** `/raw?HEX` responds with those bytes and closes. Ordinary paths echo the request's headers, body and trailers. */
 const server = `
 const counts = { dropped: 0, pushed: 0 }
 const serve = (request, response) => {
@@ -58,7 +61,10 @@ await deploy(a, { name: 'web', task: { command: [process.execPath, '-e', server]
 
 const status = (node: string, url = `http://web.test:${httpPort}/`) => get(node, url).then((response) => response.status, String)
 const monitor = (peer: Peer, path: string) => fetch(`http://${peer.monitoring?.address}${path}`)
-/** The server closes after these bytes. Unless they say so, the proxy may send the next POST over that connection. */
+/**
+ * Adds `Connection: close`, because the server closes after a raw response. Otherwise the proxy might reuse that connection for
+ * the next POST.
+ */
 const closing = (response: string) => response.replace(/^HTTP\/1.1 [2-5].*\r\n/m, '$&Connection: close\r\n')
 const raw = (response: string) => `/raw?${Buffer.from(closing(response), 'latin1').toString('hex')}`
 const head = (path: string, more = '') => `POST ${path} HTTP/1.1\r\nHost: web.test\r\nConnection: close\r\n${more}\r\n`
@@ -170,7 +176,7 @@ for (const node of [near, far]) {
   })
 }
 
-t.test('all paths of a host with a certificate are redirected, and a client without a name is served', async (t) => {
+t.test('all paths of a host with a certificate redirect to HTTPS, and a client without SNI can be served', async (t) => {
   const ca = selfSigned(`DNS:safe.test,IP:${far}`)
   await a.secrets.create({ name: 'pem', data: ca })
   const tls = { secret: 'pem' }
@@ -195,7 +201,7 @@ t.test('all paths of a host with a certificate are redirected, and a client with
   t.equal(await shakesHands('other.test'), false)
 })
 
-t.test('a certificate that ends soon or cannot be had has an event, a gauge and a warning', async (t) => {
+t.test('a certificate that expires soon or cannot be obtained causes an event, a metric and a warning', async (t) => {
   await addRoutes({ host: 'safe.test', tls: { secret: 'pem' } }, { host: 'lost.test', tls: 'acme' })
   const texts = await eventually('both events are recorded', async () => {
     const seen: string[] = []
@@ -226,7 +232,7 @@ t.test('a certificate that ends soon or cannot be had has an event, a gauge and 
   )
 })
 
-t.test('/servingz follows the proxy, which is replaced when it freezes, and not the managers', async (t) => {
+t.test('/servingz reflects the proxy and not the managers, and a frozen proxy is replaced', async (t) => {
   t.equal((await monitor(b, '/servingz')).status, 200)
   const frozen = Number(await eventually('the proxy has reported', () => b.metrics().skein_ingress_pid))
   process.kill(frozen, 'SIGSTOP')

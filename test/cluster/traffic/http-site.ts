@@ -1,3 +1,7 @@
+/**
+ * The fixture of the HTTP routing tests. Importing it starts a manager `a` at the address `near`, a worker `b` at `far`, and a
+ * service `web` with routes.
+ */
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { createPeer, type Peer, type Route } from '../../../lib/index.js'
@@ -39,6 +43,7 @@ export const serves = (...args: Parameters<typeof get>) =>
   )
 export const counted = (peer: Peer, name: string) =>
   eventually(`${name} is counted`, () => peer.metrics()[`skein_ingress_${name}_total`])
+/** Diagnoses a URL as `skein why` does, and returns the first step that fails, if any. */
 export const broken = async (url: string) => (await a.why(url, { address: far })).broken
 export const routes: Route[] = [{ host: 'web.test' }, { host: '*.apps.test', path: '/api', stripPath: true, bodyBytesMax: 10 }]
 export const addRoutes = (...more: Route[]) => a.services.update('web', (spec) => ({ ...spec, routes: [...routes, ...more] }))

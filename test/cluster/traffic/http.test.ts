@@ -1,3 +1,8 @@
+/**
+ * Tests HTTP routing through the proxies of two nodes: manager `a` at the address `near`, which runs the task, and worker `b` at
+ * `far`, which reaches it through a tunnel. `web(path)` builds the service's URL, and a response's `seen` is the request as the
+ * task received it. `why` diagnoses a URL step by step, and `counted` waits for a proxy metric.
+ */
 import { once } from 'node:events'
 import { Agent } from 'node:http'
 import { text } from 'node:stream/consumers'
@@ -96,7 +101,7 @@ t.test('a route belongs to one service', async (t) => {
   )
 })
 
-t.test('a hold keeps requests waiting until it is released or ends', async (t) => {
+t.test('services.hold makes requests wait until it is released or expires', async (t) => {
   await t.rejects(a.services.hold('web', { forMs: 30_001 }), /at most 30 s/)
   t.same(await a.services.hold('web'), { service: 'web', unconfirmed: [] })
   const waiting = get(far, web())
@@ -126,7 +131,7 @@ t.test('HTTPS takes its certificate from a secret', async (t) => {
   t.equal(Math.round((toMs - renewalMs(ca)) / 3_600_000), 24, 'renewal is due with a third of the life left')
 })
 
-t.test('why names an authority that cannot be reached', async (t) => {
+t.test('why reports an unreachable ACME server', async (t) => {
   await addRoutes({ host: 'early.test', tls: 'acme' })
   t.ok(await eventually('the order fails', async () => (await broken(https('early.test')))?.text.includes('cannot be reached')))
   await addRoutes()

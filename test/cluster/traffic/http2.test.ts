@@ -1,4 +1,10 @@
-/** HTTP/2, gRPC, trusted proxies and the trace of requests. The tasks run on `near`; `far` trusts a balancer and uses a tunnel. */
+/**
+ * Tests HTTP/2, gRPC, trusted proxies and access logs. The tasks run on the node `near`. The node `far` reaches them through a
+ * tunnel, and trusts `balancer` as a proxy. A response's `seen` is the request as the task received it.
+ *
+ * The service `shy` aborts the first TIMES requests for /HOW/TIMES/BYTES after BYTES of their body, for example with
+ * REFUSED_STREAM or GOAWAY.
+ */
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect as connectHttp2, type OutgoingHttpHeaders } from 'node:http2'
 import { createRequire } from 'node:module'
@@ -23,7 +29,7 @@ if (process.platform !== 'linux') {
 }
 t.setTimeout(600_000)
 
-/** Messages are plain bytes. */
+/** A gRPC server with one method of each kind. Its messages are plain bytes. */
 const grpcServer = `
 const grpc = require(process.argv[1]), same = (bytes) => bytes, server = new grpc.Server()
 const add = (name, type, handle) => server.register('/t/' + name, handle, same, same, type)
@@ -223,7 +229,7 @@ for (const [node, scheme] of [
   })
 }
 
-t.test('a refused stream is no error of a canary', async (t) => {
+t.test('a refused stream does not count as an error of a canary', async (t) => {
   await a.services.update('shy', (spec) => ({
     ...spec,
     task: { ...refusingTask, env: { V: '2' } },
@@ -240,7 +246,7 @@ t.test('a refused stream is no error of a canary', async (t) => {
   t.same([counts.canary.errors, counts.old.errors], [0, 0])
 })
 
-t.test('a rate limit counts on each node, believes only trusted proxies, and speaks gRPC', async (t) => {
+t.test('a rate limit is per node, uses X-Forwarded-For only from trusted proxies, and returns a gRPC status', async (t) => {
   const from = async (node: string, localAddress: string, named: string) =>
     (await get(node, `http://rate.test:${httpPort}/none/0/0`, { localAddress, headers: { 'x-forwarded-for': named } })).status
   for (const node of [near, far])
@@ -270,7 +276,7 @@ t.test("the proxy's own answer to a gRPC call is a gRPC status", async (t) => {
   t.match(await unary(plain, ''), { code: 12, details: 'the route redirects to https://safe.test' })
 })
 
-t.test('only a trusted proxy is believed', async (t) => {
+t.test('forwarded headers and the PROXY protocol are accepted only from a trusted proxy', async (t) => {
   const headers = { 'x-forwarded-for': '192.0.2.66, 198.51.100.7', 'x-forwarded-proto': 'https', 'x-forwarded-user': 'u' }
   const url = `http://safe.test:${httpPort}/`
   const { seen } = await get(far, url, { headers, localAddress: balancer })
@@ -294,7 +300,7 @@ t.test('only a trusted proxy is believed', async (t) => {
     t.equal((await sendFrom(balancer, port, 'PROXY TCP4 nonsense\r\n', request)).length, 0)
 })
 
-t.test('each request leaves a line, and each failure a warning', async (t) => {
+t.test('each request is written to the access log, and each failure logs a warning', async (t) => {
   const stop = new AbortController()
   const since = new Date()
   const followed: LogLine[] = []

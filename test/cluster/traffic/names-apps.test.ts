@@ -1,4 +1,7 @@
-/** Names for processes and apps. The app's peer is a worker that runs no task. */
+/**
+ * Tests reaching services by name from outside containers: from an app through `peer.endpoints` (an http.Agent, a fetch
+ * dispatcher or a local port), and from process tasks through SKEIN_SVC_ variables. The app's peer is a worker that runs no task.
+ */
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -58,7 +61,7 @@ await deploy(manager, {
   placement,
 })
 
-t.test('pick takes the tasks in turn, also on a node without their gossip', async (t) => {
+t.test('pick rotates through the tasks, also on a node that receives no gossip about them', async (t) => {
   for (const { endpoints } of [manager, app]) {
     const picked = await eventually('both tasks are known', () => {
       const two = [endpoints.pick('web'), endpoints.pick('web')]
@@ -101,7 +104,7 @@ t.test('a request that was sent is never repeated', async (t) => {
   t.same((await Promise.all(counts)).sort(), ['0', '1'])
 })
 
-t.test('a hold keeps requests waiting, although the app has open connections', async (t) => {
+t.test('services.hold makes requests wait, even on open keep-alive connections', async (t) => {
   await Promise.all([got, fetched, got, fetched].map((request) => request('http://web/')))
   await manager.services.hold('web')
   const response = fetched('http://web/')

@@ -1,4 +1,7 @@
-/** The DNS server and the lookup of ports, on loopback. */
+/**
+ * Tests the DNS server that resolves service names and forwards other queries, and the lookup of a connection's original
+ * destination port in /proc. Runs on loopback.
+ */
 import { createSocket } from 'node:dgram'
 import { Resolver } from 'node:dns/promises'
 import { once } from 'node:events'
@@ -47,7 +50,7 @@ t.test('a real resolver accepts answers, empty answers, forwarded answers and tr
   await t.rejects(resolver.resolve4('lost.test'), { code: 'ESERVFAIL' })
 })
 
-t.test('a slow server is still heard after the next ones were asked', async (t) => {
+t.test('a late response from an upstream server is accepted after the next server has been queried', async (t) => {
   const sockets = [createSocket('udp4'), createSocket('udp4'), createSocket('udp4')] as const
   t.teardown(() => sockets.map((socket) => socket.close()))
   await Promise.all(sockets.map((socket) => once(socket.bind(0, host), 'listening')))

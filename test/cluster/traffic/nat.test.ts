@@ -1,3 +1,7 @@
+/**
+ * Tests workers that can only make outgoing connections, as behind NAT: they advertise an unreachable address, or do not listen
+ * at all.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,4 +1,6 @@
-// A proxy of release 0.6.0 enforces the access rules of a path whose service is not ready yet.
+// Tests that a proxy of release 0.6.0 enforces the access rules of a pending path: one whose own service is not ready yet, so
+// that a wider route still serves it. `ReleaseYard` runs peers of that release, or of this build (`this`). `seen.task` is the
+// task that served a request.
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { connect, type Route } from '../../../lib/index.js'
@@ -11,7 +13,7 @@ import { eventually } from '../support.js'
 const [skip, timeout] = [lacksRelease('0.6.0'), 300_000]
 t.setTimeout(timeout)
 
-t.test('a 0.6.0 proxy never serves a pending path without its login', { skip, timeout }, async (t) => {
+t.test('a 0.6.0 proxy never serves a pending path without authentication', { skip, timeout }, async (t) => {
   const [yard, port] = [new ReleaseYard('0.6.0'), await freePort()]
   t.teardown(() => yard.close())
   const start = (release: Release, name: string, ...flags: string[]) =>

@@ -1,4 +1,5 @@
-// A proxy of release 0.8.0 has a fixed window, and must accept the larger credit of this build.
+// Tests flow control in the tunnel between the proxies of two releases. Release 0.8.0 has a fixed window, and must accept the
+// larger credit that this build (`this`) grants. `startHop` adds latency between the two nodes.
 import { randomBytes } from 'node:crypto'
 import { connect as connectTcp } from 'node:net'
 import t from 'tap'

@@ -1,4 +1,8 @@
-/** A node without tasks that only passes clients on, with `--keep-tasks`. */
+/**
+ * Tests that with `--keep-tasks` a node's proxy process keeps serving while its peer is killed, restarted or upgraded. The node
+ * (the "door") runs no tasks, and only forwards clients to tasks on the manager. `install` writes a fresh copy of skein, as an
+ * upgrade does.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, renameSync, rmSync } from 'node:fs'

@@ -1,3 +1,8 @@
+/**
+ * Tests published TCP and UDP ports, like Swarm's routing mesh, on real peers that each have their own loopback address. By
+ * default, `deploy` runs a task that sends its id and then echoes. `requestTcp` returns that id, `greet` also keeps the
+ * connection open, and `exchange` sends data on it and returns the echo.
+ */
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -51,7 +56,7 @@ t.teardown(async () => {
   for (const peer of [...workers, a]) await peer.stop({ timeoutMs: 0 })
 })
 
-t.test('a port with neither number gives the task a PORT, and starts no proxy on other nodes', async (t) => {
+t.test('a port without a target or published number gives the task a PORT, and starts no proxy on other nodes', async (t) => {
   await deploy(a, { name: 'inner', ports: [{}] })
   const endpoint = await eventually('it has an endpoint', () => a.endpoints.list({ service: 'inner' })[0])
   t.equal(await responds('127.0.0.1', endpoint.ports[0] as number), endpoint.task)
@@ -214,7 +219,7 @@ t.test('an update moves a port from host mode to ingress and back', async (t) =>
   }
 })
 
-t.test('a port of a foreign process rejects the task, which names port and node', async (t) => {
+t.test('a task is rejected if another process holds its port, and the reason names the port and node', async (t) => {
   const port = await freePort()
   const foreign = createServer().listen(port, hostB)
   await once(foreign, 'listening')
@@ -251,7 +256,7 @@ t.test('peers on one machine share a port, and a stopping peer lets its connecti
     ['running'],
   )
   const stopped = first.stop()
-  // A silent connection would not be waited for.
+  // Keep the connection active, because a stopping peer does not wait for an idle one.
   const busy = setInterval(() => socket.write('.'), 100)
   t.teardown(() => clearInterval(busy))
   await eventually(
@@ -277,7 +282,8 @@ t.test('tasks on a peer that only dials out are reached', async (t) => {
 t.test('traffic between nodes is encrypted unless both trust the network', async (t) => {
   const published = await freePort()
   const seen: Buffer[] = []
-  // A node whose address once answered too late opens the tunnels itself. So both ends are tapped, in both directions.
+  // Either node may open the tunnel, because a node that once responded too slowly dials out instead. So record both ends, in
+  // both directions.
   const addTapped = async (name: string, host: string, trustedNetwork: boolean) => {
     const [inner, outer] = [await freePort(), await freePort()]
     const relay = createServer((from) => {
@@ -300,7 +306,7 @@ t.test('traffic between nodes is encrypted unless both trust the network', async
   t.ok(Buffer.concat(seen).includes('hello'), 'plain if both do')
 })
 
-t.test('a worker whose address does not answer opens the tunnels, and `why` names two that cannot meet', async (t) => {
+t.test('an unreachable worker opens the tunnels itself, and `why` names two nodes that cannot reach each other', async (t) => {
   const published = await freePort()
   const manager = await createPeer({ listen: `${hostA}:0`, logger: silentLogger })
   t.teardown(() => manager.stop())
@@ -318,7 +324,7 @@ t.test('a worker whose address does not answer opens the tunnels, and `why` name
   t.match(broken.text, /^no connection passes from aside to hidden/)
 })
 
-t.test('workers go on with their last routes while the managers are away', async (t) => {
+t.test('workers keep forwarding with their last known routes while the managers are down', async (t) => {
   const published = await freePort()
   const manager = await createPeer({ listen: `${hostA}:0`, logger: silentLogger })
   t.teardown(() => manager.stop())

@@ -1,3 +1,8 @@
+/**
+ * Tests the options of HTTP routes on the real proxies of two nodes, `near` and `far`: authentication, address lists, rate
+ * limits, CORS, headers, compression and sticky sessions. A response's `seen` is the request as the task received it, with the
+ * task's id.
+ */
 import { once } from 'node:events'
 import { connect as connectHttp2 } from 'node:http2'
 import { createServer as createSecureServer } from 'node:https'
@@ -140,7 +145,7 @@ t.test('a route that prefers local tasks uses only those of the node that is ask
   }
 })
 
-t.test('a host with HTTP/2 turned off agrees on HTTP/1.1, and is not served on the connection of another', async (t) => {
+t.test('a host with HTTP/2 turned off negotiates HTTP/1.1, and is not served on an HTTP/2 connection of another host', async (t) => {
   const tls = (servername: string) => ({ host: far, port: httpsPort, servername, ca: pem, ALPNProtocols: ['h2', 'http/1.1'] })
   for (const [host, protocol] of Object.entries({ 'old.test': 'http/1.1', 'two.test': 'h2' })) {
     const socket = connectTls(tls(host))
@@ -183,7 +188,7 @@ t.test('socket.io works on three replicas with the defaults of its server and it
   }
 })
 
-t.test('a rate limit comes before the password, covers other spellings, and keeps its counts through updates', async (t) => {
+t.test('a rate limit applies before authentication, covers other spellings of the path, and keeps its counts through updates', async (t) => {
   const [host, origin] = ['rate.test', 'http://app.test']
   const login = (requests: number): Route => ({
     host,
@@ -238,7 +243,7 @@ t.test('basic auth takes bcrypt, apr1 and SHA-1, and tells the task only the che
   t.equal((await request('basic.test', '/', { origin: 'http://other.test' })).headers['access-control-allow-origin'], undefined)
 })
 
-t.test('no other spelling of a guarded path reaches the task by an open route', async (t) => {
+t.test('no other spelling of a protected path reaches the task through an unprotected route', async (t) => {
   const spellings = [
     '/admin',
     '/ADMIN/x',
@@ -258,14 +263,14 @@ t.test('no other spelling of a guarded path reaches the task by an open route', 
   t.equal((await request('site.test', '/', { 'x-original-url': '/admin' })).seen.headers['x-original-url'], undefined)
 })
 
-t.test('address lists judge the connection, not what the client claims', async (t) => {
+t.test('allow and deny lists use the address of the connection, not X-Forwarded-For', async (t) => {
   const from = async (localAddress: string) =>
     (await request('lists.test', '/', { 'x-forwarded-for': '127.0.30.1' }, { localAddress })).status
   t.same([await from('127.0.30.1'), await from('127.0.30.9'), await from('127.0.31.1')], [200, 403, 403])
   t.same([await upgrade('lists.test'), await upgrade('lists.test', { localAddress: '127.0.30.1' })], [403, 101])
 })
 
-t.test('forward auth passes on its refusal or its user, and fails closed', async (t) => {
+t.test('forward auth relays a denial to the client and the user to the task, and fails closed', async (t) => {
   const claims = { 'x-user': 'root', 'x-groups': 'admins', 'x-forwarded-uri': '/public', 'x-original-url': '/public' }
   const rejected = await get(far, url('sso.test', '/a?b'), { method: 'POST', headers: claims }, 'body')
   t.match(rejected, { status: 302, body: 'log in', headers: { location: '/login' } })
@@ -292,7 +297,7 @@ t.test('a host is redirected, headers are replaced, and a slow task gives 504', 
   t.equal((await request('slow.test', '/slow')).status, 504)
 })
 
-t.test('compression spares ranges and event streams, and holds no piece back', async (t) => {
+t.test('compression skips ranges and event streams, and does not buffer streamed chunks', async (t) => {
   const open = (path: string, headers: Record<string, string>) => {
     const { request, response } = begin(far, url('small.test', path), { headers })
     t.teardown(() => request.destroy())
@@ -341,7 +346,7 @@ t.test('options act on HTTP/2 alike, and gRPC is not compressed', async (t) => {
   t.same([headers[':status'], headers['content-encoding'], headers['set-cookie']], [200, undefined, undefined])
 })
 
-t.test('a secret of users is checked, kept while in use, and rotated without a new task', async (t) => {
+t.test('a basic auth secret is validated, cannot be removed while in use, and is rotated without replacing tasks', async (t) => {
   const name = (secret: string) =>
     a.services.update('web', (spec) => ({
       ...spec,
@@ -377,7 +382,7 @@ t.test("a stack's plan and deploy make the secret for the users in a label", asy
   await t.resolves(eventually('the guard answers', async () => (await request('label.test')).status === 401))
 })
 
-t.test('a namespace asks only its own services, and its viewers see no hash or token', async (t) => {
+t.test('forward auth in a namespace can use only its own services, and viewers see no hashes or tokens', async (t) => {
   await a.namespaces.create({ name: 'shop', allow: ['process'], hosts: ['shop.test'] })
   const shop = a.namespace('shop')
   const labels = { 'traefik.http.middlewares.m.basicAuth.users': 'hush' }

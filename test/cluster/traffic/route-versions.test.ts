@@ -1,4 +1,6 @@
-// Two versions behind one route of a real proxy.
+// Tests two versions of a service behind one route during a canary. Each version gets its own route settings, and a file under
+// `assets` is served by whichever version has it. Also tests `why`, which diagnoses a URL. The imported `a` is a manager, and
+// `far` is the address of a worker's proxy.
 import t from 'tap'
 import type { Route, ServiceSpec } from '../../../lib/index.js'
 import { eventually } from '../../support/engine.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests `CallQueue`, which limits a client's concurrent calls to the cluster and queues the rest. The limit starts at 128 and
+ * adapts to latency. Lease renewals bypass the queue. The harness only provides a manual clock.
+ */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
@@ -6,7 +10,7 @@ import type { CallHead } from '../../../lib/protocol/contract/call.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 import { openHarness } from '../../protocol/store/harness.js'
 
-t.test('a waiting call keeps its bytes and its deadline, and one that is refused or aborted is never sent', async (t) => {
+t.test('a queued call keeps its original bytes and its deadline, and a rejected or aborted one is never sent', async (t) => {
   const { clock } = await openHarness({ seed: 1 })
   const [responded, sent] = [deferred(), [] as string[]]
   const call = async (_: string, { key, value }: { key?: string; value?: Uint8Array }, { deadlineMs }: CallHead) => {

@@ -1,3 +1,7 @@
+/**
+ * Tests the client's validation of arguments and options, before any call is sent. `clusterOver` builds the public API over a
+ * fake RPC caller.
+ */
 import t from 'tap'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { CallHead } from '../../../lib/protocol/contract/call.js'
@@ -56,7 +60,7 @@ t.test('every call refuses unknown options by name before sending, and accepts t
   const cluster = clusterOver(caller, new ManualClock())
   const { services, tasks, nodes, secrets, configs, networks, kv } = cluster
   const first = async (items: () => AsyncIterable<unknown>): Promise<unknown> => await items()[Symbol.asyncIterator]().next()
-  // A program in JavaScript, or with options made elsewhere, gets past the types.
+  // JavaScript callers, and options objects built elsewhere, escape the type checks.
   const calls: Readonly<Record<string, (o: object) => Promise<unknown>>> = {
     'services.create': (o) => services.create(spec, o),
     'services.get': (o) => services.get('web', o),

@@ -1,3 +1,8 @@
+/**
+ * Tests how a client waits for a service to converge, which means that all its replicas run the current spec, and the errors when
+ * it does not. A fake RPC caller supplies the service and its tasks. A task is `away` if its node is down, and a response is
+ * `stale` if its manager has no quorum.
+ */
 import t from 'tap'
 import type { Clock } from '../../../lib/base/clock.js'
 import { progressOf } from '../../../lib/control/client/follow/converge.js'
@@ -47,7 +52,7 @@ t.test('a replica on a down node does not count as running', async (t) => {
   }
 })
 
-t.test('a task that starts between two readings has not passed its port check', async (t) => {
+t.test('a task that starts between reading the service and listing its tasks has not yet passed its port check', async (t) => {
   const task = { name: 'web.1', slot: 1, why: '', specVersion: 1, current: true, observed: 'running', desired: 'running' }
   for (const running of [0, 1]) {
     const service = { id: 's', name: 'web', spec: { routes: [{ host: 'web.test' }] }, desired: 1, specVersion: 1, running }
@@ -61,7 +66,7 @@ t.test('a task that starts between two readings has not passed its port check', 
   }
 })
 
-t.test('a stale answer does not count as convergence', async (t) => {
+t.test('a stale response does not count as convergence', async (t) => {
   const task = {
     name: 'web.1',
     slot: 1,

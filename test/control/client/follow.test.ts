@@ -1,3 +1,9 @@
+/**
+ * Tests `followGoals`, with which a client waits until a service has converged or is removed, or a node is drained.
+ *
+ * `FakeTables` stands in for the manager. Its `pass(ms)` signals a change and advances a manual clock, and `listsForMs` is how
+ * long listing the tasks takes. `taskOf(service, slot)` makes a running task on the node w1.
+ */
 import t from 'tap'
 import { followGoals } from '../../../lib/control/client/follow/follow.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
@@ -43,7 +49,7 @@ t.test('several services are followed over one watch, and a failure hides none o
   t.equal(tables.clock.pending, 0)
 })
 
-t.test('a service counts as converged once its tasks have run for as long as a rolling update watches them', async (t) => {
+t.test('a service counts as converged once its tasks have run for the monitor period of a rolling update', async (t) => {
   for (const knowsPages of [true, false]) {
     const tables = new FakeTables()
     tables.knowsPages = knowsPages
@@ -113,7 +119,7 @@ t.test('without a timeout, follow waits until a minute passes without progress',
   t.match(all.at(-1), { error: { message: /^web: 2 of 3 tasks are running and up to date after 160000 ms/ } })
 })
 
-t.test('an aborted caller is answered at once, and leaves no watch and no timer', async (t) => {
+t.test('an aborted wait rejects at once, and leaves no watch and no timer', async (t) => {
   const tables = new FakeTables()
   tables.services = [serviceOf('web')]
   const stop = new AbortController()
@@ -137,7 +143,7 @@ t.test('the pause after a slow poll does not delay the timeout', async (t) => {
   t.ok(tables.clock.now() - beganMs <= 10_000, `after ${tables.clock.now() - beganMs} ms`)
 })
 
-t.test('a pull extends the wait only while it advances', async (t) => {
+t.test('an image pull extends the wait only while it makes progress', async (t) => {
   const tables = new FakeTables()
   tables.services = [serviceOf('web')]
   const { messages } = following(tables, [converged('web')])

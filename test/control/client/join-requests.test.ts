@@ -1,3 +1,7 @@
+/**
+ * Tests how a joining node retries (`joinCluster`), against fake links on a manual clock. Most cases ask for a name that an
+ * ephemeral node (one without a data directory) still has. In the results, `left` counts the timers that are still pending.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { makeId } from '../../../lib/base/ids.js'
@@ -16,7 +20,12 @@ const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 const { certificate } = authority.credentials('worker', 'worker000001').state.own as OwnCertificate
 const taken = { certificate, trust: authority.trust, version: 1, name: 'w1', role: 'worker', managers: [] }
 
-/** Joins as w1 against a scripted manager whose answer depends on the elapsed time. @returns the outcome and its time */
+/**
+ * Joins as w1 against a scripted manager.
+ * @param respond The situation at a given time: the node that has the name is `alive` or `silent` (unresponsive), the name is
+ * `free`, or the address belongs to another cluster (`other`).
+ * @returns the outcome and its time
+ */
 async function joining(respond: (nowMs: number) => keyof typeof heldName | 'free' | 'other', addresses = ['a:1']) {
   const clock = new ManualClock({ wallStartMs: Date.now() })
   let requests = 0
@@ -43,7 +52,10 @@ async function joining(respond: (nowMs: number) => keyof typeof heldName | 'free
   return { ...(await joinBy(dial, addresses, clock)), dials }
 }
 
-/** @returns the outcome and its time */
+/**
+ * Runs `joinCluster` with this dial function, and advances the clock until it settles.
+ * @returns the outcome and its time
+ */
 async function joinBy(dial: (address: string) => Promise<unknown>, addresses: readonly string[], clock: ManualClock) {
   const random = seededRandom(1)
   const blank = { address: '', availability: 'active', labels: {}, role: 'worker', secret: '' } as const
@@ -72,7 +84,7 @@ async function joinBy(dial: (address: string) => Promise<unknown>, addresses: re
   return { end, atMs: clock.now(), left: clock.pending }
 }
 
-t.test('a joining node waits briefly for a live ephemeral node’s name, and longer if that node is silent', async (t) => {
+t.test('a joining node waits briefly for a live ephemeral node’s name, and longer if that node is unresponsive', async (t) => {
   t.match(await joining((nowMs) => (nowMs < 1_000 ? 'alive' : 'free')), { end: 'taken in', left: 0 })
   t.match(await joining((nowMs) => (nowMs < 33_000 ? 'silent' : 'free')), { end: 'taken in', left: 0 })
   const byFollower = await joining((nowMs) => (nowMs < 33_000 ? 'silent' : 'free'), ['follower:1', 'leader:1'])

@@ -1,3 +1,8 @@
+/**
+ * Tests how `LinkCaller`, which sends control API calls to a manager, retries them and reports unknown outcomes. The links
+ * (connections to managers) are fakes. So is `choice`: its `link` returns the current manager's link, and `better` tries to
+ * switch to a manager that knows a leader.
+ */
 import t from 'tap'
 import { type ErrorCode, type ErrorDetail, SkeinError } from '../../../lib/base/errors.js'
 import { LinkCaller } from '../../../lib/control/client/connection/link-caller.js'
@@ -5,7 +10,10 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { Link } from '../../../lib/overlay/transport/index.js'
 import type { CallHead } from '../../../lib/protocol/contract/call.js'
 
-/** Every wait completes at once and advances the fake clock by its duration. */
+/**
+ * A caller whose nth attempt gets the nth of `responses`. Every wait completes at once and advances the fake clock by its
+ * duration.
+ */
 function callerWith(
   responses: readonly (() => unknown)[],
   stopping = new AbortController().signal,
@@ -55,7 +63,7 @@ t.test('a write is retried with the same request id after its link breaks', asyn
   )
 })
 
-t.test('the outcome stays unknown if the first answer is lost and the retry is refused', async (t) => {
+t.test('the outcome stays unknown if the first response is lost and the retry is refused', async (t) => {
   const { caller } = callerWith([lost, noQuorum])
   await t.rejects(caller.call('kv.put', put, head), {
     code: 'ERR_SKEIN_OUTCOME_UNKNOWN',
@@ -80,7 +88,7 @@ t.test('the refusal of a first attempt or of a read is passed on unchanged', asy
   })
 })
 
-t.test('a committed outcome also settles the attempt whose answer was lost', async (t) => {
+t.test('a committed outcome also settles the attempt whose response was lost', async (t) => {
   const conflict = fail('ERR_SKEIN_VERSION_CONFLICT', { expected: 1, current: 2 })
   await t.rejects(callerWith([lost, conflict]).caller.call('kv.put', put, head), { code: 'ERR_SKEIN_VERSION_CONFLICT' })
 })
@@ -153,7 +161,7 @@ t.test('if no manager knows a leader, the call fails long before its deadline', 
   t.equal(timersLeft, 0)
 })
 
-t.test('a watch outlasts any time without managers', async (t) => {
+t.test('a watch keeps reconnecting for as long as no manager is reachable', async (t) => {
   const mark = { type: 'mark', version: 1 }
   const { caller, calls } = callerWith([...Array.from({ length: 100 }, () => lost), () => ({ done: false, value: mark })])
   t.same(await caller.stream('watch', {}, undefined).next(), { done: false, value: mark })

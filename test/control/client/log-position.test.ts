@@ -1,3 +1,7 @@
+/**
+ * Tests `LogPosition`, which lets a client resume following logs on another manager after its connection breaks. It requests an
+ * overlapping time range and drops the lines that were already delivered.
+ */
 import t from 'tap'
 import { LogPosition } from '../../../lib/model/tasks/log-position.js'
 import type { LogRequest } from '../../../lib/protocol/contract/insight/logs.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests `ManagerSelector`, which chooses the manager that receives a process's calls. `better(link)` looks for another manager if
+ * the one on that link knows no leader, and returns whether the caller should switch.
+ */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { ManagerSelector } from '../../../lib/control/client/connection/manager-selector.js'
@@ -5,7 +9,11 @@ import type { Link } from '../../../lib/overlay/transport/index.js'
 
 type StatusResponse = { readonly leader: string | undefined; readonly reachable?: number } | 'nothing'
 
-/** Fake managers whose addresses equal their names. The first manager is the initial choice. */
+/**
+ * A selector over fake managers whose addresses equal their names. The first manager is the initial choice.
+ * @param responses Each manager's status, or `nothing` if it does not respond.
+ * @param faster The manager that a search for lower latency finds.
+ */
 function choiceOf(responses: Record<string, StatusResponse>, faster = '') {
   const dials: string[] = []
   const closed: string[] = []
@@ -71,7 +79,7 @@ t.test('if no manager knows a leader, the choice stays and no link leaks', async
   t.same(closed.sort(), ['m2', 'm3'])
 })
 
-t.test('a link that was chosen before is used again: streams may run over it', async (t) => {
+t.test('a previously chosen link stays open and is reused, because streams may still run over it', async (t) => {
   const { choice, first, responses, chosen, dials, closed } = choiceOf({
     m1: { leader: undefined },
     m2: { leader: 'm2' },
@@ -100,7 +108,7 @@ t.test('a process that has stopped its links finds no better manager', async (t)
   t.equal(await choice.better(link), false)
 })
 
-t.test('after a move for speed, calls under way stay on the detour until its manager fails', async (t) => {
+t.test('after a switch to a faster manager, calls in progress stay with the previous one until it fails', async (t) => {
   const { choice, first, responses, chosen } = choiceOf({ m1: { leader: 'm2' }, m2: { leader: 'm2' } }, 'm2')
   const reasons: string[] = []
   choice.onMove(({ reason }) => reasons.push(reason))

@@ -1,3 +1,4 @@
+/** Tests the client's warnings and errors for mistaken options, such as a number in place of the options object. */
 import t from 'tap'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { transactionBytesMax } from '../../../lib/model/apps/kv.js'
@@ -7,6 +8,7 @@ import { clusterOver } from '../../support/cluster-over.js'
 const code = 'ERR_SKEIN_INVALID_OPTION'
 const spec = { name: 'web', task: { command: ['run'] } }
 
+/** A client over a fake manager. It records the RPC methods that it sends and the warnings that it logs. */
 function open() {
   const [sent, warnings]: [string[], string[]] = [[], []]
   const caller = {
@@ -46,7 +48,7 @@ t.test('a call proceeds with a number as its options, and warns once', async (t)
   t.same(sent.slice(0, 4), ['kv.put', 'kv.put', 'kv.delete', 'kv.delete'])
 })
 
-t.test('the index that map passes causes no warning', async (t) => {
+t.test('the index that Array.map passes as a second argument causes no warning', async (t) => {
   const { kv, nodes, services, warnings } = open()
   for (const call of [kv.delete, nodes.drain, services.logs, services.get])
     await Promise.all(['a', 'b'].map(call as (name: string) => Promise<unknown>))
@@ -73,7 +75,7 @@ t.test('a truthy wait that is not true causes a warning in every call that can w
   }
 })
 
-t.test('an error names the public call and its own option, not the method that carries it', async (t) => {
+t.test('an error names the public call and its own option, not the underlying RPC method', async (t) => {
   const { kv, services, sent } = open()
   const rejection = (call: string, option: string) => ({ code, message: new RegExp(`^${call}: ${option}: `), detail: { option } })
   for (const ttlMs of [0, -1, -0.5, '5', null, Number.POSITIVE_INFINITY])

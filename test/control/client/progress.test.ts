@@ -1,3 +1,7 @@
+/**
+ * Tests how a waiting client computes progress from a list of tasks. The trial period is how long a new task must run before it
+ * counts as successful. `taskOf(service, slot)` makes a running task; a slot is one replica.
+ */
 import t from 'tap'
 import { progressOfEnds, progressOfService, trialLeftMs, trialMs } from '../../../lib/control/client/follow/progress.js'
 import { trialMs as updaterTrialMs } from '../../../lib/control/orchestrator/update.js'
@@ -9,6 +13,10 @@ t.test('the trial period equals that of a rolling update', (t) => {
   t.end()
 })
 
+/**
+ * `is` is the expected summary: `reached` or `open` (not yet reached), followed by the tasks that are still stopping (`ends`),
+ * are on an offline node (`away`) or have used up their restart attempts (`gave up`).
+ */
 const cases: readonly {
   readonly name: string
   readonly desired: number

@@ -1,3 +1,4 @@
+/** Tests `PutBatcher`, which combines a client's concurrent `kv.put` calls into one `kv.puts` call. */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
@@ -17,7 +18,10 @@ import { Store } from '../../../lib/protocol/store/index.js'
 
 const busy = new SkeinError('ERR_SKEIN_BUSY', 'too many proposals', { limit: 'proposals' })
 
-/** A manager's handlers behind a gatherer. `faults` fails proposals by request id, and calls by method. */
+/**
+ * A KV client that calls a manager's real handlers through a batcher. `faults` fails proposals by request id, and calls by
+ * method.
+ */
 async function manager(faults: Record<string, Error> = {}) {
   const [clock, sent] = [new ManualClock(), [] as string[]]
   const store: Store = await Store.open({
@@ -40,14 +44,14 @@ async function manager(faults: Record<string, Error> = {}) {
     new OptionWarnings(silentLogger),
     undefined,
   )
-  // The first puts that come together make the gatherer ask whether the manager knows the method.
+  // The first concurrent puts make the batcher check whether the manager supports `kv.puts`.
   await Promise.allSettled([kv.put('', ''), kv.put('', '')])
   sent.length = 0
   const putAll = (...keys: string[]) => Promise.allSettled(keys.map((key) => kv.put(key, key, { requestId: `id ${key}` })))
   return { kv, putAll, sent, clock, store }
 }
 
-t.test('puts of one moment share a call, and each has its own version or refusal', async (t) => {
+t.test('concurrent puts share a call, and each gets its own version or error', async (t) => {
   const { putAll, sent } = await manager()
   const rejected = { reason: { code: 'ERR_SKEIN_INVALID_OPTION', message: /^key: expected at least one/ } }
   t.match(await putAll('a', 'b', '', 'c'), [{ value: 3 }, { value: 4 }, rejected, { value: 6 }])
@@ -64,7 +68,7 @@ t.test('calls keep their order, and a reused buffer keeps each value', async (t)
   t.same(found, ['a1', 'b2', 'd4', 'e6'])
 })
 
-t.test('a put that is large, conditional, abortable or in a hurry travels alone', async (t) => {
+t.test('a put is sent alone if it is large, conditional or abortable, or has a different timeout', async (t) => {
   const { signal } = new AbortController()
   for (const [value, o] of [['v'.repeat(2_000)], ['v', { ifVersion: 'absent' }], ['v', { signal }]] as const) {
     const { kv, sent } = await manager()
@@ -76,7 +80,7 @@ t.test('a put that is large, conditional, abortable or in a hurry travels alone'
   t.same(sent, ['kv.put', 'kv.put', 'kv.put'])
 })
 
-t.test('any number of puts is cut into calls that a manager accepts', async (t) => {
+t.test('any number of puts is split into batches that a manager accepts', async (t) => {
   const { kv, sent } = await manager()
   const versions = await Promise.all(Array.from({ length: 1_000 }, (_, at) => kv.put(`k${at}`, 'v')))
   t.ok(versions.every((version, at) => version === at + 3))
@@ -86,7 +90,7 @@ t.test('any number of puts is cut into calls that a manager accepts', async (t) 
   t.equal(sent.filter((method) => method === 'kv.puts').length, 4, 'the rest counts against the limit on calls')
 })
 
-t.test('a call that was written in part is never reported as refused', async (t) => {
+t.test('a partly written batch is never reported as refused', async (t) => {
   const partly = await (await manager({ 'id c': busy })).putAll('a', 'b', 'c')
   const unknown = (requestId: string) => ({ reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', detail: { requestId } } })
   t.match(partly, [unknown('id a'), unknown('id b'), unknown('id c')])
@@ -110,20 +114,20 @@ t.test('a manager of an earlier release gets each put alone and in order, and is
   t.same(sent, ['kv.puts'])
 })
 
-t.test('when such a manager takes over, the puts are sent alone, and a refusal leaves their outcome open', async (t) => {
+t.test('when a manager without kv.puts takes over, puts are resent singly, and a refusal leaves the outcome unknown', async (t) => {
   const faults: Record<string, Error> = { 'id c': busy }
   const { putAll } = await manager(faults)
   faults['kv.puts'] = old
   t.match(await putAll('a', 'b', 'c'), [{ value: 3 }, { value: 4 }, { reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN' } }])
 })
 
-t.test('a malformed group is refused', async (t) => {
+t.test('a malformed batch is refused', async (t) => {
   const value = Uint8Array.of(1)
   for (const put of [['', 'k', value], ['r', '\ud800', value], ['r', 'k', 'text'], ['r', 'k'], null])
     t.throws(() => readParams('kv.puts', { puts: [put] }), { code: 'ERR_SKEIN_INVALID_OPTION' })
 })
 
-t.test('while a put awaits its answer, the puts of separate callbacks share a call', async (t) => {
+t.test('while a put awaits its response, the puts of separate callbacks share a call', async (t) => {
   const [sent, responded] = [[] as string[], deferred()]
   const call = async (method: string, { puts }: { puts?: unknown[] }) => {
     sent.push(`${method} ${puts?.length ?? 1}`)

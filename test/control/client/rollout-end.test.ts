@@ -1,3 +1,4 @@
+/** Tests which pauses, rollbacks and later deploys interrupt a client that waits for a service to converge. */
 import t from 'tap'
 import { rolloutInterruptionOf } from '../../../lib/control/client/follow/rollout-end.js'
 import type { Rollout } from '../../../lib/protocol/contract/service-state.js'
@@ -5,6 +6,7 @@ import type { Rollout } from '../../../lib/protocol/contract/service-state.js'
 t.test('a wait fails only for a rollout that concerns its caller', async (t) => {
   const back = { specVersion: 3, phase: 'rolled-back', rollback: { from: 2, to: 1, isAutomatic: true } }
   const requested = { ...back, rollback: { ...back.rollback, isAutomatic: false } }
+  // Columns: the case, the service's rollout, the spec version that the caller waits for (if any), and the expected interruption.
   for (const [what, rollout, awaited, setback] of [
     ['its own rollout', { specVersion: 2, phase: 'updating' }, 2, undefined],
     ['a later deploy', { specVersion: 3, phase: 'updating' }, 2, 'superseded'],

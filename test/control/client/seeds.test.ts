@@ -1,3 +1,7 @@
+/**
+ * Tests how a joining node reaches a manager from its seeds, the `host:port` addresses that it was given. `SeedResolver` resolves
+ * their DNS names, and `callManagers` tries the addresses until one accepts the request.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -71,7 +75,10 @@ t.test('a hanging lookup does not hold up the other addresses', async (t) => {
   t.strictSame(requests, ['slow', 'a'], 'one lookup at a time per name')
 })
 
-/** A pool with scripted dial results. */
+/**
+ * Starts a join request through `callManagers`, with scripted dial results and a fast clock. `messages` collects the reasons that
+ * it gives for waiting.
+ */
 function request(
   dial: (address: string) => Promise<Link>,
   addresses: CallManagersOptions['addresses'],
@@ -177,7 +184,7 @@ t.test('two managers that name each other as the leader are not followed for eve
   t.ok(calls < 200, `${calls} calls`)
 })
 
-t.test('an abort ends the wait for unresolved names, for DNS and for an answer', async (t) => {
+t.test('an abort ends the wait for unresolved names, for DNS and for a response', async (t) => {
   const forever = async (): Promise<never> => await new Promise(() => undefined)
   const clock = new ManualClock()
   const waits: readonly [string, CallManagersOptions['addresses'], () => Promise<Link>][] = [

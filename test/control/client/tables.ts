@@ -1,3 +1,4 @@
+/** A fake manager and sample records, for tests of the client code that waits for services and nodes. */
 import { SkeinError } from '../../../lib/base/errors.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
@@ -49,10 +50,11 @@ export class FakeTables implements ControlCaller {
   nodes: Pick<Node, 'id' | 'name' | 'state' | 'availability'>[] = []
   /** The methods called so far, in order. */
   readonly requests: string[] = []
+  /** The number of open watches. */
   watches = 0
   /** How long a list of tasks takes. */
   listsForMs = 0
-  /** Acts like release 0.1.0, which has no paging and cannot filter tasks by a removed service. */
+  /** Set to false to act like release 0.1.0, which has no paging and cannot filter tasks by a removed service. */
   knowsPages = true
   #notify: (() => void) | undefined
 
@@ -96,7 +98,7 @@ export class FakeTables implements ControlCaller {
     }
   }
 
-  /** Lets pending work finish, then advances the clock. */
+  /** Signals a change to the watch, lets pending work finish, then advances the clock. */
   async pass(ms: number): Promise<void> {
     this.#notify?.()
     await settled()

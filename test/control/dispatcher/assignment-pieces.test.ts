@@ -1,3 +1,7 @@
+/**
+ * Tests how the leader splits a large assignment message (the tasks that a worker should run) into pieces, and how the worker
+ * joins them again.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -20,6 +24,7 @@ function messageOf(specBytes: readonly number[], tasks: number, removed: number)
   }
 }
 
+/** Encodes and decodes each item, with a limit of 1 MiB, and joins the pieces into messages. */
 async function joined(items: readonly (AssignmentPiece | Assignments)[]): Promise<Assignments[]> {
   async function* link() {
     for (const item of items) yield decode(encode(item), 2 ** 20) as AssignmentPiece
@@ -40,12 +45,12 @@ t.test('messages of any size arrive whole, over a link that takes 1 MiB at a tim
   await fc.assert(property, { numRuns: 20, seed: 1 })
 })
 
-t.test('a spec travels once, however many tasks have it', async (t) => {
+t.test('a spec is sent once, however many tasks use it', async (t) => {
   const pieces = [...piecesOf(messageOf([100_000], 5_000, 0))]
   t.equal(pieces.flatMap(({ specs }) => specs).length, 1)
 })
 
-t.test('the whole messages of an earlier manager pass, and a message that was cut off is not applied', async (t) => {
+t.test('unsplit messages from an older manager are passed on, and a truncated message is not applied', async (t) => {
   t.same(await joined([messageOf([1], 2, 1)]), [messageOf([1], 2, 1)])
   t.same(await joined([...piecesOf(messageOf([1], 5_000, 0))].slice(0, -1)), [])
 })

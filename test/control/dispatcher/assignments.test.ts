@@ -1,3 +1,10 @@
+/**
+ * Tests `AssignmentFeed`, with which the leader tells one worker which tasks to run: a complete list first, then only changes.
+ * `appliesTo` and `resultsIn` are the sequence numbers before and after a message.
+ *
+ * `openHarness` opens a store that commits at once. Operations refer to tasks by number; a task's id is
+ * `service.slot.generation`.
+ */
 import { deepStrictEqual } from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'

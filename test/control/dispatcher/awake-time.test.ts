@@ -1,3 +1,6 @@
+/**
+ * Tests `AwakeTime`, a clock that leaves out the time during which the process was stalled. `clock.stall` simulates such a pause.
+ */
 import t from 'tap'
 import { AwakeTime } from '../../../lib/control/dispatcher/awake-time.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests `CatalogSource`, with which the leader sends every node the catalog: the services, routes and tasks that proxies and name
+ * lookups use. `openHarness` opens a store that commits at once, and `found` is the operation that bootstraps a cluster.
+ */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -11,6 +15,10 @@ import { description, found, node, openHarness } from '../../protocol/store/harn
 const [id, nodeId] = ['web000000000', 'node00000000']
 const spec = { name: 'web', task: { command: ['work'] }, ports: [{ published: 80 }] }
 
+/**
+ * One service with all its tasks on one node. `table` is a worker's catalog, and `follow()` applies the next update to it and
+ * returns that update.
+ */
 async function cluster(replicas: number, task: object = spec.task) {
   const { store, submit } = await openHarness()
   await submit(found)
@@ -31,7 +39,7 @@ async function cluster(replicas: number, task: object = spec.task) {
   return { store, submit, tasks, table, follow }
 }
 
-t.test('a worker that reads at any pace ends with the ready tasks of the tables', async (t) => {
+t.test('a worker that reads updates at any pace ends up with the same ready tasks as the store', async (t) => {
   let readyCount = 0
   for (let seed = 1; seed <= 10; seed++) {
     const random = seededRandom(seed)
@@ -81,7 +89,7 @@ t.test("a hostname resolves on every node, unless it is another service's name",
   }
 })
 
-t.test('a container stays listed as away while the cluster waits for its peer', async (t) => {
+t.test('a container stays listed as away while the cluster waits for its node’s skein process to return', async (t) => {
   for (const [task, message, isListed] of [
     [{ image: 'web' }, 'stopped; its containers keep running', true],
     [{ image: 'web' }, 'its process died', true],
@@ -101,7 +109,7 @@ t.test('a container stays listed as away while the cluster waits for its peer', 
   }
 })
 
-t.test('a worker far behind gets the whole table, and then only what changes', async (t) => {
+t.test('a worker that is far behind gets the whole catalog, and then only changes', async (t) => {
   const { submit, tasks, table, follow } = await cluster(9_000)
   t.equal(follow()?.isComplete, true)
   t.equal(table.tasksOf(id).length, 9_000)
@@ -112,7 +120,7 @@ t.test('a worker far behind gets the whole table, and then only what changes', a
   )
 })
 
-t.test('a path keeps its guard while a task of the guarded version is meant to run', async (t) => {
+t.test('a path keeps its access rule while a task of the version that had the rule should still run', async (t) => {
   const { submit, tasks, table, follow } = await cluster(1)
   const [site, admin] = [{ host: 'shop.test' }, { host: 'shop.test', path: '/admin', allow: ['10.0.0.0/8'] }]
   const guardedAfter = async (op: Op) => {
@@ -136,7 +144,7 @@ t.test('a path keeps its guard while a task of the guarded version is meant to r
   t.same(await guardedAfter({ op: 'tasks.desire', tasks, desired: 'shutdown' }), [])
 })
 
-t.test('a container is the last resort while its engine is down, but not while its disk is full', async (t) => {
+t.test('a container gets traffic only as a last resort while its engine is down, but not while its disk is full', async (t) => {
   const { submit, follow, table, tasks } = await cluster(1, { image: 'web' })
   await submit({ op: 'tasks.observe', updates: tasks.map((task) => ({ task, state: 'running', message: '' })) })
   for (const [docker, isFailing] of [

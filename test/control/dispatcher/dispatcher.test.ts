@@ -1,3 +1,10 @@
+/**
+ * Tests the leader's `Dispatcher`, with which workers register (`open`), send heartbeats (`beat`), report task states and stream
+ * their assignments. `start` and `stop` are the gain and loss of leadership.
+ *
+ * A node that misses heartbeats is `degraded` (it gets no new tasks), and `down` after the pause tolerance of 30 s. "The brake"
+ * delays that when many nodes stop responding together.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -22,6 +29,14 @@ const b = 'node00000002'
 const hello: SessionHello = { description, address: 'h:9', reports: [] }
 const never = new AbortController().signal
 
+/**
+ * A dispatcher over a store that commits at once, with the workers `a` and `b` and three unassigned tasks. `fail(error)` makes
+ * its writes fail.
+ * @param membership What the SWIM failure detector reports.
+ * @param rows The task states that workers publish by gossip.
+ * @param found The result of every attempt to connect to a node.
+ * @param confirm Checks that a quorum still follows this leader.
+ */
 async function setUp(
   membership?: MembershipView,
   rows?: GossipTableView<TaskStatusRow>,
@@ -170,7 +185,7 @@ t.test(
   },
 )
 
-t.test('a worker that stays silent is down after the pause tolerance, and registers again', async (t) => {
+t.test('a worker that sends no heartbeats is down after the pause tolerance, and must register again', async (t) => {
   const { dispatcher, open, report, states, pass, clock } = await setUp()
   dispatcher.start()
   const other = await open(b, hello)
@@ -188,7 +203,7 @@ t.test('a worker that stays silent is down after the pause tolerance, and regist
   t.equal(clock.pending, 0)
 })
 
-t.test('a new leader keeps nodes that membership reports alive, and marks down nodes that two members accuse', async (t) => {
+t.test('a new leader keeps nodes that membership reports alive, and marks down those that several members report as failed', async (t) => {
   const members = new Map<string, MemberLiveness>([
     [a, { state: 'alive', accusers: 0, isRefused: false, sinceMs: 0, heardMs: 0 }],
     [b, { state: 'failed', accusers: 3, isRefused: false, sinceMs: 0, heardMs: -5_000 }],
@@ -299,7 +314,7 @@ t.test('an unknown or removed node gets no session', async (t) => {
   await dispatcher.stop()
 })
 
-t.test('a node that joins later is expected like the others', async (t) => {
+t.test('the leader also tracks the liveness of a node that joins during its term', async (t) => {
   const { dispatcher, submit, pass, view } = await setUp()
   dispatcher.start()
   await pass(2000)
@@ -354,7 +369,7 @@ t.test('a worker receives assignments as they are made, and a second stream ends
   await dispatcher.stop()
 })
 
-t.test('a stream ends with its session, its signal or the leadership, each in its own way', async (t) => {
+t.test('an assignment stream fails when its session or the leadership is lost, and ends cleanly on abort', async (t) => {
   const { dispatcher, open } = await setUp()
   dispatcher.start()
   const first = await open(a, hello)
@@ -381,7 +396,7 @@ t.test('a stream ends with its session, its signal or the leadership, each in it
   await t.rejects(lost, { code: 'ERR_SKEIN_NOT_LEADER' })
 })
 
-t.test('reports are recorded before they are acknowledged, rise only, and unknown tasks are to be forgotten', async (t) => {
+t.test('reports are acknowledged once recorded, states only advance, and the worker is told to forget unknown tasks', async (t) => {
   const { dispatcher, open, report, submit, view, log, pass } = await setUp()
   dispatcher.start()
   const { session } = await open(a, hello)
@@ -430,7 +445,7 @@ t.test('a returning node’s task reports are recorded before the node is marked
   await dispatcher.stop()
 })
 
-t.test('a report that could not be recorded is not acknowledged, and a verdict is tried again', async (t) => {
+t.test('a report that could not be recorded is not acknowledged, and marking a node down is retried', async (t) => {
   const { dispatcher, open, report, submit, fail, pass, states, view } = await setUp()
   dispatcher.start()
   const { session } = await open(a, hello)
@@ -537,7 +552,7 @@ t.test('a node that left is down, but may report its tasks until it registers ag
   await dispatcher.stop()
 })
 
-t.test('an only manager sends an older worker new tasks once it has dropped those with the same ids', async (t) => {
+t.test('a single manager sends an older worker new tasks only once it has dropped earlier tasks with the same ids', async (t) => {
   const { dispatcher, open, report, submit, view } = await setUp()
   const manager = { id: 'node00000003', name: 'm', availability: 'active', labels: {}, address: 'm:1', raftId: 1 } as const
   await submit({ op: 'node.create', role: 'manager', ...manager }, { op: 'tasks.assign', tasks: [1], nodes: [a] })

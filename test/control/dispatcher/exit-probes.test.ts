@@ -1,3 +1,7 @@
+/**
+ * Tests `ExitProbes`. When a node's connection breaks, the leader dials the node's address: a refused connection confirms that
+ * its process has exited. `confirm(node, delayMs)` schedules a probe, and `drop` cancels it.
+ */
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { type DialResult, ExitProbes } from '../../../lib/control/dispatcher/exit-probes.js'
@@ -37,7 +41,7 @@ t.test('a refused dial is reported once and not repeated', async (t) => {
   t.equal(clock.pending, 0)
 })
 
-t.test('an accepted dial is tried three times in all; a silent dial is not repeated', async (t) => {
+t.test('a node that accepts connections is dialled three times in all; an unresponsive one only once', async (t) => {
   const accepting = setUp('accepting')
   accepting.confirmations.confirm('a', 500)
   for (let attempt = 0; attempt < 10; attempt++) await accepting.pass(500)

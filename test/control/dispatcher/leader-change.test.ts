@@ -1,3 +1,8 @@
+/**
+ * Tests that a leader change in a large cluster marks no worker down and changes no task. The new leader rate-limits
+ * registrations, so admitting all workers takes longer than the pause tolerance, after which a node without heartbeats is
+ * normally down.
+ */
 import t, { type Test } from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -9,7 +14,11 @@ import { description, found, node, openHarness, service } from '../../protocol/s
 const workers = 10_000
 const stepMs = 100
 
-/** Simulates 10,000 workers, each running one task, that register with a new leader at the default rate limit. */
+/**
+ * Simulates 10,000 workers, each running one task, that register with a new leader at the default rate limit.
+ * @param membershipAt Makes the SWIM failure detector's view of the nodes, if there is one.
+ * @returns every state that was recorded for any node
+ */
 async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => MembershipView | undefined): Promise<Set<string>> {
   const { store, clock, submit } = await openHarness()
   const ids = Array.from({ length: workers }, (_, at) => `w${String(at).padStart(11, '0')}`)

@@ -1,3 +1,7 @@
+/**
+ * Tests two times that the leader tracks: how long ago a quorum last confirmed its leadership (`LeaderConfirmation`), and how
+ * long ago it last replied to each node (`NodeContacts`).
+ */
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { NodeContacts } from '../../../lib/control/dispatcher/contacts.js'
@@ -9,6 +13,7 @@ async function flush(): Promise<void> {
   for (let tick = 0; tick < 4; tick++) await Promise.resolve()
 }
 
+/** Starts a confirmation round every second. The test settles each round through `rounds`. */
 function begun(clock = new ManualClock()) {
   const rounds: Deferred<void>[] = []
   const confirmation = new LeaderConfirmation({

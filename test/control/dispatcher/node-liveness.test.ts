@@ -1,3 +1,9 @@
+/**
+ * Tests `evaluateNodes`, with which the leader decides whether each node is ready, degraded (no new tasks) or down.
+ *
+ * "Accusers" are the members of the SWIM failure detector that report a node's state. "The brake" holds nodes in `degraded` for a
+ * minute if a third of them stop responding together, because the leader itself may be partitioned.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import {
@@ -16,18 +22,25 @@ const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 
 interface NodeInput {
   readonly state?: NodeState
   readonly message?: string
+  /** `expected` means that the node has not registered with this leader. Default: `registered`. */
   readonly session?: LivenessSignals['session']
+  /** When the node's last heartbeat arrived. Default: now. */
   readonly heardMs?: number
-  /** Default: `heardMs`. */
+  /** `heardMs`, moved forward by any time that the leader was stalled. Default: `heardMs`. */
   readonly silentFromMs?: number
+  /** How the node's connection to the leader ended, at `endedMs`. */
   readonly ended?: Evidence
   readonly endedMs?: number
   /** Whether a dial was refused after the link ended. Default: true. */
   readonly isConfirmed?: boolean
+  /** What the SWIM failure detector reports about the node. */
   readonly member?: Partial<MemberLiveness>
 }
 
-/** Nodes named a, b, c …, all of them checked at `nowMs`. */
+/**
+ * Evaluates nodes named n0000, n0001 and so on at `nowMs`. Missing heartbeats are ignored until `listenUntilMs`, as after a stall
+ * of the leader.
+ */
 function evaluate(nowMs: number, input: readonly NodeInput[], listenUntilMs = 0): NodeDecisions {
   const ids = input.map((_each, at) => `n${String(at).padStart(4, '0')}`)
   return evaluateNodes({
@@ -125,7 +138,7 @@ t.test('two accusers mark a node down after 7.5 s of silence; one accuser does n
   t.equal(one(8_000, { heardMs: 5_500, member: failed }), 'ready', 'the node made contact after the failure report')
 })
 
-t.test('a node that refused two members is down at once, unless its link can still deliver a heartbeat', async (t) => {
+t.test('a node that refused connections from two members is down at once, unless its link can still deliver a heartbeat', async (t) => {
   const refused = { state: 'failed', accusers: 2, isRefused: true, sinceMs: 5_000, heardMs: 2_000 } as const
   t.equal(one(5_000, { heardMs: 2_000, member: refused }), 'down')
   t.equal(one(5_000, { heardMs: 4_800, member: refused, ended: 'reset', endedMs: 4_990 }), 'down', 'its link broke off too')
@@ -185,7 +198,7 @@ t.test('after a stall the leader waits for heartbeats before judging nodes', asy
   t.equal(one(41_000, silent, 41_000), 'down')
 })
 
-t.test('when a third of the nodes fall silent together none of them is down for a minute; then all are', async (t) => {
+t.test('when a third of the nodes stop responding together, none is marked down for a minute; then all are', async (t) => {
   const well = Array.from({ length: 6 }, (): NodeInput => ({}))
   const silent = [{ heardMs: 0 }, { heardMs: 300 }, { heardMs: 600 }]
   const { changes, held } = evaluate(31_000, [...silent, ...well])
@@ -211,7 +224,7 @@ t.test('when a third of the nodes fall silent together none of them is down for 
   )
 })
 
-t.test('the brake counts silent nodes that are not down yet, so it also holds the first to time out', async (t) => {
+t.test('the brake counts unresponsive nodes that are not down yet, so it also holds the first to time out', async (t) => {
   const { changes } = evaluate(30_000, [{ heardMs: 0 }, { heardMs: 20_000 }, { heardMs: 26_000 }, {}, {}, {}])
   t.same(
     changes.map(({ state }) => state),
@@ -219,7 +232,7 @@ t.test('the brake counts silent nodes that are not down yet, so it also holds th
   )
 })
 
-t.test('the brake holds nodes reported as silent, but not nodes whose machines refuse connections', async (t) => {
+t.test('the brake holds nodes reported as unresponsive, but not nodes whose hosts refuse connections', async (t) => {
   const failed: NodeInput = { heardMs: 0, member: { state: 'failed', accusers: 3, sinceMs: 6_000, heardMs: 0 } }
   t.same(
     evaluate(8_000, [failed, failed, failed, {}, {}]).changes.map(({ state }) => state),
@@ -249,7 +262,7 @@ t.test('held nodes stay held while others return, until the hold expires', async
   )
 })
 
-t.test('a silent session counts towards the brake even while membership reports the node alive', async (t) => {
+t.test('missing heartbeats count towards the brake even while membership reports the node alive', async (t) => {
   const presumedAlive: NodeInput = { heardMs: 0, member: { heardMs: 29_000 } }
   const well = Array.from({ length: 4 }, (): NodeInput => ({}))
   const together = evaluate(30_000, [{ heardMs: 0 }, presumedAlive, presumedAlive, ...well])
@@ -258,14 +271,14 @@ t.test('a silent session counts towards the brake even while membership reports 
   t.match(evaluate(30_000, [{ heardMs: 0 }, waiting, waiting, ...well]).changes[0], { node: 'n0000', state: 'down' })
 })
 
-t.test('a single silent worker in a small cluster does not engage the brake', async (t) => {
+t.test('a single unresponsive worker in a small cluster does not engage the brake', async (t) => {
   t.same(
     evaluate(30_000, [{ heardMs: 0 }, {}]).changes.map(({ state }) => state),
     ['down'],
   )
 })
 
-t.test('nodes that are down already count neither as nodes nor as losses', async (t) => {
+t.test('the brake ignores nodes that are already down', async (t) => {
   const old = Array.from({ length: 5 }, (): NodeInput => ({ state: 'down', heardMs: -1_000_000 }))
   t.same(
     evaluate(30_000, [...old, { heardMs: 0 }, {}, {}]).changes.map(({ node, state }) => [node, state]),
@@ -295,7 +308,7 @@ t.test('a failure report from before the term counts once the node has had time 
   }
 })
 
-t.test('a death that was proved during the election counts at once, unless the node was heard since', async (t) => {
+t.test('a crash confirmed during the election counts at once, unless the node has made contact since', async (t) => {
   const member = { state: 'failed', accusers: 2, isRefused: true, sinceMs: 9_900, heardMs: 9_000 } as const
   const input: NodeInput = { state: 'unknown', session: 'expected', heardMs: 10_000, member }
   t.equal(one(10_020, input), 'down')

@@ -1,3 +1,7 @@
+/**
+ * Tests which gossip rows the leader accepts. Workers publish the state of each task as a row, keyed by the task's id
+ * (`service.slot.generation`), and `findInRows` turns rows into updates for the store.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { read } from '../../../lib/base/wire/decode.js'
@@ -10,6 +14,7 @@ import { found, node, openHarness, service } from '../../protocol/store/harness.
 
 const nodes = ['node00000001', 'node00000002', 'node00000003']
 
+/** A store with six tasks: 1 and 2 are on the first node, 3 and 4 on the second, and the rest are unassigned. */
 async function setUp() {
   const harness = await openHarness()
   await harness.submit(found, ...nodes.flatMap((id) => node(id)), ...service('service00001', 'web', 6))
@@ -31,7 +36,7 @@ t.test('a row of an unknown task creates nothing', async (t) => {
   t.equal(view.taskCount(), before)
 })
 
-t.test('a worker cannot store more through a row than a valid report holds', async (t) => {
+t.test('a row’s message is truncated to the same length as that of a task report', async (t) => {
   const { message } = read(readTaskRow, { state: 'running', message: 'x'.repeat(16_000) })
   t.equal(message, 'x'.repeat(300))
 })

@@ -1,3 +1,7 @@
+/**
+ * Tests `PayloadFeed`, with which the leader sends a worker the payloads (secrets or configs) that its tasks need. `next` returns
+ * the pieces that fit in a number of bytes, and `dropped` lists the payloads that the worker no longer needs.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { PayloadFeed } from '../../../lib/control/dispatcher/payload-feed.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests that the leader's assignment messages give each worker only the secrets and configs of its own tasks. `feed.complete`
+ * builds the first message of a stream, and `feed.difference` the next one, if there is anything to send. To "open" a secret is
+ * to decrypt it.
+ */
 import t from 'tap'
 import { AssignmentFeed } from '../../../lib/control/dispatcher/assignments.js'
 import type { AssignedPayload, Assignments } from '../../../lib/protocol/contract/peers/session.js'
@@ -54,7 +59,7 @@ function allOf(
 
 const idsOf = ({ secrets = [] }: Assignments): string[] => secrets.map(({ id }) => id)
 
-t.test('a node is sent the secrets of its own tasks, each once, and no other is even opened', async (t) => {
+t.test('a node is sent the secrets of its own tasks, each once, and no other secret is decrypted', async (t) => {
   const { view, feedOf, opened } = await setUp()
   const feed = feedOf(here)
   const message = feed.complete(view, [])

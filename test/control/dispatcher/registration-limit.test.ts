@@ -1,3 +1,7 @@
+/**
+ * Tests the token bucket that limits how fast workers register with the leader. `tryAdmit(nowMs)` returns undefined if the worker
+ * is admitted, or else the milliseconds until it should retry.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'

@@ -1,6 +1,17 @@
+/**
+ * Tests the leader's watermark for each node (`untilMs`): the time up to which all failures of its tasks are in the store.
+ * Rollouts need it to know that a new task has survived.
+ *
+ * Each heartbeat vouches for the time of the one before it. A gap is a time during which the worker could not observe a task.
+ * `reporting` starts a task report, and returns the function that settles it.
+ */
 import t from 'tap'
 import { ReportWatermarks } from '../../../lib/control/dispatcher/report-watermarks.js'
 
+/**
+ * The node `n`, registered at time 0. `beat(atMs)` records a heartbeat and returns the interval until the next one, normally 900
+ * ms. `reached` collects the watermark whenever the planners are woken.
+ */
 function registered() {
   const reached: number[] = []
   const marks: ReportWatermarks = new ReportWatermarks(0, () => reached.push(marks.untilMs('n')))
@@ -15,13 +26,13 @@ t.test('a requested time is confirmed by two heartbeats right after it', async (
   t.strictSame(reached, [2_002])
 })
 
-t.test('the first heartbeat after a stall confirms nothing of it, and the worker gets a whole period', async (t) => {
+t.test('the first heartbeat after a stall does not vouch for the stall, and the worker gets a full interval', async (t) => {
   const { marks, reached, beat } = registered()
   marks.request('n', 5_000)
   t.strictSame([beat(900), beat(7_000), marks.untilMs('n'), reached], [900, 900, 900, []])
 })
 
-t.test('a heartbeat does not overtake a report, or the report that is queued behind it', async (t) => {
+t.test('the watermark does not advance past a report in flight, or the report that is queued behind it', async (t) => {
   const { marks, beat } = registered()
   beat(0)
   beat(900)

@@ -1,3 +1,8 @@
+/**
+ * Tests which containers nodes must keep in Compose mode, where the next task of a slot (replica) reuses the container, and the
+ * notes that a deploy prints when it cannot. A container's key is derived from its spec, and identifies the tasks that may reuse
+ * it.
+ */
 import t from 'tap'
 import { retentionOf } from '../../../lib/control/dispatcher/retention.js'
 import { newContainerNotes, routedContainerWarnings } from '../../../lib/features/stacks/mode/new-containers.js'
@@ -29,6 +34,7 @@ function retentionWith(service: object, input: readonly object[]) {
 const stopped = { desired: 'shutdown', observed: 'shutdown', exitCode: 0 }
 
 t.test('keys and slots are retained without any task history', async (t) => {
+  // Columns: the case, overrides for the service, overrides for each task, and the expected number of keys and retained slots.
   for (const [name, service, tasks, keyCount, slots] of [
     ['all earlier tasks are reaped', {}, [{ observed: 'pending', node: undefined }], 1, [1]],
     ['no task at all', {}, [], 1, [1]],
@@ -55,7 +61,7 @@ t.test('a slot has moved once a task has run elsewhere', async (t) => {
     t.equal(retentionWith({}, [stopped, { node: 'b', observed }])?.slots[0]?.lastRun?.node, node, observed)
 })
 
-t.test('a discard changes the key, and only an older service replaces a failing container', async (t) => {
+t.test('a discard changes the key, and a failing container is replaced unless keepsFailingContainers is set', async (t) => {
   t.notSame(retentionWith({ discards: 1 }, [{}])?.keys, retentionWith({}, [{}])?.keys)
   t.equal(retentionWith({}, [])?.failuresMax, 3)
   t.equal(retentionWith({ keepsFailingContainers: true }, [])?.failuresMax, undefined)
@@ -69,7 +75,7 @@ t.test('a deploy warns that a routed network prevents reuse, unless the service 
     t.strictSame(routedContainerWarnings([{ ...spec, labels }], ['mesh']), [])
 })
 
-t.test('a deploy says when it replaces a container that Compose would keep', async (t) => {
+t.test('a deploy prints a note when it replaces a container that Compose would keep', async (t) => {
   const noteOn = (was: ServiceSpec, spec: ServiceSpec, o = {}) =>
     newContainerNotes([{ current: { spec: was, running: 1 }, spec }], o)[0]?.text
   const withSecret = (secret: string, order: string) => specOf(1, { secrets: [{ secret, target: 'pw' }] }, { update: { order } })

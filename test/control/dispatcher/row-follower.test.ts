@@ -1,3 +1,7 @@
+/**
+ * Tests that `followRows`, the leader's loop that records the task states which workers publish by gossip, leaks no watch or
+ * timer when recording fails.
+ */
 import t from 'tap'
 import { followRows } from '../../../lib/control/dispatcher/row-follower.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests which service serves an HTTP route, and with which access rules and certificate, during a rollout or while the route
+ * moves to another service (its successor). A route is "pending" while one service declares it but another still serves it; the
+ * operation `routes.switch` completes the move.
+ */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
@@ -17,13 +22,18 @@ const admin = { path: '/admin', basicAuth: staff }
 const idOf = (name: string) => name.padEnd(12, '0').slice(0, 12)
 
 interface Write {
+  /** The image. Changing it requires new tasks. */
   readonly version?: string
+  /** Makes the write part of a handover, and lists the addresses that the service keeps serving until a successor takes over. */
   readonly keeps?: readonly string[] | undefined
   readonly stack?: string
   readonly ports?: readonly string[]
 }
 
-/** A cluster in which `web` runs with these routes. */
+/**
+ * A cluster at this feature level in which `web` runs with these routes. `write` creates or updates a service. `at(path)` returns
+ * how a request would be routed, and `who(...paths)` the service's name and access rules for each path.
+ */
 async function shop(first: readonly Route[], level = 7) {
   const { store, submit } = await openHarness()
   await submit(found)
@@ -54,7 +64,7 @@ async function shop(first: readonly Route[], level = 7) {
   return { store, submit, site, secret, write, at, who, perform }
 }
 
-t.test('a wider route serves a pending path with the rules of both', async (t) => {
+t.test('a broader route serves a pending path with the access rules of both routes', async (t) => {
   const { write, who, perform, store } = await shop([{ allow }])
   await write('office', [admin])
   t.same(who('/', '/admin'), ['web allow', 'web allow basicAuth'])
@@ -65,7 +75,7 @@ t.test('a wider route serves a pending path with the rules of both', async (t) =
   t.same([...findSwitches({ view: store.view() } as ProblemContext)], [])
 })
 
-t.test('a pending path is closed if one route cannot have the rules of both', async (t) => {
+t.test('a pending path admits nobody if the access rules of both routes cannot be combined', async (t) => {
   for (const wider of [{ basicAuth: users }, { path: '/app', stripPath: true }]) {
     const { write, at } = await shop([wider])
     await write('office', [{ ...admin, path: '/app/admin' }])
@@ -74,7 +84,7 @@ t.test('a pending path is closed if one route cannot have the rules of both', as
   }
 })
 
-t.test('a route applies at once without new tasks, and below level 7', async (t) => {
+t.test('a route applies at once if it needs no new tasks, or below feature level 7', async (t) => {
   const { write, who } = await shop([{}])
   await write('api', [{ host: 'api.test' }])
   await write('api', [{ path: '/api' }])
@@ -115,7 +125,7 @@ t.test('a service keeps a protected path for a successor that comes later', asyn
   t.same(who('/admin', '/ADMIN'), ['office basicAuth', 'web basicAuth'])
 })
 
-t.test('old tasks keep their login, however the new version drops it', async (t) => {
+t.test('old tasks keep their basic authentication, whichever way the new version removes it', async (t) => {
   const cases: Record<string, [readonly Route[], readonly Route[], path: string, host?: string]> = {
     'for another rule': [[admin], [{ path: '/admin', allow }], '/admin'],
     'for a wider login': [[{ basicAuth: users }, admin], [{ basicAuth: users }], '/admin'],
@@ -157,7 +167,7 @@ t.test('a host keeps its certificate if only a pending route names it', async (t
   t.match(at('/api'), { service: { name: 'web' }, certificate: 'pem', redirects: true })
 })
 
-t.test('a plain site stays on HTTP until it has a certificate, except for its logins', async (t) => {
+t.test('a plain site stays on HTTP until it has a certificate, except for paths that require a password', async (t) => {
   for (const [name, routes] of Object.entries<Route[]>({ web: [{ tls: 'acme' }, admin], office: [{ ...admin, tls: 'acme' }] })) {
     const { write, at } = await shop([{}])
     await write(name, routes)
@@ -165,7 +175,7 @@ t.test('a plain site stays on HTTP until it has a certificate, except for its lo
   }
 })
 
-t.test('after any writes, one service serves each declared address, and a declared login applies', async (t) => {
+t.test('after any writes, one service serves each declared address, and declared authentication applies', async (t) => {
   let shared = 0
   for (let seed = 1; seed <= 30; seed++) {
     const random = seededRandom(seed)

@@ -1,3 +1,8 @@
+/**
+ * Tests heartbeat timing and `WorkerSessions`, the leader's record of each worker's registration, last heartbeat (`beat`) and
+ * broken connection (link). An "expected" node is in the cluster but has not registered with this leader. Numeric arguments are
+ * times in milliseconds.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -7,7 +12,7 @@ import { WorkerSessions } from '../../../lib/control/dispatcher/sessions.js'
 const settings = { heartbeatMs: 1000, graceFactor: 3, pauseToleranceMs: 30_000 }
 const make = (): WorkerSessions => new WorkerSessions(seededRandom(1))
 
-t.test('workers do not beat in step, and never later than a heartbeat apart', async (t) => {
+t.test('heartbeat intervals are jittered, and never exceed heartbeatMs', async (t) => {
   fc.assert(
     fc.property(fc.integer(), fc.integer({ min: 10, max: 60_000 }), (seed, heartbeatMs) => {
       const period = beatPeriodMs({ heartbeatMs }, seededRandom(seed))

@@ -1,9 +1,10 @@
+/** Tests `StatusBatch`, with which the leader combines many status reports into few Raft proposals. */
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { StatusBatch } from '../../../lib/control/dispatcher/status-batch.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 
-/** Proposals stay open until answered. */
+/** A batch of numbers, merged by taking the maximum. Each proposal stays pending until the test settles its `response`. */
 function make(options: { readonly itemsMax?: number; readonly waitingMax?: number } = {}) {
   const clock = new ManualClock()
   const proposed: { readonly values: readonly number[]; readonly response: Deferred<void> }[] = []

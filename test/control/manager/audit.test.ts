@@ -1,3 +1,4 @@
+/** Tests the audit log: which entries a full log evicts, that entries leak no secrets, and how refused calls are batched. */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -18,7 +19,7 @@ function add(tables: Tables, count: number, fieldsOf: (at: number) => Partial<Au
   applyCommand(tables, { requestId: String(index), atMs: 0, by: 'leader', ops: [{ op: 'audit.add', entries }] }, index)
 }
 
-t.test('a flood displaces only its own kind, and a replica that starts from a snapshot drops the same entries', async (t) => {
+t.test('a flood evicts only entries of its own kind, and a replica that starts from a snapshot evicts the same ones', async (t) => {
   const tables = new Tables()
   const sizeOf = (namespace?: string) => [...tables.audit.after(0, namespace)].length
   add(tables, 500, () => ({ namespace: 'blog' }))
@@ -42,7 +43,7 @@ t.test('a flood displaces only its own kind, and a replica that starts from a sn
   t.ok(auditEntriesMax / 250 < auditShare)
 })
 
-t.test('an entry holds no value that the caller sent', async (t) => {
+t.test('an entry contains no secret value that the caller sent', async (t) => {
   const secret = 'hunter2'
   const spec = { name: 'web', task: { image: 'nginx', env: { A: secret }, command: [secret] } }
   const calls = [

@@ -1,3 +1,7 @@
+/**
+ * Tests the leader's connectivity survey, in which nodes dial (try to connect to) each other, and the figure that depends on it:
+ * how many voters the cluster may lose without losing its quorum.
+ */
 import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { checkDiallable, checkOthersLinked } from '../../../lib/control/manager/dials/guards.js'
@@ -11,7 +15,7 @@ import type { StoreView } from '../../../lib/protocol/store/view.js'
 const subsets = <T>(all: readonly T[]): T[][] =>
   Array.from({ length: 2 ** all.length }, (_, bits) => all.filter((_each, at) => bits & (1 << at)))
 
-t.test('"may lose" agrees with trying every loss, in every network of up to five voters', async (t) => {
+t.test('failureTolerance agrees with a brute-force search, in every network of up to five voters', async (t) => {
   for (const voters of ['ab', 'abc', 'abcd', 'abcde'].map((names) => names.split(''))) {
     const groups = subsets(voters)
     const pairs = groups.filter(({ length }) => length === 2) as unknown as NodePair[]
@@ -26,7 +30,11 @@ t.test('"may lose" agrees with trying every loss, in every network of up to five
   }
 })
 
-/** The survey of the leader n0, with the voters n0 to n2. */
+/**
+ * The survey of the leader n0, with the voters n0 to n2. Add a node to a set to give it a fault: `closed` accepts no new
+ * connections, `frozen` responds to nothing, `unlinked` has no connection to the leader, and `older` runs an earlier release.
+ * `reported` is what each node was last told about its own reachability.
+ */
 function surveyOf(size: number) {
   const clock = new ManualClock()
   const ids = Array.from({ length: size }, (_, at) => `n${at}`)
@@ -61,7 +69,7 @@ function surveyOf(size: number) {
     load: () => undefined,
   } as unknown as SurveyDeps)
   survey.start()
-  /** Resolves with the most dials in one second. */
+  /** Advances the clock. Resolves with the highest number of dials in one second. */
   const pass = async (seconds: number): Promise<number> => {
     let most = 0
     for (let at = 0; at < seconds; at++) {
@@ -86,7 +94,7 @@ t.test('1,000 nodes are tried within 100 s, and then cost the whole cluster abou
   t.same(survey.book.undiallable(), ['n999'])
 })
 
-t.test('a worker without trouble dials the managers in every fourth turn, and whenever it is asked', async (t) => {
+t.test('a healthy worker dials the managers in every fourth round, and on request', async (t) => {
   const { survey, counts, closed, pass } = surveyOf(4)
   await pass(1)
   const rounds = []
@@ -104,7 +112,7 @@ t.test('a worker without trouble dials the managers in every fourth turn, and wh
   t.equal(survey.book.failures('n3'), 0, 'a failed dial is repeated in the next turn')
 })
 
-t.test('a closed node learns so, also through another manager, and a frozen node is not called closed', async (t) => {
+t.test('a node is told that its port is closed, even through another manager, and a frozen node does not count as closed', async (t) => {
   const { survey, closed, unlinked, frozen, reported, pass } = surveyOf(6)
   closed.add('n3').add('n4')
   unlinked.add('n4')

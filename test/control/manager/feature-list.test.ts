@@ -1,3 +1,8 @@
+/**
+ * Tests the list through which features, such as queues or volumes, plug into a manager, mostly at compile time. "Offers" are
+ * what a feature provides to the core and to later features. An "ending" decides when a kind of problem (built-in alert) is
+ * resolved.
+ */
 import t from 'tap'
 import { managerFeature } from '../../../lib/control/manager/feature.js'
 import { type CompleteFeatures, type FeatureDeps, featureList } from '../../../lib/control/manager/feature-list.js'

@@ -95,6 +95,7 @@ async function setUp(t: { teardown(action: () => unknown): void }) {
     await submit({ op: 'service.create', id: 'service00001', spec: { name: 'web', mode: { replicas }, task } })
     await pass(2_000)
   }
+  // One line for each task: `slot.generation desired observed node`.
   const picture = (): string[] =>
     [...store.view().tasks()].map(
       ({ slot, generation, desired, observed, node }) => `${slot}.${generation} ${desired} ${observed} ${node ?? '-'}`,

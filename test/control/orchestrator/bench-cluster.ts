@@ -1,4 +1,8 @@
-/** A simulated cluster with real planners and tables. The test controls the nodes and the time. */
+/**
+ * The harness for orchestrator tests: a simulated cluster with the real store tables and planners (the pure functions from the
+ * tables to operations). There is no Raft, network or worker: the test sets the time and reports the task states. A slot is one
+ * replica, and its tasks are numbered by generation.
+ */
 import { isSkeinError } from '../../../lib/base/errors.js'
 import {
   isAway,
@@ -32,7 +36,7 @@ export interface NodeShape {
   readonly os?: string
   readonly arch?: string
   readonly generic?: Readonly<Record<string, number>>
-  /** The level that the node's release supports. Default: it reports none. */
+  /** The feature level that the node's release supports. Default: it reports none. */
   readonly supports?: number
 }
 
@@ -44,7 +48,7 @@ export class BenchCluster {
   #monotonicMs = 0
   #wallOffsetMs = 1_000_000
   readonly #time = new LeaderTime({ now: () => this.#monotonicMs, wallMs: () => this.#monotonicMs + this.#wallOffsetMs })
-  /** How long the leader has not answered a node. */
+  /** The milliseconds since the leader last replied to a node. Tests of self-fencing replace it. */
   silence: NodeSilence = () => 0
   readonly #services: Planner = (view, nowMs) => planServices(view, nowMs, this.silence)
   readonly #reaping: Planner = (view, nowMs) => planReaping(view, nowMs, this.silence)
@@ -114,6 +118,7 @@ export class BenchCluster {
     this.apply({ op: 'service.update', id, spec: specOf(this.tables.service(id)?.spec.name ?? id, shape) })
   }
 
+  /** Records a task's state as if its node had reported it. */
   observe(task: Task, state: TaskState, message = `now ${state}`): void {
     this.apply({ op: 'tasks.observe', updates: [{ task: task.handle, state, message }] })
   }
@@ -129,7 +134,7 @@ export class BenchCluster {
     )
   }
 
-  /** Tasks on down nodes that go on when their node returns. */
+  /** Tasks on down nodes that continue if their node returns. */
   mayComeBack(service: string): Task[] {
     return this.tasks(service).filter(
       (task) => taskStateRank(task.desired) <= taskStateRank('running') && isAway(this.tables, task),

@@ -1,3 +1,7 @@
+/**
+ * Tests the reason shown for a running task whose update no node can take. `BenchCluster` is a simulated cluster; its `settle`
+ * runs the planners and moves tasks to their desired states.
+ */
 import t from 'tap'
 import { blockedUpdateReason } from '../../../lib/control/orchestrator/index.js'
 import { describeTaskReason } from '../../../lib/model/reasons/task.js'

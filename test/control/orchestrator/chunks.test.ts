@@ -1,3 +1,7 @@
+/**
+ * Tests `chunksOf`, which splits a planner's operations into Raft commands with a bounded number of tasks and bytes. Operations
+ * refer to tasks by numeric handles.
+ */
 import t from 'tap'
 import { chunksOf, planChunkBytesMax, sizeOf, taskOpsMax } from '../../../lib/control/orchestrator/chunks.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
@@ -8,7 +12,7 @@ const total = (ops: readonly Op[]): number => ops.reduce((sum, op) => sum + size
 const create: Op = { op: 'tasks.create', service: 's', specVersion: 1, slotFrom: 3, slotTo: 12_002, desired: 'running' }
 const assign: Op = { op: 'tasks.assign', tasks: handles(7_001), nodes: handles(7_001).map(String) }
 
-t.test('large operations are cut and small ones share a command, in order and nothing lost', async (t) => {
+t.test('large operations are split and small ones share a command, in order and without loss', async (t) => {
   const ops: Op[] = [
     create,
     { op: 'tasks.desire', tasks: handles(10), desired: 'shutdown' },
@@ -37,7 +41,7 @@ t.test('large operations are cut and small ones share a command, in order and no
   t.ok(chunks.length <= Math.ceil(total(ops) / taskOpsMax) + 1)
 })
 
-t.test('long messages are cut by bytes', async (t) => {
+t.test('status updates with long messages are split by size in bytes', async (t) => {
   const updates = handles(4_000).map((task) => ({ task, state: 'rejected' as const, message: 'x'.repeat(100) }))
   const chunks = chunksOf([{ op: 'tasks.observe', updates }])
   t.ok(chunks.length > 1)
@@ -50,7 +54,7 @@ t.test('no operations make no command', async (t) => {
   t.same(chunksOf([{ op: 'tasks.remove', tasks: [] }]), [])
 })
 
-t.test('a large assignment is cut node by node, and each task keeps its node', async (t) => {
+t.test('a large assignment is split by node, and each task keeps its node', async (t) => {
   const tasks = handles(3_000)
   const ops = chunksOf([{ op: 'tasks.assign', tasks, nodes: tasks.map((task) => `n${task % 3}`) }]).flat()
   const nodesOf = (op: Op) => (op.op === 'tasks.assign' ? op.tasks.map((task, at) => `${op.nodes[at]} has ${task % 3}`) : [])

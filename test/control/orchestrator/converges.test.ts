@@ -1,3 +1,10 @@
+/**
+ * A property test of the orchestrator: after any sequence of faults and spec changes, the planners keep their invariants and
+ * reach the desired state. `SKEIN_RUNS` sets the number of sequences.
+ *
+ * `BenchCluster` is a simulated cluster. Its `observe` reports a task's state, `obey` moves tasks to their desired states, and
+ * `meantToRun` lists those that should run. A slot is one replica.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -14,7 +21,10 @@ import { planPlacement } from '../../scheduler/plan-placement.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 import { runPlanner } from './run-planner.js'
 
-/** A random event. Its numbers select among the existing objects. */
+/**
+ * A random event. Its numbers select among the existing objects. `reprogram` changes a service's command, and `replace` its
+ * placement constraint.
+ */
 type Event =
   | { readonly type: 'down' | 'up' | 'unknown' | 'drain' | 'pause' | 'activate' | 'remove-node'; readonly node: number }
   | { readonly type: 'relabel'; readonly node: number; readonly zone: string }
@@ -84,7 +94,7 @@ class Scenario {
   readonly cluster: BenchCluster
   readonly desiredServices = new Map<string, DesiredService>()
   #nodes = 0
-  /** From level 3, a slot prepares a successor beside its running task, and a failed update is paused or rolled back. */
+  /** From feature level 3, a slot prepares a replacement while its old task runs, and a failed update is paused or rolled back. */
   readonly #hasRollouts: boolean
 
   constructor(level = 2) {
@@ -264,7 +274,7 @@ class Scenario {
   /** Lets the cluster converge without further faults, advancing time as the planners request. */
   converge(): void {
     const { cluster } = this
-    // A version is proven only on a node that responds.
+    // A new version passes its monitor period only on a node that responds.
     for (const { id, state } of this.#hasRollouts ? [...cluster.tables.nodes()] : [])
       if (state === 'unknown') cluster.nodeState(id, 'ready')
     for (let round = 0; ; round++) {
@@ -292,7 +302,7 @@ class Scenario {
       const wished = cluster.meantToRun(service.id)
       const waiting = wished.filter(({ observed }) => observed !== 'running')
       for (const task of waiting) {
-        // A node a new leader has not heard of yet keeps its tasks, whatever state they are in.
+        // A node that has not yet registered with a new leader keeps its tasks, whatever state they are in.
         if (task.node !== undefined) continue
         assert.ok(explanations.has(groupKeyOf(task)), `${task.observed} without a reason`)
       }

@@ -1,3 +1,9 @@
+/**
+ * Tests the eviction of tasks whose node no longer meets their constraints or reservations.
+ *
+ * `BenchCluster` is a simulated cluster. `pass` runs each planner once and returns the operations, `plan` repeats that until none
+ * are left, `obey` moves tasks to their desired states, and `settle` alternates the last two.
+ */
 import t from 'tap'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
@@ -12,7 +18,7 @@ function running(constraints: readonly string[], replicas = 2): { cluster: Bench
   return { cluster, web }
 }
 
-t.test('a node that no longer meets the constraints loses the task, which moves without delay or attempt', async (t) => {
+t.test('a task is evicted when its node no longer meets the constraints, with no restart delay or attempt used', async (t) => {
   const { cluster, web } = running(['node.labels.disk == ssd'])
   for (let move = 1; move <= 3; move++) {
     const { node } = cluster.meantToRun(web)[0] as Task
@@ -35,7 +41,7 @@ t.test('unrelated labels, paused nodes and tasks without constraints cause no ev
   t.same(cluster.pass(), [])
 })
 
-t.test('a changed service moves by rolling update, not by force', async (t) => {
+t.test('changed constraints move tasks by rolling update, not by eviction', async (t) => {
   const { cluster, web } = running([], 3)
   cluster.nowMs += 60_000
   cluster.apply({ op: 'node.update', id: 'n00000000000', labels: { disk: 'nvme' } })

@@ -1,6 +1,7 @@
 /**
- * Simulates the worker's and the leader's fencing rules together, with lost and late messages, deposed leaders and clock drift. A
- * replacement must never start before the old task has stopped, and must start eventually.
+ * Simulates self-fencing: a worker that has lost contact with the leader for `afterMs` stops its task, and the leader waits for
+ * longer than that before it starts a replacement. Both sides run together, with lost and late messages, deposed leaders and
+ * clock drift. A replacement must never start before the old task has stopped, and must start eventually.
  */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
@@ -46,9 +47,11 @@ interface Phase {
   readonly forMs: number
   /** Which leader the worker contacts: 0 is the current leader, 1 its predecessor, and so on. */
   readonly before: number
+  /** The latency of a request. */
   readonly thereMs: number
+  /** The latency of a reply. */
   readonly backMs: number
-  /** Which messages the network delivers: requests and replies, only requests, or nothing. */
+  /** Which messages the network delivers: requests and replies (`all`), only requests (`words`), or nothing. */
   readonly passes: 'all' | 'words' | 'nothing'
 }
 
@@ -56,6 +59,7 @@ interface Scenario {
   readonly afterMs: number
   readonly graceMs: number
   readonly workerRate: number
+  /** Successive leaders: the time until the next one takes over, the clock rate, and how long a quorum check takes. */
   readonly leaders: readonly { readonly gapMs: number; readonly rate: number; readonly roundMs: number }[]
   readonly phases: readonly Phase[]
 }

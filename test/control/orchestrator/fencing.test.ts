@@ -1,4 +1,10 @@
-/** The replacement of a self-fencing task starts only when that task has certainly stopped. */
+/**
+ * Tests that the replacement of a self-fencing task starts only when that task has certainly stopped. A node stops such a task by
+ * itself after `selfFenceAfterMs` without contact with the leader.
+ *
+ * In the simulated `BenchCluster`, `plan` runs the planners, `obey` moves tasks to their desired states, and `settle` repeats
+ * both. `picture` lists tasks as `slot.generation desired observed`.
+ */
 import t from 'tap'
 import { fencedAfterMs } from '../../../lib/control/orchestrator/index.js'
 import { plainTask } from '../../../lib/lab/testing/plain-task.js'
@@ -15,7 +21,7 @@ interface Lone {
   /** The service's only task, which is running. */
   readonly first: Task
   readonly node: string
-  /** Starts the node's silence now. */
+  /** Cuts the task's node off from the leader, starting now. */
   cut(): void
   pass(ms: number): void
   /** True if the replacement's desired state is `running`. */
@@ -125,7 +131,7 @@ t.test('if the node returns before the fence expires, the task continues and its
   t.same(cluster.picture(web), ['1.1 running running'])
 })
 
-t.test('a node that is drained, or a service that is updated, while the node is silent: the same wait', async (t) => {
+t.test('the same wait applies if the node is drained, or the service updated, while the node is unresponsive', async (t) => {
   for (const change of ['drain', 'update'] as const) {
     const { cluster, web, node, cut, pass, starts } = lone()
     cut()

@@ -1,4 +1,8 @@
-// Random clusters in which some nodes cannot run a service. The scheduler finds that out only by trying.
+// Tests that every replica ends up on a node that can run it, in random clusters where some nodes cannot. The scheduler finds
+// that out only by trying.
+//
+// In the simulated `BenchCluster`, `pass` runs each planner once, `obey` moves tasks to their desired states, and `observe`
+// reports a task's state.
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'

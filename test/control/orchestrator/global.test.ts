@@ -1,3 +1,10 @@
+/**
+ * Tests global services, which run one task on every suitable node.
+ *
+ * `JobCluster` simulates the nodes n0 to n2. `make` sets a node's availability, `where` names the nodes that run a service, and
+ * `present` is the service as the API shows it. `settle` plans and moves tasks to their desired states; `settleWithin` also
+ * advances time.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { summaryOf } from '../../../lib/scheduler/index.js'

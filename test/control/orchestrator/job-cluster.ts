@@ -1,4 +1,7 @@
-/** The simulated cluster, by default at level 3, with the planner of job runs. */
+/**
+ * The harness for tests of jobs and global services: a simulated cluster, by default at feature level 3, that also runs the
+ * planner which starts job runs. To "settle" is to run the planners and move tasks to their desired states until nothing changes.
+ */
 
 import { presentService } from '../../../lib/control/manager/api/present/present.js'
 import { planJobRuns } from '../../../lib/control/orchestrator/index.js'
@@ -26,7 +29,7 @@ export class JobCluster extends BenchCluster {
     return [...ops, ...super.pass()]
   }
 
-  /** Lets time pass without a leader, then settles. */
+  /** Advances time without planning, as if there were no leader, then settles. */
   after(ms: number): void {
     this.nowMs += ms
     this.settle()
@@ -38,6 +41,7 @@ export class JobCluster extends BenchCluster {
     this.settle()
   }
 
+  /** Sets a node's availability, then settles. */
   make(name: string, availability: Availability): void {
     this.apply({ op: 'node.update', id: name.padEnd(12, '0'), availability })
     this.settle()
@@ -51,6 +55,7 @@ export class JobCluster extends BenchCluster {
       .join(' ')
   }
 
+  /** The service as the API shows it. */
   present(service: string): Service {
     return presentService(this.tables, this.tables.service(service)!)
   }

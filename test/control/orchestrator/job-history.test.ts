@@ -1,3 +1,10 @@
+/**
+ * Tests the history and events of job runs (executions), and their deadlines, suspension and draining.
+ *
+ * In the simulated `JobCluster(nodes, featureLevel)`, `after(ms)` jumps ahead and then plans, `end` finishes a service's running
+ * tasks, `where` names their nodes, and `behindMs` sets the wall clock back. `newTry` returns the operations with which a
+ * repeated deploy retries a failure.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { decode, encode } from '../../../lib/base/wire/codec.js'
@@ -16,7 +23,7 @@ const modeOf = (schedule: Partial<Schedule> = {}, more = {}) => ({
   restart: { when: 'none' as const },
 })
 
-/** The clock stands one second after a full minute. */
+/** A cluster with one job. The clock starts one second after minute 20. */
 function withJob(shape: Parameters<JobCluster['service']>[1], nodes = 1) {
   const cluster = new JobCluster(nodes, 5)
   cluster.nowMs = 20 * minuteMs + 1_000
@@ -46,7 +53,7 @@ t.test('runs, the last success and the next run are shown', async (t) => {
   t.strictSame(actions(), ['started', 'succeeded', 'started', 'failed'])
 })
 
-t.test('a deadline stops and fails a run, and the next time runs again', async (t) => {
+t.test('a deadline stops and fails a run, and the next scheduled run still starts', async (t) => {
   const { cluster, id, status, events } = withJob(modeOf({}, { deadlineMs: 90_000 }))
   for (const ms of [minuteMs, minuteMs, 29_999]) cluster.after(ms)
   t.equal(cluster.running(id).length, 1)
@@ -72,7 +79,7 @@ t.test('a deadline also ends a run that finds no node, fails its dependants, and
   t.match(status(), { state: 'running', runs: [{ state: 'running' }, { state: 'timed-out' }] })
 })
 
-t.test('a suspended schedule starts nothing, says so once, and makes up for nothing', async (t) => {
+t.test('a suspended schedule starts nothing, records one event, and does not catch up when resumed', async (t) => {
   const { cluster, id, status, actions } = withJob(modeOf({ suspended: true }))
   for (let minute = 0; minute < 5; minute++) cluster.after(minuteMs)
   t.strictSame([actions(), status()?.nextRunAt], [['skipped'], undefined])
@@ -83,7 +90,7 @@ t.test('a suspended schedule starts nothing, says so once, and makes up for noth
   t.equal(status()?.state, 'running')
 })
 
-t.test('every time of a schedule is either served or named in one event', async (t) => {
+t.test('every scheduled time is covered by exactly one event, whether it ran or was skipped', async (t) => {
   const steps = fc.array(fc.record({ ms: fc.constantFrom(500, 30_000, 59_000, 60_000, 200_000, 86_400_000), ends: fc.boolean() }))
   const property = fc.property(steps, fc.constantFrom('skip' as const, 'replace' as const), (scenario, overlap) => {
     const { cluster, id, events } = withJob(modeOf({ overlap }))
@@ -103,7 +110,7 @@ t.test('every time of a schedule is either served or named in one event', async 
   t.doesNotThrow(() => fc.assert(property, { seed: 5, numRuns: 60 }))
 })
 
-t.test('runs push out neither a change nor a failed run', async (t) => {
+t.test('the events of successful runs evict neither a service event nor a failed run', async (t) => {
   const { cluster, id, actions } = withJob(modeOf())
   for (let run = 0; run < eventsRetained.runs; run++) {
     cluster.after(minuteMs)
@@ -116,7 +123,7 @@ t.test('runs push out neither a change nor a failed run', async (t) => {
   )
 })
 
-t.test('the history survives a snapshot, and its ended runs a backup', async (t) => {
+t.test('a snapshot keeps the whole history, and a backup keeps the finished runs', async (t) => {
   const { cluster, id } = withJob(modeOf())
   cluster.after(3 * minuteMs)
   cluster.end(id, 'complete')
@@ -168,7 +175,7 @@ t.test('a drain lets jobs finish within its time, and stops global services last
   }
 })
 
-t.test('a schedule goes on after the clock was ahead, and serves no time twice', async (t) => {
+t.test('a schedule continues after a fast clock is corrected, and runs no scheduled time twice', async (t) => {
   for (const [cron, expected] of [
     ['* * * * *', [140, 21, 22, 23]],
     ['0 2 * * *', [120]],

@@ -1,3 +1,10 @@
+/**
+ * Tests jobs, the services whose tasks run to completion, once or on a schedule.
+ *
+ * `JobCluster` simulates the nodes n0 to n2. `after(ms)` jumps ahead and then plans, `end` finishes a service's running tasks,
+ * `where` names their nodes, `make` sets a node's availability, and `behindMs` sets the wall clock back. `picture` lists tasks as
+ * `slot.generation desired observed`.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { newTry } from '../../../lib/control/orchestrator/index.js'

@@ -1,3 +1,10 @@
+/**
+ * Tests restarts of a service. A "new try" is what deploying an unchanged spec does: it restarts failed slots (replicas) and
+ * resets their restart attempts. A slot is "exhausted" once it has used those up.
+ *
+ * In the simulated `BenchCluster`, `settle` plans and moves tasks to their desired states; `settleWithin` also advances time, by
+ * up to a minute.
+ */
 import t from 'tap'
 import { exhaustedTask, newTry, slotEnd } from '../../../lib/control/orchestrator/index.js'
 import type { RestartPolicy } from '../../../lib/model/spec/service.js'
@@ -52,7 +59,7 @@ t.test('a new try does not wait for the restart delay of the old one', async (t)
   t.same(picture(c, web), ['1.2 running'])
 })
 
-t.test('a one-off task that completed is finished for a new try, and runs again when all tasks are restarted', async (t) => {
+t.test('a new try leaves a completed task alone, but a restart of all tasks runs it again', async (t) => {
   const { cluster: c, web } = cluster({ when: 'none' }, 2)
   const [first, second] = c.tasks(web)
   if (first === undefined || second === undefined) throw new Error('two tasks run')
@@ -88,7 +95,7 @@ t.test('a restart of all tasks replaces one running task at a time, and each onc
   t.same(picture(c, web), ['1.2 running', '2.2 running', '3.2 running', '4.2 running'], 'what runs is current again')
 })
 
-t.test('a new try counts though an older plan still shuts down the task that failed', async (t) => {
+t.test('a new try takes effect even if an older plan then shuts down the failed task', async (t) => {
   const { cluster: c, web } = cluster({ when: 'none' })
   const [task] = c.tasks(web)
   if (task === undefined) throw new Error('a task runs')

@@ -1,3 +1,10 @@
+/**
+ * Tests the backoff for a task whose nodes keep dying soon after it starts, and which may be the cause. After too many deaths the
+ * task is quarantined: it is retried only every ten minutes.
+ *
+ * In the simulated `BenchCluster`, `observe` reports a task's state, `settle` plans and moves tasks to their desired states, and
+ * `settleWithin` also advances time.
+ */
 import t from 'tap'
 import { delayText, newTry, slotEnd, waitsFor } from '../../../lib/control/orchestrator/index.js'
 import { deathsText } from '../../../lib/control/orchestrator/node-death.js'
@@ -41,7 +48,7 @@ function quarantined(level: number, shape: ServiceShape = {}): { cluster: BenchC
   return { cluster, web, first }
 }
 
-t.test('a task that takes its node with it is moved at once the first time, then ever more slowly', async (t) => {
+t.test('a task that crashes its node is moved at once the first time, then with exponential backoff', async (t) => {
   const cluster = new BenchCluster()
   for (const letter of 'abcdefghijklmnopq') cluster.node(letter)
   const web = cluster.service('web', { restart: { delayMs: 5_000 } })
@@ -59,7 +66,7 @@ t.test('a task that takes its node with it is moved at once the first time, then
   )
 })
 
-t.test('attempts that an absent engine ends during their delay do not lengthen it', async (t) => {
+t.test('attempts that fail during their delay because the engine is down do not lengthen the delay', async (t) => {
   const cluster = new BenchCluster()
   cluster.node('a')
   const web = cluster.service('web', { restart: { delayMs: 5_000 } })

@@ -1,9 +1,15 @@
+/**
+ * Tests how long the leader waits before it replaces a container that may have outlived its node's skein process. The wait
+ * depends on the message with which the node was marked down. In the simulated `BenchCluster`, `settleWithin` plans and runs
+ * tasks for up to a minute.
+ */
 import t from 'tap'
 import type { TaskTemplate } from '../../../lib/model/spec/service.js'
 import { BenchCluster } from './bench-cluster.js'
 
 const container = { image: 'web' }
 
+/** A two-node cluster whose only task is on a node that has just gone down with this message. */
 function afterLoss(task: TaskTemplate, message: string) {
   const cluster = new BenchCluster()
   cluster.apply({ op: 'cluster.level', level: 3 })

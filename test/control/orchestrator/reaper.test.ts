@@ -1,3 +1,10 @@
+/**
+ * Tests the reaper, which trims the task history of each slot (replica) and marks tasks as orphaned when their node has been down
+ * for a day.
+ *
+ * In the simulated `BenchCluster`, `plan` runs the planners, and `settle` also moves tasks to their desired states. `picture`
+ * lists tasks as `slot.generation desired observed`. `silence` is how long the leader has had no contact with a node.
+ */
 import t from 'tap'
 import { orphanAfterMs } from '../../../lib/control/orchestrator/reaper.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
@@ -18,7 +25,7 @@ function crashing(taskHistory: number, crashes: number, shape: ServiceShape = { 
 
 const generations = (cluster: BenchCluster, web: string): number[] => cluster.inSlot(web, 1).map(({ generation }) => generation)
 
-t.test('of each slot the newest ended tasks are kept, as many as the setting says', async (t) => {
+t.test('each slot keeps its newest ended tasks, up to taskHistory', async (t) => {
   const { cluster, web } = crashing(3, 6)
   t.same(generations(cluster, web), [4, 5, 6, 7])
 })
@@ -121,7 +128,7 @@ t.test('tasks of a removed service on a removed node are forgotten', async (t) =
   t.equal(cluster.tables.taskCount(), 0)
 })
 
-t.test('a slot that crashes slowly enough for its restart window keeps its history, not every attempt', async (t) => {
+t.test('attempts that have left the restart window are not kept beyond the history limit', async (t) => {
   const shape = { restart: { delayMs: 0, attemptsMax: 1_000, windowMs: 10 } }
   const { cluster, web } = crashing(2, 100, shape)
   t.ok(generations(cluster, web).length <= 14, `${generations(cluster, web).length} tasks are kept`)

@@ -1,3 +1,9 @@
+/**
+ * Tests rebalancing, which moves running tasks to even out a service across nodes, on request or through `placement.rebalance`.
+ *
+ * In `PlacementSimulation`, `put` writes a service and lets a minute pass, `join` adds a node, `pause(ms)` lets time pass, and
+ * `where` lists the node of each running task. `plan` only runs the planners, and `obey` moves tasks to their desired states.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -21,7 +27,7 @@ const planOf = (sim: PlacementSimulation) => rebalancePlanOf(sim.tables, sim.tab
 const recordOf = (sim: PlacementSimulation) => sim.tables.service(id)?.rebalance
 const begin = (sim: PlacementSimulation): void => sim.apply({ op: 'rebalance.begin', id, isAutomatic: false })
 
-/** Plays a requested rebalance, and returns the fewest slots that ran and the most tasks that had not ended. */
+/** Runs a requested rebalance to its end. Returns the fewest running replicas and the most live tasks seen. */
 function play(sim: PlacementSimulation): { least: number; most: number } {
   const seen = { least: Number.POSITIVE_INFINITY, most: 0 }
   for (begin(sim); recordOf(sim)?.state === 'moving'; ) {
@@ -33,7 +39,7 @@ function play(sim: PlacementSimulation): { least: number; most: number } {
   return seen
 }
 
-t.test('a rebalance does what its plan says, replacements first', async (t) => {
+t.test('a rebalance follows its plan, and starts each replacement first', async (t) => {
   const sim = lopsided()
   t.same(planOf(sim).moves, [
     { task: 'web.4', from: 'a', to: 'b' },
@@ -44,7 +50,7 @@ t.test('a rebalance does what its plan says, replacements first', async (t) => {
   t.same(sim.events(/rebalanc/), ['web rebalancing', 'web rebalanced: 2 tasks moved'])
 })
 
-t.test('stop-first moves keep to the budget, and a budget that allows none is refused', async (t) => {
+t.test('stop-first moves respect minRunning, and a rebalance is refused if that allows no move', async (t) => {
   const update = { order: 'stop-first', parallelism: 0 } as const
   const sim = lopsided({ replicas: 8, update, availability: { minRunning: 6 } })
   t.equal(play(sim).least, 6)
@@ -53,7 +59,7 @@ t.test('stop-first moves keep to the budget, and a budget that allows none is re
   t.throws(() => rejectBusyRebalance(tight.tables, tight.tables.service(id)!), /minRunning 4 lets none stop/)
 })
 
-t.test('what is pinned or packed stays, with its reason', async (t) => {
+t.test('services that are tied to their nodes or bin-packed are not moved, and the plan gives the reason', async (t) => {
   const cases: readonly (readonly [ServiceShape, RegExp])[] = [
     [{ task: { image: 'db', mounts: [{ type: 'volume', source: 'd-{{.Task.Slot}}', target: '/d' }] } }, /data on their nodes/],
     [{ task: { image: 'db', mounts: [{ type: 'bind', source: '/srv', target: '/d' }] } }, /data on their nodes/],
@@ -108,7 +114,7 @@ t.test('an update takes over from a rebalance, and a scale-down does not fail it
   }
 })
 
-t.test('the policy waits for a new node, and four times as long after each further loss', async (t) => {
+t.test('automatic rebalancing waits before it uses a new node, and four times as long after each further loss', async (t) => {
   const sim = lopsided(policy)
   for (const waitMs of [15_000, 15_000, 60_000, 240_000]) {
     sim.pause(waitMs - 1)
@@ -121,7 +127,7 @@ t.test('the policy waits for a new node, and four times as long after each furth
   }
 })
 
-t.test('the policy rests for ten minutes after a failed move', async (t) => {
+t.test('automatic rebalancing pauses for ten minutes after a failed move', async (t) => {
   const sim = lopsided(policy)
   sim.nowMs += 15_000
   sim.plan()
@@ -132,7 +138,7 @@ t.test('the policy rests for ten minutes after a failed move', async (t) => {
   t.equal(sim.where('web'), 'a a b b')
 })
 
-t.test('a node keeps the last task that a follower needs', async (t) => {
+t.test('a node keeps the last task that another service needs there through placement.with', async (t) => {
   const zones = [
     ['a', 'x'],
     ['b', 'x'],

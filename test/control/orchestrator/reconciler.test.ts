@@ -1,3 +1,8 @@
+/**
+ * Tests the `Reconciler`, the leader's loop that runs the planners and submits their operations as Raft commands. `caughtUp`
+ * resolves once the leader has applied all earlier log entries. `BenchCluster` provides the store's tables, and helpers that add
+ * nodes and services.
+ */
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -236,7 +241,7 @@ t.test('the reconciler can be stopped while asleep or before it starts', async (
   t.throws(() => unused.reconciler.start(), /started once/)
 })
 
-t.test('a planner that fails ends the loop loudly', async (t) => {
+t.test('an error in a planner stops the loop, and is logged and reported through `ended`', async (t) => {
   const bench = new Bench()
   bench.view = () => {
     throw new Error('broken invariant')

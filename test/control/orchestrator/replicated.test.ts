@@ -1,3 +1,10 @@
+/**
+ * Tests the planning of replicated services: scaling, and replacing the tasks of lost or drained nodes. A slot is one replica,
+ * and a task counts as stable after `provenMs`.
+ *
+ * In the simulated `BenchCluster`, `planServices` runs the service planner once, `plan` runs all planners until they are done,
+ * and `settle` also moves tasks to their desired states. `picture` lists tasks as `slot.generation desired observed`.
+ */
 import t from 'tap'
 import { provenMs } from '../../../lib/control/orchestrator/shrink.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
@@ -188,7 +195,7 @@ t.test('when every node is gone tasks wait, and run again when one returns', asy
   t.equal(cluster.running(web).length, 2)
 })
 
-t.test('a scale-down gives up the slot that failed a moment ago, also while it runs again', async (t) => {
+t.test('a scale-down removes the slot that failed recently, even if it is running again', async (t) => {
   for (const nodes of [1, 3]) {
     const cluster = new BenchCluster()
     cluster.nodes(nodes)

@@ -1,3 +1,8 @@
+/**
+ * Tests the backoff between restarts of a task. In the simulated `BenchCluster`, `observe` reports a task's state, `plan` runs
+ * the planners, and `settleWithin` advances time until nothing is left to do. A task whose desired state is `ready` may prepare
+ * but not start.
+ */
 import t from 'tap'
 import type { RestartPolicy } from '../../../lib/model/spec/service.js'
 import type { Task, TaskState } from '../../../lib/model/tasks/task.js'
@@ -21,7 +26,7 @@ function pauses(restart: RestartPolicy, uptimes: readonly number[], end: TaskSta
 
 const times = (count: number, ms: number): number[] => Array.from({ length: count }, () => ms)
 
-t.test('without a limit delays double up to a minute, and start anew after a minute of running', async (t) => {
+t.test('without attemptsMax, delays double up to a minute, and reset after a minute of running', async (t) => {
   t.same(pauses({}, times(6, 100)), [5_000, 10_000, 20_000, 40_000, 60_000, 60_000])
   t.same(pauses({}, [100, 100, 60_000, 100]), [5_000, 10_000, 5_000, 10_000])
   t.same(pauses({ delayMs: 1_000 }, times(8, 59_000)), [1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000])
@@ -36,7 +41,7 @@ t.test('a delay of 0 grows too, so that a crash loop cannot fill the log', async
   t.same(pauses({ delayMs: 0 }, times(5, 10)), [0, 100, 200, 400, 800])
 })
 
-t.test('with a limit, and after a task that completed, the delay stays as it is', async (t) => {
+t.test('the delay is constant with attemptsMax, and after a task that completed', async (t) => {
   t.same(pauses({ delayMs: 1_000, attemptsMax: 9 }, times(4, 100)), times(4, 1_000))
   t.same(pauses({ delayMs: 1_000 }, times(4, 100), 'complete'), times(4, 1_000))
 })

@@ -1,3 +1,11 @@
+/**
+ * Tests restart policies: conditions, delays and attempt limits. A slot (replica) that is not restarted is `finished` after a
+ * success, or `exhausted` after a failure.
+ *
+ * In the simulated `BenchCluster`, `observe` reports a task's state, `pass` runs each planner once, `plan` repeats that, `obey`
+ * moves tasks to their desired states, and `settle` does both until nothing changes. `picture` lists tasks as
+ * `slot.generation desired observed`.
+ */
 import t from 'tap'
 import { exhaustedTask, slotEnd } from '../../../lib/control/orchestrator/index.js'
 import type { RestartPolicy } from '../../../lib/model/spec/service.js'
@@ -123,7 +131,7 @@ t.test('attempts made while the wall clock was a day ahead still leave the resta
   t.equal(newest(cluster, web).observed, 'running')
 })
 
-t.test('a delay that passed while nobody led costs no further time', async (t) => {
+t.test('a delay that expired while there was no leader is not repeated', async (t) => {
   const { cluster, web } = running({ delayMs: 3_000 })
   cluster.observe(newest(cluster, web), 'failed')
   cluster.nowMs += 60_000
@@ -133,7 +141,7 @@ t.test('a delay that passed while nobody led costs no further time', async (t) =
   ])
 })
 
-t.test('attempts are counted from the retained tasks, and the end is clear', async (t) => {
+t.test('attempts are counted from the retained tasks, and the slot is exhausted after the last one', async (t) => {
   const { cluster, web } = running({ attemptsMax: 2 })
   for (let attempt = 1; attempt <= 2; attempt++) {
     endAndRestart(cluster, web, 'failed')

@@ -1,3 +1,9 @@
+/**
+ * Tests whether a task continues or gives way to its replacement when its node returns after being down.
+ *
+ * In the simulated `BenchCluster`, `observe` reports a task's state, `plan` runs the planners, and `settle` also moves tasks to
+ * their desired states. `picture` lists tasks as `slot.generation desired observed`; a slot is one replica.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -11,7 +17,7 @@ interface Lost {
   readonly node: string
 }
 
-/** A service of one task on a node that went down; its replacement is planned and carried out as far as `until`. */
+/** A service whose only task is on a node that went down. Its replacement has reached the state `until`. */
 function lost(until: TaskState, shape: ServiceShape = {}): Lost {
   const cluster = new BenchCluster()
   cluster.node('a')
@@ -62,7 +68,7 @@ t.test('a task that ended while its node was down is not revived', async (t) => 
   t.same(cluster.picture(web), ['1.1 shutdown failed', '1.2 running running'])
 })
 
-t.test('a task that went on and fails later is restarted by the policy, as if it had never been away', async (t) => {
+t.test('a task that continues after its node returns, and later fails, follows the usual restart policy', async (t) => {
   const { cluster, web, node } = lost('preparing', { restart: { delayMs: 5_000, attemptsMax: 1 } })
   cluster.nodeState(node, 'ready')
   cluster.plan()
@@ -171,7 +177,7 @@ t.test('a job that completed before its program changed runs again', async (t) =
   t.match(cluster.running(web), [{ specVersion: 2 }])
 })
 
-t.test('a task on a node that was away goes on where its replacements could not start', async (t) => {
+t.test('a task continues when its node returns if none of its replacements could start', async (t) => {
   const cluster = new BenchCluster()
   const node = cluster.node('a')
   const web = cluster.service('web', { restart: { attemptsMax: 2, delayMs: 1_000 } })

@@ -8,7 +8,10 @@ export interface Plan extends PlanStep {
   readonly more: boolean
 }
 
-/** Runs a planner until it finishes or `shouldYield` returns true. */
+/**
+ * Runs a planner (a pure function from the store's tables to operations) until it finishes or `shouldYield` returns true.
+ * Collects its operations, without applying them, and the earliest time at which it wants to run again.
+ */
 export function runPlanner(planner: Planner, view: StoreView, nowMs: number, shouldYield = (): boolean => false): Plan {
   const ops: Op[] = []
   let wakeAtMs: number | undefined

@@ -1,3 +1,9 @@
+/**
+ * Tests which slots (replicas) a scale-down removes. A task counts as stable once it has run for `provenMs`.
+ *
+ * In the simulated `BenchCluster`, `observe` reports a task's state, `settle` plans and moves tasks to their desired states, and
+ * `settleWithin` also advances time.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'

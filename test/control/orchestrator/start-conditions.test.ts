@@ -1,3 +1,10 @@
+/**
+ * Tests what a service waits for before it starts or updates: its `dependsOn` services and its pre-deploy task.
+ *
+ * In the simulated `JobCluster`, `plan` runs the planners, `settle` also moves tasks to their desired states, and `settleWithin`
+ * and `after` advance time. `end` finishes a service's running tasks, and `present` is the service as the API shows it. `picture`
+ * lists tasks as `slot.generation desired observed`.
+ */
 import t from 'tap'
 import { newTry } from '../../../lib/control/orchestrator/index.js'
 import { legacyTaskText } from '../../../lib/model/legacy-text/tasks.js'
@@ -123,7 +130,7 @@ await t.test('a second deploy lets the running pre-deploy task end before it sta
   t.same(commandsOf(cluster, web), ['new'])
 })
 
-await t.test('a failure reaches every service that waits behind it', async (t) => {
+await t.test('a failure propagates to every service that depends on it, even indirectly', async (t) => {
   const cluster = new JobCluster()
   const seed = cluster.service('seed', { mode: { job: {} }, restart: { when: 'none' } })
   cluster.service('api', { dependsOn: [{ service: 'seed', condition: 'service_completed_successfully' }] })

@@ -1,3 +1,11 @@
+/**
+ * Tests which tasks an update or a scale-down may stop, and which slots (replicas) return afterwards. A "parked" slot has no
+ * task, but remembers the node that has its data. A new version is "on trial" until it counts as good, and a "sleeping" service
+ * is autoscaled to zero.
+ *
+ * In `RolloutSimulation`, `deploy(command)` updates the service, `run(ms)` advances time, and `serving` lists the running tasks'
+ * commands. `hangs` never gets healthy, `deaf` never listens, and `missing n2` cannot start on n2.
+ */
 import t from 'tap'
 import { parkedForBackup } from '../../../lib/control/orchestrator/autoscale/parking.js'
 import {
@@ -28,6 +36,7 @@ function simWith(shape = {}): RolloutSimulation {
   return sim.web.autoscaled ? scaled(sim, 3) : sim
 }
 
+/** Sets the replica count as the autoscaler would, and lets 10 s pass. */
 function scaled(sim: RolloutSimulation, replicas: number): RolloutSimulation {
   sim.apply(countOp(sim.web, replicas, 'load'))
   return sim.run(10_000)
@@ -49,7 +58,8 @@ function unready(sim: RolloutSimulation, ...slots: readonly number[]): RolloutSi
   return sim
 }
 
-t.test('the judge lets the least missed tasks go, and keeps the last that works', async (t) => {
+t.test('evaluateStops stops unready tasks first, and keeps the last working task', async (t) => {
+  // Columns: the spec, the unready slots, the slots that should stop, and those that are allowed to, in order.
   for (const [shape, out, requested, going] of [
     [{}, [], [1, 2], [1, 2]],
     [{}, [2], [1, 2], [2, 1]],
@@ -85,7 +95,7 @@ t.test('a task that turns unready while its sibling is about to be replaced goes
   t.same([sim.run().serving, sim.rollout.phase], [['v2', 'v2'], 'completed'])
 })
 
-t.test('the autoscaler keeps a good task beside a stop-first trial', async (t) => {
+t.test('the autoscaler keeps a task of the good version during a stop-first trial', async (t) => {
   const sim = simWith({ autoscale })
   t.equal(neededIn(sim), 1)
   t.equal(neededIn(sim.deploy('deaf').run(10_000)), 2)
@@ -105,7 +115,7 @@ t.test('a sleeping service serves its good version while a new one is on trial',
   }
 })
 
-t.test('a good version that no longer starts does not keep its fix from a sleeping service', async (t) => {
+t.test('a sleeping service can be updated even if its good version no longer starts', async (t) => {
   for (const first of ['hangs n2', 'missing n2', 'unready n2']) {
     const sim = new RolloutSimulation({ routes, autoscale }, { level: 6, nodes: 2, first })
     scaled(sim, 0).drain('n1').deploy('v2').run()
@@ -118,7 +128,7 @@ t.test('a service that an operator has scaled to zero starts with its new versio
   t.same(sim.deploy('v2').run(1_000).serving, ['v2'])
 })
 
-t.test('slots with data return to their nodes, the last to go first', async (t) => {
+t.test('slots with data return to their nodes, the most recently stopped one first', async (t) => {
   const sim = simWith({ autoscale })
   const { id, tables } = sim
   const placements = () => sim.running(id).map(({ slot, node }) => `${slot} ${node}`)
@@ -156,7 +166,7 @@ t.test('a scale to 0 and back returns to the slot whose volume was in use', asyn
   t.same([slots, sim.web.parked], [[[2], [], [2]], undefined])
 })
 
-t.test('a parked slot waits for its node, and says so, until the node is paused', async (t) => {
+t.test('a parked slot reports that it waits for its node, until that node is paused', async (t) => {
   const task = { command: ['true'], resources: { reserve: { cpus: 5 } } }
   const sim = scaled(withData(simWith({ autoscale, task })), 0)
   const { id, name } = sim.named(sim.web.parked?.[0]?.nodeName ?? '')
@@ -172,7 +182,7 @@ t.test('a parked slot waits for its node, and says so, until the node is paused'
   t.same(runningSlots(sim.run()), [1])
 })
 
-t.test("a trial does not choose whose data an operator's scale gives up, and a rollback gives up none", async (t) => {
+t.test('a trial does not affect which slot loses its data in a manual scale-down, and a rollback loses none', async (t) => {
   const lost = ({ tables, id }: RolloutSimulation) => [1, 2, 3].filter((slot) => hasLostItsSlot(tables, { service: id, slot }))
   t.same(lost(withData(simWith()).deploy('v2').run(4_000).deploy('v2', { replicas: 2 }).run()), [3])
   const sim = scaled(
@@ -191,7 +201,7 @@ t.test('a task that accepts no connection does not count towards minRunning', as
   t.equal(sim.run().rollout.phase, 'rolled-back')
 })
 
-t.test("a visitor starts the good version beside a sleeping stop-first service's bad one", async (t) => {
+t.test('a request starts the good version while a sleeping stop-first service is trying a bad one', async (t) => {
   const sim = scaled(simWith({ autoscale }), 0).deploy('hangs').run(5_000)
   const countAt = (requestsPerSecond: number) =>
     decideCount(scalableOf(sim.tables, sim.web, sim.nowMs, undefined)!, { requestsPerSecond }, undefined, 0).replicas

@@ -1,4 +1,10 @@
-/** A task whose engine is away may be dead, so no other task stops on the strength of it. */
+/**
+ * Tests that no task is stopped in reliance on an unobserved one, which may be dead. A task is unobserved during a "gap", a time
+ * in which its node cannot see it, for example because the Docker engine is down.
+ *
+ * In `RolloutSimulation`, `deploy(command)` updates the service, `run(ms)` advances time, and `sim.silence` fakes what the leader
+ * knows of the nodes' reports.
+ */
 import t from 'tap'
 import { ReportWatermarks } from '../../../lib/control/dispatcher/report-watermarks.js'
 import { TaskRanking } from '../../../lib/control/orchestrator/stops/task-ranking.js'
@@ -18,7 +24,7 @@ function reportsWith(task: Task, gap: ObservationGap) {
   return { ...instantReports, gapsOn: (node: string) => new Map(node === task.node ? [[taskId(task), gap]] : []) }
 }
 
-/** Returns the function that ends the gap. */
+/** Makes the slot's task unobserved. Returns the function that ends the gap. */
 function loseSightOf(sim: RolloutSimulation, slot: number): () => void {
   const [task, gap] = [taskIn(sim, slot), { sinceMs: sim.nowMs, why: 'the engine is away' }]
   sim.silence = Object.assign(() => 0, { reports: reportsWith(task, gap) })
@@ -108,7 +114,7 @@ t.test('a scale-down names the task whose report it awaits, and then keeps the t
   )
 })
 
-t.test('a new leader knows the tasks of a worker that sends no observations', async (t) => {
+t.test('a new leader trusts a task after two heartbeats from a worker that sends no observations', async (t) => {
   const sim = new RolloutSimulation({ replicas: 1 }, { level: 9 })
   const [task, marks] = [taskIn(sim, 1), new ReportWatermarks(sim.nowMs, () => {})]
   const reports = {

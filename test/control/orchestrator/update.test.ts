@@ -1,3 +1,9 @@
+/**
+ * Tests rolling updates at feature level 2, which has no rollout records or automatic rollback. A slot is one replica.
+ *
+ * In the simulated `BenchCluster`, `plan` runs the planners, `obey` moves tasks to their desired states, `settle` repeats both,
+ * and `settleWithin` also advances time. `picture` lists tasks as `slot.generation desired observed`.
+ */
 import t from 'tap'
 import { isCurrent } from '../../../lib/control/orchestrator/index.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
@@ -50,7 +56,7 @@ t.test('the old task stops before the new one starts', async (t) => {
   t.equal(cluster.inSlot(web, 1).at(-1)?.desired, 'running')
 })
 
-t.test('a broken spec stops at the first slot; a fixed one goes there first and then on', async (t) => {
+t.test('a broken spec gets no further than the first slot, and its fix replaces that slot first', async (t) => {
   const { cluster, web } = running({ replicas: 3 })
   cluster.update(web, { replicas: 3, task: { command: ['broken'] } })
   cluster.plan()
@@ -176,7 +182,7 @@ t.test('a lower maxPerNode moves only the excess tasks', async (t) => {
   )
 })
 
-t.test('a restart policy alone restarts nothing and holds from now on', async (t) => {
+t.test('changing only the restart policy restarts nothing, and applies to later failures', async (t) => {
   const { cluster, web } = running({ replicas: 2 })
   cluster.update(web, { replicas: 2, restart: { delayMs: 100 } })
   t.same(cluster.pass(), [])
@@ -275,7 +281,7 @@ t.test('nodes that are paused and labelled anew lose no task to an update', asyn
   t.equal(cluster.running(web).length, 3)
 })
 
-t.test('a task that may not be started again and lost its node does not hold the update up; one that failed does', async (t) => {
+t.test('without restarts, a task that lost its node does not block the update, but one that failed does', async (t) => {
   for (const isLost of [true, false]) {
     const { cluster, web } = running({ replicas: 3, restart: { when: 'none' } })
     cluster.nowMs += 60_000
@@ -396,7 +402,7 @@ t.test('a one-off task that was moved off its node does not hold the update up',
   }
 })
 
-t.test('an update waits for places that nodes will free, however long their tasks take to stop', async (t) => {
+t.test('an update waits for capacity to be freed, however long the old tasks take to stop', async (t) => {
   const task = (command: string) => ({ command: [command], stopGraceMs: 120_000, resources: { reserve: { cpus: 1 } } })
   const cluster = new BenchCluster()
   for (const name of ['a', 'b', 'c', 'd']) cluster.node(name, { cpus: 1 })
@@ -431,7 +437,7 @@ t.test('tasks kept through a placement change keep their capacity during an upda
   t.same([cluster.running(web).length, cluster.running(jobs).length], [4, 0])
 })
 
-t.test('a task that waits for its turn to move, may not start again, and crashes, does not hold the others up', async (t) => {
+t.test('without restarts, a task that crashes while waiting to move does not block the others', async (t) => {
   const shape = (zone: string): ServiceShape => ({
     replicas: 3,
     restart: { when: 'none' },

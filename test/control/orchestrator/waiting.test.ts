@@ -1,4 +1,8 @@
-/** The explanations for a task that is held in desired state `ready`. */
+/**
+ * Tests the explanations (`waitsFor`) of why a task may prepare but not yet start, which is its desired state `ready`. In the
+ * simulated `BenchCluster`, `observe` reports a task's state, `plan` runs the planners, `obey` moves tasks to their desired
+ * states, and `settle` repeats both.
+ */
 import t from 'tap'
 import { waitsFor } from '../../../lib/control/orchestrator/index.js'
 import type { Task } from '../../../lib/model/tasks/task.js'

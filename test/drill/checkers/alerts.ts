@@ -1,4 +1,7 @@
-/** Reads the list of problems on a real host. */
+/**
+ * Reads skein's list of problems (built-in alerts) for the drill, the fault-injection test, by running `skein status` on a real
+ * host. Replaces the ids of nodes and services with their names.
+ */
 import type { Host } from '../site/host.js'
 import type { Alert } from './anomalies.js'
 import { alertOf, type Listed } from './problems.js'
@@ -6,7 +9,7 @@ import { alertOf, type Listed } from './problems.js'
 export class AlertReader {
   readonly #names = new Map<string, string>()
 
-  /** Release 0.4.0 has `no list`. */
+  /** Returns `no list` for release 0.4.0, which does not list problems. */
   async read(desk: Host): Promise<readonly Alert[] | 'no list' | 'no response'> {
     const status = await query<{ problems?: readonly Listed[] }>(desk, 'status')
     if (status?.problems === undefined) return status === undefined ? 'no response' : 'no list'

@@ -1,7 +1,16 @@
-/** What the checkers of both drills can find, and what the drill had done by then. An anomaly fails the run unless an exception covers it. */
+/**
+ * Types shared by the real and the simulated drill, the fault-injection test that runs an example shop on three hosts. An anomaly
+ * is something wrong that a checker has found, and a disturbance is a fault or operation that the drill has caused. An anomaly
+ * fails the run unless an "exception" (a rule in exceptions.ts) tolerates it.
+ *
+ * A "year" is one whole run, and the shop is "calm" once it has recovered from a step.
+ */
 import type { Action, Fault, HostName } from '../steps.js'
 
-/** `page` and `socket` need only the replicated app. `order` also needs the database, and `cart` the cache. */
+/**
+ * The kinds of request that clients make. `page` and `socket` need only the replicated app. `order` also needs the database, and
+ * `cart` the cache.
+ */
 export const errands = ['page', 'socket', 'order', 'cart'] as const
 export type Errand = (typeof errands)[number]
 
@@ -11,7 +20,7 @@ export type DataOwners = Partial<Record<Errand, HostName>>
 export type Store = 'db' | 'cache'
 export const storeOf: Readonly<Partial<Record<Errand, Store>>> = { order: 'db', cart: 'cache' }
 
-/** A service's part in the shop, whatever a rename has made of its name. */
+/** A service's role in the shop, such as `app` or `db`, which stays the same when the service is renamed. */
 export function roleOf(service: string): string {
   const name = service.replace(/^shop_|2$/g, '')
   return { api: 'app', front: 'web' }[name] ?? name
@@ -38,7 +47,7 @@ export interface Circumstances {
   readonly action: Action['kind'] | undefined
   /** Those since the shop was last calm. */
   readonly disturbances: readonly Disturbance[]
-  /** All disturbances of the year. */
+  /** All disturbances of the run. */
   readonly history: readonly Disturbance[]
   /** By role, the hosts on which it has run since the shop was last calm, or to which its data was sent. */
   readonly hosts: ReadonlyMap<string, ReadonlySet<HostName>>
@@ -82,9 +91,9 @@ export interface Alert {
   readonly host?: string | undefined
   /** The roles of other services that suffer from this cause. */
   readonly affects: readonly string[]
-  /** skein has no evidence of the problem any more, and none of its end. */
+  /** skein can no longer tell whether the problem persists. */
   readonly isUnknown: boolean
-  /** Only for the story. */
+  /** The title, detail and id, as the transcript shows them. */
   readonly text: string
 }
 
@@ -97,7 +106,7 @@ export interface Damage {
 export interface Anomalies {
   outage: Outage
   command: FailedCommand
-  /** Listed although the shop is well. */
+  /** A problem that skein lists although the shop is healthy. */
   alert: Alert & { readonly isYearOver: boolean }
   /** An outage of over 10 s for which the list has no cause. */
   'unexplained outage': { readonly isStarting: boolean; readonly door?: HostName }

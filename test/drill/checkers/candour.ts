@@ -1,9 +1,16 @@
-/** Release 0.4.0 has no list of problems, and no ids. The cause of a gap is looked for in the text of `why`, `status` and `doctor`. */
+/**
+ * Lets the drill (the fault-injection test) check that release 0.4.0 reports the cause of an outage. That release has no list of
+ * problems and no ids, so the text of `skein why`, `status` and `doctor` is searched. An errand is a client's kind of request,
+ * and a door is the host that it connects to.
+ */
 import type { Host } from '../site/host.js'
 import type { Disturbance, Errand } from './anomalies.js'
 import { type Door, shopHost } from './clients.js'
 
-/** What an operator asks about a failing errand, in order. `doctor` is last, because it starts containers on every host. */
+/**
+ * The commands that an operator runs to diagnose a failing request, in order. `doctor` is last, because it starts containers on
+ * every host.
+ */
 export function questionsOn(errand: Errand, door: Door): readonly (readonly string[])[] {
   const store = { order: [['why', 'tcp://db.shop:5432']], cart: [['why', 'tcp://cache.shop:6379']], page: [], socket: [] }
   return [['why', `http://${shopHost}/api/version`, '--address', door.address], ...store[errand], ['status'], ['doctor']]
@@ -13,7 +20,7 @@ export function questionsOn(errand: Errand, door: Door): readonly (readonly stri
 export async function complaintsOf(desk: Host, args: readonly string[]): Promise<readonly string[]> {
   const { stdout, stderr } = await desk.run(['skein', ...args, '--wide', '--timeout', '20s'])
   const lines = [...stdout.split('\n').filter((line) => /[✖○]|^(warning|broken)/.test(line)), ...stderr.split('\n')]
-  // The warning about an old Node names every host, and explains no gap.
+  // The warning about an old Node version names every host, and explains no outage.
   return lines.filter((line) => line.trim() !== '' && !line.includes('not checked') && !line.startsWith('○ runtime'))
 }
 

@@ -1,4 +1,10 @@
-/** Watches the shop from outside the whole time. It asks the engines, the database and the clients, and imports nothing of skein. */
+/**
+ * The black-box checker of the drill, the fault-injection test that runs an example shop on three real hosts. It keeps clients
+ * running, polls the Docker engines and the database, and imports nothing of skein. A violated guarantee throws `BrokenPromise`,
+ * unless `journal.excuse` finds a rule that tolerates it.
+ *
+ * Each client sends one kind of request (its errand) to one host (its door). A gap is a time in which its requests fail.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host } from '../site/host.js'
 import type { HostName } from '../steps.js'
@@ -16,8 +22,9 @@ import { explains } from './problems.js'
 import { type Failure, needsOf, RequestChecker } from './requests.js'
 
 const checkIntervalMs = 1_000
+/** skein must name the cause of an outage that lasts longer than this. */
 const candourMs = 10_000
-/** docs/guides/ports.md */
+/** How long a task's connections may drain; see docs/guides/ports.md. */
 const drainMs = 30_000
 
 export class DrillChecker {
@@ -47,7 +54,7 @@ export class DrillChecker {
     this.#clients = hosts.flatMap((host) => errands.map((errand) => new Client(host, errand, witness)))
   }
 
-  /** Resolves after `close`, and rejects as soon as a promise breaks. */
+  /** Resolves after `close`, and rejects as soon as a guarantee is violated. */
   async watch(): Promise<void> {
     const { signal } = this.#closing
     await Promise.all([...this.#clients.map((client) => client.run(signal)), this.#watchEngines(), this.#watchCandour()])
@@ -105,7 +112,9 @@ export class DrillChecker {
     }
   }
 
-  /** Asks about one open gap after the other. An answer counts for all gaps whose cause it names. */
+  /**
+   * Checks that skein names the cause of each long gap, one gap at a time. One response counts for all gaps whose cause it names.
+   */
   async #watchCandour(): Promise<void> {
     const explained = new Set<number | undefined>()
     const isOpen = ({ failure }: Client): boolean =>

@@ -1,4 +1,7 @@
-/** The shop's customers. Each does one errand through one host, over a kept connection, and never tries a request twice. */
+/**
+ * The clients that load the example shop during the drill (the fault-injection test). Each repeats one kind of request (its
+ * errand) through one host (its door), over a keep-alive connection, and never retries a request.
+ */
 import { once } from 'node:events'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { text as readText } from 'node:stream/consumers'
@@ -12,7 +15,7 @@ import type { Failure } from './requests.js'
 
 export const shopHost = 'shop.test'
 
-/** Longer than the 5 s for which a proxy waits for a task, so that the proxy's own answer is seen. */
+/** Longer than the 5 s for which a proxy waits for a task, so that the proxy's own response is seen. */
 const timeoutMs = 6_000
 /** Twelve clients at this pace leave two cores enough time for three hosts. */
 const pauseMs = 250
@@ -24,6 +27,7 @@ export interface Door {
   readonly address: string
 }
 
+/** Receives a client's results. The ledgers record the writes that the shop has acknowledged. */
 export interface Witness {
   readonly ledgers: Readonly<Record<'order' | 'cart', Ledger>>
   /** Whether a WebSocket stays open for ever, or is replaced after a few seconds. */
@@ -53,7 +57,7 @@ export class Client {
     this.#witness = witness
   }
 
-  /** Rejects if a promise breaks. */
+  /** Sends requests until the signal aborts. Rejects with `BrokenPromise` if one of the drill's guarantees is violated. */
   async run(signal: AbortSignal): Promise<void> {
     for (; !signal.aborted; await sleep(pauseMs)) {
       const startMs = performance.now()
@@ -92,7 +96,7 @@ export class Client {
     const old = ledger.sample()
     if (old === undefined) return
     const response = await sendHttp(this.door, 'GET', `/api/${errand}s/${old}`, this.#agent)
-    // The proxy also answers 404, for a host without a route, but not in JSON.
+    // The proxy also responds with 404, for a host without a route, but not in JSON.
     if (response.status !== 404 || !response.body.startsWith('{')) expect(200, response)
     else if (ledger.owes(old))
       throw new BrokenPromise('data', `the ${errand} ${old} was acknowledged, and the shop no longer has it`)

@@ -1,8 +1,14 @@
-/** The promise of progress: a command ends, and it fails only with a code that an exception lists. */
+/**
+ * Checks the progress guarantee of the drill (the fault-injection test): every `skein` command finishes in time, and fails only
+ * with a code that one of the drill's exceptions (its rules for tolerated failures) allows.
+ */
 import type { FailedCommand } from './anomalies.js'
 import type { Journal } from './journal.js'
 
-/** From the start of a command or the last repair. Five replicas that each drain for 30 s fit into it. */
+/**
+ * A command's time limit, from its start or from the last repair of a fault. It allows for five replicas that each drain for 30
+ * s.
+ */
 const commandMs = 300_000
 
 export interface Typed extends Pick<FailedCommand, 'startMs' | 'precondition'> {

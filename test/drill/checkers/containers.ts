@@ -1,4 +1,6 @@
-/** The shop's containers, as the engines list them. */
+/**
+ * Lists the example shop's running containers for the drill (the fault-injection test), directly from each host's Docker engine.
+ */
 import type { Container } from '../site/engine.js'
 import type { Host } from '../site/host.js'
 
@@ -6,7 +8,7 @@ export interface Placed extends Container {
   readonly host: Host
 }
 
-/** Engines that do not answer are left out, and so are the containers that skein runs for itself. */
+/** Skips unresponsive engines, and skein's own helper containers. */
 export async function runningOn(hosts: readonly Host[]): Promise<readonly Placed[]> {
   const lists = await Promise.all(
     hosts.map(async (host) => ((await host.engine.containers()) ?? []).map((container) => ({ ...container, host }))),

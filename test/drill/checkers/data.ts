@@ -1,4 +1,8 @@
-/** The promise of data: nothing acknowledged is lost, the database never runs empty unasked, and it never has two writers. */
+/**
+ * Checks the data guarantee of the drill (the fault-injection test): no acknowledged write is lost, the database never starts
+ * empty unless the operator asks for that, and it never has two writers. The example shop keeps orders in PostgreSQL (`db`) and
+ * carts in Redis (`cache`). A violation throws `BrokenPromise`.
+ */
 import type { Host } from '../site/host.js'
 import { BrokenPromise } from '../transcript.js'
 import type { DataOwners } from './anomalies.js'
@@ -6,13 +10,14 @@ import { exec, nameOf, type Placed, runningOn } from './containers.js'
 import { Ledger } from './ledger.js'
 
 export class DataChecker {
+  /** The ids of the acknowledged writes. */
   readonly ledgers = { order: new Ledger(), cart: new Ledger() }
   /** Where the database and the cache last ran. */
   readonly owners: DataOwners = {}
   /** Where the operator has asked the data to go. It may arrive there once. */
   readonly targets: DataOwners = {}
   readonly #hosts: readonly Host[]
-  /** What `initdb` drew for the database. Undefined while the operator has asked for an empty one. */
+  /** PostgreSQL's system identifier, which `initdb` generates. Undefined while the operator has asked for an empty database. */
   #identity: string | undefined
   readonly #identified = new Set<string>()
 
@@ -64,7 +69,7 @@ export class DataChecker {
     }
   }
 
-  /** The rows that the scheduled job has written. Undefined while the database does not answer. */
+  /** The number of rows that the scheduled job has written. Undefined while the database does not respond. */
   async countReports(): Promise<number | undefined> {
     const count = await this.#query('db', (db) => query(db, 'select count(*) from reports'))
     return count === undefined ? undefined : Number(count)

@@ -1,4 +1,8 @@
-/** Records what the drill has done to the shop, holds anomalies against the exceptions, and counts their uses. */
+/**
+ * Records the faults and operations ("disturbances") that the drill, the fault-injection test, has applied to the example shop.
+ * Checks each anomaly against the exceptions, the rules for what is tolerated during a disturbance, and counts how often each
+ * rule is used. A role is a service's part in the shop, such as `app` or `db`.
+ */
 import { type DrillException, exceptions } from '../exceptions.js'
 import type { Action, Fault, HostName } from '../steps.js'
 import type { Anomalies, Circumstances, Disturbance } from './anomalies.js'
@@ -14,6 +18,7 @@ export class Journal implements Circumstances {
   readonly history: Disturbance[] = []
   readonly hosts = new Map<string, Set<HostName>>()
   readonly failedAtMs = new Map<string, number>()
+  /** When the CPUs of the drill's own machine were last saturated. */
   busyAtMs = -Infinity
   calmAtMs = 0
   readonly uses = new Map<DrillException, number>()
@@ -29,12 +34,12 @@ export class Journal implements Circumstances {
     return this.#now()
   }
 
-  /** Infinity while a fault lasts. */
+  /** When the last fault was repaired. Infinity while a fault lasts. */
   get repairedMs(): number {
     return Math.max(...this.disturbances.filter(({ fault }) => fault).map(({ repairedMs }) => repairedMs))
   }
 
-  /** Call this before the disturbance begins, and the result once it is repaired. */
+  /** Call this before the disturbance begins, and call the returned function once it is repaired. */
   disturb(kind: Disturbance['kind'], host?: HostName, fault?: Fault['kind']): () => void {
     const elsewhere = new Set(this.#running.filter((each) => each.host !== host).map(({ role }) => role))
     const soleHostOf = this.#running.map(({ role }) => role).filter((role) => !elsewhere.has(role))
@@ -46,7 +51,7 @@ export class Journal implements Circumstances {
     }
   }
 
-  /** From now on, the disturbances so far excuse no failed request or command. */
+  /** Records that the shop has recovered. From now on, earlier disturbances excuse no failed request or command. */
   declareCalm(): void {
     this.calmAtMs = this.nowMs
     this.disturbances = []
@@ -54,6 +59,7 @@ export class Journal implements Circumstances {
     this.see(this.#running)
   }
 
+  /** Records which roles run on which hosts now. */
   see(running: readonly Placement[]): void {
     this.#running = running
     for (const { role, host } of running) this.recordHost(role, host)

@@ -1,4 +1,7 @@
-/** The end of the promise of rest: without the stack and the peer, a host has nothing left but data and images. */
+/**
+ * The final check of the drill (the fault-injection test): once the stack is removed and skein has stopped, a host must have
+ * nothing left but data and images.
+ */
 import { type Host, unit } from '../site/host.js'
 
 export async function findLeftovers(host: Host): Promise<readonly string[]> {

@@ -1,4 +1,7 @@
-/** Measures the drill's own machine, to tell a true overload alert from one that has not cleared. */
+/**
+ * Measures the CPU load of the machine that runs the drill (the fault-injection test), to tell a true overload alert from one
+ * that has failed to clear.
+ */
 import { cpus } from 'node:os'
 
 /** Returns a test for whether the CPUs were over 90% busy since its last call. */

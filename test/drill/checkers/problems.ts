@@ -1,7 +1,11 @@
-/** Checks the list of problems: it names the cause of an outage, and is empty when all is well. */
+/**
+ * Checks skein's list of problems (built-in alerts) during the drill, the fault-injection test. The list must name the cause of
+ * an outage, and be empty when the example shop is healthy. A role is a service's part in the shop, such as `app` or `db`.
+ */
 import { type Alert, type Disturbance, type Outage, roleOf } from './anomalies.js'
 import type { Journal } from './journal.js'
 
+/** A problem as `skein status` prints it in JSON. */
 export interface Listed {
   readonly id: string
   readonly kind: string
@@ -37,12 +41,12 @@ export function explains(alert: Alert, { needs }: Pick<Outage, 'needs'>, disturb
   const { id, kind, severity, role = '', host, affects } = alert
   if (kind === 'quorum' || kind === 'unreachable' || affects.some((each) => needs.includes(each))) return true
   if (/^(node\/|ports\/|host\/\w+\/disks$)/.test(id)) return host !== undefined && disturbances.some((each) => each.host === host)
-  // A start in the order of the dependencies is only a warning, and only its title tells it from a failed update.
+  // A service that waits for its dependencies is only a warning, and only the title distinguishes it from a failed update.
   const isStarting = kind === 'rollout' && /^\S+ waits to start:/.test(alert.text)
   return needs.includes(role) && (severity === 'critical' || kind === 'route' || isStarting)
 }
 
-/** Describes the first alert that no exception covers. Call it when the shop is well. */
+/** Describes the first alert that none of the drill's exception rules tolerates. Call it when the shop is healthy. */
 export function findFalseAlarm(alerts: readonly Alert[], when: Moment, journal: Journal): string | undefined {
   const isYearOver = when === 'at the end'
   const alarm = alerts.find((each) => !journal.excuse('alert', { ...each, isYearOver }, `${each.id} ${journal.history.length}`))

@@ -1,4 +1,8 @@
-/** The promise of service: every failed request is charged to one exception, or fails the run. */
+/**
+ * Checks the availability guarantee of the drill (the fault-injection test): a failed request fails the run, unless an exception
+ * (a rule for tolerated failures) covers it. An errand is a client's kind of request, and a gap is a time in which its requests
+ * fail.
+ */
 import { failover } from '../exceptions.js'
 import type { HostName } from '../steps.js'
 import { BrokenPromise, secondsOf, timeOf } from '../transcript.js'
@@ -16,6 +20,7 @@ export interface Failure {
   readonly text: string
 }
 
+/** The services that must work for this kind of request. */
 export function needsOf(errand: Failure['errand']): readonly string[] {
   return errand === 'kiosk' ? [errand] : ['web', 'app'].concat(storeOf[errand] ?? [])
 }
@@ -24,6 +29,7 @@ export class RequestChecker {
   /** The number of failed requests, by the name of their exception. */
   readonly failures = new Map<string, number>()
   readonly #journal: Journal
+  /** The requests and the time that each client has lost to failovers. */
   readonly #spent = new Map<string, { readonly requests: number; readonly ms: number }>()
 
   constructor(journal: Journal) {
@@ -33,9 +39,9 @@ export class RequestChecker {
   /** @throws BrokenPromise */
   failed({ door, errand, startMs, endMs, gapStartMs, text }: Failure): void {
     const [first, second] = this.#journal.disturbances
-    // The update of the database has one gap, however long its command waits.
+    // An update of the database may cause only one gap, however long its command waits.
     if (first?.kind === 'db' && second === undefined) first.repairedMs = Math.min(first.repairedMs, gapStartMs)
-    // A client's budget lasts until the shop is calm.
+    // A client's failover budget resets once the shop has recovered.
     const budget = `${errand} ${door} ${first?.startMs}`
     const spent = this.#spent.get(budget) ?? { requests: 0, ms: 0 }
     const exception = this.#journal.excuse('outage', { needs: needsOf(errand), door, startMs, gapStartMs, spent })

@@ -1,10 +1,13 @@
-/** The promise of service where peers keep their tasks: the database loses no connection. The checker's clients watch the rest. */
+/**
+ * Checks, for the drill (the fault-injection test), that restarting peers which keep their tasks is seamless: no container is
+ * replaced, and the database loses no connection. The drill's clients check the requests.
+ */
 import type { Host } from '../site/host.js'
 import { BrokenPromise } from '../transcript.js'
 import { exec, nameOf, runningOn } from './containers.js'
 import type { Journal } from './journal.js'
 
-/** PostgreSQL counts the sessions that end without the client's goodbye. */
+/** PostgreSQL counts the sessions that the client did not close cleanly. */
 const lostSessions = 'select sum(sessions_abandoned + sessions_fatal) from pg_stat_database'
 
 export async function checkSeamless(hosts: readonly Host[], journal: Journal, work: () => Promise<void>): Promise<void> {

@@ -1,11 +1,14 @@
-/** The promise of truth: compares what runs and answers with what the operator asked for. */
+/**
+ * Checks, for the drill (the fault-injection test), that the running containers and their responses match `shop`, the state that
+ * the operator asked for.
+ */
 import { createHash } from 'node:crypto'
 import type { Shop } from '../operator/shop.js'
 import type { Host } from '../site/host.js'
 import { sendHttp } from './clients.js'
 import { exec, nameOf, type Placed, runningOn } from './containers.js'
 
-/** The first difference between the whole site and `shop`, or undefined. */
+/** Describes the first difference between the hosts and `shop`, or returns undefined. */
 export async function findDifference(shop: Shop, hosts: readonly Host[]): Promise<string | undefined> {
   const running = await runningOn(hosts)
   for (const [service, replicas] of Object.entries(replicasOf(shop))) {
@@ -16,8 +19,8 @@ export async function findDifference(shop: Shop, hosts: readonly Host[]): Promis
 }
 
 /**
- * The first container that `shop` does not describe, or undefined. A fault may take a container away at any moment, so
- * missing and silent containers are no difference.
+ * Describes the first container that does not match `shop`, or returns undefined. A fault may remove a container at any moment,
+ * so missing and unresponsive containers are ignored.
  */
 export async function findStranger(shop: Shop, running: readonly Placed[]): Promise<string | undefined> {
   for (const container of running) {

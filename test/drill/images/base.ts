@@ -1,4 +1,7 @@
-/** What all stand-ins have in common: busybox, the users, and a way to become one of them. */
+/**
+ * The base layer of the stand-in images, which the drill (the fault-injection test) builds from this machine's programs in place
+ * of Docker Hub's. It has busybox, the users, and a `run-as` script to switch user.
+ */
 import { type Files, run, script } from './layer.js'
 import type { Settings } from './registry.js'
 

@@ -1,5 +1,6 @@
 /**
- * drill/images: stand-ins of the public images that examples/shop names, made from Debian's programs, and releases of the shop.
+ * drill/images: builds the images for the drill (the fault-injection test). These are stand-ins for the public images that
+ * examples/shop uses, made from Debian's programs, and releases of the shop itself.
  *
  * Engines find the stand-ins by using the registry as their mirror. Must never know: anything in lib/.
  * @module

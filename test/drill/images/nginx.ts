@@ -1,4 +1,4 @@
-/** The stand-in of the public image `nginx`. */
+/** A stand-in for Docker Hub's `nginx` image, which the drill (the fault-injection test) builds from this machine's nginx. */
 import { type StandIn, searchPath } from './base.js'
 import { copies, script } from './layer.js'
 

@@ -1,4 +1,7 @@
-/** The stand-in of the public image `node`. It holds the running Node, and no npm. */
+/**
+ * A stand-in for Docker Hub's `node` image in the drill (the fault-injection test). It contains the running Node binary, and no
+ * npm.
+ */
 import { type StandIn, searchPath } from './base.js'
 import { script } from './layer.js'
 

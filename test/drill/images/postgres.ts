@@ -1,4 +1,7 @@
-/** The stand-in of the public image `postgres`. It runs the version that Debian has, whatever the tag says. */
+/**
+ * A stand-in for Docker Hub's `postgres` image in the drill (the fault-injection test). It runs this machine's Debian package,
+ * whatever version the tag names.
+ */
 import { existsSync, readdirSync } from 'node:fs'
 import { type StandIn, searchPath } from './base.js'
 import { copies, script } from './layer.js'

@@ -1,4 +1,4 @@
-/** The stand-in of the public image `redis`. */
+/** A stand-in for Docker Hub's `redis` image, which the drill (the fault-injection test) builds from this machine's Redis. */
 import { type StandIn, searchPath } from './base.js'
 import { copies, script } from './layer.js'
 

@@ -1,4 +1,7 @@
-/** What the shop's Dockerfile adds to the image `node`, and the ways in which a release can go wrong. */
+/**
+ * Builds releases of the example shop's app for the drill (the fault-injection test): the files that its Dockerfile adds to the
+ * `node` image, and optional code that makes a release misbehave.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse } from 'yaml'
@@ -25,7 +28,8 @@ process.on('SIGTERM', () => process.exit(0))
 createServer((_request, response) => response.writeHead(500).end('{"error":"this release is never healthy"}')).listen(3000)
 await new Promise(() => {})
 `,
-  // The shop's customers reach the app through nginx, and are spared: the promise of service excuses none of their requests.
+  // Only requests for the canary's host fail. The drill's clients reach the app through nginx, and none of their requests may
+  // fail.
   faulty: `import { Server } from 'node:http'
 const { emit } = Server.prototype
 let requests = 0

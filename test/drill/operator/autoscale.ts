@@ -1,4 +1,7 @@
-/** A kiosk beside the shop grows with its visitors, sleeps without them, and is woken. The engines show its count. */
+/**
+ * The autoscaling step of the drill (the fault-injection test). An extra service, `kiosk`, must grow to three containers under
+ * load, scale to zero without it, and wake on a request. The containers are counted in the Docker engines.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { sendHttp } from '../checkers/clients.js'
 import { runningOn } from '../checkers/containers.js'
@@ -8,6 +11,7 @@ import type { Operator } from './operator.js'
 const settings = '--autoscale-min 0 --autoscale-max 3 --autoscale-rps 2 --autoscale-down-after 3s'
 const creation = `service create --name kiosk --image nginx:1.28-alpine --route host=kiosk.test,port=80 ${settings}`
 
+/** Returns the function that removes the service again. */
 export async function autoscale(operator: Operator): Promise<() => Promise<void>> {
   const { hosts } = operator.site
   const visit = async (door: Host): Promise<void> => {

@@ -1,4 +1,8 @@
-/** Takes the cluster's backup and the database's dump off the hosts. A failed attempt leaves the earlier copy. */
+/**
+ * The backup step of the drill (the fault-injection test). It keeps the cluster's backup and the database's dump in the scripted
+ * operator's memory, with the state that a restore must bring back. A failed attempt leaves the earlier backup in place. `desk`
+ * is the host on which the operator runs commands.
+ */
 import { readFileSync } from 'node:fs'
 import type { Output } from '../site/boot.js'
 import { BrokenPromise } from '../transcript.js'

@@ -1,4 +1,8 @@
-/** Plays what the operator asks of skein, and holds each exit code against what runs. */
+/**
+ * Runs the operator's changes (deploy, scale, drain and so on) in the drill, a chaos test of examples/shop on three hosts. Each
+ * exit code is compared with the containers that really run. A mismatch throws `BrokenPromise`, which names the violated
+ * guarantee, unless `journal.excuse` finds an allowed exception for it.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { roleOf } from '../checkers/anomalies.js'
@@ -33,7 +37,7 @@ export interface Scene {
   hostOf(target: Target): Host
 }
 
-/** What is left to do once the cluster is whole again. */
+/** Work to run after the step's faults are repaired and all managers are back. */
 export type FollowUp = (() => Promise<unknown>) | undefined
 
 export async function playChange(operator: Operator, change: Change, scene: Scene): Promise<FollowUp> {
@@ -109,6 +113,7 @@ async function conclude(operator: Operator, next: Shop, output: Output, scene: S
   return undefined
 }
 
+/** Returns a follow-up that redeploys the last good configuration, which must then succeed. */
 function deployAgain(operator: Operator): FollowUp {
   return async () => {
     const output = await operator.deploy(operator.shop, ['--prune'])
@@ -124,7 +129,10 @@ function isExcused({ checker: { journal } }: Operator, hosts: readonly string[])
   return journal.excuse('wrong containers', { hosts, startMs: journal.nowMs }) !== undefined
 }
 
-/** The first difference between the engines and `shop` that no fault explains. The clients watch the hosts' ports meanwhile. */
+/**
+ * Describes the first difference between the running containers and `shop` that no fault explains. The hosts' ports are not
+ * checked here, because the drill's clients use them throughout.
+ */
 async function findUnexcused(operator: Operator, shop: Shop): Promise<string | undefined> {
   const running = await runningOn(operator.site.hosts)
   for (const container of running) {
@@ -139,6 +147,7 @@ async function findUnexcused(operator: Operator, shop: Shop): Promise<string | u
   return undefined
 }
 
+/** Deploys a version that cannot work, and checks that the command fails. */
 async function deployBad(operator: Operator, next: Shop, ...flags: readonly string[]): Promise<FollowUp> {
   const isRenamed = next.names !== operator.shop.names
   const { code, stderr } = await operator.deploy(next, flags, isRenamed ? 'bad first version' : 'bad version')
@@ -146,11 +155,14 @@ async function deployBad(operator: Operator, next: Shop, ...flags: readonly stri
   operator.mayBeRolledBack = true
   if (code !== 3 && stderr.includes('ERR_SKEIN_ROLLED_BACK'))
     throw new BrokenPromise('truth', `a failed update exited ${code}, not 3`)
-  // Exit code 3 says that the rollback is done, so the operator does nothing more.
+  // Exit code 3 means that the rollback has finished, so no redeploy is needed.
   return code === 3 && !isRenamed ? undefined : deployAgain(operator)
 }
 
-/** Visitors use the app's own route through every host, until the deploy has ended. */
+/**
+ * Deploys a canary that fails some requests, and sends requests to its route through every host until the deploy ends. The reason
+ * for the rollback must include the request counts.
+ */
 async function deployFaulty(operator: Operator, next: Shop): Promise<FollowUp> {
   const over = new AbortController()
   const visit = async (door: Host): Promise<void> => {
@@ -201,7 +213,10 @@ async function rollBack(operator: Operator, scene: Scene): Promise<FollowUp> {
   return conclude(operator, { ...shop, app: earlierApps.at(-1) ?? shop.app }, output, scene)
 }
 
-/** The app mounts the folder only from the first such step on, because release 0.4.0 would send nothing. */
+/**
+ * Deploys two versions of a mounted file, and rolls back to the first. The app does not mount the folder before the first such
+ * step, because release 0.4.0 would not upload it.
+ */
 async function changeFiles(operator: Operator, scene: Scene): Promise<FollowUp> {
   const edited = (): Shop => ({ ...operator.shop, app: { ...operator.shop.app, note: `note-${operator.nextEdit()}` } })
   const earlier = edited()
@@ -211,7 +226,10 @@ async function changeFiles(operator: Operator, scene: Scene): Promise<FollowUp> 
   )
 }
 
-/** Changes by hand belong to no release, so the operator first records what runs by deploying it under a new label. */
+/**
+ * Manual changes are not in the stack's history. A first deploy under a new label therefore records the current state as the
+ * release to roll back to.
+ */
 async function rollBackStack(operator: Operator, next: Shop, scene: Scene): Promise<FollowUp> {
   const { shop } = operator
   const earlier = { ...shop, app: { ...shop.app, label: `label-${operator.nextEdit()}` } }
@@ -239,6 +257,7 @@ async function pause(operator: Operator, seconds: number, scene: Scene): Promise
   return conclude(operator, next, output, scene)
 }
 
+/** Scales the app up while only `crowded` accepts tasks, and checks that a rebalance spreads the replicas evenly. */
 async function rebalance(operator: Operator, crowded: Host, scene: Scene): Promise<FollowUp> {
   const { shop, site } = operator
   const service = `shop_${shop.names.app}`

@@ -1,11 +1,14 @@
-/** A script from the days of Swarm changes the app with the real docker command, through `skein docker-socket`. */
+/**
+ * A step of the drill (the chaos test of examples/shop): updates the app with the real Docker CLI through `skein docker-socket`,
+ * as a script written for Swarm would. `desk` is the host on which commands run.
+ */
 import { failureCode } from '../checkers/commands.js'
 import { runningOn } from '../checkers/containers.js'
 import type { Output } from '../site/boot.js'
 import { BrokenPromise } from '../transcript.js'
 import type { Operator } from './operator.js'
 
-/** The docker command waits for ever, so it gets the operator's patience. */
+/** The Docker CLI would wait for ever, so it gets the same 150 s timeout as the operator's other waits. */
 const script = `
 skein docker-socket /run/skein.sock >/dev/null & server=$!
 while [ ! -S /run/skein.sock ]; do kill -0 $server || exit 1; sleep 0.1; done
@@ -20,7 +23,10 @@ async function docker({ desk, transcript }: Operator, ...args: readonly string[]
   return output
 }
 
-/** Docker's command returns while old containers still drain, so skein is asked for the rollout's end. */
+/**
+ * Sets a label with `docker service update`, and checks `docker ps`. The update returns while old containers still drain, so
+ * `skein rollout status` waits for the rest.
+ */
 export async function relabelWithDocker(operator: Operator, label: string): Promise<Output> {
   const { app } = operator.shop.names
   const { journal } = operator.checker

@@ -1,4 +1,7 @@
-/** The operator keeps a way out: manifests for Kubernetes, from the stack as the year has left it. */
+/**
+ * A check in the drill (the chaos test of examples/shop): exports the running stack as Kubernetes manifests, which must have the
+ * app's current replica count and must not contain its secret.
+ */
 import type { Output } from '../site/boot.js'
 import { BrokenPromise } from '../transcript.js'
 import type { Operator } from './operator.js'

@@ -1,4 +1,8 @@
-/** Plays what happens to the machines, and its repair. */
+/**
+ * Injects faults into the hosts and the registry of the drill (the chaos test of examples/shop), and repairs them.
+ * `journal.disturb` records the start of a fault, so that the checkers allow for its effects, and returns a function that records
+ * the repair.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host } from '../site/host.js'
 import type { Fault } from '../steps.js'
@@ -7,7 +11,10 @@ import type { Operator } from './operator.js'
 import { rejoin, replaceData, waitForData } from './remedies.js'
 import { restartPeer } from './restarts.js'
 
-/** A host is switched and restarted by one fault at a time. Its cable and its disk can fail during any of them. */
+/**
+ * The last queued fault of each host. Power cuts and restarts run one at a time, but a cut cable or a full disk can overlap any
+ * of them.
+ */
 const queueTails = new WeakMap<Host, Promise<unknown>>()
 
 export async function playFault(operator: Operator, fault: Fault, scene: Scene): Promise<void> {
@@ -67,6 +74,10 @@ async function powerCycle(host: Host, outage: () => Promise<void>): Promise<void
   host.peer.start()
 }
 
+/**
+ * Wipes the host's disk, rejoins it, and recovers the services whose data it held. `order` is the database's data, and `cart` is
+ * the cache's.
+ */
 async function reinstall(operator: Operator, host: Host): Promise<void> {
   const { owners, targets, ledgers } = operator.checker.data
   await host.cutPower()

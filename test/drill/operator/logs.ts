@@ -1,4 +1,7 @@
-/** A line that the app wrote before a step must be found after it. */
+/**
+ * A check in the drill (the chaos test of examples/shop): a line that the app logged before a step must be found exactly once by
+ * a log search after it.
+ */
 import { BrokenPromise } from '../transcript.js'
 import type { Operator } from './operator.js'
 
@@ -13,7 +16,10 @@ interface Line {
 /** skein gives each node 30 s for a search. After a full disk, Docker 20.10 needs that time for a torn log file. */
 const timeout = ['--timeout', '40s']
 
-/** Records the app's newest greeting. Resolves with the check for after the step. A release without search owes nothing. */
+/**
+ * Records the app's latest start-up line, and resolves with the check to run after the step. Nothing is checked on a release
+ * without log search.
+ */
 export async function recordLine(operator: Operator): Promise<() => Promise<void>> {
   const search = async (...flags: readonly string[]) =>
     (await operator.read<{ items: Line[] }>('service', 'logs', `shop_${operator.shop.names.app}`, ...timeout, '--grep', ...flags))
@@ -26,7 +32,7 @@ export async function recordLine(operator: Operator): Promise<() => Promise<void
     const found = await search(line.text, '--since', line.at, '--until', line.at)
     const times = found?.filter(({ task, notice }) => task === line.task && !notice).length
     if (!times && operator.checker.journal.excuse('lost log', { hosts: [line.node], startMs })) return
-    // A release or a level without `--head` gives no answer.
+    // The result is undefined on a release or feature level without `--head`.
     const first = await search(line.text, '--since', line.at, '--head', '1', '--coverage')
     if (first?.some(({ at, notice }) => (notice ? notice !== 'tailed' : at === line.at)) === false)
       throw new BrokenPromise('data', `--head skips the line of ${line.at} without a notice: ${JSON.stringify(first)}`)

@@ -1,4 +1,7 @@
-/** Moves and restores the shop's data while customers order. */
+/**
+ * Steps of the drill (the chaos test of examples/shop) that move, snapshot and restore volumes under load. `order` is the
+ * database's data and `cart` is the cache's. A ledger lists the acknowledged writes, which must survive.
+ */
 import { hostAfter } from '../steps.js'
 import { saveCluster, withPassphrase } from './backups.js'
 import type { Operator } from './operator.js'
@@ -8,7 +11,10 @@ const database = 'shop_db-data'
 /** A directory of the host on which the command is typed. */
 const offSite = 'file:///srv'
 
-/** A command that a fault has cut off leaves its transfer running, so the rest waits until the cluster is whole. */
+/**
+ * Work to run once the cluster has recovered. It must wait, because a command that a fault interrupts leaves its transfer
+ * running.
+ */
 type Rest = () => Promise<void>
 
 export async function moveData(
@@ -41,7 +47,10 @@ export async function moveData(
   return followUp
 }
 
-/** A destroyed disk may hold the copy or the database, so only the copy is taken in such a step. */
+/**
+ * Takes a snapshot or an off-site backup of the database, and restores it. The restore is skipped if the step destroys a disk,
+ * which may hold the snapshot or the database.
+ */
 export async function restoreCopy(
   operator: Operator,
   { losesDisk }: { readonly losesDisk: boolean },
@@ -51,7 +60,7 @@ export async function restoreCopy(
   const ledger = checker.data.ledgers.order
   const [orders, owner = ''] = [ledger.ids, checker.data.owners.order]
   const followUp = (): Promise<void> => tidyUp(operator)
-  // The pause is too short to fail a request.
+  // The database is paused too briefly for a request to fail.
   const taking = way === 'copy' ? ['volume', 'copy', database] : ['backup', '--to', offSite]
   const copied = await operator.skein(taking, withPassphrase)
   if (copied.code !== 0 || losesDisk) return followUp
@@ -64,7 +73,10 @@ export async function restoreCopy(
   return followUp
 }
 
-/** Waits for the transfers, and deletes the data copies. A directory that has moved would be in the way of a move back. */
+/**
+ * Waits for all transfers to finish, and discards the snapshots and the data that moves left behind. An old directory would block
+ * a move back to its host.
+ */
 function tidyUp(operator: Operator): Promise<void> {
   type Listed = { items: { id: string; kind: string; phase?: string; reason?: string }[] }
   return operator.waitUntil('no transfer and no spare copy is left', async () => {

@@ -1,4 +1,8 @@
-/** The person who runs the shop: what they remember, and how they type and wait. */
+/**
+ * The scripted operator of the drill, a chaos test of examples/shop on three hosts. It runs `skein` commands, checks their exit
+ * codes, and tracks what should be running. `BrokenPromise` reports a violated guarantee, and an "exception" is an entry in the
+ * drill's list of allowed failures.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { complaintsOf } from '../checkers/candour.js'
 import type { DrillChecker } from '../checkers/checker.js'
@@ -16,14 +20,17 @@ import { type App, checkOut, type Shop, shopDir } from './shop.js'
 /** Covers the longest outage of a second fault and the 45 s after it. Only a cluster that is stuck takes longer. */
 const timeoutMs = 150_000
 
-/** Only JSON has the reason code of a failure. Nothing else reads the output of these commands. */
+/**
+ * The commands that run with `--format json`, because only JSON includes a failure's reason code. Nothing else reads their
+ * output.
+ */
 const withReasons = /^(volume|node|rollout|backup|service rollback) /
 
 export class Operator {
   readonly site: Site
   readonly checker: DrillChecker
   readonly transcript: Transcript
-  /** The host on which commands are typed. Each step chooses one that it leaves alone. */
+  /** The host on which commands run. Each step chooses one that its faults do not affect. */
   desk: Host
   /** What should run. */
   shop: Shop
@@ -46,7 +53,7 @@ export class Operator {
   rejoinAfterMs = 0
   /** The cluster builds the app, and stores its images. Otherwise they come from the registry. */
   readonly builds: boolean
-  /** The step takes the registry away, so its releases come from there. */
+  /** The step includes a registry outage, so new versions of the app must come from the registry. */
   needsRegistry = false
   /** The images that a deploy has built. Another host would build another image of the same files. */
   built = new Set<string>()
@@ -116,7 +123,10 @@ export class Operator {
     return output
   }
 
-  /** @throws BrokenPromise */
+  /**
+   * Checks that a command succeeded, or failed in an allowed way.
+   * @throws BrokenPromise
+   */
   checkExit(typed: Typed, code: string | undefined): void {
     const unexpected = checkExit(typed, code, this.checker.journal)
     if (unexpected !== undefined) throw new BrokenPromise('progress', unexpected)
@@ -131,7 +141,10 @@ export class Operator {
     return failureCode(code, app?.rollout?.failedTask?.startsWith(app.id) === false ? migrationReason(stderr) : undefined)
   }
 
-  /** Runs a command whose exit code the caller checks, and tells its end. Of a failure it tells the last output too. */
+  /**
+   * Runs a command and leaves the exit code for the caller to check. The transcript gets the code, and after a failure the last
+   * lines of stderr.
+   */
   async probe(args: readonly string[], options?: HostRunOptions): Promise<Output> {
     const startMs = performance.now()
     this.transcript.record(`  ${this.desk.name}$ skein ${args.join(' ')}`)
@@ -141,7 +154,7 @@ export class Operator {
     return output
   }
 
-  /** Repeats a command until it succeeds, as an operator does while a fault takes the quorum. */
+  /** Retries a command until it succeeds, for example while the cluster has no quorum. */
   async insist(args: readonly string[], options?: HostRunOptions): Promise<Output> {
     let output: Output | undefined
     await this.waitUntil(`skein ${args.join(' ')} succeeds`, async () => {
@@ -151,7 +164,7 @@ export class Operator {
     return output as Output
   }
 
-  /** The value that a command prints, or undefined if it fails. The story leaves such questions out. */
+  /** Runs a query and parses its JSON output. Returns undefined if it fails. Only failures appear in the transcript. */
   async read<T>(...args: readonly string[]): Promise<T | undefined> {
     const timeout = args.includes('--timeout') ? [] : ['--timeout', '10s']
     const { code, stdout, stderr } = await this.desk.run(['skein', ...args, '--format', 'json', ...timeout])
@@ -159,7 +172,7 @@ export class Operator {
     return code === 0 ? (JSON.parse(stdout) as T) : undefined
   }
 
-  /** Waits until `findBlocker` finds none. */
+  /** Polls until `findBlocker` returns undefined instead of a reason to keep waiting. A timeout fails the drill. */
   async waitUntil(what: string, findBlocker: () => Promise<string | undefined> | string | undefined): Promise<void> {
     const untilMs = performance.now() + timeoutMs
     for (let blocker = await findBlocker(); blocker !== undefined; blocker = await findBlocker()) {
@@ -177,7 +190,7 @@ export class Operator {
     )
   }
 
-  /** Waits until three managers are ready and vote. `skein doctor` says so too, but runs containers on every host. */
+  /** Waits until three managers are ready and vote. `skein doctor` checks this too, but it runs containers on every host. */
   waitForCluster(): Promise<void> {
     return this.waitUntil('the cluster is whole', async () => {
       const nodes = (await this.read<{ items: { name: string; state: string; raft?: string }[] }>('node', 'ls'))?.items ?? []

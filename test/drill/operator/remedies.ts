@@ -1,4 +1,7 @@
-/** Does what skein tells the operator to do, word for word. If skein names no remedy, or the remedy does not help, the wait ends in a broken promise. */
+/**
+ * Recovers from destroyed disks and restores in the drill (the chaos test of examples/shop) by running exactly the commands that
+ * skein's messages suggest. If skein suggests none, or the command does not help, the wait times out and the drill fails.
+ */
 import { runningOn } from '../checkers/containers.js'
 import { type Host, peerDir } from '../site/host.js'
 import type { Operator } from './operator.js'
@@ -27,7 +30,10 @@ export async function rejoin(operator: Operator, host: Host): Promise<void> {
 
 const recoveries = new WeakMap<Operator, Promise<void>>()
 
-/** Two destroyed disks are a majority that never returns. docs/concepts/failures.md has the remedy. */
+/**
+ * With two of the three disks destroyed, the quorum is lost for good. Runs `skein raft recover` on the surviving host, as
+ * docs/concepts/failures.md describes.
+ */
 async function recoverIfAlone(operator: Operator): Promise<void> {
   const { desk, site } = operator
   if (site.hosts.filter((host) => host.hasIdentity).length > 1 && !recoveries.has(operator)) return
@@ -44,16 +50,20 @@ async function recoverIfAlone(operator: Operator): Promise<void> {
   await recoveries.get(operator)
 }
 
-/** Starts the services of destroyed data again, and puts back what the operator has. */
+/** Restarts the services whose data was destroyed. The cache starts empty, and the database is loaded from the last dump. */
 export async function replaceData(operator: Operator, lost: readonly Stored[]): Promise<void> {
   await Promise.all(lost.map((errand) => waitForData(operator, errand)))
   if (lost.includes('cart')) operator.checker.data.ledgers.cart.recover([])
   if (lost.includes('order')) await loadDump(operator)
 }
 
+/** `order` is the database's data, and `cart` is the cache's. */
 type Stored = 'order' | 'cart'
 
-/** Waits until the database or the cache runs, and runs the `volume bind` or the way back that skein names. Only destroyed data gets `--empty`. */
+/**
+ * Waits until the database or the cache runs, and meanwhile runs the `volume bind` or `volume move` that `skein task why`
+ * suggests. `--empty` is used only for destroyed data.
+ */
 export async function waitForData(operator: Operator, errand: Stored): Promise<void> {
   const { data } = operator.checker
   const { isLost } = data.ledgers[errand]
@@ -72,7 +82,7 @@ export async function waitForData(operator: Operator, errand: Stored): Promise<v
     if (command === undefined) return advice
     operator.transcript.record(`    skein says: ${advice.split('\n')[0]}`)
     if (isLost && service === 'db') data.acceptEmptyDatabase()
-    // Where skein cannot know the node, the operator does.
+    // skein prints the placeholder NODE if it cannot tell which node has the data.
     isAdvised = (await operator.skein(command.map((word) => (word === 'NODE' ? (data.owners[errand] ?? word) : word)))).code === 0
     return 'the remedy failed'
   })

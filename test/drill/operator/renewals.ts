@@ -1,4 +1,7 @@
-/** Founds the cluster, and plays the two steps that replace every peer. Each follows its page of the manual. */
+/**
+ * Bootstraps the cluster of the drill (the chaos test of examples/shop), and runs the two steps that replace every peer: the
+ * upgrade and the restore. Each follows its page of the manual. `desk` is the host on which commands run.
+ */
 import { rmSync, writeFileSync } from 'node:fs'
 import { type Host, peerDir } from '../site/host.js'
 import { BrokenPromise } from '../transcript.js'
@@ -22,7 +25,10 @@ export async function found(operator: Operator): Promise<void> {
 
 const previousLevel = 4
 
-/** docs/guides/upgrade.md. Release 0.4.0 waits 30 s for a WebSocket when it stops, so each stop counts as the loss of a host. */
+/**
+ * Upgrades one peer at a time, as in docs/guides/upgrade.md. Release 0.4.0 waits 30 s for a WebSocket when it stops, so each stop
+ * counts as the loss of a host.
+ */
 export async function upgrade(operator: Operator): Promise<void> {
   const { checker, site, transcript } = operator
   await saveCluster(operator)
@@ -48,7 +54,10 @@ export async function upgrade(operator: Operator): Promise<void> {
   await operator.insist(['service', 'update', 'shop_cache', '--constraint-rm', constraint])
 }
 
-/** docs/guides/backup.md. The shop returns to the files of the last backup. */
+/**
+ * Replaces the cluster with one restored from the last backup, as in docs/guides/backup.md. The shop returns to its configuration
+ * at that time.
+ */
 export async function restore(operator: Operator): Promise<void> {
   const { backup, desk, checker, site } = operator
   if (backup === undefined) throw new Error('there is no backup')
@@ -69,7 +78,7 @@ export async function restore(operator: Operator): Promise<void> {
   repaired()
 }
 
-/** The commands of the manual for what a peer with `--keep-tasks` leaves. */
+/** The manual's commands for cleaning up after a peer that ran with `--keep-tasks`. */
 const removeLeftoverContainers = `docker ps -aq --filter label=skein.node.id | xargs -r docker stop | xargs -r docker rm
 docker network prune --force --filter label=skein.node.id
 rm -rf /dev/shm/skein-container-*`

@@ -1,4 +1,7 @@
-/** Restarts of peers. Where a peer keeps its tasks and nothing else happens, the checker excuses no failure. */
+/**
+ * Restarts, kills and upgrades peers in the drill (the chaos test of examples/shop). If a peer runs with `--keep-tasks` and no
+ * other action overlaps, the restart must be seamless: no request may fail.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { checkSeamless } from '../checkers/seamless.js'
 import { findDifference } from '../checkers/truth.js'
@@ -13,7 +16,7 @@ export async function restartPeer(operator: Operator, host: Host, end: PeerEnd, 
   await (isSeamless ? seamlessly(operator, play) : excused(operator, host, play))
 }
 
-/** docs/guides/upgrade.md, between two builds of this release. */
+/** Upgrades between two builds of this release, as in docs/guides/upgrade.md. */
 export async function upgradeBuild(operator: Operator): Promise<void> {
   const { hosts } = operator.site
   await setKeeping(operator, hosts, true)
@@ -26,7 +29,7 @@ export async function upgradeBuild(operator: Operator): Promise<void> {
   })
 }
 
-/** `--keep-tasks` is a flag of the start. Where the running peer has the other setting, a first restart changes it. */
+/** `--keep-tasks` is a start-up flag, so each peer that runs with the other setting is restarted. */
 async function setKeeping(operator: Operator, hosts: readonly Host[], keepsTasks: boolean): Promise<void> {
   for (const host of hosts.filter((each) => each.keepsTasks !== keepsTasks)) {
     await excused(operator, host, () => restart(operator, host, keepsTasks))

@@ -1,4 +1,7 @@
-/** A service beside the shop runs on a routed network. Its containers must all reach each other, also after the step's fault. */
+/**
+ * A step of the drill (the chaos test of examples/shop): runs an extra global service on a routed network. After the step's
+ * fault, its containers on all hosts must be able to ping each other.
+ */
 import { exec, nameOf, runningOn } from '../checkers/containers.js'
 import type { Operator } from './operator.js'
 

@@ -1,4 +1,7 @@
-/** The operator's checkout of `examples/shop`, and the edits that a year makes to it. */
+/**
+ * Writes the checkout of `examples/shop` that the drill (a chaos test on three hosts) deploys. `Shop` holds the settings that the
+ * drill's steps change.
+ */
 
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,8 @@
-/** A team gets a namespace and an access key beside the shop. Once any fault is repaired, its isolation is tested, and it leaves. */
+/**
+ * A step of the drill (the chaos test of examples/shop): a second team deploys into its own namespace with an access key. Once
+ * any fault is repaired, its quotas and isolation are tested, and the namespace is removed. `BrokenPromise('wall')` reports a
+ * breach of namespace isolation.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { BrokenPromise } from '../transcript.js'
@@ -19,7 +23,7 @@ export async function hostTenant(operator: Operator): Promise<() => Promise<void
   }
 }
 
-/** Resolves with the team's key, or with undefined if a command has failed. Its stack has the name of the operator's. */
+/** Resolves with the team's access key, or with undefined if a command failed. The team's stack is also called `shop`. */
 async function moveIn(operator: Operator, name: string): Promise<string | undefined> {
   if ((await operator.skein(['namespace', 'create', name, '--quota', 'tasks=1'])).code !== 0) return undefined
   const { code, stdout } = await operator.skein(['access', 'create', 'ci', '--role', 'deployer', '--namespace', name])
@@ -31,7 +35,10 @@ async function moveIn(operator: Operator, name: string): Promise<string | undefi
   return deployed.code === 0 ? stdout.trim() : undefined
 }
 
-/** The team passes its quota, and then fills its node's disk. The checkers see to it that the shop notices neither. */
+/**
+ * The team's task exceeds its volume quota, and then tries to fill its node's disk. The drill's checkers verify that neither
+ * affects the shop.
+ */
 async function fillDisk(operator: Operator, name: string, key: string): Promise<void> {
   const options = { env: { SKEIN_CONNECT: key } }
   const shell = ['task', 'exec', 'shop_cache', '--', 'sh', '-c']

@@ -1,4 +1,7 @@
-/** A kiosk beside the shop grows with its visitors, sleeps without them, and is woken. The engines show its count. */
+/**
+ * The autoscaling step of the simulated drill (a seeded chaos test). An extra service, `kiosk`, must scale up under load, scale
+ * to zero when idle, and wake on a request. Replicas are counted in the simulated engines.
+ */
 import { SkeinError } from '../../../lib/base/errors.js'
 import { isRunning } from './engine.js'
 import type { Host } from './host.js'
@@ -44,7 +47,7 @@ export async function autoscale(operator: Operator): Promise<void> {
   sim.kiosk = { ...sim.kiosk, perSecond: 0 }
 }
 
-/** The next visitor repeats a wake that has failed. */
+/** Ignores a SkeinError, because the next poll retries a failed wake. */
 function rethrowBug(error: unknown): void {
   if (!(error instanceof SkeinError)) throw error
 }

@@ -1,4 +1,6 @@
-/** Puts the real caller, with its retries and its choice of a manager, on pretended links. */
+/**
+ * Runs the real RPC client (`LinkCaller`), with its retries and its choice of a manager, over the links of the simulated cluster.
+ */
 
 import { SkeinError } from '../../../lib/base/errors.js'
 import { makeId } from '../../../lib/base/ids.js'

@@ -1,4 +1,8 @@
-/** What the operator asks of skein, each with its test of truth. */
+/**
+ * Runs the operator's changes (deploy, scale, drain and so on) in the simulated drill, a seeded chaos test of examples/shop. Each
+ * checks the "truth" guarantee: a command that succeeds has done its work. `operator.files` is the last good configuration, and
+ * `operator.wanted` is what should run, or undefined after a failed command.
+ */
 
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Change } from '../steps.js'
@@ -43,7 +47,7 @@ export async function change(operator: Operator, action: Change): Promise<void> 
       return await rebalance(operator, action.host, (replicas) => scale(operator, replicas))
     case 'rollback':
       return await rollBack(operator)
-    // The pretended engines have no files, so only the two deploys and the rollback are played.
+    // The simulated engines have no files, so only the two deploys and the rollback are run.
     case 'change-files':
     case 'stack-rollback':
       return await rollBackStack(operator, edited('app', { label: `note${serial}` }), serial)
@@ -51,13 +55,13 @@ export async function change(operator: Operator, action: Change): Promise<void> 
       return await operator.disturbing(['drain', operator.hostOf(action.host).name], () => drain(operator, action))
     case 'move':
       return await moveData(operator, action.service)
-    // The pretended engines export nothing, so a copy stands in for the run.
+    // A volume snapshot stands in for the off-site backup, which this simulation does not take.
     case 'restore-off-site':
     case 'restore-copy':
       return await restoreCopy(operator)
     case 'run-job':
       return await runJob(operator)
-    // The pretended engines have no WireGuard, so a tenant's stack stands in for the routed service.
+    // The simulated engines have no WireGuard, so a tenant's stack stands in for the routed service.
     case 'routed':
     case 'tenant':
       return await hostTenant(operator, `team${serial}`)
@@ -85,7 +89,7 @@ async function pauseRollout(operator: Operator, files: Files, seconds: number): 
   await operator.sleep(seconds * 1_000)
   const service = await terminal.cluster.services.get(name).catch(() => undefined)
   if (isPaused && service?.rollout?.rollback !== undefined) {
-    // The version had failed already. The pause has said so, and to resume now asks for the rest of the rollback.
+    // The version had already failed, as the pause command reported. Resuming now continues the rollback.
     await command(operator, `rollout resume ${name}`, wantedBy(service))
     return
   }
@@ -108,7 +112,7 @@ async function updateWithDocker(operator: Operator, label: string): Promise<void
   operator.wanted = isDone ? { ...wanted, app } : undefined
 }
 
-/** Only skein knows which version is the earlier one. The engines show whether that version runs. */
+/** Rolls the app back, reads from skein which version it chose, and checks that the engines run that version. */
 async function rollBack(operator: Operator): Promise<void> {
   const { sim, terminal, wanted = operator.files } = operator
   const { name } = wanted.app
@@ -127,7 +131,7 @@ async function rollBack(operator: Operator): Promise<void> {
   operator.wanted = requests[0] && { ...wanted, app: requests[0] }
 }
 
-/** Changes by hand belong to no release, so the operator first deploys `earlier`. */
+/** Manual changes are not in the stack's history, so `earlier` is deployed first, as the release to roll back to. */
 async function rollBackStack(operator: Operator, earlier: Files, serial: number): Promise<void> {
   for (const files of [earlier, { ...earlier, app: { ...earlier.app, version: `v${serial}-good`, secret: `key${serial}` } }]) {
     await operator.deploy(files)

@@ -1,4 +1,7 @@
-/** Candour: when a server has been away for over 10 s, the list of problems has an entry for that service, its host or the quorum. */
+/**
+ * Checks the alerting guarantee ("candour") of the simulated drill, a seeded chaos test. When one of the shop's services has been
+ * unavailable for over 10 s, `cluster.problems()` must list that service, its host or the quorum.
+ */
 
 import { pause } from '../../../lib/base/pause.js'
 import type { Cluster } from '../../../lib/protocol/contract/cluster.js'

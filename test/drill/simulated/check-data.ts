@@ -1,4 +1,7 @@
-/** Data: the database and the cache run only on their own data or a complete copy of it, unless the operator asks otherwise, and never twice. */
+/**
+ * Checks the data guarantee of the simulated drill, a seeded chaos test. The database and the cache start only on their own data
+ * or a complete copy of it, unless the operator asks otherwise. Neither ever runs in two containers at once.
+ */
 import type { HostName } from '../steps.js'
 import { type Container, type Data, type Engine, isRunning } from './engine.js'
 import type { Program } from './programs.js'
@@ -38,7 +41,7 @@ export class DataChecker {
     for (const owner of this.#owners.values()) owner.isDestroyed ||= owner.host === host
   }
 
-  /** The operator accepts a fresh start. */
+  /** Called when the operator lets the service start with empty data. The run fails unless a fault explains the loss. */
   givenUp(role: Program['role']): void {
     const [{ checker }, owner] = [this.#sim, this.#owners.get(role)]
     if (owner !== undefined && !checker.journal.excuse('lost data', { hosts: [owner.host], startMs: checker.journal.calmAtMs }))

@@ -1,4 +1,7 @@
-/** Progress: a terminal on which every command must end, and may fail only with a code that an exception lists. */
+/**
+ * Checks the progress guarantee of the simulated drill, a seeded chaos test. Every CLI command must finish in time, and may fail
+ * only with an error code that the drill's list of exceptions allows.
+ */
 import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js'
 import type { DeployFlags } from '../../../lib/frontends/cli/commands/stacks/stack-deploy.js'
 import { jsonFailure } from '../../../lib/frontends/cli/failure.js'
@@ -30,8 +33,8 @@ export class CheckedTerminal extends Terminal {
   }
 
   /**
-   * Checks calls of the library like the command `line`.
-   * @param done The code which says that an earlier attempt has done the work.
+   * Runs library calls, and checks them as if they were the CLI command `line`.
+   * @param done An error code that counts as success, because it means that an earlier attempt did the work.
    */
   call(line: string, work: () => Promise<unknown>, done?: 'ERR_SKEIN_ALREADY_EXISTS' | 'ERR_SKEIN_NOT_FOUND'): Promise<Outcome> {
     return this.#check(line, async () => {

@@ -1,4 +1,8 @@
-/** Rest: after a step everything converges. At the end the log is quiet, the managers agree, and a removal leaves nothing. */
+/**
+ * Checks the convergence guarantee ("rest") of the simulated drill, a seeded chaos test. After each step, the cluster and the
+ * shop must converge. At the end, the Raft log must stop growing, all managers must have the same tables, and removing the stack
+ * must leave nothing behind.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { runs } from './check-truth.js'
 import { isRunning } from './engine.js'
@@ -10,7 +14,7 @@ import type { Site } from './site.js'
 
 const quietMs = 5_000
 
-/** What keeps the cluster from being whole: three serving peers that all vote. */
+/** Returns undefined if all three peers have a session, vote and are ready. Otherwise describes what is missing. */
 export function clusterUnrest({ hosts, leader }: Site): string | undefined {
   const absent = hosts.find(({ peer }) => !peer?.isServing)
   if (absent !== undefined) return `the peer of ${absent.name} has no session`
@@ -22,7 +26,10 @@ export function clusterUnrest({ hosts, leader }: Site): string | undefined {
   return unready && `node ${unready.name} is not ready`
 }
 
-/** How the engines differ from `wanted`. Without it, after a failed command, every server only has to be back. */
+/**
+ * Describes how the running containers differ from `wanted`. After a failed command, `wanted` is undefined, and each service only
+ * needs one healthy container.
+ */
 export function shopUnrest(sim: DrillSimulation, wanted: Files | undefined): string | undefined {
   for (const role of servers) {
     const all = sim.containers().filter((each) => each.program.role === role && isRunning(each))
@@ -67,7 +74,10 @@ export async function checkEnd(sim: DrillSimulation, operator: Operator): Promis
   })
 }
 
-/** A record from a snapshot may differ in the class of its bytes, and in keys without a value. */
+/**
+ * Normalises a record for comparison. One loaded from a snapshot may differ in Buffer versus Uint8Array, and in keys whose value
+ * is undefined.
+ */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('hex')
   if (typeof value !== 'object' || value === null) return value

@@ -1,4 +1,8 @@
-/** Service: every server has a healthy container that clients can reach, unless an exception covers the gap. */
+/**
+ * Checks the availability guarantee ("service") of the simulated drill, a seeded chaos test. Each of the shop's servers (db,
+ * cache, app and web) must have a healthy container that is reachable from `desk`, the operator's machine, unless the drill's
+ * list of exceptions allows the outage.
+ */
 import type { HostName } from '../steps.js'
 import type { Container } from './engine.js'
 import { type Server, servers } from './programs.js'
@@ -8,7 +12,7 @@ export class ServiceChecker {
   readonly #sim: DrillSimulation
   /** Since when each server has had no healthy container. */
   readonly gaps = new Map<Server, number>()
-  /** Also for containers that are gone. */
+  /** The host of each container, including removed ones. */
   readonly hostOf = new WeakMap<Container, HostName>()
   #isOpen = false
 

@@ -1,4 +1,7 @@
-/** Truth: a command succeeds only if the engines run what it asked for. */
+/**
+ * Checks the "truth" guarantee of the simulated drill, a seeded chaos test: a command may succeed only if the engines run what it
+ * asked for. A container that was healthy and then lost to a fault still counts.
+ */
 import type { Container } from './engine.js'
 import type { Wanted } from './shop.js'
 import type { DrillSimulation } from './simulation.js'

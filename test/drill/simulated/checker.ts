@@ -1,4 +1,7 @@
-/** Keeps the first broken promise. The files that begin with `check-` hold the promises, and look at the engines. */
+/**
+ * Records the first guarantee ("promise") that is violated in the simulated drill, a seeded chaos test. The `check-*` files test
+ * the guarantees against the simulated engines, and report to `breaks`.
+ */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { Journal } from '../checkers/journal.js'
 import type { PromiseName } from '../transcript.js'
@@ -33,6 +36,7 @@ export class SimulationChecker {
     this.broken.resolve({ promise, text })
   }
 
+  /** Fails the run because of an unexpected error. */
   escaped(error: unknown): void {
     this.breaks('rest', `an error escaped: ${error instanceof Error ? error.stack : String(error)}`)
   }

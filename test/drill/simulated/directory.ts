@@ -1,4 +1,7 @@
-/** A peer's directory in memory. It outlives the peer's process, and a killed process writes nothing more. */
+/**
+ * A simulated peer's data directory, in memory, on a disk that can be slow, full or hung. It outlives the peer's process, and a
+ * killed process writes nothing more.
+ */
 import type { Clock } from '../../../lib/base/clock.js'
 import { pause } from '../../../lib/base/pause.js'
 import { diskFull } from '../../../lib/base/storage/disk-full.js'

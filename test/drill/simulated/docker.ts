@@ -1,4 +1,7 @@
-/** Makes the two requests of `docker service update`. Virtual time allows no socket, so they go straight to the routes. */
+/**
+ * Makes the two Docker API requests of `docker service update` in the simulated cluster. Real sockets cannot be used in virtual
+ * time, so it calls the route handlers directly.
+ */
 import { silentLogger } from '../../../lib/base/logger.js'
 import { routerOf } from '../../../lib/frontends/docker-api/http/router.js'
 import { dockerApiDeps } from '../../../lib/frontends/docker-api/serve.js'

@@ -1,4 +1,7 @@
-/** Drives a pretended engine for one start of a peer. It follows the steps of `lib/runtime/drivers/docker`. */
+/**
+ * The Docker driver of the simulated cluster: runs the real agent's tasks on a simulated engine, following the steps of
+ * `lib/runtime/drivers/docker`. Each start of a peer creates a new driver.
+ */
 
 import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -33,7 +36,7 @@ export class PretendedDriver implements RuntimeDriver {
   readonly #layers: Layers
   /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
   readonly #tasks = new Set<string>()
-  /** The leader records the slots' volumes, so the node deletes none of them. */
+  /** Whether the leader has taken over tracking the per-slot volumes. From then on, the node deletes none of them itself. */
   #isRecorded = false
   /** The engine's `halts` at the last ping, or when the driver last had no container. */
   #halts = 0
@@ -150,6 +153,7 @@ export class PretendedDriver implements RuntimeDriver {
     engine.images.add(image)
   }
 
+  /** Polls the leader until it allows the task to use its volumes on this node. */
   async #admitted({ id }: Assigned, paths: readonly string[], signal: AbortSignal) {
     for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, 2_000)) {
       try {
@@ -163,6 +167,7 @@ export class PretendedDriver implements RuntimeDriver {
     }
   }
 
+  /** Creates the agent's handle for a container. */
   #unit(container: Container): Unit {
     const { engine } = this.#host
     if (this.#tasks.size === 0) this.#halts = engine.halts
@@ -196,6 +201,7 @@ export class PretendedDriver implements RuntimeDriver {
     if (container.source?.startsWith(anonymousPrefix)) this.#host.engine.removeVolume(container.source)
   }
 
+  /** Stops and removes this node's leftover containers. */
   #sweep(): void {
     const { engine } = this.#host
     for (const container of engine.isUp ? this.#own() : []) {

@@ -1,4 +1,7 @@
-/** What a pretended engine answers the leader about its images and data. */
+/**
+ * Handles the leader's requests about images and volumes for a simulated container engine. Builds and registry logins are not
+ * simulated.
+ */
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { isPath } from '../../../lib/model/data/volume.js'

@@ -1,11 +1,14 @@
-/** A pretended container engine with its images and data. It outlives the peer, and the checker looks at it. */
+/**
+ * A simulated container engine with its images and volumes. It outlives its host's peer, and the checkers inspect it to see what
+ * really runs.
+ */
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import type { ContainerRecord } from '../../../lib/runtime/drivers/docker/reuse/records.js'
 import type { HostName } from '../steps.js'
 import type { Program } from './programs.js'
 import type { Site } from './site.js'
 
-/** A volume or a directory. A namesake that is made later is another object. */
+/** A volume or a bind-mounted directory. One that is recreated under the same name is a new object. */
 export interface Data {
   readonly id: number
   /** The cluster whose task created the volume. Release 0.4.0 records none. */
@@ -30,7 +33,7 @@ export interface Container {
   /** The volume's name, or the path. */
   readonly source: string | undefined
   state: 'created' | 'starting' | 'healthy' | 'stopping' | 'exited'
-  /** Names its writable layer, from its start on. A container that is started again has that of its first task. */
+  /** The name of its writable layer, set when it starts. A reused container keeps the layer of its first task. */
   layer?: string
   /** The command `ready` fails in it. */
   isUnready?: boolean
@@ -58,7 +61,7 @@ export class Engine {
   isUp = true
   /** The containers run on, but the engine answers no ping, starts no command in them and reports no exit. */
   isFrozen = false
-  /** How often the engine has ended its containers. */
+  /** How many times `halt` has been called. */
   halts = 0
 
   constructor(sim: Site, host: HostName) {

@@ -1,4 +1,7 @@
-/** What happens to the machines, from the fault to its repair. */
+/**
+ * Injects a fault into a host of the simulated drill (a seeded chaos test), and resolves once it is repaired. A `reinstall`
+ * destroys the disk, so the operator must replace the node.
+ */
 import { isSkeinError } from '../../../lib/base/errors.js'
 import type { Fault } from '../steps.js'
 import type { Host } from './host.js'
@@ -17,7 +20,7 @@ export async function inflict(operator: Operator, fault: Fault, host: Host): Pro
   await replaceNode(operator, host)
 }
 
-/** Both lost hosts wait for one restore, which joins all hosts. */
+/** Marks a restore in progress. If two hosts are lost, both wait for the same restore, which rejoins every host. */
 const restoring = new WeakSet<Operator>()
 
 /** Removes the old node and joins again. After the loss of two voters only a restore helps. */

@@ -1,4 +1,4 @@
-/** Makes the directories of peers: by founding, by joining, or from a backup. */
+/** Creates the data directories of simulated peers: by bootstrapping a cluster, by joining one, or from a backup. */
 
 import { makeId } from '../../../lib/base/ids.js'
 import { seededRandom, shuffle } from '../../../lib/base/random.js'
@@ -13,11 +13,11 @@ import type { Peer } from './peer.js'
 import type { Site } from './site.js'
 import { epochMs } from './time.js'
 
-/** Stands for the key of a passphrase, which takes longer to derive than a year to play. */
+/** A fixed key, because deriving one from a passphrase takes longer than a whole simulation run. */
 export const backupKey = { salt: new Uint8Array(16), key: new Uint8Array(32).fill(7) }
 
 const planned: PlannedFounder[] = []
-/** Certificates by cluster and node. Issuing them anew would cost a twentieth of a pair. */
+/** Caches certificates by cluster and node. Issuing them again would take about 5% of the time of a pairwise test case. */
 const issued = new Map<string, Uint8Array>()
 
 /** The keys of `count` clusters. They are made outside virtual time and shared by all seeds. */
@@ -27,7 +27,7 @@ export async function clusterKeys(count: number): Promise<PlannedFounder[]> {
   return planned.slice(0, count)
 }
 
-/** Three managers found the cluster together. Its level then rises to that of their release. */
+/** Bootstraps a cluster of three managers. Its feature level then rises to that of their release. */
 export function found({ hosts, time }: Site, { cluster, dataKey, access, keys }: PlannedFounder, idRandom = time.random): void {
   const members = shuffle(time.random, hosts).map(({ name, address }, at) => {
     const id = makeId(idRandom)
@@ -45,7 +45,10 @@ export function found({ hosts, time }: Site, { cluster, dataKey, access, keys }:
   }
 }
 
-/** Asks the leader once. @throws as `JoinServer.join` */
+/**
+ * Sends one join request to the leader, without retries.
+ * @throws as `JoinServer.join`
+ */
 export async function join({ time }: Site, { name, address }: Host, { manager }: Peer): Promise<Directory> {
   const { keys } = (planned[0] as PlannedFounder).keys
   const [id, binding, { publicKey }] = [makeId(time.random), new Uint8Array(bindingBytes), keys]
@@ -56,7 +59,7 @@ export async function join({ time }: Site, { name, address }: Host, { manager }:
   return new Directory({ node: id, cluster: trust.cluster, raftId, dataKey, managers })
 }
 
-/** What `restoreBackup` does, without its files. */
+/** Does the same as `restoreBackup`, but in memory. */
 export async function restore({ time }: Site, { name }: Host, backup: Uint8Array, keys: PlannedFounder): Promise<Directory> {
   const { cluster, dataKey, node } = keys
   const line = backup.subarray(0, headBytes)

@@ -1,4 +1,7 @@
-/** The test of a range of seeds. The seeds are spread over several files, so that each file ends well within its time limit. */
+/**
+ * Defines a test that runs the simulated drill (a chaos test of examples/shop) for a range of seeds. The seeds are spread over
+ * several files, so that each finishes well within its time limit.
+ */
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { watchSeeds } from '../../support/failed-cases.js'

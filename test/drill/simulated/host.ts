@@ -1,4 +1,4 @@
-/** A pretended machine: its engine, its disk, and the service manager that keeps its peer running. */
+/** A simulated host: its container engine, its disk, and a supervisor that restarts its peer as systemd would. */
 import { isSkeinError, messageOf } from '../../../lib/base/errors.js'
 import type { HostName } from '../steps.js'
 import type { Directory } from './directory.js'
@@ -16,14 +16,14 @@ export class Host {
   readonly writeMs: number
   isHung = false
   readonly #sim: Site
-  /** Whether the peer runs with `--keep-tasks`, which decides what a failing peer does. */
+  /** Whether the peer runs with `--keep-tasks`, which decides what an orderly stop does with its tasks. */
   readonly usualStop: Tasks
   engine: Engine
   directory: Directory | undefined
   peer: Peer | undefined
-  /** `previous` is 0.4.0, and `last` is 0.7.0. Only their workers are pretended. */
+  /** `previous` is 0.4.0, and `last` is 0.7.0. Only the worker side of these releases is simulated. */
   release: 'previous' | 'last' | 'present' = 'present'
-  /** Faults overlap, so each blocker is counted. */
+  /** The number of active faults on each part. Faults can overlap, and a part recovers when its count reaches zero. */
   readonly #blockers = { peer: 0, engine: 0, disk: 0 }
   #stopped: Promise<void> | undefined
   #killed = (): void => undefined
@@ -75,7 +75,7 @@ export class Host {
     return allow
   }
 
-  /** Each of these returns its repair. */
+  /** This and the next three methods each inject a fault, and return the function that repairs it. */
   killPeer(): () => void {
     const allowPeer = this.#hold('peer', () => this.startPeer())
     this.peer?.end('reset')

@@ -1,4 +1,8 @@
-/** The drill in a simulated cluster: plays a year of steps in virtual time, and shrinks a year that breaks a promise. */
+/**
+ * The simulated drill: a seeded chaos test that runs examples/shop on three simulated hosts in virtual time. A "year" is one
+ * run's list of steps (changes and faults). A year that violates one of skein's guarantees ("promises") can be shrunk to a
+ * minimal one.
+ */
 import { limitConcurrency } from '../../../lib/base/async/limit-concurrency.js'
 import type { DrillException } from '../exceptions.js'
 import type { Step } from '../steps.js'
@@ -20,13 +24,14 @@ export interface Played {
   /** The steps, the commands and what the engines did, each with its virtual time in seconds. */
   readonly story: readonly string[]
   readonly broken: Broken | undefined
+  /** How often each allowed exception was applied. */
   readonly uses: ReadonlyMap<DrillException, number>
 }
 
 /** Virtual time moves only while the process has nothing else to do, so years cannot overlap. */
 const serially = limitConcurrency(1)
 
-/** The same seed and steps give the same story. Without `steps`, the seed draws them. */
+/** The same seed and steps give the same event log. Without `steps`, they are generated from the seed. */
 export function simulate({ seed, steps = yearOf(seed) }: { seed: number; steps?: readonly Step[] }): Promise<Played> {
   return serially(() => withCollectableSignals(() => playInSimulation(new DrillSimulation(seed), steps, seed % 5 === 0)))
 }
@@ -40,7 +45,7 @@ export async function shrink(seed: number, steps: readonly Step[]): Promise<read
   return steps
 }
 
-/** Short years are cheap, and most faults need one or two steps. Every tenth year is long, for those that build up. */
+/** Short years are cheap, and most bugs need only one or two steps. Every tenth year is long, for bugs that build up. */
 export function yearOf(seed: number): readonly Step[] {
   const year = drawYear(seed)
   return Array.from({ length: seed % 10 === 0 ? 8 : 2 + (seed % 3) }, () => year.next().value)
@@ -71,7 +76,7 @@ async function playInSimulation(sim: DrillSimulation, steps: readonly Step[], ha
   }
 }
 
-/** @param hasJobs A worker's renewals make a year slower, so only some years have one. */
+/** @param hasJobs Whether a queue worker runs too. Its lease renewals slow the simulation down, so only some years have one. */
 async function playYear(operator: Operator, steps: readonly Step[], hasJobs: boolean): Promise<void> {
   const { sim } = operator
   for (const host of sim.hosts) {

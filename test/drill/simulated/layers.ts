@@ -1,4 +1,7 @@
-/** Lets the real ledger decide which writable layer a pretended container gets. It follows `reuse/retained-containers`. */
+/**
+ * Simulates the reuse of containers across tasks, following `reuse/retained-containers`. The real `ContainerLedger` decides
+ * whether a simulated container gets its predecessor's writable layer or a new one.
+ */
 import type { RetentionUpdate } from '../../../lib/model/stacks/container-reuse.js'
 import { ContainerLedger } from '../../../lib/runtime/drivers/docker/reuse/ledger.js'
 import type { Container, Engine } from './engine.js'

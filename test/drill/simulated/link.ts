@@ -1,4 +1,7 @@
-/** One end of a pretended connection. It keeps messages in order, and holds them back while a cable is cut, as TCP does. */
+/**
+ * One end of a simulated connection. A message is a callback that runs at the other end, whose process has the type `Far`. As
+ * with TCP, messages stay in order, and are delayed while the network is cut.
+ */
 import { whenAborted } from '../../../lib/base/async/abort.js'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../lib/base/clock.js'
@@ -14,6 +17,7 @@ export interface SimLinkDeps<Far> {
   readonly clock: Clock
   /** Carries a message to the other end. */
   carry(arrive: () => void): void
+  /** Called when the connection ends. `evidence` is how: for example closed, reset or timed out. */
   ended(evidence: Evidence): void
 }
 

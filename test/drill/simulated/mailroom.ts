@@ -1,4 +1,7 @@
-/** An app beside the shop runs jobs through every step. Each completion commits a counter. */
+/**
+ * A job queue workload that runs during each step of the simulated drill, a seeded chaos test. It checks that no acknowledged job
+ * is lost, that the jobs of a group run in order and one at a time, and that a counter which each completion increments is exact.
+ */
 import { pause } from '../../../lib/base/pause.js'
 import { Coordinator } from '../../../lib/features/coordination/index.js'
 import { createQueue, type Queue } from '../../../lib/features/queues/index.js'
@@ -9,7 +12,7 @@ const groups = ['a', 'b']
 /** The data of a job that is cancelled or replaced. */
 const draft = 0
 const jobsPerStep = 8
-/** Four jobs of a group in a row outlast the latest second fault of a step. */
+/** Long enough that a group's four jobs are still running when a step's overlapping fault begins, however late that is. */
 const jobMs = 3_000
 
 export class Mailroom {
@@ -38,7 +41,7 @@ export class Mailroom {
       const position = ++this.#lastPosition
       return { id: `mail${position}`, data: position, group: groups[at % groups.length], attemptsMax: 10 }
     })
-    // Each draft runs until it is aborted, and stands before the jobs of its group.
+    // Each draft is queued ahead of its group's jobs, and runs until it is aborted.
     const [dropped, edited] = groups.map((group) => ({
       id: `draft${this.#lastPosition}${group}`,
       data: draft,
@@ -64,7 +67,7 @@ export class Mailroom {
     return this.#app.stop()
   }
 
-  /** The delay is short, because a restore may bring it back. */
+  /** Checks that a delayed job can be promoted. The delay is short, because a restore may make the job delayed again. */
   async #promote(untilDone: (call: () => Promise<unknown>) => Promise<unknown>): Promise<void> {
     const { sim, terminal } = this.#operator
     const id = `reminder${this.#lastPosition}`

@@ -1,4 +1,7 @@
-/** A pretended failure detector. It knows the truth, and reports it with SWIM's delays. */
+/**
+ * A simulated failure detector. It sends no probes: it reads the state of the simulated network, and reports changes after the
+ * delays that SWIM would have.
+ */
 import type { Clock } from '../../../lib/base/clock.js'
 import type { MembershipView } from '../../../lib/control/dispatcher/index.js'
 import type { MemberLiveness } from '../../../lib/control/dispatcher/node-liveness.js'
@@ -38,7 +41,7 @@ export class PretendedMembership<Far extends Process> implements MembershipView 
     return () => void this.#observers.delete(changed)
   }
 
-  /** Compares what is known with the network. */
+  /** Updates the members' states from the network. Call it whenever the network changes. */
   check(): void {
     const nowMs = this.#clock.now()
     const heard = this.#network.sockets.filter(

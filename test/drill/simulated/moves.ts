@@ -1,4 +1,7 @@
-/** Moves and restores the shop's data. */
+/**
+ * Steps of the simulated drill (a seeded chaos test) that move, snapshot and restore the shop's volumes. `operator.disturbing`
+ * allows an outage of a service during a command, and `operator.followUp` runs after the step's faults are repaired.
+ */
 import type { VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
 import { hostAfter } from '../steps.js'
 import type { Operator } from './operator.js'
@@ -22,7 +25,10 @@ export async function moveData(operator: Operator, role: 'db' | 'cache'): Promis
   }
 }
 
-/** A destroyed disk may hold the copy or the database, so only the copy is taken in such a step. */
+/**
+ * Takes a snapshot of the database, and restores it. The restore is skipped if the step destroys a disk, which may hold the
+ * snapshot or the database.
+ */
 export async function restoreCopy(operator: Operator): Promise<void> {
   const { sim, terminal } = operator
   const owner = sim.checker.data.ownerOf('db')?.host
@@ -36,7 +42,7 @@ export async function restoreCopy(operator: Operator): Promise<void> {
   await operator.disturbing(['db'], () => operator.insist(() => terminal.run(`volume restore ${names.db} --force --to ${owner}`)))
 }
 
-/** Waits for the transfers, and deletes the data copies. */
+/** Waits for all transfers to finish, and discards the snapshots and the data that moves left behind. */
 async function tidyUp(operator: Operator): Promise<void> {
   const { sim, terminal } = operator
   const isOpen = ({ phase }: VolumeTransfer): boolean => !['done', 'failed', 'cancelled'].includes(phase)

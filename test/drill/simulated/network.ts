@@ -1,4 +1,7 @@
-/** The pretended network: cables, and one link between any two processes that can reach each other. */
+/**
+ * The network of the simulated cluster. It keeps one link between any two processes that can reach each other. Cutting a host's
+ * "cable" disconnects it from all other hosts.
+ */
 import type { Clock } from '../../../lib/base/clock.js'
 import type { DialResult } from '../../../lib/control/dispatcher/exit-probes.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
@@ -20,13 +23,13 @@ export interface Socket<Far> {
 const silentAfterMs = 8_000
 
 export class Network<Far> {
-  /** Gossip takes no part, so a node reports its load only when its disk stalls or recovers. */
+  /** Gossip is not simulated, so a node reports its load only when its disk stalls or recovers. */
   readonly loads = new Map<string, NodeLoad>()
   readonly loadListeners = new Set<(node: string) => void>()
   readonly #time: Time
   readonly #latencyMs: number
   readonly #sockets = new Set<Socket<Far>>()
-  /** By host, the number of reasons why nothing reaches it. */
+  /** The number of active cuts of each host. */
   readonly #cuts = new Map<string, number>()
   readonly #observers = new Set<() => void>()
   /** Resumes the connections that a cut holds up. */
@@ -65,7 +68,7 @@ export class Network<Far> {
     this.#changed(0)
   }
 
-  /** Returns the repair. */
+  /** Disconnects the host, and returns the function that reconnects it. */
   cut(host: string): () => void {
     this.#cuts.set(host, (this.#cuts.get(host) ?? 0) + 1)
     this.#changed(0)

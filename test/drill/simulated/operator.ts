@@ -1,4 +1,8 @@
-/** The operator: plays a step, waits until the shop is back, and does what skein tells an operator to do. */
+/**
+ * The scripted operator of the simulated drill, a seeded chaos test of examples/shop. It runs each step (a change or a fault,
+ * which a further fault may overlap), waits until the shop has recovered, and runs the commands that skein's messages suggest. An
+ * "exception" is an entry in the drill's list of allowed failures.
+ */
 import { messageOf } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import type { PlannedFounder } from '../../../lib/peer/offline/founder-dir.js'
@@ -36,7 +40,7 @@ const attendEveryMs = 3_000
 export class Operator {
   readonly sim: DrillSimulation
   readonly terminal: CheckedTerminal
-  /** The keys for the clusters that restores will found. */
+  /** Keys for the new clusters that restores will bootstrap. */
   readonly spareKeys: PlannedFounder[]
   /** The newest good files. If their deploy fails, the operator repeats it after the step's faults. */
   files = firstFiles
@@ -48,7 +52,7 @@ export class Operator {
   /** A host that this step destroys stays away at least this long. */
   rejoinAfterMs = 0
   losesDisk = false
-  /** What is left of a transfer once the cluster is whole again. */
+  /** The rest of a volume move or restore, to run once the cluster has recovered. */
   followUp: (() => Promise<void>) | undefined
   #isOverlapped = false
   #receiver: HostName = 'h1'
@@ -97,14 +101,14 @@ export class Operator {
     this.wanted = isDone ? files : undefined
   }
 
-  /** Afterwards the faults so far excuse no failure. */
+  /** Waits until the cluster and the shop have converged. From then on, earlier faults no longer excuse a failure. */
   async settle(): Promise<void> {
     await this.until(() => clusterUnrest(this.sim) ?? shopUnrest(this.sim, this.wanted))
     this.sim.checker.journal.declareCalm()
     if (this.wanted !== undefined) await this.awaitEmptyList('after a step')
   }
 
-  /** At the end, virtual time runs on until the excepted alerts have cleared too. */
+  /** Waits until only allowed alerts are listed. At the end of the run, it waits until those have cleared too. */
   async awaitEmptyList(when: Moment): Promise<void> {
     for (let listed = 0; ; await this.sleep(30_000)) {
       await this.until(async () => {
@@ -116,13 +120,13 @@ export class Operator {
     }
   }
 
-  /** Runs `work` as a disturbance, from its beginning to its repair. */
+  /** Records a disturbance for the duration of `work`, so that the checkers allow for its effects. */
   async disturbing<T>(what: Parameters<Journal['disturb']>, work: () => Promise<T>): Promise<T> {
     const repaired = this.sim.checker.journal.disturb(...what)
     return await work().finally(repaired)
   }
 
-  /** Repeats a command until it succeeds. Each failure needs an exception. */
+  /** Retries a command until it succeeds. Each failure must be an allowed one. */
   insist(command: () => Promise<Outcome>): Promise<void> {
     return this.until(async () => {
       const { isDone, error } = await command()
@@ -130,7 +134,10 @@ export class Operator {
     })
   }
 
-  /** Reads why the database or the cache is away, also while another command waits. Never resolves. */
+  /**
+   * Runs in the background, and follows skein's advice whenever the database or the cache is down, even while another command
+   * waits. Never resolves.
+   */
   async attend(): Promise<never> {
     for (; ; await this.sleep(attendEveryMs)) {
       for (const role of ['db', 'cache'] as const)
@@ -138,7 +145,7 @@ export class Operator {
     }
   }
 
-  /** Waits until `unrest` finds nothing. */
+  /** Polls until `findBlocker` returns undefined instead of a reason to keep waiting. A timeout fails the run. */
   async until(unrest: () => string | undefined | Promise<string | undefined>): Promise<void> {
     const { time, checker } = this.sim
     for (const endMs = time.nowMs + timeoutMs; ; await this.sleep(pollIntervalMs)) {
@@ -175,7 +182,7 @@ export class Operator {
   /** The operator knows where the data is, or that it is lost, but acts only when skein asks for that. */
   async #followAdvice(role: 'db' | 'cache'): Promise<void> {
     const { data } = this.sim.checker
-    // A question that a fault cuts off is asked again.
+    // If a fault interrupts this query, the next round repeats it.
     const explanation = await this.terminal.cluster.tasks.why(`shop_${role}.1`).catch(() => undefined)
     const [, name] = /`skein volume bind (\S+)/.exec(explanation?.text ?? '') ?? []
     const owner = data.ownerOf(role)

@@ -1,10 +1,10 @@
-/** The faults that destroy nothing, and end without an operator. */
+/** Injects temporary faults into the simulated cluster: those that destroy no data and need no operator to recover. */
 import { pause } from '../../../lib/base/pause.js'
 import type { Fault } from '../steps.js'
 import type { Host } from './host.js'
 import type { Site } from './site.js'
 
-/** Resolves at the repair. */
+/** Resolves when the fault has been repaired. */
 export async function interrupt(sim: Site, fault: Fault, host: Host): Promise<void> {
   const repairAfter = async (ms: number, repair: () => void): Promise<void> => {
     await pause(sim.time.clock, ms)

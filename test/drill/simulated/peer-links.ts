@@ -1,4 +1,7 @@
-/** A peer's pretended link pool, and the calls that its manager and its agent make over it. */
+/**
+ * A peer's connection pool in the simulated cluster. It carries the RPCs and Raft messages of the real manager and agent over the
+ * simulated network. A "dial" tests whether an address accepts connections.
+ */
 
 import { once } from 'node:events'
 import type { Clock } from '../../../lib/base/clock.js'
@@ -17,7 +20,7 @@ import type { Network, Socket } from './network.js'
 import type { Peer } from './peer.js'
 import { uploadBulk } from './uploads.js'
 
-/** The operator's terminal is on the network too, and is no peer. */
+/** The process at the other end of a link. Undefined for the operator's terminal, which is on the network but is not a peer. */
 export type Far = Peer | undefined
 
 const nothing = (): undefined => undefined
@@ -80,7 +83,7 @@ export class PeerLinks implements Socket<Far> {
       },
       requestDial: (request) => this.#handleDial(request),
       bulk: uploadBulk,
-      // Gossip, logs, blobs and state machines take no part.
+      // Gossip, logs, blobs and state machines are not simulated.
       fetchPeerReport: () => Promise.reject(unreachable('report')),
       callBlobStore: () => Promise.reject(unreachable('shelf')),
       rows: { rows: () => [], watch: noRows, ageMs: nothing },
@@ -96,7 +99,10 @@ export class PeerLinks implements Socket<Far> {
     } satisfies Partial<ManagerOptions & ManagerFeatureDeps>
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  /**
+   * The agent's connection to the leader.
+   * @throws {SkeinError} ERR_SKEIN_NOT_LEADER
+   */
   session(leader: string | undefined): AgentLink {
     const link = this.links.get(leader ?? '') as Link<Peer> | undefined
     if (link === undefined) throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known yet', { leader: undefined })
@@ -120,7 +126,10 @@ export class PeerLinks implements Socket<Far> {
     return results.map((result) => (result === 'accepting' ? {} : { fault: result }))
   }
 
-  /** The survey's calls take no time. A message would draw a random delay, and so change the story of every recorded seed. */
+  /**
+   * Gives direct access to a linked node, so that reachability checks take no time. A message would draw a random delay, and so
+   * change the events of every recorded seed.
+   */
   #linked(node: string): PeerLinks {
     const far = this.#network.sockets.find((each) => each.node === node && this.#network.reaches(this.host, each.host))
     if (far?.owner === undefined || !this.links.has(node)) throw unreachable(node)

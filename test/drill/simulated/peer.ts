@@ -1,4 +1,7 @@
-/** One start of a peer: the real manager and the real agent, over pretended links and a pretended driver. */
+/**
+ * One peer process of the simulated cluster, from start to exit: the real manager and the real agent, with simulated links and a
+ * simulated driver.
+ */
 
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -93,7 +96,7 @@ export class Peer {
     this.#started = this.#start().catch(this.failed.resolve)
   }
 
-  /** What precedes `stop` when the host shuts down. Also resolves if the process ends meanwhile. */
+  /** Drains the node before `stop`, as when the host shuts down. Also resolves if the process ends meanwhile. */
   async drainForShutdown(): Promise<void> {
     const [{ time }, node, caller, clock] = [this.#sim, this.node, this.#caller, this.#clock]
     const logger = this.#sim.loggerOf(this.#host.name)
@@ -121,7 +124,7 @@ export class Peer {
     this.#sim.network.close(this.links, evidence)
   }
 
-  /** Does what this node's proxy does for a waiting client. */
+  /** Wakes a service that is scaled to zero, as this node's proxy would for a waiting client. */
   async wake(name: string): Promise<void> {
     const { id, autoscaled } = this.manager.store.view().serviceByName(name) ?? {}
     if (id === undefined || autoscaled?.replicas !== 0) return
@@ -185,7 +188,7 @@ export class Peer {
     }
     const manager = await Manager.open(options, (deps) => managerFeatures(deps, options))
     this.#manager = manager
-    // Gossip takes no part, so the site's visitors stand for its metrics.
+    // Gossip is not simulated, so the simulation supplies the request rate of autoscaled services directly.
     const sums = manager.offers.usage.of
     Object.assign(manager.offers.usage, {
       unreported: () => [],

@@ -1,4 +1,7 @@
-/** What the shop's programs do in a pretended container. */
+/**
+ * Models the programs of examples/shop for simulated containers. The service's name and the image's tag decide whether a
+ * container becomes healthy, hangs, crashes or completes.
+ */
 import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import type { Time } from './time.js'
 
@@ -40,7 +43,7 @@ export function tagOf(image = ''): string {
   return image.replace(/@.*/, '').replace(/.*:/, '')
 }
 
-/** The migration of a bad version works. */
+/** The migration and the report complete even in a bad version. */
 export function behaviourOf({ role, version }: Program, time: Time): Behaviour {
   const afterMs = time.between(100, 2_000)
   if (role === 'report' || role === 'migration') return { afterMs, outcome: 'completes' }

@@ -1,4 +1,8 @@
-/** Stands in for a node's proxy, as far as canaries and the kiosk need one. Visitors send it twenty requests between two questions of the leader. */
+/**
+ * Stands in for a node's proxy in the simulated drill (a seeded chaos test). It supplies the metrics that the leader needs for
+ * canaries and for `kiosk`, the autoscaled service. While a faulty canary serves, each poll by the leader adds ten requests for
+ * it and ten for the old version.
+ */
 
 import { type CanaryReport, openCanaryOf, periodOf } from '../../../lib/model/tasks/canary.js'
 import type { ProxyRequest, ProxyResponse } from '../../../lib/protocol/contract/peers/proxy.js'

@@ -1,4 +1,7 @@
-/** Crowds the app on one host and rebalances it. The engines show whether it is even afterwards. */
+/**
+ * A step of the simulated drill (a seeded chaos test): scales the app up while only one host accepts tasks, rebalances it, and
+ * checks that the hosts' container counts differ by at most one.
+ */
 import { crowdedReplicas, hostNames, type Target } from '../steps.js'
 import { isRunning } from './engine.js'
 import type { Operator } from './operator.js'

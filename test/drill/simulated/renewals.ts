@@ -1,4 +1,7 @@
-/** The steps that replace every peer: the upgrade and the restore. */
+/**
+ * The steps of the simulated drill (a seeded chaos test) that replace every peer: a rolling upgrade, and a restore from backup.
+ * `journal.disturb` makes the checkers allow for the disruption until the function that it returns is called.
+ */
 import { assert } from '../../../lib/base/assert.js'
 import { messageOf, SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'

@@ -1,4 +1,7 @@
-/** The operator's stack files: `examples/shop`, read once and then edited in memory. */
+/**
+ * The stack that the simulated drill (a seeded chaos test) deploys: `examples/shop`, read once and then edited in memory. `Files`
+ * holds the settings that the drill's steps change.
+ */
 import { readFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -34,7 +37,7 @@ export function otherName(name: string): string {
 const shopDir = fileURLToPath(new URL('../../../../examples/shop/', import.meta.url))
 const stacks = new Map<string, Stack>()
 
-/** Must end before virtual time begins. */
+/** Loads the stack for each combination of service names. It reads the real disk, so it must finish before virtual time starts. */
 export async function loadShop(): Promise<void> {
   for (const app of ['app', 'app2'])
     for (const web of ['web', 'web2']) {

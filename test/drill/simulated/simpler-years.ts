@@ -1,4 +1,7 @@
-/** The years that shrinking tries in place of a year, boldest first. Each is simpler, so shrinking ends. Pure. */
+/**
+ * Generates the candidates for shrinking a failing "year", the list of steps of one simulated chaos test. The largest reductions
+ * come first. Every candidate is strictly simpler, so shrinking terminates. Pure.
+ */
 import type { Action, Step } from '../steps.js'
 
 export function* simplerYears(steps: readonly Step[]): Generator<readonly Step[]> {

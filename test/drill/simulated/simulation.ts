@@ -1,4 +1,7 @@
-/** The site of one simulated year, with the shop's programs and their checker. */
+/**
+ * The simulated cluster for one run of the drill, the chaos test of examples/shop. It adds the shop's programs, a proxy and the
+ * checker to the three hosts of `Site`.
+ */
 import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import type { HostName } from '../steps.js'
 import { SimulationChecker } from './checker.js'
@@ -9,7 +12,7 @@ import { Site, type SiteProxy } from './site.js'
 
 export class DrillSimulation extends Site {
   readonly checker: SimulationChecker = new SimulationChecker(this)
-  /** The visitors of the service that scales by itself. */
+  /** The load on `kiosk`, the autoscaled service. */
   kiosk = { perSecond: 0, visitedAtMs: 0 }
 
   constructor(seed: number) {

@@ -1,4 +1,7 @@
-/** Three pretended hosts, and the story of what happens to them. The drill and the pairs each supply programs, proxies and a checker. */
+/**
+ * The base of a simulated cluster: three hosts, their network, virtual time and an event log (`story`). The drill (the chaos
+ * test) and the pairwise tests each extend it with their own programs, proxies and checker.
+ */
 
 import type { Logger } from '../../../lib/base/logger.js'
 import { reportLossEveryMs } from '../../../lib/control/manager/members/quorum-loss.js'
@@ -21,13 +24,14 @@ export interface Witness {
   mounted(engine: Engine, container: Container, data: Data): void
   /** Called whenever a container or a cable changes. */
   check(): void
+  /** Called with an unexpected error. */
   escaped(error: unknown): void
 }
 
 /** The proxy of one start of a peer. */
 export interface SiteProxy {
   readonly traffic?: TaskTraffic
-  /** Undefined for a request that this proxy does not pretend. */
+  /** Returns undefined for a request that this proxy does not simulate. */
   handle(request: ProxyRequest): ProxyResponse | undefined
 }
 
@@ -47,7 +51,10 @@ export abstract class Site {
   readonly story: string[] = []
   /** Every container that has become healthy, in that order. */
   readonly healed: Container[] = []
-  /** By the number that stands for a content, the names of the files that a test has put there. Later contents keep them. */
+  /**
+   * The names of the files that a test has put in a volume, keyed by the number that represents the volume's content. Later
+   * versions of the content inherit them.
+   */
   readonly files = new Map<number, readonly string[]>()
   registryOutages = 0
   #serial = 0
@@ -64,7 +71,7 @@ export abstract class Site {
   abstract programOf(task: Assigned): Program
   abstract behaviourOf(program: Program, host: HostName): Behaviour
   abstract proxyOf(peer: Peer, host: Host): SiteProxy
-  /** The load of a service that scales by itself. It stands for the metrics that gossip carries. */
+  /** The load on an autoscaled service. It replaces the metrics that gossip would carry. */
   abstract requestsPerSecond(): number
   /** The outcomes of requests, if the site has visitors. */
   readonly usageSources?: Omit<UsageSources, 'chores'>
@@ -74,7 +81,7 @@ export abstract class Site {
     return this.time.between(least, most) * this.pace.engines
   }
 
-  /** A peer logs an error only for what it does not expect, and for a long time without a leader, which needs a recent fault. */
+  /** A logged error fails the run. The one exception is the report of a long time without a leader, if there was a recent fault. */
   loggerOf(host: string): Logger {
     const describe = (fields: object, message: string): string => `${host}: ${message} ${JSON.stringify(fields)}`
     return {
@@ -115,7 +122,7 @@ export abstract class Site {
     return leaders.find(({ name }) => !this.network.isCut(name)) ?? leaders[0]
   }
 
-  /** Returns the repair. */
+  /** Disconnects the host from the network, and returns the function that reconnects it. */
   cutCable(host: HostName): () => void {
     const repair = this.network.cut(host)
     this.checker.check()

@@ -1,4 +1,7 @@
-/** An image's own VOLUME in a pretended engine. It follows `lib/runtime/drivers/docker/slot-volumes`, whose choice of a volume it uses. */
+/**
+ * Simulates slot volumes: the volumes that each replica gets for the VOLUME paths of its image. It follows
+ * `lib/runtime/drivers/docker/slot-volumes`, and uses the real code to choose a volume.
+ */
 import { databaseMarkers } from '../../../lib/model/data/database-markers.js'
 import { volumeLabel } from '../../../lib/runtime/drivers/docker/labels.js'
 import { type AttachedVolume, chooseVolumes } from '../../../lib/runtime/drivers/docker/slot-volumes.js'
@@ -7,7 +10,7 @@ import type { EngineStore, EngineStoreHost, SlotVolume } from '../../../lib/runt
 import { type Container, type Engine, isRunning } from './engine.js'
 import type { Site } from './site.js'
 
-/** @param wanted The containers that are no leftovers. */
+/** @param wanted The containers of current tasks, as opposed to leftovers. */
 export function chooseSlotVolume(
   engine: Engine,
   task: Assigned,
@@ -24,7 +27,7 @@ export function chooseSlotVolume(
   return chooseVolumes(task, { cluster, node, slot }, paths, ofSlot, running)[0]
 }
 
-/** After a start-first exchange, the slot keeps the volume of the container that still runs. */
+/** After a start-first update, removes this container's volume if another container of the slot still runs. */
 export function dropSuperseded(engine: Engine, { service, slot, source = '' }: Container): void {
   if (engine.data.get(source)?.labels === undefined) return
   if ([...engine.containers].some((other) => other.service === service && other.slot === slot && isRunning(other)))

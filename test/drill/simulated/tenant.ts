@@ -1,4 +1,7 @@
-/** A team gets a namespace beside the shop, and uses one of the shop's names there. After any fault, it leaves. */
+/**
+ * A step of the simulated drill (a seeded chaos test): a second team creates a service in its own namespace, under a name that
+ * the shop uses too. After any fault, namespace isolation (the `wall` guarantee) is checked, and the namespace is removed.
+ */
 import { callerIn } from '../../../lib/control/client/namespaces.js'
 import { clusterOver } from '../../support/cluster-over.js'
 import { clusterUnrest } from './check-rest.js'

@@ -1,4 +1,7 @@
-/** Runs the real commands of `skein` on a machine of the operator's, which no fault touches. */
+/**
+ * Runs real `skein` CLI commands in-process against the simulated cluster. They come from `desk`, an extra host that no fault
+ * affects, and their output goes to the event log.
+ */
 
 import { Command } from 'commander'
 import { messageOf, SkeinError } from '../../../lib/base/errors.js'
@@ -20,7 +23,7 @@ import { callerOver } from './caller.js'
 import { PeerLinks } from './peer-links.js'
 import type { Site } from './site.js'
 
-// Virtual time would run on while a module is read from the disk.
+// Loaded in advance, because virtual time would keep advancing while a module is read from the disk.
 await loadDeploys()
 
 export interface Outcome {

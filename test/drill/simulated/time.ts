@@ -18,7 +18,7 @@ export class Time {
   readonly random: Random
   readonly clock: Clock
   readonly #timers = new EventQueue<Timer>()
-  /** Varies where in the minute a year begins, and so which steps the scheduled job meets. */
+  /** Varies where in the minute a run begins, and so which steps the scheduled job coincides with. */
   readonly #beginMs: number
 
   constructor(seed: number) {

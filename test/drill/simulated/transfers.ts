@@ -1,4 +1,7 @@
-/** What a pretended engine does for moves, copies and restores. A pass takes a while, and fails if either end is lost meanwhile. */
+/**
+ * A simulated engine's side of volume moves, snapshots and restores. A "pass" is one round of copying: the sender offers the data
+ * under a ticket, and the receiver fetches it. It takes a while, and fails if either end is lost meanwhile.
+ */
 import type { Clock } from '../../../lib/base/clock.js'
 import { messageOf } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
@@ -19,7 +22,10 @@ export interface TransferParts extends Pick<DataHost, 'confirm'>, Pick<Calls, 'f
   readonly clock: Clock
 }
 
-/** By ticket, what an offer leads to. Undefined once the peer that made the offer has ended. */
+/**
+ * For each ticket, a function that returns the offered volume or path. It returns undefined once the peer that made the offer has
+ * exited.
+ */
 const offers = new WeakMap<Site, Map<string, () => string | undefined>>()
 
 export function dataCallsOf(sim: Site, host: Host, { node, cluster, clock, confirm, fetchImage }: TransferParts): Calls {

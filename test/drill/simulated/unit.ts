@@ -1,4 +1,4 @@
-/** The agent's handle for one pretended container. It follows `lib/runtime/drivers/docker/container-unit`. */
+/** The agent's handle (`Unit`) for one simulated container. It follows `lib/runtime/drivers/docker/container-unit`. */
 
 import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../lib/base/clock.js'

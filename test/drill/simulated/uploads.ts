@@ -1,4 +1,7 @@
-/** Imports into a pretended engine, and exports from it. An archive has one file, whose text is the number that stands for the content. */
+/**
+ * Imports volume data into a simulated engine, and exports it. A volume's content is represented by a number, so each archive has
+ * one file that contains that number. A ticket identifies one transfer.
+ */
 // Virtual time would run on while this module is read from the disk.
 import '../../../lib/features/volumes/volume-archives.js'
 import type { BulkOffer, BulkTransport } from '../../../lib/protocol/contract/peers/bulk.js'

@@ -1,4 +1,7 @@
-/** One boot of a host: network, mount, host name and process namespaces that end together. */
+/**
+ * One boot of a host in the drill (the chaos test): Linux network, mount, host name and process namespaces that end together. The
+ * host's "cable" is a veth pair to the `lab` bridge, which all hosts share.
+ */
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'

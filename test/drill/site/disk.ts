@@ -1,4 +1,4 @@
-/** A host's disk, in memory. It outlives the host's reboots. */
+/** The disk of a host in the drill (the chaos test): a tmpfs that can be filled or wiped, and that survives the host's reboots. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,7 @@
-/** Asks a host's Docker engine directly, also while the host's cable is cut. */
+/**
+ * A minimal Docker API client with which the drill (the chaos test) sees what really runs on a host. It uses the engine's Unix
+ * socket, so it works while the host's network is cut.
+ */
 import { type IncomingMessage, request } from 'node:http'
 import { buffer } from 'node:stream/consumers'
 

@@ -1,4 +1,7 @@
-/** A host of the shop: a disk, a cable, an engine, and a peer that runs as `docs/skein-containers.service` says. */
+/**
+ * A host of the drill (the chaos test), made of Linux namespaces. It has a disk, a network cable, a real Docker engine, and a
+ * peer that runs with the settings of the systemd unit `docs/skein-containers.service`.
+ */
 import { chownSync, existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, frugalGo } from '../../support/engine.js'

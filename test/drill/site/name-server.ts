@@ -1,4 +1,7 @@
-/** The site's DNS server, which knows no name. Without it, each look-up of an outside name would wait for its timeouts. */
+/**
+ * A DNS server for the test hosts that responds NXDOMAIN to every query. Without it, each lookup of an external name would wait
+ * for its timeouts.
+ */
 import { createSocket } from 'node:dgram'
 import { labAddress } from '../../support/lab.js'
 

@@ -1,4 +1,7 @@
-/** Takes a server away and brings it back. Its stops, its starts and the drill's own calls to it take turns. */
+/**
+ * Causes outages of a server, such as the registry of the drill (the chaos test). Stops, starts and the drill's own calls to the
+ * server are serialised.
+ */
 
 export interface Server {
   /** Resolves when the server answers. */

@@ -1,4 +1,7 @@
-/** The three hosts and their registry, inside a lab. */
+/**
+ * The three hosts and the image registry of the drill (the chaos test). They run inside a "lab": isolated Linux namespaces on
+ * this machine.
+ */
 import { spawn } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -50,7 +53,7 @@ export class Site {
       restartMs: 1_000,
       stopMs: 1_000,
       finalCodes: [],
-      // A daemon signals the children of the process that it is given.
+      // The shell must remain as the parent, because `Daemon` signals the children of the process that it is given.
       spawn: () => spawn('sh', ['-c', 'docker-registry serve /run/lab/registry.yml; exit $?']),
     })
   }

@@ -1,4 +1,7 @@
-/** Lays out what the hosts have installed. They see it at /run/software, where the unit's user may read it. */
+/**
+ * Installs Node and the skein releases for the hosts of the drill (the chaos test). They see the directory at /run/software,
+ * where the peer's user may read it.
+ */
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,3 +1,7 @@
+/**
+ * Tests the leader's autoscaler against a stubbed store and proxies. Before it scales a service to zero (`sleep`), it polls the
+ * proxies for their idle time (`ask`), and then has them hold new connections (`hold`).
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -8,6 +12,7 @@ import type { Op } from '../../../lib/protocol/store/command.js'
 import { ScalingCluster } from '../../control/orchestrator/autoscale/scaling-cluster.js'
 import { VirtualClock } from '../../control/orchestrator/virtual-clock.js'
 
+/** Each row has a title, the idle times in ms that the proxies report in turn, and the expected steps. */
 const cases = [
   ['the proxies hold new clients before a service sleeps', [9_000, 9_000], 'ask hold sleep'],
   ['a busy service is not held', [0], 'ask'],

@@ -2,7 +2,7 @@ import t from 'tap'
 import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import type { StoreRow } from '../../../lib/protocol/store/rows.js'
 
-t.test('a value that does not open stops the backup, with its name and the remedy', async (t) => {
+t.test('a secret or credential that cannot be decrypted fails the backup, with its name and the remedy', async (t) => {
   const sealed = Uint8Array.of(1)
   const secret = { id: 's', name: 'password', labels: {}, sealed, createdAtMs: 0, updatedAtMs: 0, version: 1 }
   const login = { id: 'example.com', username: 'u', sealed, updatedAtMs: 0 }

@@ -1,3 +1,7 @@
+/**
+ * Tests the encrypted backup file of the cluster state, by writing the store's tables to bytes and restoring them in memory.
+ * "Sealed" means encrypted, and the founder is the first manager of the restored cluster.
+ */
 import { deepStrictEqual } from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'

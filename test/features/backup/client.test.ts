@@ -1,3 +1,4 @@
+/** Tests the retries and errors of `downloadBackup`, the client call that streams a backup from a manager. */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { downloadBackup } from '../../../lib/features/backup/client.js'

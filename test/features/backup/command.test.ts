@@ -1,3 +1,7 @@
+/**
+ * Tests volume backups in `command` mode, where a command in the container prints a tar archive or a single dump file. Covers how
+ * that output is validated, stored and restored, and the command's size and time limits.
+ */
 import { Readable } from 'node:stream'
 import { buffer, text } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
@@ -25,7 +29,7 @@ async function restored(bytes: Buffer): Promise<readonly string[]> {
   return lines
 }
 
-t.test("an archive or a file returns below the volume's own directories", async (t) => {
+t.test("an archive or a dump file is restored below the volume's own directories", async (t) => {
   for (const start of [[], [ownTop]])
     t.same(await restored(await stored([...start, ...file('a'), archiveEnd])), ['. 70 750', './a 0 600 rows'])
   const parts = [...file('a'), headerOf({ ...plain, path: 'b', type: 'hard-link', link: 'a' }), archiveEnd]
@@ -39,7 +43,7 @@ t.test("an archive or a file returns below the volume's own directories", async 
   t.same(await restored(dump), ['. 70 750', './in 70 750', './in/dump.sql 70 640 one\ntwo'])
 })
 
-t.test('a restore learns that it gets a dump before it reads the first byte', async (t) => {
+t.test('a restore reports a dump file before the first byte is read', async (t) => {
   const dump = await buffer(storedFile(Readable.from([Buffer.from('rows')]), 'dump.sql', top, 0))
   const files: string[] = []
   for (const bytes of [dump, await stored([...file('a'), archiveEnd])])
@@ -72,7 +76,7 @@ t.test('a command must print something, stay within its size, and exit with 0', 
   await t.rejects(run(output('stdout', 'rows')), { code: 'ERR_SKEIN_BUSY' })
 })
 
-t.test('a failed dump that is piped through gzip is no backup', async (t) => {
+t.test('an empty gzip file from a failed dump fails the backup', async (t) => {
   const run = (dump: string) => {
     const bytes = [...gzipSync(dump)].map((byte): TaskResponse => ({ type: 'output', stream: 'stdout', data: Buffer.of(byte) }))
     return buffer(
@@ -83,7 +87,7 @@ t.test('a failed dump that is piped through gzip is no backup', async (t) => {
   t.same(await run('a'), gzipSync('a'))
 })
 
-t.test("a stalled target uses none of the timeout, and the command's own waits add up", async (t) => {
+t.test('only time spent waiting for the command counts towards its timeout, not time spent on a stalled target', async (t) => {
   const [clock, signals] = [new ManualClock(), [] as AbortSignal[]]
   const chunks = commandOutput(clock, 1_000, async function* (over) {
     for (signals.push(over); ; clock.advance(400)) yield output('stdout', 'rows')

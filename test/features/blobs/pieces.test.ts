@@ -1,3 +1,7 @@
+/**
+ * Tests how blobs (image layers and uploaded files) are encrypted ("sealed") in fixed-size pieces, and how stored images are
+ * named and validated.
+ */
 import { buffer } from 'node:stream/consumers'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -22,7 +26,7 @@ async function* cut(bytes: Buffer): AsyncGenerator<Uint8Array> {
   }
 }
 
-t.test('pieces open from any piece on, however the bytes are cut, and any damage is noticed', async (t) => {
+t.test('decryption can start at any piece, however the bytes are chunked, and detects any damage', async (t) => {
   for (const sizeBytes of [0, 1, pieceBytes - 1, pieceBytes, pieceBytes + 1, 3 * pieceBytes]) {
     const plain = Buffer.alloc(sizeBytes, `seven ${sizeBytes % 10}`)
     const sealing = { digest: 'sha256:a', sizeBytes, key: makeSealKey() }
@@ -58,7 +62,7 @@ t.test('a stored image has one name in the registry, and one for each namespace 
   t.notOk(others.includes(engineNameOf({}, pin)))
 })
 
-t.test('a configuration is read or refused, and a platform that no node runs is named', async (t) => {
+t.test('an image configuration is parsed or rejected, and a platform that no node runs is reported', async (t) => {
   const good = JSON.stringify({ os: 'linux', architecture: 'arm64', rootfs: { diff_ids: [`sha256:${'a'.repeat(64)}`] } })
   t.match(readImageConfig(Buffer.from(good)), { platform: 'linux/arm64', layers: { length: 1 } })
   for (const bad of ['', 'null', '7', '[]', good.slice(1), good.replace('sha256', '../x'), good.replace('"linux"', '{}')])

@@ -1,3 +1,7 @@
+/**
+ * Tests that the cluster's cache never returns an overwritten or deleted value. `Simulation` runs real cache clients and handlers
+ * in virtual time under seeded faults. Each of `bugs` removes one safeguard, to prove that the simulation would notice.
+ */
 import t from 'tap'
 import { bugs, Simulation } from './simulation.js'
 
@@ -13,7 +17,7 @@ t.test('no read is stale, whatever elections, partitions and delays occur', asyn
   for (const [name, total] of Object.entries(totals)) t.ok(total > seeds.length, `${name}: ${total}`)
 })
 
-t.test('a seed replays', async (t) => {
+t.test('the same seed gives the same results', async (t) => {
   t.strictSame((await new Simulation(1).run()).counts, (await new Simulation(1).run()).counts)
 })
 

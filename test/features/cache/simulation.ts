@@ -1,5 +1,8 @@
-// The real cache objects, batchers and handlers in virtual time. Raft is reduced to a changing leader, and to the confirmation
-// that only the newest leader gets.
+// Looks for stale reads by running the real cache clients, batchers and handlers in virtual time. Raft is reduced to a changing
+// leader, and to a leadership confirmation that only the newest leader gets.
+//
+// A "pass" is a single-use, expiring token that a batch needs in order to set values. A "ticket" lets `getOrSet` store its loaded
+// value only if the key was not written meanwhile.
 import { setImmediate } from 'node:timers/promises'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -129,7 +132,7 @@ export class Simulation {
         await delay()
         if (!isCut) await handled.then(response.resolve, response.reject)
       }
-      // A cut process still delivers some requests, and hears no answer.
+      // A disconnected process still delivers some requests, but receives no response.
       if (!isCut || random() < 0.3) void travel()
       return this.#bug === 'a lost set is repeated' ? response.promise.catch(() => send(batch)) : response.promise
     }
@@ -151,7 +154,10 @@ export class Simulation {
     }
   }
 
-  /** A value is old once a write has resolved that began after the value's `set` had ended, or after the value had been read. */
+  /**
+   * A value is stale once a later write has resolved. A write is later if it began after the value's `set` had ended, or after
+   * the value was first read.
+   */
   #check(value: number | undefined, readBegin: number): void {
     if (value === undefined) return
     const source = this.#writes[value] as Write & { seen?: number }

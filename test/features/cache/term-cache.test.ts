@@ -1,3 +1,8 @@
+/**
+ * Tests `TermCache`, the in-memory LRU cache that a leader keeps for its term. A "pass" is a single-use, expiring token that a
+ * batch needs in order to set values. A "ticket" comes from `reserve`, and lets `fill` store a value only if the key was not
+ * written meanwhile.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { TermCache } from '../../../lib/features/cache/term-cache.js'
@@ -51,7 +56,7 @@ t.test('the limit always holds, and no namespace within an equal share loses an 
   t.pass()
 })
 
-t.test('a pass serves one batch of its namespace and leader, until its deadline', async (t) => {
+t.test('a pass is valid for one batch, in its own namespace and on its own leader, until its deadline', async (t) => {
   const { raw, pass, state } = open()
   const ops = [get('k'), set('k'), get('k')]
   const [used, late] = [pass(), pass()]
@@ -63,7 +68,7 @@ t.test('a pass serves one batch of its namespace and leader, until its deadline'
   t.equal(raw({ ops, pass: late }).results.length, 1, 'late')
 })
 
-t.test('every write invalidates a ticket, and a ticket is no value', async (t) => {
+t.test('every write invalidates a ticket, and a reserved key reads as missing', async (t) => {
   const reserve: CacheOp = { op: 'reserve', key: 'k' }
   const writes: CacheOp[] = [set('k'), { op: 'delete', key: 'k' }, { op: 'clear', prefix: '' }]
   for (const between of [get('k'), reserve, ...writes]) {

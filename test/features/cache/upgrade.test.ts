@@ -1,4 +1,4 @@
-/** Calls that meet a peer of a release without the cache. */
+/** Tests cache calls during an upgrade, when they reach a peer whose release has no cache. The cache needs feature level 8. */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'

@@ -1,4 +1,5 @@
-// Starts app processes, calls their commands, and collects their history.
+// Forks test apps that each embed a peer, and calls their commands over IPC. The lock, duty and job events that they print are
+// collected in `history` and `jobHistory`.
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -75,7 +76,7 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
     await this.leader()
   }
 
-  /** Founds a cluster of identical processes. Returns a function that starts another, with a new name and address. */
+  /** Bootstraps a cluster of three identical processes. Returns a function that starts another, with a new name and address. */
   async found(hasDirs: boolean): Promise<() => Promise<App<Commands>>> {
     const seeds = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
     const token = makeFoundingToken()
@@ -139,6 +140,10 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
   }
 }
 
+/**
+ * Waits until every lock and duty of the workload is active again, ignoring the node `without`. `after` names the fault, for the
+ * error message.
+ */
 export async function resumed(history: readonly HolderEvent[], after: string, without?: { readonly id: string }): Promise<void> {
   const sinceMs = systemClock.now()
   await eventually(`all work runs after ${after}`, async () => {

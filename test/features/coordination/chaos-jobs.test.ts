@@ -1,4 +1,5 @@
-// Seeded faults against a queue. SKEIN_SEEDS=500 runs more seeds.
+// Tests a job queue under seeded faults, in a cluster simulated in virtual time. `playFaults` kills, pauses and disconnects
+// processes that run the `runJobs` workload, and `jobViolations` checks what they recorded. SKEIN_SEEDS=500 runs more seeds.
 import { setMaxListeners } from 'node:events'
 import t from 'tap'
 import { createQueue } from '../../../lib/features/queues/index.js'
@@ -8,7 +9,7 @@ import { SimCluster } from './sim-cluster.js'
 import { playFaults } from './sim-faults.js'
 
 async function simulate(seed: number, rate?: number) {
-  // From level 8 on, the leader takes jobs early.
+  // Even seeds use feature level 8, from which the leader takes jobs early.
   const cluster = await SimCluster.open(seed, seed % 2 === 0 ? 8 : 6)
   const [history, stopped] = [[] as JobHistoryEvent[], new AbortController()]
   setMaxListeners(0, stopped.signal)
@@ -57,8 +58,8 @@ t.test('no job is lost or has two workers, groups keep their order, and the coun
   t.ok(lost > 0, 'the faults cost jobs their workers')
 })
 
-t.test('the judge finds each kind of fault', async (t) => {
-  // These workers trust their leases for too long.
+t.test('the checker finds each kind of violation', async (t) => {
+  // These workers' clocks run slowly, so they rely on their leases for too long.
   const { history, counts } = await simulate(1, 0.2)
   t.match(jobViolations(history, counts).join('\n'), /had two workers|of its group/)
   const { job } = history.find(({ type }) => type === 'added')!

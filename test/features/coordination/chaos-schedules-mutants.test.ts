@@ -1,4 +1,5 @@
-// The simulation of job schedules must find each of these bugs.
+// Mutation tests: chaos-schedules.test.ts must fail for each planted bug. A row has the bug, a module of lib/, a function with
+// the expression that it returns instead, and the assertion that must fail.
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'

@@ -1,4 +1,6 @@
-// Seeded faults against locks, duties and schedules. SKEIN_SEEDS=500 runs more seeds.
+// Tests locks, singletons, leader callbacks and cron jobs under seeded faults, in a cluster simulated in virtual time.
+// `runWorkload` records what each holder does under its fencing token (`fence`), and `violations` checks that history.
+// SKEIN_SEEDS=500 runs more seeds.
 import t from 'tap'
 import { openHarness } from '../../protocol/store/harness.js'
 import { type HolderEvent, idleSince, runWorkload, violations } from './history.js'
@@ -22,7 +24,7 @@ async function simulate(seed: number, rate?: number) {
 
 t.setTimeout(600_000)
 
-t.test('holders never overlap, no time starts twice, and all work resumes after the faults', async (t) => {
+t.test('holders never overlap, no scheduled time runs twice, and all work resumes after the faults', async (t) => {
   let repeats = 0
   for (let seed = 1; seed <= Number(process.env.SKEIN_SEEDS ?? 12); seed++) {
     const { history, idle } = await simulate(seed)
@@ -33,7 +35,7 @@ t.test('holders never overlap, no time starts twice, and all work resumes after 
   t.ok(repeats > 0, 'the faults caused lost runs')
 })
 
-t.test('the judge finds overlaps when the holders’ clocks run at half speed', async (t) => {
+t.test('the checker finds overlaps when the holders’ clocks run at half speed', async (t) => {
   t.match(violations((await simulate(1, 0.5)).history), [/acted under fence/])
 })
 
@@ -47,7 +49,7 @@ t.test('a replica that restores a snapshot midway ends with the same rows', asyn
   t.strictSame([...replica.view().leases.rows()], [...store.view().leases.rows()])
 })
 
-t.test('the judge allows a repeat that began before a success was listed, and no later one', async (t) => {
+t.test('the checker allows a repeat that began before a success was listed, but no later one', async (t) => {
   const run = (fence: number): HolderEvent => ({ type: 'begin', name: 'run-once', node: 'a', fence, atMs: fence, forMs: 1 })
   const done = (newestFence: number): HolderEvent => ({
     type: 'done',

@@ -1,3 +1,10 @@
+/**
+ * Tests duties: work that runs in one process at a time, such as singletons and leader callbacks. A "turn" is one period of
+ * holding a duty.
+ *
+ * `SimCluster` runs in virtual time: `run(ms)` advances it, and `settle` advances it until a promise settles. `leadsIn(term)`
+ * tells a process that it is the leader.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Turn } from '../../../lib/index.js'
@@ -16,7 +23,7 @@ t.test('singletons spread to peers that join later, with the fewest moves', asyn
   t.equal(turns.length, 6 + 3 + 2)
 })
 
-t.test('work that throws is reported, and its delays grow across all peers', async (t) => {
+t.test('work that throws is reported, and its retry backoff grows across all peers', async (t) => {
   const cluster = await SimCluster.open()
   const [a, b] = [cluster.start('a'), cluster.start('b')]
   const times: number[] = []
@@ -67,7 +74,7 @@ t.test('work that ignores its signal is reported, and its process gets no new tu
   t.equal(begins, 2)
 })
 
-t.test('all leader work of one process runs together, and holds off all leader work of the next', async (t) => {
+t.test('all leader callbacks of one process run together, and block those of the next leader', async (t) => {
   const cluster = await SimCluster.open()
   const [a, b] = [cluster.start('a'), cluster.start('b')]
   const begun: string[] = []
@@ -96,7 +103,7 @@ t.test('a name that another process uses for another kind is reported until it i
   t.ok((await cluster.settle(begun.promise)).fence > lock.fence)
 })
 
-t.test('at the limit of duties, only an unclaimed duty makes room', async (t) => {
+t.test('at the limit of duties, only an unclaimed duty is evicted for a new one', async (t) => {
   const { harness } = await SimCluster.open()
   const version = await harness.submit({
     op: 'lease.open',

@@ -1,4 +1,5 @@
-// The network of `peer-process`. Its bundle is also that program's skein-thread.js, so the faults run where the peer does.
+// The network and clock of the test app `peer-process`, with injectable partitions and clock shifts. Its bundle is also that
+// app's skein-thread.js, so the faults apply even if the peer runs in a worker thread.
 import { BroadcastChannel, isMainThread } from 'node:worker_threads'
 import { systemClock } from '../../../lib/base/system.js'
 import { UdpSocket } from '../../../lib/overlay/datagram/index.js'

@@ -1,4 +1,6 @@
-// A workload that records what holders do, and the checker of that record. Simulated and real processes share both.
+// A workload that competes for a lock, singletons, cron jobs and the leader callback, and records what each holder does.
+// `violations` checks that history for overlapping holders and repeated runs. `fence` is the fencing token, which rises with each
+// acquisition. Simulated and real processes share this code.
 import type { Clock } from '../../../lib/base/clock.js'
 import { pause } from '../../../lib/base/pause.js'
 import type { Peer, Turn } from '../../../lib/index.js'
@@ -11,10 +13,11 @@ export interface HolderEvent {
   readonly fence: number
   /** On a clock that all processes share. */
   readonly atMs: number
+  /** The scheduled time of a cron run. */
   readonly forMs?: number
   /**
-   * For `done`: the newest run when the success was listed. A late success cannot prevent a repeat that has begun. Fences give
-   * that order, because the faults shift the clock behind the listed times.
+   * For `done`: the fencing token of the newest run when the success was listed. A late success cannot prevent a repeat that has
+   * already begun. Tokens give that order, because the faults shift the clock that the listed times come from.
    */
   readonly newestFence?: number
 }
@@ -25,13 +28,16 @@ export interface Recorder {
   readonly clock: Pick<Clock, 'after'>
   readonly leaseMs: number
   readonly stopped: AbortSignal
-  /** Has a function for each running holder, with which a blocked app goes on acting. */
+  /** One function for each running holder. An app that blocks its event loop calls them to keep acting. */
   readonly holders?: Set<() => void>
   nowMs(): number
   record(event: HolderEvent): void
 }
 
-/** @throws the signal's reason */
+/**
+ * Records an action every 100 ms, `steps` times or until the signal aborts.
+ * @throws the signal's reason
+ */
 export async function workInSteps(
   { clock, nowMs, holders }: Omit<Recorder, 'record'>,
   signal: AbortSignal,
@@ -85,7 +91,7 @@ export async function runWorkload(
   }
 }
 
-/** Describes every broken promise in the history. */
+/** Describes every violated guarantee in the history. */
 export function violations(history: readonly HolderEvent[]): string[] {
   const found: string[] = []
   const newest = new Map<string, HolderEvent>()

@@ -4,7 +4,7 @@ import type { Queue } from '../../../lib/features/queues/index.js'
 import { type Recorder, workInSteps } from './history.js'
 
 export interface JobHistoryEvent {
-  /** `added`: the cluster acknowledged the job. `event`: a handler saw that its signal had not aborted. */
+  /** `added`: the cluster acknowledged the job. `act`: a handler saw that its signal had not aborted. */
   readonly type: 'added' | 'act'
   readonly job: string
   /** The job's group, or else its id. */
@@ -61,14 +61,14 @@ export async function runJobs(queue: Queue<number>, recorder: JobRecorder): Prom
       priority: position % 4,
     }
     const add = () => queue.add(position, { id, group, ...policy, writes: [increment('added')], deadlineMs: 2_000 })
-    // The next job of a group may be added only after this one, so an open outcome is repeated.
+    // A group's next job may be added only after this one, so an add whose outcome is unknown is retried.
     while (!stopped.aborted && (await add().catch(() => undefined)) === undefined) await pause(clock, 100, stopped)
     if (!stopped.aborted) record({ type: 'added', job: id, line: group ?? id, position, attempt: 0, run: self, atMs: nowMs() })
     await pause(clock, 500, stopped)
   }
 }
 
-/** Describes every broken promise. */
+/** Describes every violated guarantee: a lost job, a wrong order in a group, two workers on one job, or a wrong counter. */
 export function jobViolations(history: readonly JobHistoryEvent[], { counters, completed }: FinalJobCounts): string[] {
   const found: string[] = []
   const newest = new Map<string, JobHistoryEvent>()

@@ -1,8 +1,14 @@
+/**
+ * Tests distributed locks and their leases. `SimCluster` runs in virtual time: `run(ms)` advances it, and `settle` advances it
+ * until a promise settles. A process's `network` can be `cut` (packets are dropped), `rejected` (they get resets) or `nat` (only
+ * incoming connections are refused).
+ */
 import t from 'tap'
 import { pause } from '../../../lib/base/pause.js'
 import { unknownOutcome } from '../../../lib/protocol/contract/control.js'
 import { SimCluster } from './sim-cluster.js'
 
+/** Starts processes a and b, with a holding the lock x. `takeoverMs` measures how long b takes to acquire it. */
 async function held(network: 'up' | 'nat' = 'up') {
   const cluster = await SimCluster.open()
   const [a, b] = [cluster.start('a'), cluster.start('b')]
@@ -44,7 +50,7 @@ t.test('a paused holder keeps its whole lease, and sees the abort before any tim
   t.throws(() => lock.signal.throwIfAborted(), { code: 'ERR_SKEIN_LEASE_LOST' })
 })
 
-t.test('refused dials do not count against a holder behind NAT', async (t) => {
+t.test('a holder behind NAT keeps its lease, although connections to it are refused', async (t) => {
   const { a, takeoverMs } = await held('nat')
   a.pause()
   a.breakLink()
@@ -113,7 +119,7 @@ t.test('calls of one process get the lock in the order in which they were made, 
   t.same(order, [...calls.keys()])
 })
 
-t.test('a recovery ends the locks from before it', async (t) => {
+t.test('a cluster recovery ends the locks that were held before it', async (t) => {
   const { cluster, lock } = await held()
   const manager = { id: 'r', name: 'r', role: 'manager', availability: 'active', labels: {}, address: '', raftId: 1 } as const
   await cluster.harness.submit({ op: 'node.create', ...manager }, { op: 'cluster.recover', keep: 'r' })
@@ -184,7 +190,7 @@ t.test('work that a stop has aborted may still take a lock to finish', async (t)
   t.ok(isFlushed)
 })
 
-t.test('a held lock and a silent cluster give different results', async (t) => {
+t.test('a held lock and an unresponsive cluster give different results', async (t) => {
   const { cluster, b } = await held()
   const { locks } = b.app
   t.equal(await cluster.settle(locks.tryAcquire('x')), undefined)
@@ -220,7 +226,7 @@ t.test('in a burst of locks the excess waits in order, and a request that was gi
   t.equal(cluster.harness.log.length - entries, 1_500)
 })
 
-t.test('time behind a burst does not count as silence of the cluster, and real silence still ends every call', async (t) => {
+t.test('time spent queued behind a burst does not cause a timeout, but an unresponsive cluster still fails every call', async (t) => {
   const { cluster, b } = await held()
   await cluster.settle(b.app.locks.acquire('opens the lease'))
   const burst = (name: string) =>

@@ -1,4 +1,5 @@
-// An app with an embedded peer. Its parent calls `commands` over IPC, and reads its history from stdout.
+// A test app with an embedded peer, which runs the lock, duty and queue workloads. Its parent process calls `commands` over IPC
+// to start them and to inject faults, and reads the recorded events from stdout.
 import { writeSync } from 'node:fs'
 import type { Worker } from 'node:worker_threads'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -35,7 +36,7 @@ const commands = {
   cut: () => inject('cut'),
   heal: () => inject('heal'),
   shiftClock: (wallShiftMs: number) => inject({ wallShiftMs }),
-  /** Answers before the block begins. */
+  /** Blocks the event loop, after responding to the parent. */
   block: (forMs: number) => void setImmediate(block, forMs, stepAll),
   endThread: (blockMs: number) =>
     void setImmediate(() => {
@@ -51,7 +52,7 @@ const commands = {
   addNoMoreJobs: () => noMoreJobs.abort(),
   /** Null while a job is unfinished, or was added during the count. */
   tally: () => finalCounts().catch(() => null),
-  /** Records when the work begins. */
+  /** Registers a singleton or the leader callback, which records when it begins. */
   offer({ name, leaseMs }: { readonly name: string; readonly leaseMs: number }) {
     const work = ({ node, fence }: Turn) => record({ type: 'begin', name, node, fence: Number(fence), atMs: systemClock.now() })
     if (name === 'leader') peer.onLeader(work, { leaseMs })

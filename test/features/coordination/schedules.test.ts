@@ -1,3 +1,7 @@
+/**
+ * Tests `cron()`, which runs a callback in one process of the cluster at each scheduled time, under both policies for missed
+ * times. `SimCluster` runs in virtual time: `run(ms)` advances it, and `settle` advances it until a promise settles.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { pause } from '../../../lib/base/pause.js'
@@ -106,7 +110,7 @@ for (const missed of ['skip', 'run-once'] as const) {
   })
 }
 
-t.test('a time that falls into a takeover starts late', async (t) => {
+t.test('a run that is due during a failover starts late', async (t) => {
   const { cluster, runs, start, a } = await schedule('skip')
   start('b')
   await cluster.run(1_000)
@@ -117,7 +121,7 @@ t.test('a time that falls into a takeover starts late', async (t) => {
   t.same(runs, ['b5'])
 })
 
-t.test('a time that no process was there for within a minute is listed, once', async (t) => {
+t.test('a run that no process could start within a minute is listed as skipped, once', async (t) => {
   const cluster = await SimCluster.open()
   const offer = (id: string) => {
     const process = cluster.start(id)
@@ -181,7 +185,7 @@ t.test('the latest due time respects the zone and the bounds', async (t) => {
     t.equal(latestTime({ expression, timezone, missed: 'skip' }, Date.parse(after), Date.parse(now)), due && Date.parse(due))
 })
 
-t.test('a few spans cover every time that was started, in any order', async (t) => {
+t.test('at most eight ranges cover all started times, in whatever order they are added', async (t) => {
   const property = fc.property(fc.array(fc.nat(500), { minLength: 20 }), (times) => {
     const spans = times.reduce<readonly ScheduledRange[]>((all, ms) => withSpan(all, { fromMs: ms, toMs: ms }), [])
     return spans.length <= 8 && times.every((ms) => spans.some(({ fromMs, toMs }) => fromMs <= ms && ms <= toMs))
@@ -219,7 +223,7 @@ for (const missed of ['skip', 'run-once'] as const)
     await t.rejects(cluster.settle(duties.run('other')), { code: 'ERR_SKEIN_NOT_FOUND' })
   })
 
-t.test('a request outlives the holder that could not serve it', async (t) => {
+t.test('a requested run survives the death of the process that held the schedule', async (t) => {
   const { cluster, runs, start, a } = await schedule('skip')
   const b = start('b')
   await cluster.run(5_500)

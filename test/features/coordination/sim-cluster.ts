@@ -1,4 +1,5 @@
-// Real coordinators, handlers, controllers and store in virtual time. Raft is reduced to one log and a changing leader.
+// A simulated cluster for testing locks, duties and queues. Each `SimProcess` is an app with a real `Coordinator`, which calls
+// the leader's real handlers, controllers and store in virtual time. Raft is reduced to one log and a changing leader.
 
 import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
@@ -45,7 +46,7 @@ export class SimCluster {
   leader: Leader
   /** Added to the leader's wall clock. */
   wallShiftMs = 0
-  /** The share of answers that are lost, and of requests that arrive a second time much later. */
+  /** The share of responses that are lost, and of requests that arrive a second time much later. */
   lossRate = 0
   /** How long a command that a leader has accepted takes to commit. The next leader may plan before that. */
   commitMs = 0
@@ -71,7 +72,10 @@ export class SimCluster {
     return this.harness.clock.now()
   }
 
-  /** The previous leader is not informed. It still answers processes that are stuck with it, but reaches no majority. */
+  /**
+   * Elects a new leader without informing the previous one. That still serves processes whose `stuckWith` points to it, but
+   * cannot commit.
+   */
   elect(): Leader {
     const { store: real, clock: base } = this.harness
     const wallMs = () => base.wallMs() + this.wallShiftMs
@@ -160,6 +164,7 @@ export class SimProcess {
   silence: SkeinError = linkLost
   /** How long a call waits for its answer. */
   responseTimeoutMs = 1_000
+  /** A leader that this process keeps calling instead of the current one. */
   stuckWith: Leader | undefined
   wallShiftMs = 0
   readonly #cluster: SimCluster
@@ -200,6 +205,7 @@ export class SimProcess {
     this.app = { id, queues, ...this.coordinator.api, onLeader: this.coordinator.onLeader }
   }
 
+  /** What happens when the leader tries to connect to this process. */
   get dialResult(): 'accepting' | 'refused' | 'silent' {
     if (this.network === 'cut') return 'silent'
     return this.#state === 'dead' || this.network !== 'up' ? 'refused' : 'accepting'
@@ -229,6 +235,7 @@ export class SimProcess {
     }
   }
 
+  /** Tells the process that it leads in this term, or with undefined that it does not lead. */
   leadsIn(term: number | undefined): void {
     this.#whenRunning(() => this.coordinator.leadsIn(term))
   }
@@ -274,7 +281,7 @@ export class SimProcess {
       context,
     )) {
       await pause(this.clock, stepMs)
-      // The reader left during a cut.
+      // The reader cancelled while the network was cut.
       if (this.#isConnected && signal.aborted) break
       if (this.#isConnected) yield item
     }

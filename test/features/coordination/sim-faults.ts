@@ -1,8 +1,12 @@
-// Seeded kills, stops, pauses, cuts, elections and clock jumps.
+// Injects seeded faults into the simulated cluster of the lock, duty and queue tests: kills, stops, pauses, partitions, elections
+// and clock jumps.
 import { pick } from '../../../lib/base/random.js'
 import type { SimCluster, SimProcess } from './sim-cluster.js'
 
-/** Plays the faults, and leaves a whole cluster with a leader. @param rate The speed of the processes' clocks. */
+/**
+ * Runs `workload` in every process through twelve rounds of faults, and leaves a healthy cluster with a leader.
+ * @param rate The speed of the processes' clocks.
+ */
 export async function playFaults(cluster: SimCluster, workload: (process: SimProcess) => unknown, rate?: number): Promise<void> {
   const { random, processes } = cluster
   const ids = ['a', 'b', 'c', 'd']
@@ -28,7 +32,7 @@ export async function playFaults(cluster: SimCluster, workload: (process: SimPro
     for (const [id, each] of processes) if (each.stuckWith === undefined) each.leadsIn(id === next ? term : undefined)
     return () => old.stop()
   }
-  /** Each fault returns its repair. */
+  /** Each function injects a fault, and returns the function that repairs it. */
   const faults = (id: string, victim = processes.get(id)!): (() => () => unknown)[] => [
     () => {
       victim.kill()

@@ -1,3 +1,7 @@
+/**
+ * Tests how a Docker build context is packed into a tar archive (`openContext`), and how the node that builds reads it
+ * (`ContextFile`).
+ */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'

@@ -1,3 +1,7 @@
+/**
+ * Tests parts of image builds without an engine: the choice between BuildKit and the classic builder, the decoding of BuildKit's
+ * protobuf progress messages, and the pruning of the build cache.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { readDockerfile } from '../../../lib/model/data/dockerfile.js'
@@ -33,7 +37,7 @@ t.test("the classic builder never gets BuildKit's syntax", async (t) => {
   t.same(platformArgs(plain, { image, platform: 'linux/arm/v7' }, old), { TARGETARCH: 'arm' })
 })
 
-t.test('a message is read as it was written, and other bytes fail cleanly', async (t) => {
+t.test('a protobuf message round-trips, and arbitrary bytes fail cleanly', async (t) => {
   t.equal(encodeProtobuf([1, 150], [2, 'hi']).toString('hex'), '08960112026869')
   const same = fc.property(fc.maxSafeNat(), fc.string({ unit: 'grapheme' }), (number, text) => {
     const message = new ProtobufMessage(encodeProtobuf([1, number], [300, encodeProtobuf([2, text])]))
@@ -63,7 +67,10 @@ t.test('each step is printed once, and its output carries its number', async (t)
   t.same([print('cut in'), print(' two\nlast'), trace.flush()], [[], ['#2 cut in two'], ['#2 last']])
 })
 
-/** An engine that removes all that a plan names. Its cache begins with a record of the user's. */
+/**
+ * A fake engine whose build cache starts with one record of the user's. The returned function adds a build's records, prunes what
+ * `planCache` names, and returns the remaining ids.
+ */
 function engineWithCache() {
   let [generations, nowMs] = [[] as readonly CacheGeneration[], 0]
   let records: CacheRecord[] = [{ ID: 'user', Type: 'regular', Size: 2 * cacheBytesMax, CreatedAt: new Date(0).toISOString() }]

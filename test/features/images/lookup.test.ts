@@ -1,3 +1,7 @@
+/**
+ * Tests how the leader resolves an image tag to a digest by asking the nodes' engines to query the registry. Each row has a
+ * title, the response time of each engine in turn, and the expected number of queries.
+ */
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { pause } from '../../../lib/base/pause.js'

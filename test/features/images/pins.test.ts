@@ -1,3 +1,10 @@
+/**
+ * Tests image references, pinning, cleanup and pull progress. A "pin" fixes a service's tag to a digest, or to each node's local
+ * image id. `choosePin` takes the image, the registry's response, each node's image, and optionally the previous pin.
+ *
+ * A "mark" is a tag with which a cluster labels an image as its own. An "unproven" digest may come from a local build, and so be
+ * unknown to the registry.
+ */
 import t from 'tap'
 import {
   choosePin,
@@ -54,7 +61,7 @@ t.test('a pin comes from the registry, else from the engines, and changes only w
   t.same(choosePin('x', undefined, new Map([['c', { id: 'j' }]]), local)?.localImage?.ids, { c: 'j' })
 })
 
-t.test("while a service's node is away, another node's copy does not replace its local image", async (t) => {
+t.test("while a service's node is down, another node's image of that name does not replace its local image", async (t) => {
   const was = { image: 'x', localImage: { name: 'x', ids: { a: 'i' } } }
   const [other, own] = [new Map([['b', { id: 'j' }]]), new Map([['a', { id: 'j' }]])]
   t.equal(choosePin('x', undefined, withoutStandIns('x', other, was), was), undefined)
@@ -62,7 +69,7 @@ t.test("while a service's node is away, another node's copy does not replace its
   t.strictSame(withoutStandIns('y', other, was), other)
 })
 
-t.test('an image that a user or another cluster named loses only its mark', async (t) => {
+t.test("an image that a user or another cluster has tagged loses only this cluster's marker tag", async (t) => {
   const name = `app@${digest}`
   const mark = markOf('ours', 'id', `docker.io/library/app:1@${digest}`)
   const deleted = (...RepoTags: string[]) => namesToDelete('ours', { Id: 'id', RepoTags, RepoDigests: [name] })
@@ -73,7 +80,7 @@ t.test('an image that a user or another cluster named loses only its mark', asyn
   t.same(namesToDelete('restored', { Id: 'id', RepoTags: [mark], RepoDigests: [name] }, ['ours']), [name, mark])
 })
 
-t.test('a download that starts over is no progress', async (t) => {
+t.test('a restarted download does not count as progress', async (t) => {
   const progress = new PullProgress()
   const take = (current: number) => progress.take({ id: 'a', status: 'Downloading', progressDetail: { current, total: 5e6 } })
   t.same([2e6, 1e6, 3e6].map(take), [true, false, true])
@@ -118,7 +125,7 @@ t.test('an image is kept for its id, its digest under any name, a variant, or it
   t.ok(isForeign({ Id: 'id', RepoTags: ['mine:1', markerTagOf('ours', 'held', 'id')] }), 'a hold leaves an image the user’s')
 })
 
-t.test("seconds of unpacking in containerd's store are progress, but no bytes", async (t) => {
+t.test("unpacking time in containerd's store counts as progress, but not as bytes", async (t) => {
   const progress = new PullProgress()
   progress.take({ id: 'a', status: 'Downloading', progressDetail: { current: 1e6, total: 5e6 } })
   t.ok(progress.take({ id: 'a', status: 'Extracting', progressDetail: { current: 1, units: 's' } }))

@@ -1,3 +1,4 @@
+/** Tests `kv.onLost`. Ephemeral keys are deleted when their writer's lease ends. Here an abort signal stands for each lease. */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'

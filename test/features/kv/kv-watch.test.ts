@@ -5,7 +5,7 @@ import { watchKeys } from '../../../lib/features/kv/kv-watch.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 
-t.test('a silent watch reports stale and resumes, also on a manager that knows no prefixes', async (t) => {
+t.test('a watch without a response reports stale and then resumes, even on a manager that cannot filter by prefix', async (t) => {
   const [clock, contact] = [new ManualClock(), deferred()]
   async function* stream(_method: string, params: object) {
     if ('prefix' in params) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'unknown', { option: 'prefix' })

@@ -1,3 +1,4 @@
+/** Tests strings that begin with a byte order mark (U+FEFF), which the wire decoder drops from strings over 64 bytes. */
 import t from 'tap'
 import { packData, unpackData } from '../../../lib/base/wire/app-data.js'
 import { decode, encode } from '../../../lib/base/wire/codec.js'
@@ -21,7 +22,7 @@ t.test('a key or name is refused if the wire would drop its byte order mark', as
   }
 })
 
-t.test("a job's texts keep their marks at every length", async (t) => {
+t.test('strings in job data keep their byte order marks at every length', async (t) => {
   for (const marks of [1, 2])
     for (const length of [0, 58, 59, 61, 62, 300, 70_000]) {
       const text = '\uFEFF'.repeat(marks) + 'x'.repeat(length)

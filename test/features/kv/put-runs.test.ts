@@ -1,4 +1,7 @@
-/** Puts that share their bookkeeping behave as if each were a command of its own. */
+/**
+ * Tests batched key-value puts. From feature level 8, puts with consecutive request ids (`p~0`, `p~1`…) form a "run", which
+ * shares one row in the store's table for deduplicating retries. Each put must still behave like a command of its own.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { encode } from '../../../lib/base/wire/codec.js'
@@ -86,7 +89,7 @@ t.test('a retry completes a run that a new leader has cut short', async (t) => {
   t.same(await submit(puts), [index, index + 1, index + 6, index + 7])
 })
 
-t.test('the store remembers as many puts in runs as alone, and no more', async (t) => {
+t.test('the store remembers the outcomes of as many puts in runs as of single puts, and no more', async (t) => {
   const { store, submit } = await open()
   for (let run = 0; run <= requestsRetained / 256; run++) await submit(putsOf(`p${run}`, 256))
   t.same(
@@ -105,7 +108,7 @@ t.test('a malformed run is refused, and changes nothing', async (t) => {
   t.same([...store.view().keys('')], [])
 })
 
-t.test('only the ids that a client numbers read as numbered', async (t) => {
+t.test("only ids in the client's numbered format are parsed as numbered", async (t) => {
   let prefixes = 0
   const ids = Array.from(
     { length: 600 },

@@ -1,3 +1,4 @@
+/** Tests labels and environment variables whose names are special in JavaScript objects, such as `constructor` and `__proto__`. */
 import fc from 'fast-check'
 import t from 'tap'
 import { checkLabels } from '../../../lib/model/nodes/check-node.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests `MachineCopy`, one manager's replica of an app's state machine, which applies commands and checkpoints (stored snapshots)
+ * from the store's tables. `openHarness` gives a real store with a manual clock, `found` is the operation that bootstraps a
+ * cluster, and `Ledger` is a state machine of account balances.
+ */
 import { deepStrictEqual } from 'node:assert'
 import { setImmediate } from 'node:timers/promises'
 import fc from 'fast-check'
@@ -30,7 +35,7 @@ async function leader() {
   await submit({ op: 'machine.open', name })
   const own = host(store, clock)
   const append = (to: string, amount = 1) => submit({ op: 'machine.append', name, data: codec.encode({ to, amount }) })
-  /** Takes a snapshot, and returns the two steps that write it. */
+  /** Takes a snapshot and stores its piece. Returns the function that makes it the current checkpoint. */
   const capture = async () => {
     const { index, pieces } = await own.copy.capture(wait)
     const checkpoint = `c${log.length}`
@@ -40,7 +45,7 @@ async function leader() {
   return { ...own, store, clock, log, append, capture }
 }
 
-t.test('every copy applies each command once, whatever happens to its tables', async (t) => {
+t.test('every replica applies each command once, whatever happens to its tables', async (t) => {
   const step = fc.constantFrom('append', 'append', 'many', 'throw', 'capture', 'switch', 'send', 'install', 'promote', 'turn')
   const property = fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 40 }), async (steps) => {
     const lead = await leader()
@@ -156,7 +161,7 @@ t.test('an app that overwrites its bytes does not change the tables', async (t) 
   t.equal((await host(lead.store, lead.clock).current()).get('ada'), 2)
 })
 
-t.test('a copy that cannot decode a command stops, until a checkpoint takes it past the command', async (t) => {
+t.test('a replica that cannot decode a command stops, until a checkpoint takes it past the command', async (t) => {
   const lead = await leader()
   const old = host(lead.store, lead.clock)
   old.machine.codec.decode = () => JSON.parse('')

@@ -1,3 +1,4 @@
+/** A small replicated state machine of account balances, for tests. */
 import type { StateMachine } from '../../../lib/index.js'
 
 export interface Move {

@@ -1,3 +1,7 @@
+/**
+ * Tests `nextStep`, which decides whether a manager's replica of an app's state machine restores a checkpoint, applies commands,
+ * idles (`rest`) or halts.
+ */
 import t from 'tap'
 import { type MachineCopyState, nextStep } from '../../../lib/features/machines/next-step.js'
 import type { MachineRecord } from '../../../lib/model/apps/machine.js'
@@ -8,6 +12,7 @@ const fresh: MachineCopyState = { position: undefined, failed: undefined }
 const at = (index: number, id = 10): MachineCopyState => ({ position: { id, index }, failed: undefined })
 
 t.test('the next step follows from the position and the record', async (t) => {
+  // Each row has a title, the replica's state, the machine's stored record, the version of the tables, and the expected step.
   const cases: readonly (readonly [string, MachineCopyState, MachineRecord | undefined, number, object])[] = [
     ['no record yet', fresh, undefined, 5, { type: 'rest', index: 0 }],
     ['a new object starts from the checkpoint', fresh, saved, 40, { type: 'restore' }],

@@ -1,10 +1,14 @@
+/**
+ * Tests how the results of an app's replicated state machine are validated, copied, encoded and retained. They must be plain
+ * data: JSON-like values, dates and bytes.
+ */
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { MachineDigests } from '../../../lib/features/machines/digests.js'
 import { copyPlain, decodePlain, encodePlain } from '../../../lib/features/machines/plain-data.js'
 import { MachineResults, machineResponseOf, resultOf } from '../../../lib/features/machines/results.js'
 
-t.test('plain data travels unchanged, within its estimated size', async (t) => {
+t.test('plain data round-trips unchanged, within its estimated size', async (t) => {
   const values = [
     undefined,
     null,
@@ -81,7 +85,7 @@ t.test('only the newest results are kept, and fewer are saved', async (t) => {
   t.match(machineResponseOf(loaded.get(233)), { type: 'missing', words: /applied once/ })
 })
 
-t.test('a long text keeps its byte order mark in queries, answers and checkpoints', async (t) => {
+t.test('a long string keeps its byte order mark in queries, responses and checkpoints', async (t) => {
   const text = `\uFEFF${'x'.repeat(100)}`
   const result = resultOf('apply', () => text)
   const [results, digests] = [new MachineResults(), new MachineDigests(0)]

@@ -1,3 +1,7 @@
+/**
+ * Tests rolling upgrades of an app's replicated state machine, when the managers' replicas ("copies") have different
+ * `codec.version`s. Also tests the digests of results, which reveal replicas that have diverged.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { MachineDigests } from '../../../lib/features/machines/digests.js'
@@ -11,7 +15,10 @@ import { resultOf } from '../../../lib/features/machines/results.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { found, node, openHarness } from '../../protocol/store/harness.js'
 
-/** Each copy is its version and the first letter of its state, or `c` for closing. Nodes are named by their position. */
+/**
+ * Parses a list of replicas such as `2b 1w`. Each is a version and a state: w (working), c (working but closing), r (restoring),
+ * b (waiting) or s (stopped). Nodes are named by their position.
+ */
 function copiesOf(text: string): readonly CopyCandidate[] {
   const states = { w: 'working', c: 'working', r: 'restoring', b: 'waiting', s: 'stopped' } as const
   return text.split(' ').map(([version, letter], at) => ({
@@ -31,7 +38,8 @@ const describe = (choice: CopyChoice | undefined): string =>
     .join(' ')
     .trim()
 
-t.test('which copy serves a command', async (t) => {
+t.test('which replica serves a command', async (t) => {
+  // Each row has the expected choice, the machine's record, the command's version, and the replicas.
   const table = [
     ['serve n0', recordOf(0, 0, 5), 0, '0w 0w'],
     ['serve n2', recordOf(0, 0, 5), 0, '0s 0r 0w'],
@@ -53,7 +61,7 @@ t.test('which copy serves a command', async (t) => {
   t.strictSame(upgrades, ['', 'switch 2 n2', ''])
 })
 
-t.test('digests agree wherever two copies began, and differ if one result does', async (t) => {
+t.test('digests agree wherever two replicas began, and differ if one result does', async (t) => {
   const results = fc.array(fc.oneof(fc.integer(), fc.string()), { minLength: 3, maxLength: 30 })
   const property = fc.property(results, fc.nat(), fc.nat(), (values, a, b) => {
     const [from, changed] = [a % values.length, b % values.length]

@@ -1,3 +1,7 @@
+/**
+ * Tests how `skein doctor` turns the results of host checks into findings, including results from older and newer releases. The
+ * state `watch` is a warning.
+ */
 import t from 'tap'
 import { findHosts } from '../../../lib/features/problems/doctor/hosts.js'
 import type { HostReason } from '../../../lib/model/reasons/host.js'
@@ -13,6 +17,6 @@ t.test('a check that was not made is recognised by its code, or by the text of a
   t.equal(findingFor('not checked: no answer')?.unknown, true)
 })
 
-t.test('an unknown code is shown by its text, and is not fine', async (t) => {
+t.test('a result with an unknown code is shown as a warning with its text', async (t) => {
   t.has(findingFor('something new', { code: 'newer' } as never), { state: 'watch', text: 'on a, something new' })
 })

@@ -6,7 +6,7 @@ import { readMtu } from '../../../lib/peer/host/platform.js'
 const node = (name: string, load: Partial<NodeLoad>, drivers: readonly string[] = ['docker']) =>
   ({ name, load, description: { drivers } }) as Node
 
-t.test('doctor warns of a Node past its end of life', async (t) => {
+t.test('doctor warns of a Node.js version past its end of life', async (t) => {
   const nodes = [node('a', { nodeVersion: '20.19.0' }), node('b', { nodeVersion: '24.1.0' }), node('older', {})]
   t.strictSame(findPlatform(nodes, Date.UTC(2026, 3, 30)), [])
   t.match(findPlatform(nodes, Date.UTC(2026, 4, 1)), [

@@ -1,3 +1,4 @@
+/** Tests that alert webhooks and health checks behave correctly while DNS or a manager is failing. */
 import dns from 'node:dns'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -8,7 +9,7 @@ import { problemsForHealth } from '../../../lib/features/problems/doctor/outages
 import { postWebhook, webhookTimeoutMs } from '../../../lib/features/problems/webhook/post.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 
-t.test("an alert is delivered while the system's lookup hangs", async (t) => {
+t.test('an alert is delivered while dns.lookup hangs', async (t) => {
   const clock = new ManualClock()
   const server = createServer((_, response) => response.end()).listen(0, '127.0.0.1')
   t.teardown(() => server.close())

@@ -1,4 +1,10 @@
-/** What becomes of a problem that is no longer found. */
+/**
+ * Tests how a problem (a built-in alert) ends once it is no longer detected. It is `recovered` if there is evidence that things
+ * work, `closed` if it no longer applies, and `unknown` while evidence is lacking. `bad` means that it is still detected.
+ *
+ * `RolloutSimulation` runs the service `web` in virtual time. The name of the deployed version, such as `exits` or `missing`,
+ * decides how its tasks behave.
+ */
 import t from 'tap'
 import type { LastRequests, ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { listFor } from '../../../lib/features/problems/list.js'
@@ -23,7 +29,10 @@ const site = { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] }
 const web = (first = 'v1', shape = {}) => new RolloutSimulation({ replicas: 1, ...shape }, { level: 5, first })
 const loaded = (more: Partial<ReportedLoad>) => ({ load: () => ({ cpu: 0, memoryFreeBytes: 0, lagMs: 0, ...more }) })
 
-/** A new leader that owes the webhook the end of this problem. Each call of the result is a check. */
+/**
+ * Acts as a new leader that inherits this problem as already sent to the webhook. The returned function runs one check, and
+ * describes the problem's state.
+ */
 function follow(cluster: BenchCluster, id: string) {
   const open = new OpenProblems(features.endings)
   const record = { id, kind: 'tasks', severity: 'warning', title: id, sinceMs: cluster.nowMs }
@@ -36,7 +45,7 @@ function follow(cluster: BenchCluster, id: string) {
   }
 }
 
-/** The list after the grace times. */
+/** The list of problems after 10 s of checks, so that their grace periods have passed. */
 function lastingList(sim: RolloutSimulation, more?: Partial<ProblemContext>, seesCluster = true) {
   const open = new OpenProblems(features.endings)
   const check = (context: ProblemContext) => listFor(open.update(context, findAll(context)), { seesCluster })
@@ -44,7 +53,7 @@ function lastingList(sim: RolloutSimulation, more?: Partial<ProblemContext>, see
   return check(problemContextOf(sim, more))
 }
 
-t.test('what was removed has not recovered', async (t) => {
+t.test('a problem whose subject was removed is closed, not recovered', async (t) => {
   const topics = 'node tasks reach listener route rollout autoscale job copies volumeBytes of-a-later-release'
   const others =
     'host/x/disks ports/x/http duty/a/x queue/dead/a/x certificate/acme/x volume/x/move blobs/a/lost disk/x/y namespace/a/x'
@@ -72,9 +81,10 @@ t.test('a full disk is unknown while its node is down, and a drain closes both',
   t.same([follow(sim, `host/${id}/disks`)(), node()], Array(2).fill('closed: n2 is down, and drained'))
 })
 
-t.test('a quiet site is judged by its last requests', async (t) => {
+t.test('a route with little traffic is judged by its most recent requests', async (t) => {
   const sim = web('v1', site)
-  // A word is what ends within one second: x fails, and o succeeds. h arrives and hangs, a is abandoned, and w opens a WebSocket.
+  // Each word lists the requests of one second: x fails, o succeeds, h arrives and hangs, a is abandoned, and w opens a
+  // WebSocket.
   for (const [text, agoMs, outcome] of [
     ['', 0, /^unknown: this manager has seen too few/],
     ['x x x', 30_000, /^bad/],
@@ -110,7 +120,7 @@ t.test('a quiet site is judged by its last requests', async (t) => {
   }
 })
 
-t.test('the first success after a silent night does not close the problem before the next ones end it', async (t) => {
+t.test('after a night without requests, the problem stays unknown until enough requests have succeeded', async (t) => {
   const sim = web('v1', site)
   const check = follow(sim, `route/${sim.id}`)
   const served = { ...noTraffic, requestsPerSecond: 1 }
@@ -121,7 +131,7 @@ t.test('the first success after a silent night does not close the problem before
   }
 })
 
-/** The leader's probes of `web`. Each node gives `state.answer`. */
+/** Runs the leader's probes of the port of `web`. Every node responds with `state.response`. */
 function probed(shape: object) {
   const sim = web('v1', shape).run(10_000)
   const state = { response: {}, probes: 0, last: undefined as LastRequests | undefined }
@@ -149,7 +159,7 @@ function probed(shape: object) {
 }
 const rejection = { problem: 'nobody listens' }
 
-t.test('a site that stops listening is listed without a visitor, until a task accepts', async (t) => {
+t.test('a service that stops listening is listed even without traffic, until a task accepts connections', async (t) => {
   const { after, state } = probed(site)
   t.equal(await after(30, {}), 'recovered')
   t.equal(state.probes, 2)
@@ -160,7 +170,7 @@ t.test('a site that stops listening is listed without a visitor, until a task ac
   t.match(await probed({ ...site, autoscale: { min: 0, max: 1, requestsPerSecond: 1 } }).after(10, rejection), /^closed/)
 })
 
-t.test('a port without a route is tried only from a failed connection to the first success', async (t) => {
+t.test('a port without a route is probed only from a failed connection until the first success', async (t) => {
   const { after, state, sim } = probed({ ports: [{ published: 3306 }] })
   await after(30, {})
   t.equal(state.probes, 0)
@@ -170,7 +180,7 @@ t.test('a port without a route is tried only from a failed connection to the fir
   t.same([await after(60, {}), state.probes], ['recovered', 1])
 })
 
-t.test('datagrams that pass for a moment behind NAT end no problem', async (t) => {
+t.test('datagrams that briefly get through NAT do not end the problem', async (t) => {
   const sim = web()
   const { id: to, address } = sim.named('n2')
   const [check, passing] = [follow(sim, `host/${to}/datagrams`), loaded({ datagrams: true })]
@@ -178,7 +188,7 @@ t.test('datagrams that pass for a moment behind NAT end no problem', async (t) =
   t.equal(check({ ...passing, dialOf: () => ({ from: '', to, address }) }), 'recovered')
 })
 
-t.test('a task that has crashed again and again must last a minute', async (t) => {
+t.test('a task that has crashed repeatedly must run for a minute to count as recovered', async (t) => {
   const sim = web()
   const check = follow(sim, `tasks/${sim.id}`)
   for (let crashes = 0; crashes < 3; crashes++) {
@@ -235,7 +245,7 @@ t.test('a failed update has recovered only when a later one is complete', async 
   )
 })
 
-t.test('work has recovered only when a run succeeds', async (t) => {
+t.test('a duty or a job has recovered only when a run succeeds', async (t) => {
   const cluster = new JobCluster(1, 5)
   for (const [outcomes, response] of [
     [['failed'], 'closed: no process offers it any more'],
@@ -254,7 +264,7 @@ t.test('work has recovered only when a run succeeds', async (t) => {
   t.equal(check(), 'recovered')
 })
 
-t.test('a new leader does not take an order, or a certificate that is due, for a renewal', async (t) => {
+t.test('a new leader does not mistake a pending order, or a certificate that is due, for a completed renewal', async (t) => {
   const sim = web()
   for (const [source, state, response] of [
     ['acme', 'ordered', /^unknown/],
@@ -267,7 +277,7 @@ t.test('a new leader does not take an order, or a certificate that is due, for a
     )
 })
 
-t.test('a move or a copy has recovered only when one is done', async (t) => {
+t.test('a failed move or snapshot has recovered only when another one completes', async (t) => {
   const sim = web()
   const at = { node: sim.named('n1').id, nodeName: 'n1' }
   const spec = { name: 'db', mode: { replicas: 0 }, task: mounting(0, ['data']).task, backup: { cron: '0 0 1 1 *' } }
@@ -300,7 +310,7 @@ t.test('a move or a copy has recovered only when one is done', async (t) => {
   }
 })
 
-t.test('the status has no tick while nodes do not report', async (t) => {
+t.test('the status shows no check mark while node reports are missing', async (t) => {
   const sim = web().run(10_000)
   const lines = (more: Partial<ProblemContext>) =>
     problemLines({ items: [], omitted: 0, stale: false, unchecked: findUnchecked(problemContextOf(sim, more), []) }, 0)

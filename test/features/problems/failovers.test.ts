@@ -1,3 +1,7 @@
+/**
+ * Tests the `elections` problem, the built-in alert for six leader failovers within an hour. A fake Raft node reports its roles
+ * to `recordFailovers`, which writes to an in-memory store.
+ */
 import t from 'tap'
 import { recordFailovers } from '../../../lib/features/problems/failovers.js'
 import type { Op } from '../../../lib/protocol/store/command.js'

@@ -1,3 +1,11 @@
+/**
+ * Tests the list of problems (the built-in alerts of `skein status`): what is listed, how severe it is, and which symptoms are
+ * merged under one cause.
+ *
+ * `RolloutSimulation` runs the service `web` in virtual time. The name of the deployed version decides how its tasks behave: for
+ * example, `missing` is rejected, `pulls` does not get started, and `wavers` fails its readiness check. A suffix such as `2` or
+ * `n2` limits that to a slot or a node.
+ */
 import t from 'tap'
 import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { dateProblems, listFor, type ProblemVisibility } from '../../../lib/features/problems/list.js'
@@ -21,7 +29,7 @@ const titlesOf = (...args: Parameters<typeof listOf>) => listOf(...args).map(({ 
 const five = { level: 5 }
 const web = (replicas: number, first = 'v1', shape = {}) => new RolloutSimulation({ replicas, ...shape }, { ...five, first })
 
-t.test('a sound service is no problem at any moment of its update, scaling and drain', async (t) => {
+t.test('a healthy service raises no problem at any moment of an update, scaling or a drain', async (t) => {
   const sim = web(6)
   const seen = new Set<string>()
   const changes = [
@@ -37,7 +45,7 @@ t.test('a sound service is no problem at any moment of its update, scaling and d
   t.same([...seen], [])
 })
 
-t.test('a crash loop is one entry with one id and one beginning, also in the moments when its tasks run', async (t) => {
+t.test('a crash loop is one entry with a stable id and start time, even while its tasks briefly run', async (t) => {
   const sim = web(3, 'crashes').run(20_000)
   let before: ReadonlyMap<string, number> = new Map()
   const seen = new Set<string>()
@@ -53,7 +61,7 @@ t.test('a crash loop is one entry with one id and one beginning, also in the mom
   t.same(titlesOf(sim.deploy('v2').run(60_000)), [])
 })
 
-t.test('each way in which tasks do not work has its words', async (t) => {
+t.test('each kind of task failure has its own message', async (t) => {
   const ready = { task: { ready: { command: ['true'] } } }
   for (const [sim, title, detail] of [
     [web(2, 'missing'), 'critical: web runs 0 of 2 tasks', /was rejected/],
@@ -108,7 +116,7 @@ t.test('a drained worker may be down', async (t) => {
   t.same(titlesOf(sim), [])
 })
 
-t.test('a lost quorum comes first, names the silent managers, and marks what may be old', async (t) => {
+t.test('a lost quorum comes first, names the unresponsive managers, and marks other entries as stale', async (t) => {
   const sim = web(1, 'missing')
   for (const name of ['m1', 'm2', 'm3']) sim.node(name, { role: 'manager' })
   const isSilent: ProblemContext['isSilent'] = ({ name }) => ['m2', 'm3'].includes(name)
@@ -122,7 +130,7 @@ t.test('a lost quorum comes first, names the silent managers, and marks what may
   )
 })
 
-t.test('a failed rollout holds its failing tasks, and an old rollback hides nothing', async (t) => {
+t.test("a failed rollout's entry includes its failing tasks, and an old rollback hides no new failure", async (t) => {
   const paused = web(2)
     .deploy('crashes', { update: { onFailure: 'pause', order: 'stop-first' } })
     .run(60_000)
@@ -184,7 +192,7 @@ t.test('duties are listed while they throw', async (t) => {
   }
 })
 
-t.test('errors count from three requests and a twentieth on', async (t) => {
+t.test('request errors are listed from three requests and an error rate of 5%', async (t) => {
   const sim = web(1, 'v1', { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] })
   const title = 'web responds with errors at shop.test'
   for (const [requests, errors, titles] of [
@@ -196,7 +204,7 @@ t.test('errors count from three requests and a twentieth on', async (t) => {
     t.same(titlesOf(sim, { requestsOf: () => ({ requests, errors }) }), titles)
 })
 
-t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the worst first', async (t) => {
+t.test('problems of hosts, certificates, snapshots, autoscalers and the webhook are listed, the worst first', async (t) => {
   const sim = web(1, 'v1')
   const [{ id: node }, { tables }] = [sim.named('n1'), sim]
   sim.apply({ op: 'host.checked', node, findings: [{ check: 'names', text: 'names do not resolve', remedy: 'install ip' }] })
@@ -255,7 +263,7 @@ t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the
   )
 })
 
-t.test('the remedy suits the obstacle of an autoscaler, and a lost quorum names sleep', async (t) => {
+t.test('the remedy matches what blocks an autoscaler, and a lost quorum mentions sleeping services', async (t) => {
   const sim = web(1, 'v1')
   const spec = { ...sim.web.spec, autoscale: { min: 0, max: 1 } }
   const write = (autoscaled: NonNullable<typeof sim.web.autoscaled>) =>
@@ -276,7 +284,7 @@ t.test('the remedy suits the obstacle of an autoscaler, and a lost quorum names 
   t.match(listOf(sim, lost)[0], { detail: /sleeping services cannot wake$/ })
 })
 
-t.test('the slots that a look reads do not grow with the tasks', async (t) => {
+t.test('one check reads a bounded number of slots, however many tasks there are', async (t) => {
   const cluster = new JobCluster(1, 5)
   const id = 'many'.padEnd(12, '0')
   cluster.apply({ op: 'service.create', id, spec: specOf('many', { replicas: 20_000 }) })
@@ -299,7 +307,7 @@ t.test('a node that responds late while it receives a snapshot is listed as catc
   t.match(listOf(new JobCluster(2), slow), [{ title: 'Node n1 is catching up', detail: /30 % of a snapshot/ }])
 })
 
-t.test('a task whose volume is on a silent node is not promised a move', async (t) => {
+t.test('the remedy for a task whose volume is on an unresponsive node says that it waits for that node', async (t) => {
   const { cluster } = clusterOfThree(7)
   const db = cluster.service('db', mounting(1, ['data']))
   cluster.settle()

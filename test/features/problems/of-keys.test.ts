@@ -1,3 +1,4 @@
+/** Tests the problem (built-in alert) that warns of an access key that is about to expire. */
 import t from 'tap'
 import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { endOfExpiringKey, findExpiringKeys } from '../../../lib/features/problems/of-keys.js'
@@ -11,7 +12,7 @@ function problemContextOf(lifetimeDays: number, leftDays: number, idleDays: numb
   return { wallMs, view: { accessKeys: () => [key], accessKey: () => key } } as unknown as ProblemContext
 }
 
-t.test('a key is listed in its last week, if it is in use and was meant to last', async (t) => {
+t.test('a key is listed in its last week, if it is in use and long-lived', async (t) => {
   t.match(
     [...findExpiringKeys(problemContextOf(90, 6, 0))],
     [{ id: 'accessKey/k1', scope: 'shop', title: /key shop\/app .*6 days/, remedy: /access revoke app --namespace shop/ }],

@@ -1,3 +1,8 @@
+/**
+ * Helpers for testing problems (built-in alerts). A `ProblemContext` is everything that detection reads. `problemContextOf`
+ * builds one from a simulated cluster's tables, with defaults that raise nothing, and `findAll` runs every feature's detection on
+ * it.
+ */
 import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { managerFeatures } from '../../../lib/features/manager-list.js'
 import { findAll as findAmong } from '../../../lib/features/problems/list.js'
@@ -5,7 +10,7 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Store } from '../../../lib/protocol/store/store.js'
 import type { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
 
-/** Finders and endings read only their context, so the features need next to no dependencies. */
+/** The functions that detect and end problems read only their context, so the features need almost no dependencies. */
 export const features = managerFeatures(
   {
     clock: new ManualClock(),

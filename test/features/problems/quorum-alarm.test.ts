@@ -1,4 +1,7 @@
-/** Which of five managers reports the loss of the quorum and its end. */
+/**
+ * Tests which of five managers sends the webhook alerts when the quorum is lost and regained. There is no leader to do it during
+ * the loss, but each alert must be sent only once.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -57,7 +60,10 @@ async function managers(t: Test) {
     }
     reporters.set(node, await WebhookReporter.open(deps, 'receiver'))
   }
-  /** A minute in which the named managers live. With three or more, the last one leads. Resolves with the new events. */
+  /**
+   * Runs one minute with only the named managers up. With three or more, the last one leads. Resolves with the new webhook
+   * events.
+   */
   return async (names: string): Promise<string> => {
     alive = [...names]
     leader = alive.length >= 3 ? alive.at(-1) : undefined
@@ -71,12 +77,12 @@ async function managers(t: Test) {
   }
 }
 
-t.test('one of several survivors sends the beginning and the end, also if a lower id returns meanwhile', async (t) => {
+t.test('only one survivor sends the alert and its resolution, even if a manager with a lower id returns meanwhile', async (t) => {
   const minute = await managers(t)
   t.same([await minute('bc'), await minute('ab'), await minute('abc')], ['began b', '', 'ended b'])
 })
 
-t.test('the next leader sends the end if the sender stays away', async (t) => {
+t.test('the next leader sends the resolution if the original sender stays down', async (t) => {
   const minute = await managers(t)
   t.same([await minute('ab'), await minute('bcde'), await minute('bcde')], ['began a', 'ended e', ''])
 })

@@ -1,3 +1,7 @@
+/**
+ * Tests `RecentLog`, a peer's bounded record of its latest log entries. It redacts everything that could contain a secret, and
+ * keeps a message only as one of the allowed `logPhrases`.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests the alert webhook: when problems (built-in alerts) are sent, retried and deduplicated, and how messages are formatted and
+ * signed. `+a` means that the start of problem a was sent, and `-a` its end. A "notice" is the stored record that a start was
+ * sent.
+ */
 import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
@@ -35,6 +40,7 @@ class Scene {
     this.#announcer = this.#elected()
   }
 
+  /** Advances time while the `listed` problems exist. The `folded` ones exist too, but are merged into another entry. */
   async pass(seconds: number, listed: readonly string[] = [], folded: readonly string[] = []): Promise<void> {
     for (let left = seconds; left > 0; left--) {
       this.#clock.advance(1_000)
@@ -172,7 +178,7 @@ t.test('the notice of a lost quorum outlives a restart, for the same receiver on
   t.same((await LocalNotices.open(storage, 'a')).notices(), [])
 })
 
-t.test('a task’s words stay text in a chat, and a long message is cut', async (t) => {
+t.test('a task’s output cannot inject chat markup, and a long message is truncated', async (t) => {
   const detail = `<!channel> @here [a](b)\n${'x'.repeat(900)}`
   const changes = Array.from({ length: 50 }, (_, at) => ({ type: 'began', problem: problem(`p${at}`, { detail }) }) as const)
   const { text, events } = JSON.parse(messageOfChanges(changes, { cluster: 'c', manager: 'm1', wallMs: 0 }))
@@ -182,7 +188,7 @@ t.test('a task’s words stay text in a chat, and a long message is cut', async 
   t.same([events.length, events[0].problem.detail], [50, detail])
 })
 
-t.test('an end without a recovery has its reason and no tick, and keeps the fields of any end', async (t) => {
+t.test('a problem that closes without recovering is sent with its reason and no check mark, and otherwise the same fields', async (t) => {
   const end = { type: 'ended', notice: noticeOf(problem('a')), absentForMs: 0 } as const
   const { text, events } = JSON.parse(
     messageOfChanges([end, { ...end, reason: 'gone' }], { cluster: 'c', manager: 'm', wallMs: 0 }),

@@ -1,4 +1,10 @@
-/** Progress, logs, events and tracing channels. */
+/**
+ * Tests the progress, logs, events and tracing channels of queue jobs. Progress and log lines ("notes") are kept in the leader's
+ * memory, outside the Raft log.
+ *
+ * `open(level)` gives a cluster in virtual time at that feature level, and handles on one queue: `queue` for a producer, and
+ * `ofA` for the process `a`. `cluster.settle` advances time until a promise settles.
+ */
 import { tracingChannel } from 'node:diagnostics_channel'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
@@ -28,7 +34,7 @@ async function running(level = 8) {
   return { ...all, job: await all.cluster.settle(begun.promise), finish: done.resolve }
 }
 
-t.test('notes are batched, write nothing to the log, and the progress survives an election', async (t) => {
+t.test('progress and log lines are batched and bypass the Raft log, and the progress survives an election', async (t) => {
   const { cluster, queue, job, jobOf, finish } = await running()
   const { seen, events } = listen(queue)
   await cluster.settle(events.ready)
@@ -52,7 +58,7 @@ t.test('notes are batched, write nothing to the log, and the progress survives a
   t.strictSame([(await jobOf('j')).logs, seen], [['last'], ['completed j']])
 })
 
-t.test('lost answers and repeated requests neither lose nor repeat a line', async (t) => {
+t.test('lost responses and repeated requests neither lose nor repeat a log line', async (t) => {
   const { cluster, job, jobOf, finish } = await running()
   const lines = Array.from({ length: 200 }, (_, at) => String(at))
   cluster.lossRate = 0.2
@@ -84,7 +90,7 @@ t.test('a bad progress is dropped with a warning, and the log keeps its newest l
   t.strictSame([logs.length, logs.at(-1)], [511, '{ at: 9999 }'])
 })
 
-t.test('a replaced job inherits nothing, and its old attempt is not heard', async (t) => {
+t.test('a replaced job inherits no progress or logs, and those of its old attempt are ignored', async (t) => {
   const { cluster, queue, job, jobOf } = await running()
   job.progress(1)
   job.log('old')

@@ -1,4 +1,10 @@
-/** Cancelling, replacing, rates, failures and late successes, with real workers in virtual time. */
+/**
+ * Tests cancelling and replacing jobs, rate limits, failures and late successes, with real queue workers in virtual time.
+ *
+ * `open(level)` gives a simulated cluster at that feature level, and handles on one queue: `queue` for a producer, and `ofA` and
+ * `ofB` for the processes `a` and `b`. `cluster.settle` advances time until a promise settles, and `keyOf` reads a value from the
+ * key-value store.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
@@ -56,7 +62,7 @@ t.test('a cancel frees a hung handler of a stopping worker, across an election',
   t.hasStrict((await cluster.settle(queue.status())).counts, { active: 0, cancelled: 1 })
 })
 
-t.test('a worker that knows no cancel keeps the group until it reports, and its result is dropped', async (t) => {
+t.test('a worker without support for cancelling blocks the group until it reports, and its result is dropped', async (t) => {
   const { cluster, a, queue, jobOf } = await open()
   const lease = await cluster.settle(holderOf(a.app)!.lease({ ttlMs: 10_000, mayExtend: false }, () => true))
   const exchange = async (turn: string, done = '') => {
@@ -101,7 +107,7 @@ t.test('replacing debounces, never overlaps, and passes waits on to the newest j
   t.equal(await cluster.settle(queue.result('a')), 6)
 })
 
-t.test('with lost answers, no cancel or replacement leaves a hold behind, or lets a group overlap', async (t) => {
+t.test("with lost responses, cancelling or replacing never leaves a job stuck or lets a group's jobs overlap", async (t) => {
   const { cluster, a, queue, ofA, ofB } = await open()
   let [running, most] = [0, 0]
   const handle = async () => {
@@ -121,7 +127,7 @@ t.test('with lost answers, no cancel or replacement leaves a hold behind, or let
   t.hasStrict({ most, ...(await cluster.settle(queue.status())).counts }, { most: 1, active: 0, blocked: 0, waiting: 0 })
 })
 
-t.test('a rate holds for all workers and across a restart of the managers, and waiting writes nothing', async (t) => {
+t.test('a rate limit applies across workers and a restart of the managers, and waiting writes nothing', async (t) => {
   const { cluster, queue, ofA, ofB } = await open()
   const startsMs: number[] = []
   await cluster.settle(queue.configure({ rateMax: 3, rateWindowMs: 7_000 }))
@@ -171,7 +177,7 @@ for (const level of [5, 6])
     if (level === 6) await t.rejects(cluster.settle(queue.result('a')), { cause: { stack: /formatAddress/ } })
   })
 
-t.test('a stack is bounded, and keeps the first frame of each cause', async (t) => {
+t.test('a stack trace is bounded, and keeps the first frame of each cause', async (t) => {
   const inner = () => new Error('😀'.repeat(9_000))
   const outer = () => new Error('x'.repeat(9_000), { cause: inner() })
   const text = stackText(outer())
@@ -179,7 +185,7 @@ t.test('a stack is bounded, and keeps the first frame of each cause', async (t) 
   t.same([text.length <= 2_000, text.isWellFormed(), stackText('text')], [true, true, ''])
 })
 
-t.test('below level 6 each new call is refused by name, and its neighbours are added', async (t) => {
+t.test('below feature level 6, each newer call is rejected by name, and a plain add sent with them succeeds', async (t) => {
   const { cluster, queue } = await open(5)
   cluster.processes.get('z')!.responseTimeoutMs = 20_000
   const calls = [queue.add(1), queue.add(1, { id: 'a', replace: true }), queue.cancel('a'), queue.configure({ rateMax: 1 })]
@@ -246,7 +252,7 @@ t.test('each attempt begins in the async context of work()', async (t) => {
   t.same(await cluster.settle(Promise.all(jobs.map((job) => job.result()))), Array(4).fill('worker'))
 })
 
-t.test('a cancelled handler that hangs frees its slot, is a problem, and gives up its group by force', async (t) => {
+t.test('a cancelled handler that hangs frees its slot and is listed as a problem, and a forced cancel unblocks its group', async (t) => {
   const { cluster, queue, ofA, jobOf } = await open()
   const { store } = cluster.harness
   const problems = (laterMs: number) =>
@@ -268,7 +274,7 @@ t.test('a cancelled handler that hangs frees its slot, is a problem, and gives u
   t.same(problems(30_000), [])
 })
 
-t.test('a block counts for the handler that returns from it, or else for all in equal shares', async (t) => {
+t.test('event loop blocking is charged to the handler that returns from it, or else to all in equal shares', async (t) => {
   let nowMs = 0
   const watches = new Stopwatches({ now: () => nowMs, every: () => () => undefined } as never)
   const all = [1, 1, 1].map((timeoutMs) => watches.begin(timeoutMs)!)
@@ -304,7 +310,7 @@ t.test(
   },
 )
 
-t.test('an empty list still makes its checks and writes', async (t) => {
+t.test('addMany with no jobs still applies its checks and writes', async (t) => {
   const { cluster, queue, keyOf } = await open(5)
   const checks = [{ key: 'cursor', version: 'absent' as const }]
   const writes = [

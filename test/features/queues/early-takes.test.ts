@@ -1,8 +1,14 @@
-/** The leader takes jobs for a waiting worker, which may be silent, stop, or lose that leader. */
+/**
+ * Tests "early takes": from feature level 8, the leader assigns a new job to an idle worker before the worker asks. That worker
+ * may then be unresponsive, stop, or lose the leader.
+ *
+ * `open` gives a cluster in virtual time, and handles on one queue: `queue` for a producer, and `ofA` and `ofB` for the processes
+ * `a` and `b`.
+ */
 import t from 'tap'
 import { open } from './support.js'
 
-/** Both workers have made an exchange, and `a` has been idle longer. */
+/** Starts two workers that have each run one job. `a` has been idle longer. */
 async function waiting(level = 8, options = {}) {
   const fixture = await open(level)
   const { cluster, queue, ofA, ofB } = fixture
@@ -30,7 +36,7 @@ async function waiting(level = 8, options = {}) {
   return { ...fixture, starts, workerOfA, workerOfB, stateOf, addUntilTaken }
 }
 
-t.test('a job costs three entries, as it does when the worker asks', async (t) => {
+t.test('a job costs three Raft log entries, as it does when the worker asks', async (t) => {
   const { cluster, queue, starts } = await waiting()
   const entries = cluster.harness.log.length
   await cluster.settle(queue.add(1))
@@ -39,7 +45,7 @@ t.test('a job costs three entries, as it does when the worker asks', async (t) =
   t.match(starts, [{ by: 'a', attempt: 1 }])
 })
 
-t.test('a silent worker delays a job no longer than it does without early takes, and costs it no attempt', async (t) => {
+t.test('an unresponsive worker delays a job no longer than without early takes, and costs it no attempt', async (t) => {
   const delayAt = async (level: number): Promise<number> => {
     const { cluster, queue, a, starts, jobOf } = await waiting(level)
     a.pause()
@@ -56,7 +62,7 @@ t.test('a silent worker delays a job no longer than it does without early takes,
   t.ok((await delayAt(8)) <= (await delayAt(7)))
 })
 
-t.test('a job is not lost with the lease of a silent worker, whenever it is added', async (t) => {
+t.test('a job is not lost with the lease of an unresponsive worker, whenever it is added', async (t) => {
   for (let afterMs = 0; afterMs < 2_400; afterMs += 60) {
     const { cluster, queue, a, starts, jobOf } = await waiting(8, { leaseMs: 2_000 })
     a.network = 'cut'
@@ -111,7 +117,7 @@ t.test('a worker that stops hands the job back, although its lease lives on and 
   t.hasStrict((await cluster.settle(ofA.status())).counts, { active: 0, waiting: 0 })
 })
 
-t.test('a silent worker uses up no start of a queue with a rate', async (t) => {
+t.test("an unresponsive worker uses up none of a queue's rate limit", async (t) => {
   const { cluster, queue, a, starts } = await waiting()
   await cluster.settle(queue.configure({ rateMax: 1, rateWindowMs: 60_000 }))
   a.pause()

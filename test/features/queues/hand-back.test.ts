@@ -1,4 +1,9 @@
-// Announced stops, reservations, longer leases, promotion and dropped results. A pause stands for a blocked event loop.
+// Tests what happens to queue jobs whose worker stops or blocks its event loop, and also `promote` and the results of jobs that
+// are not kept. If a manager's worker loses its lease while its process lives, the job is "reserved": it is not retried elsewhere
+// for a while.
+//
+// `open(level)` gives a cluster in virtual time at that feature level. `queue`, `ofA` and `ofB` are one queue's handles for a
+// producer and for the processes `a` and `b`. Pausing a process simulates a blocked event loop.
 import t from 'tap'
 import { pause } from '../../../lib/base/pause.js'
 import { createQueue, type Job, type WorkOptions } from '../../../lib/features/queues/index.js'
@@ -6,7 +11,10 @@ import { findQueues } from '../../../lib/features/queues/leader/problems.js'
 import type { SimCluster, SimProcess } from '../coordination/sim-cluster.js'
 import { open, untilAborted } from './support.js'
 
-/** The managers are m and n. Each start of the job blocks its process for `blockMs`. */
+/**
+ * Starts a worker on each of the two nodes in `ids`, where m and n are managers. Each start of the job `slow` blocks its process
+ * for `blockMs`.
+ */
 async function blocking(ids: string, blockMs: number, { listens = false, level = 8, o = {} as WorkOptions } = {}) {
   const sim = await open(level)
   const { cluster, queue } = sim
@@ -107,7 +115,7 @@ for (const watch of ['reads', 'ignores', 'outlives'] as const)
     await cluster.settle(worker.stop())
   })
 
-t.test('neither promote, a clock jump, an election nor a restart releases a reserved job, but its time does', async (t) => {
+t.test('a reserved job is released only by its timeout, not by promote, a clock jump, an election or a restart', async (t) => {
   const { cluster, queue, starts, jobOf } = await blocking('mn', 3_600_000)
   await cluster.settle(
     queue.addMany([
@@ -155,7 +163,7 @@ t.test('an explicit leaseMs, or an older cluster, reserves nothing', async (t) =
   }
 })
 
-t.test('a blocked worker keeps a longer lease for ten minutes, and is a problem meanwhile', async (t) => {
+t.test('a worker that has blocked uses a longer lease for ten minutes, and is listed as a problem meanwhile', async (t) => {
   const { cluster, run } = await blocking('mn', 12_000)
   const { store } = cluster.harness
   const check = () => {

@@ -1,3 +1,8 @@
+/**
+ * Tests that `result()` belongs to the right job when a job id is reused. `open(level)` gives a cluster in virtual time at that
+ * feature level, and one queue's handles for a producer (`queue`) and a worker (`ofA`). `cluster.settle` advances time until a
+ * promise settles.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { ResultFeeds } from '../../../lib/features/queues/leader/result-feeds.js'

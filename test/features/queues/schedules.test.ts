@@ -1,3 +1,8 @@
+/**
+ * Tests `queue.schedule`, with which the leader adds a job at cron times or at an interval. `open(level)` gives a cluster in
+ * virtual time at that feature level, and one queue's handles in three processes (`queue`, `ofA` and `ofB`).
+ * `cluster.wallShiftMs` makes the leader's clock wrong.
+ */
 import t from 'tap'
 import { findQueues } from '../../../lib/features/queues/leader/problems.js'
 import { schedulesMax } from '../../../lib/model/apps/job-schedule.js'
@@ -11,7 +16,7 @@ async function working() {
   const all = await open(8)
   const { cluster, queue, ofA } = all
   const ran: { readonly dueMs: number; readonly data: unknown }[] = []
-  // Without retention, a job's id does not hide a second job for its time.
+  // A retained job would deduplicate a second job for the same time by its id, and so hide it.
   await cluster.settle(queue.configure({ keepCompleted: 0 }))
   ofA.work(({ id, data }) => void ran.push({ dueMs: Number(id.split('@')[1]), data }), { concurrency: 5 })
   return { ...all, ran, first: async () => (await cluster.settle(queue.schedules())).items[0]! }

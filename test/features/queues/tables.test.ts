@@ -1,4 +1,8 @@
-/** The operations on queues against a model that scans one array, and the parts below them. */
+/**
+ * Tests the store's queue operations against a simple reference model, and the data structures that they use. `queue.exchange` is
+ * the operation with which a worker reports finished attempts (`ends`) and takes new jobs. Its `turn` identifies that exchange,
+ * and so the attempts that it starts.
+ */
 import { deepStrictEqual, ok } from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
@@ -99,7 +103,7 @@ type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never
 const queue = 'q'
 const isOpen = ({ phase }: ModelJob) => phase === 'open' || phase === 'active'
 
-/** Plays each step on itself and on two replicas. */
+/** The reference model. It applies each step to its own array of jobs and to two real replicas. */
 class Model {
   readonly replicas = [new Replica(), new Replica()] as const
   jobs: ModelJob[] = []
@@ -133,7 +137,7 @@ class Model {
     }
   }
 
-  /** Each command is first undone, then applied. */
+  /** Runs the operation twice: first in a command that fails and must be rolled back, and then for real. */
   #run(op: Op): void {
     for (const replica of this.replicas) {
       replica.nowMs = this.#nowMs
@@ -233,7 +237,7 @@ t.test('a queue behaves as the model, and a replica that restarts from snapshots
   await t.resolves(fc.assert(property, { numRuns, seed: 1 }))
 })
 
-t.test('a late success counts, unless something has overtaken it', async (t) => {
+t.test('a success that is reported after a lost lease counts, unless the job has moved on', async (t) => {
   const add = (id: string, type: 'add' | 'replace' = 'add'): Step => ({ type, id, delayMs: 0, priority: 0, group: 'g' })
   const [take, lose] = [{ type: 'take', take: 1 }, { type: 'lose' }] as const
   const cases: readonly (readonly [name: string, losses: number, meanwhile: readonly Step[], phase: string | undefined])[] = [
@@ -254,7 +258,7 @@ t.test('a late success counts, unless something has overtaken it', async (t) => 
   }
 })
 
-t.test('no window has more starts than the rate, and a job waits at most a fiftieth longer', async (t) => {
+t.test('no window has more starts than the rate limit, and a job waits at most 2% of the window too long', async (t) => {
   const takes = fc.array(fc.tuple(fc.oneof(fc.nat(30), fc.nat(600)), fc.nat(4)), { minLength: 30, maxLength: 40 })
   const property = fc.property(fc.integer({ min: 1, max: 12 }), takes, (rateMax, takes) => {
     const [replica, startsMs] = [new Replica(), [] as number[]]
@@ -284,7 +288,7 @@ t.test('after a restore, nothing waits for the handler of a cancelled or replace
   t.same([index.count('active'), ...[...'abc'].map((id) => index.get(id)?.state)], [0, 'cancelled', 'waiting', 'waiting'])
 })
 
-t.test('a repeated stack is stored once, and none beyond half of the space', async (t) => {
+t.test('a repeated stack trace is stored once, and none is stored once half of the job storage is used', async (t) => {
   const replica = new Replica()
   const [lease, { queues }] = [replica.lease(), replica.tables]
   replica.run({ op: 'queue.add', queue, jobs: [['a', Uint8Array.of(), 0, 0, '', [9, 0, 0, 0]]] })

@@ -1,3 +1,10 @@
+/**
+ * Tests queue workers: ordering, retries, limits, lost leases, stops and input validation.
+ *
+ * `open` gives a cluster in virtual time, and handles on one queue: `queue` for a producer, and `ofA` and `ofB` for the processes
+ * `a` and `b`. `cluster.settle` advances time until a promise settles, and `keyOf` reads a value from the key-value store. A
+ * `dead` job has failed for good.
+ */
 import t from 'tap'
 import { pause } from '../../../lib/base/pause.js'
 import { createQueue, FinalError, type Job } from '../../../lib/features/queues/index.js'
@@ -42,7 +49,7 @@ t.test('jobs start by priority, not before their delay, and retries back off', a
   t.hasStrict(await jobOf('bad'), { state: 'dead', attempts: 4, errors: [{}, {}, {}, { attempt: 4, message: 'TypeError: no' }] })
 })
 
-t.test('the limit holds for all workers together, and a pause starts nothing', async (t) => {
+t.test('the concurrency limit applies to all workers together, and a paused queue starts nothing', async (t) => {
   const { cluster, queue, ofA, ofB } = await open()
   let [running, most, done] = [0, 0, 0]
   const handle = async () => {
@@ -88,7 +95,7 @@ t.test('a signal aborts before its job goes to another worker, and the late writ
   }
 })
 
-t.test('a handler that ignores its signal is named, and frees its job and its slot', async (t) => {
+t.test('a handler that ignores its signal causes a warning, and its job and its slot are freed', async (t) => {
   const { cluster, a, queue, ofA, jobOf } = await open()
   ofA.work(({ attempt }) => (attempt === 1 ? new Promise(() => undefined) : 'second'))
   const job = await cluster.settle(queue.add(1, { id: 'stuck', timeoutMs: 500 }))
@@ -97,7 +104,7 @@ t.test('a handler that ignores its signal is named, and frees its job and its sl
   t.match((await jobOf('stuck')).errors, [{ reason: 'timeout', message: /timeoutMs of 500, and the handler ignored/ }])
 })
 
-t.test('a job that keeps killing its worker dies alone', async (t) => {
+t.test('a job that keeps killing its worker becomes dead, and the jobs that ran with it complete', async (t) => {
   const { cluster, queue } = await open()
   const ids = ['before', 'poison', 'after']
   await cluster.settle(queue.addMany(ids.map((id) => ({ id, data: 1, attemptsMax: 1 }))))
@@ -117,7 +124,7 @@ t.test('a job that keeps killing its worker dies alone', async (t) => {
   )
 })
 
-t.test('keys commit with adding and with completing, and a failed check is a failed attempt', async (t) => {
+t.test('key writes commit atomically with an add or a completion, and a failed check fails the attempt', async (t) => {
   const { cluster, queue, ofA, jobOf, keyOf } = await open()
   const once = { checks: [{ key: 'order', version: 'absent' }], writes: [{ key: 'order', value: 'paid' }] } as const
   const adds = await cluster.settle(Promise.allSettled(['a', 'a', 'b'].map((id) => queue.add(id, { id, ...once }))))
@@ -133,7 +140,7 @@ t.test('keys commit with adding and with completing, and a failed check is a fai
   t.match(await jobOf('c'), { state: 'dead', errors: [{}, { reason: 'commit', message: /check of key order/ }] })
 })
 
-t.test('a dead job says what its handler threw, and a subclass of FinalError is final', async (t) => {
+t.test('a dead job records what its handler threw, and a subclass of FinalError is not retried', async (t) => {
   const { cluster, queue, ofA, jobOf } = await open()
   class Bounce extends FinalError {
     override name = 'Bounce'
@@ -194,7 +201,7 @@ t.test('a stop lets jobs finish within its time, and the rest cost no attempt', 
   t.hasStrict(await jobOf('next'), { state: 'waiting', attempts: 0 })
 })
 
-t.test('with lost answers and late duplicates, each job completes once and groups keep their order', async (t) => {
+t.test('with lost responses and late duplicates, each job completes once and groups keep their order', async (t) => {
   const { cluster, queue, ofA, ofB, keyOf } = await open()
   const order: string[][] = [[], [], []]
   const jobs = Array.from({ length: 30 }, (_, at) => ({ id: String(at), data: 1, group: String(at % 3) }))

@@ -1,3 +1,7 @@
+/**
+ * Tests which off-site backup ("run") is chosen to restore a single volume. `write` stores a backup in an in-memory target. A
+ * volume that `fails` makes that backup incomplete.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { openNewestWith } from '../../../lib/features/rebuild/newest-with-volume.js'

@@ -1,3 +1,10 @@
+/**
+ * Tests `planRebuild`, which chooses a new node for each volume and directory when a lost cluster is rebuilt from an off-site
+ * backup.
+ *
+ * `va` is a volume, and `/d@db.1` is the directory /d of replica db.1. `BenchCluster` is a simulated cluster, and
+ * `mounting(replicas, sources)` describes a service with those mounts.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -14,8 +21,9 @@ import { mounting } from '../../scheduler/data-cluster.js'
 interface Scene {
   readonly nodes: Readonly<Record<string, NodeShape & Partial<RebuildHost>>>
   readonly services?: Readonly<Record<string, ServiceShape>>
-  /** By binding, the old node. */
+  /** The node that each volume or directory was on. */
   readonly lost: Readonly<Record<string, string>>
+  /** Overrides for the backup's archives, which have 100 bytes by default. Null means that the backup lacks the data. */
   readonly archives?: Readonly<Record<string, Partial<BackupArchive> | null>>
   readonly started?: readonly string[]
 }
@@ -40,6 +48,7 @@ function rebuilt({ nodes, services = {}, lost, archives: special = {}, started }
   const plan = () => planRebuild(tables, archives, machines)
   const placements = () =>
     Object.fromEntries(plan().volumes.map(({ name, to, why, isShared }) => [name, isShared ? `shared on ${to}` : (to ?? why)]))
+  // Records that the data has been restored on this node.
   const arrive = (name: string, node: string) =>
     cluster.apply({ op: 'volume.bind', name, node: node.padEnd(12, '0'), hasData: true })
   return { cluster, machines, plan, placements, arrive }
@@ -51,6 +60,7 @@ const reserving = (source: string): ServiceShape => ({
   task: { ...mounting(1, [source]).task, resources: { reserve: { cpus: 5 } } },
 })
 
+/** Each row has a title, the scenario, and for each volume the expected node or the reason why it has none. */
 const cases: readonly (readonly [string, Scene, Readonly<Record<string, string | RegExp>>])[] = [
   [
     'a node gets the data of its name',
@@ -142,7 +152,7 @@ for (const [name, scene, expected] of cases)
       else t.match(placements[volume], expectedNode, volume)
   })
 
-t.test('a volume follows the one of its task that has returned', async (t) => {
+t.test('a volume goes to the node where another volume of its task was restored', async (t) => {
   const { placements, arrive } = rebuilt({
     nodes: { h1: {}, n2: {} },
     services: { db: mounting(2, ['va{{.Task.Slot}}', 'vb{{.Task.Slot}}']) },

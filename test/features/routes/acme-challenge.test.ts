@@ -1,3 +1,7 @@
+/**
+ * Tests when the leader treats an ACME challenge as published on the nodes' proxies. Each row has the nodes' responses, and the
+ * expected result on the first and on the ninth attempt.
+ */
 import t from 'tap'
 import { evaluateChallenge } from '../../../lib/features/routes/acme-challenge.js'
 

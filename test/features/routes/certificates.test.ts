@@ -1,3 +1,7 @@
+/**
+ * Tests the states of TLS certificates, and how the leader's ACME controller paces its orders: backoff, Retry-After and namespace
+ * quotas.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -53,7 +57,7 @@ t.test('Retry-After holds seconds or a date, and is bounded', async (t) => {
     t.equal(retryAfterMs(header, dayMs), expected, String(header).slice(0, 40))
 })
 
-t.test('the controller obeys Retry-After, and a new version ends only its own pause', async (t) => {
+t.test('the controller obeys Retry-After, even after the service is updated, and otherwise uses its own backoff', async (t) => {
   let rejection = { status: 429, 'retry-after': '7200' }
   let requests = 0
   const authority = createServer((_request, response) => {
@@ -97,7 +101,7 @@ t.test('the controller obeys Retry-After, and a new version ends only its own pa
   await pass(pauseAfter(2), 3)
 })
 
-t.test('a namespace that has spent its orders waits, and holds up no other host', async (t) => {
+t.test('a namespace that has used its quota of ACME orders waits, and delays no other host', async (t) => {
   const clock = new ManualClock()
   const routes = (...hosts: string[]) => ({ routes: hosts.map((host) => ({ host, tls: 'acme' })) })
   const view = {

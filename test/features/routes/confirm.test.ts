@@ -1,3 +1,7 @@
+/**
+ * Tests the wait for every node's proxy to confirm that it serves a service's routes: `confirmRoutes` on the manager, and
+ * `unconfirmedRoutes` in the client.
+ */
 import t from 'tap'
 import { unconfirmedRoutes } from '../../../lib/control/client/waiting/routes.js'
 import { confirmRoutes } from '../../../lib/features/routes/confirm.js'

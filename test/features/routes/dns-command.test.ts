@@ -1,3 +1,4 @@
+/** Tests how skein runs the user's hook that publishes the DNS record for an ACME DNS-01 challenge. */
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { systemClock } from '../../../lib/base/system.js'
@@ -13,7 +14,7 @@ const run = (command: string[], timeoutMs = 60_000) =>
     signal: new AbortController().signal,
   })
 
-t.test('the DNS command gets three arguments as they are, and each way to fail has its words', async (t) => {
+t.test('the DNS command gets its three arguments unchanged, and each kind of failure has its own message', async (t) => {
   await t.resolves(run(['sh', '-c', `[ "$1|$2|$3|$#" = 'present|_acme-challenge.a.test.|-$(exit 1) x|3' ]`, 'hook']))
   await t.rejects(run(['sh', '-c', 'exit 4']), /exited with exit code 4 at "present _acme-challenge.a.test."/)
   await t.rejects(run(['sh', '-c', 'sleep 600; true'], 20), /did not finish within 0.02 s/)

@@ -1,3 +1,7 @@
+/**
+ * Tests the step of route diagnosis that checks the tunnels from a node's proxy to tasks on other nodes. Each row has the node
+ * whose event loop lags, and the expected advice.
+ */
 import t from 'tap'
 import { type TunnelDeps, tunnelSteps } from '../../../lib/features/routes/tunnel-step.js'
 import { ownSoftware } from '../../../lib/model/level.js'

@@ -1,8 +1,13 @@
+/**
+ * Tests two steps of diagnosing why a URL does not work: whether its host name resolves to the nodes, and whether the caller can
+ * connect to those addresses.
+ */
 import t from 'tap'
 import { evaluateName, isAt } from '../../../lib/features/routes/name-step.js'
 import { type ConnectAttempt, withConnection } from '../../../lib/features/routes/why.js'
 import type { PathStep } from '../../../lib/protocol/contract/routes.js'
 
+/** Takes one connection outcome for each address. Returns the name of the broken step, or else the state of the connection step. */
 async function resultOf(outcomes: readonly ConnectAttempt['outcome'][], name: PathStep['state'] = 'ok', task = 'has 1') {
   const steps: PathStep[] = [
     { step: 'name', state: name, text: '' },

@@ -1,3 +1,7 @@
+/**
+ * Tests which volumes are deleted (`doomed`) when a stack or some of its services are removed together with their volumes. A
+ * volume's `copies` are what the nodes report of it, so one on an unresponsive node has none.
+ */
 import t from 'tap'
 import { doomedVolumes } from '../../../lib/features/stacks/remove/doomed-volumes.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
@@ -37,7 +41,7 @@ for (const [title, removal, expected] of [
     t.equal(doomed.map(({ name }) => name).join(' '), expected)
   })
 
-t.test('what stays is named', async (t) => {
+t.test('each volume that is kept is reported', async (t) => {
   t.match(
     doomedVolumes(volumes, [{ stack: 'shop', specs, isEntireStack: true, declared: ['shop_shared', 'adopted', 'shop_data'] }])
       .kept,
@@ -51,7 +55,7 @@ t.test('what stays is named', async (t) => {
   )
 })
 
-t.test('a pre-deploy job keeps no volume, an external declaration does, and a silent node is suspected', async (t) => {
+t.test('a pre-deploy job protects no volume, an external declaration does, and a volume on an unresponsive node is reported as unseen', async (t) => {
   const mount = (source: string, labels?: object) => ({ type: 'volume', source, labels })
   const specs = [
     { name: 'shop_old', task: { mounts: [mount('shop_data', own)] } },

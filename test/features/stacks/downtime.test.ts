@@ -2,7 +2,7 @@ import t from 'tap'
 import { downtimeNotes } from '../../../lib/features/stacks/deploy/downtime.js'
 import type { ServiceSpec } from '../../../lib/index.js'
 
-t.test('a site with one replica and a volume is told how to update without downtime', async (t) => {
+t.test('a service with a route, one replica and a writable volume gets advice on updating without downtime', async (t) => {
   const mount = { type: 'volume', source: 'uploads', target: '/uploads' } as const
   const web: ServiceSpec = { name: 'web', task: { image: 'web', mounts: [mount] }, routes: [{ host: 'shop.test', port: 80 }] }
   t.match(downtimeNotes(web), [{ text: /web writes to a volume.*start-first/ }])

@@ -1,3 +1,7 @@
+/**
+ * Tests `withKnownImages`, with which a deploy reuses the images that the stack already has, instead of resolving tags or
+ * building again. Each row has a title, a service, its image in the file, the pull or build policy, and the expected image.
+ */
 import t from 'tap'
 import { withKnownImages } from '../../../lib/features/stacks/images/known.js'
 

@@ -1,3 +1,7 @@
+/**
+ * Tests Compose mode, in which a stack gets Docker Compose's defaults instead of Swarm's and stays on one node: how the mode and
+ * the node are chosen, and that a deploy is rejected if it would separate a service from its data.
+ */
 import t from 'tap'
 import { loadStack, loadStackText, type Stack } from '../../../lib/features/stacks/compose/index.js'
 import { outlineStack } from '../../../lib/features/stacks/compose/load.js'
@@ -17,6 +21,9 @@ const readerOf = (text: string) => async (path: string) => Buffer.from(path.ends
 const load = (web: object, dir = '/srv/app', top = {}) =>
   loadStack(`${dir}/compose.yaml`, { stack: 'app', read: readerOf(textOf(web, top)) })
 
+/**
+ * A node as a deploy sees it. `isCaller` marks the host that deploys, and `present` lists the paths and volumes that exist there.
+ */
 function host(name: string, more: Partial<SurveyedHost> = {}): SurveyedHost {
   const description = {
     hostname: name,
@@ -41,6 +48,10 @@ function host(name: string, more: Partial<SurveyedHost> = {}): SurveyedHost {
   }
 }
 
+/**
+ * The cluster before the deploy. `running` holds the stack's current specs. `volumes` holds the bindings, which record the node
+ * that has a volume or a directory (named `PATH@SERVICE.SLOT`).
+ */
 const siteOf = (more: Partial<ModeContext> = {}): ModeContext => ({
   hosts: [host('h1'), host('h2', { isCaller: true })],
   running: [],
@@ -154,7 +165,7 @@ t.test('a directory that a stack no longer mounts does not hold it on a node', a
   t.equal(chooseStackHost(await load({ volumes: ['./data:/data'] }), siteOf({ volumes }), '/srv/app').host.name, 'h1')
 })
 
-t.test("a laptop's relative directory counts, although an absolute one matches", async (t) => {
+t.test('data in a relative directory counts when deploying from another machine, even if an absolute directory matches', async (t) => {
   const volumes = [
     { name: '/var/uploads@app_web.1', nodeName: 'h1' },
     { name: '/opt/app/data@app_web.1', nodeName: 'h2' },
@@ -196,7 +207,7 @@ t.test("another machine's paths never replace the node's, and new data avoids te
   t.strictSame(moved({ hosts: [host('h1', { present: ['/tmp/ci/data'] })] }), [])
 })
 
-t.test('the name of a copy leads back to its folder', async (t) => {
+t.test('a project folder can be recovered from the path or volume name of its copy', async (t) => {
   for (const source of [
     copyPathOf(copyNameOf('app', 'a.b/ü c')),
     dataVolumeOf('app', 'a.b/ü c'),

@@ -1,3 +1,7 @@
+/**
+ * Tests the Compose key `x-skein-routed`, and the hints that a deploy prints when a stack probably needs it. On a routed network,
+ * a container's address is reachable from other nodes, which clustered servers such as etcd rely on.
+ */
 import t from 'tap'
 import { loadStackText } from '../../../lib/features/stacks/compose/index.js'
 import { routingHints } from '../../../lib/features/stacks/routing/hints.js'
@@ -12,7 +16,7 @@ async function hints(services: object, networks?: object, routed: readonly strin
     .join('\n')
 }
 
-t.test('settings that cannot be routed are refused at the key', async (t) => {
+t.test('x-skein-routed is rejected with an invalid value or incompatible network settings', async (t) => {
   const cases = [
     [{ driver_opts: { 'com.docker.network.bridge.enable_icc': false } }, /x-skein-routed.*enable_icc=false/],
     [{ driver_opts: { 'com.docker.network.driver.mtu': 'large' } }, /expected an MTU/],
@@ -56,7 +60,7 @@ t.test('single servers, their clients and independent instances get no hint', as
   for (const services of cases) t.equal(await hints(services, { default: {} }), '', JSON.stringify(services))
 })
 
-t.test('overlay and dnsrr get a hint until the file has decided', async (t) => {
+t.test('overlay and dnsrr get a hint until routing is explicitly turned on or off', async (t) => {
   const dnsrr = { deploy: { replicas: 3, endpoint_mode: 'dnsrr' } }
   t.match(await hints(web, { default: { driver: 'overlay' } }), /^network shop_default: .*--routed$/)
   t.match(await hints(three('app', dnsrr)), /^shop_db: .*dnsrr.*--routed$/)

@@ -1,8 +1,12 @@
+/**
+ * Tests what a deploy does when a new service would write the same volume as an old one that keeps running, as after a rename
+ * without `prune`. The decision `if-database` rejects the deploy only if the volume holds a database's files.
+ */
 import t from 'tap'
 import { secondWriters } from '../../../lib/features/stacks/deploy/orphaned-writers.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 
-/** `IMAGE WORD…` */
+/** A service that mounts the volume `data` at `target`. `line` is the image, followed by the command. */
 function specOf(line: string, target: string, more: Partial<ServiceSpec>): ServiceSpec {
   const [image = '', ...args] = line.split(' ')
   const command = args[0] === 'sh' ? ['sh', '-c', args.slice(1).join(' ')] : args

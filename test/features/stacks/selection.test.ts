@@ -1,3 +1,7 @@
+/**
+ * Tests that deploying only some services of a stack is rejected if they would take a route, port or volume from a service that
+ * is left out.
+ */
 import t from 'tap'
 import { rejectConflicts } from '../../../lib/features/stacks/deploy/selection.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
@@ -13,7 +17,10 @@ const route = { routes: [{ host: 'shop.test', port: 80 }] }
 const port = { ports: ['8080:80'] }
 const volume = { task: { mounts: [{ type: 'volume', source: 'shop_data', target: '/data' }] } }
 
-/** The service `new` is deployed alone. `old` runs with `claimed`, and its file says `retained`. */
+/**
+ * Only the service `new` is deployed, with `wanted`. The service `old` is running with `claimed`, and the stack file now gives it
+ * `retained`.
+ */
 for (const [title, wanted, claimed, retained, rejection] of [
   ['a route', route, route, {}, /shop_new would take a route or port from shop_old.*deploy old too/],
   ['a port', port, port, {}, /a route or port/],

@@ -1,9 +1,11 @@
+/** Tests the deploy warnings for well-known databases and brokers that would lose their data when their container is replaced. */
 import t from 'tap'
 import { storageWarnings } from '../../../lib/features/stacks/storage-warnings.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 
 const [noVolume, noHostname] = [/has no volume/, /set `hostname`/]
 const at = (target: string) => ({ mounts: [{ type: 'volume', source: 'data', target }] as const })
+/** Each row is a task spec, followed by the warnings that it should get. */
 const cases: readonly (readonly [ServiceSpec['task'], ...RegExp[]])[] = [
   [{ image: 'redis:8' }, noVolume],
   [{ image: 'registry.test/valkey/valkey', ...at('/usr/local/etc/valkey') }, noVolume],

@@ -1,3 +1,4 @@
+/** Tests pub/sub topics, whose messages the leader relays. A "gap" notifies a subscriber that it may have missed messages. */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { topicsClient } from '../../../lib/features/topics/client.js'
@@ -28,6 +29,7 @@ function open({ isEarlierSubscriber = false } = {}) {
     return await handlers[method](readParams(method, isEarlierSubscriber ? earlier : params) as never, inDefault(head))
   }
   const { broadcast, subscribe } = topicsClient({ caller: { call } as unknown as ControlCaller, clock })
+  // Subscribes, and returns a function that ends the subscription and returns the messages and gaps received.
   const listen = (topic: string) => {
     const seen: unknown[] = []
     const subscription = subscribe(topic, { onGap: () => seen.push('gap') })

@@ -1,4 +1,7 @@
-/** From a proxy's counts to a manager's sums and its hour, on a manual clock. */
+/**
+ * Tests usage metrics on a manual clock. Each node gossips its CPU, memory and request figures. Each manager sums them, and keeps
+ * an hour of history.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { read } from '../../../lib/base/wire/index.js'
@@ -15,7 +18,7 @@ import { ProxyTraffic } from '../../../lib/runtime/ingress/peer/proxy-traffic.js
 
 type Changed = { readonly owner: string; readonly key: string }
 
-/** Gossip without delay. */
+/** A fake gossip table, whose changes reach all observers at once. */
 function table<T>() {
   const [rows, observers] = [new Map<string, Changed & { value: T | undefined }>(), new Set<(row: Changed) => void>()]
   const put = (owner: string, key: string, value: T | undefined): void => {
@@ -36,6 +39,10 @@ function table<T>() {
   }
 }
 
+/**
+ * Two nodes that report every second. Set `a.web` or `a.api` to the requests per second on node `a`, and `a.isSilent` to stop its
+ * reports.
+ */
 function town() {
   const clock = new ManualClock({ wallStartMs: 1_800_000_000_000 })
   const [rows, meters] = [table<UsageRow>(), table<MeterRow>()]
@@ -84,7 +91,7 @@ function town() {
   return { clock, nodes, services, startManager, a: startNode('a'), b: startNode('b') }
 }
 
-t.test('a load that triples is whole in the sums after two reports', async (t) => {
+t.test('a tripled load shows fully in the sums after two reports', async (t) => {
   const { clock, startManager, a, b } = town()
   const { usage } = startManager('a')
   t.equal(usage.of('web').unreportedNodes, 2)
@@ -96,7 +103,7 @@ t.test('a load that triples is whole in the sums after two reports', async (t) =
   t.equal(usage.of('web').traffic.requestsPerSecond, 60)
 })
 
-t.test('the figures of a silent node are dropped, and the node is unreported until it is down', async (t) => {
+t.test('the figures of an unresponsive node are dropped, and it counts as unreported until it is down', async (t) => {
   const { clock, nodes, startManager, a, b } = town()
   const { usage } = startManager('a')
   a.web = b.web = 10
@@ -109,7 +116,7 @@ t.test('the figures of a silent node are dropped, and the node is unreported unt
   t.equal(usage.of('web').unreportedNodes, 0)
 })
 
-t.test('the hour counts every request, sums services, keeps gaps, and forgets what is older', async (t) => {
+t.test('the history counts every request, sums services, keeps gaps, and drops points older than an hour', async (t) => {
   const { clock, startManager, a, b } = town()
   const { usage, history } = startManager('a')
   clock.advance(13_000)
@@ -147,7 +154,7 @@ t.test('the hour counts every request, sums services, keeps gaps, and forgets wh
   t.match(await shape(), /^_*x{3,5}_{349,}x{2,3}$/)
 })
 
-t.test('a manager that has restarted answers with the hour of another', async (t) => {
+t.test('a restarted manager returns the history of another manager', async (t) => {
   const { clock, startManager, a } = town()
   const other = startManager('b')
   a.web = 5
@@ -158,7 +165,7 @@ t.test('a manager that has restarted answers with the hour of another', async (t
   t.equal((await history({ service: 'web' })).filter(({ requestsPerSecond }) => requestsPerSecond).length, 8)
 })
 
-t.test('the number of series is bounded, and a removed one makes room', async (t) => {
+t.test('the number of series is bounded, and removing one frees its place', async (t) => {
   const series = new SeriesTable(1)
   for (const id of ['a', 'b']) series.set(id, 1, { cpus: 1 })
   t.strictSame([series.get('a')?.get(1), series.get('a')?.get(361), series.get('b')], [{ cpus: 1 }, undefined, undefined])
@@ -180,7 +187,7 @@ t.test('the 95th percentile is right to within a fifth, and every report can be 
     t.throws(() => read(readUsageRow, row), { code: 'ERR_SKEIN_BAD_MESSAGE' })
 })
 
-t.test('a retired proxy counts until it ends, and a frozen proxy leaves its node blind', async (t) => {
+t.test('a replaced proxy counts until it exits, and a frozen proxy makes the traffic of its node unknown', async (t) => {
   const running = new Set([1, 2])
   const proxies = new ProxyTraffic((pid) => running.has(pid))
   for (const pid of running) proxies.take(pid, new Map([['web', { ...noTraffic, connections: pid }]]), 0)
@@ -190,7 +197,7 @@ t.test('a retired proxy counts until it ends, and a frozen proxy leaves its node
   t.strictSame(proxies.read(10_000), { byId: new Map(), isBlind: true })
 })
 
-t.test("a duty's failures count until it has worked", async (t) => {
+t.test('the failures of a cron job or singleton count until it runs successfully', async (t) => {
   const runsOf = (message: string) => message.split(' ').map((outcome) => ({ outcome, startedMs: 0 })) as never
   for (const [kind, message, wallMs, expected] of [
     ['schedule', 'failed failed ok failed', 0, 2],
@@ -201,7 +208,7 @@ t.test("a duty's failures count until it has worked", async (t) => {
     t.equal(failedRuns({ kind, runs: runsOf(message) }, wallMs), expected, `${kind}: ${message}`)
 })
 
-t.test('a removed service stays in the past of its own namespace, also for a manager that starts later', async (t) => {
+t.test('a removed service stays in the history of its own namespace, also on a manager that starts later', async (t) => {
   const { clock, services, startManager, a } = town()
   const first = startManager('a')
   a.web = 10

@@ -1,3 +1,7 @@
+/**
+ * Tests undoing a volume move. A move leaves the old data on the source node as a "spare", and `spare.tried` records that a task
+ * has run since. `BenchCluster` is an in-memory cluster store to which the test applies operations directly.
+ */
 import t from 'tap'
 import { returnPlan } from '../../../lib/features/volumes/transfers/begin.js'
 import { BenchCluster } from '../../control/orchestrator/bench-cluster.js'

@@ -1,4 +1,10 @@
-/** Restore points, the problems that follow from them, and the snapshots that are deleted for space. */
+/**
+ * Tests a volume's restore points (its snapshots and the off-site backups that include it), the alerts ("problems") about them,
+ * and which snapshots are deleted to free disk space.
+ *
+ * `BenchCluster` runs the real store and planners in memory. In its operations, a transfer of the kind `copy` takes a snapshot, a
+ * "spare" is a stored snapshot, and a "run" is one off-site backup.
+ */
 import t from 'tap'
 import { planSpace } from '../../../lib/control/orchestrator/volumes/snapshot-space.js'
 import { unsavedData } from '../../../lib/features/backup/leader/status.js'
@@ -25,6 +31,10 @@ const specOf = (keep: number) => ({
 })
 const finish = (id: string): Op => ({ op: 'transfer.finish', id, pass: 1, marks: {} })
 
+/**
+ * Three nodes. `db` (volumes `rows` and `wal`) and `web` (`uploads`) run on `home`. Snapshots are 1 GiB, and go to `far` by
+ * default.
+ */
 function site({ level = 7, keep = 24 } = {}) {
   const cluster = new BenchCluster({ level })
   const { tables } = cluster
@@ -88,7 +98,7 @@ t.test('a volume lists its snapshots and the backups that hold it, newest first'
   t.same([ids(), unsavedData(tables)], [['snap'], ['rows', 'wal']])
 })
 
-t.test('a task whose node is lost is told of a backup, unless a snapshot is newer', async (t) => {
+t.test('the hint for a task on a lost node names a backup, unless a snapshot is newer', async (t) => {
   const { cluster, tables, db, snapshot, backUp } = site()
   const task = cluster.tasks(db)[0] as Task
   const node = (id: string) => (id === task.node ? { ...tables.node(id), state: 'down' } : tables.node(id))
@@ -118,7 +128,7 @@ t.test("an image's VOLUME is a problem while backups are taken, until a volume c
   t.same(problems('unsaved'), [])
 })
 
-t.test('a long pause is one problem that names the modes, until a later pause is short', async (t) => {
+t.test('a long pause is one problem that names the backup modes, until a later pause is short', async (t) => {
   const { cluster, begin, backUp, problems } = site()
   for (const pausedMs of [4_999, 12_300, 80]) {
     const { id } = begin(`snap-${pausedMs}`)
@@ -130,7 +140,7 @@ t.test('a long pause is one problem that names the modes, until a later pause is
   }
 })
 
-t.test("only the volume's oldest scheduled snapshots on that node make space, and none in vain", async (t) => {
+t.test('only the oldest scheduled snapshots of that volume on that node are deleted, and only if that frees enough', async (t) => {
   const { tables, third, begin, snapshot } = site()
   snapshot('abcdef012345', { isManual: true })
   snapshot('other', { names: ['uploads'] })
@@ -156,7 +166,7 @@ t.test('the space of a snapshot that `keep` removes counts as free', async (t) =
   t.same(planSpace(tables, begin('new'), 'complete', gib), { deleted: [], lackingBytes: 0 })
 })
 
-t.test('on a full disk a snapshot makes space for itself and then for its restore, and a problem says so', async (t) => {
+t.test('on a full disk a snapshot frees space for itself and then for its restore, and a problem reports it', async (t) => {
   const { cluster, db, begin, snapshot, depsWith, ids, problems } = site()
   for (const id of ['a', 'b', 'c']) snapshot(id)
   const transfer = begin('new')

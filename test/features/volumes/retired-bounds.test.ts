@@ -1,3 +1,8 @@
+/**
+ * Tests which retired volumes are deleted before they expire. A retired volume is an image's VOLUME or an anonymous volume that
+ * its replica no longer uses, kept for a restore. Each slot keeps its newest and its largest, within the namespace's quota and,
+ * after a day, within a tenth of the disk.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { evictionsOf } from '../../../lib/features/volumes/slots/bounds.js'
@@ -22,6 +27,7 @@ function viewOf(rows: readonly (readonly [slot: string, sizeBytes: number, more?
 }
 
 const dayMs = 86_400_000
+/** The indexes of the rows that would be deleted. */
 const evicted = (view: StoreView, nowMs = 2 * dayMs) => evictionsOf(view, nowMs).map(({ copy }) => Number(copy.id))
 
 t.test('a volume that exceeds the share of the disk is kept for a day', async (t) => {
@@ -54,7 +60,7 @@ t.test('a crash loop cannot displace the real data', async (t) => {
   )
 })
 
-t.test('the namespace with the most gives up its volumes first, and none exceeds its quota', async (t) => {
+t.test('the namespace that uses the most space loses its volumes first, and none exceeds its quota', async (t) => {
   const shop = { namespace: 'shop' }
   t.same(
     evicted(

@@ -1,9 +1,15 @@
+/**
+ * Tests that moves, snapshots and restores cover everything that a task sees under a mount. An image's VOLUME nested in the mount
+ * is a separate ("inner") Docker volume, which must be copied too or named in a warning. `clusterOfThree(level)` is an in-memory
+ * cluster at that feature level.
+ */
 import t from 'tap'
 import type { TransferDeps } from '../../../lib/features/volumes/transfers/begin.js'
 import { sparingUncopied, visibleLocations, withInnerVolumes } from '../../../lib/features/volumes/transfers/seen-data.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { clusterOfThree } from '../../scheduler/data-cluster.js'
 
+/** Describes a copy of `rows-1`, for a service that mounts `source` at /lib/db and whose image has the VOLUME `declared`. */
 function seen(source: string, declared: string, slots = [1]) {
   const mounts = [{ type: 'volume', source, target: '/lib/db/' } as const]
   const { resolved: spec } = resolveServiceSpec({ name: 'db', task: { image: 'db', mounts } })
@@ -12,7 +18,7 @@ function seen(source: string, declared: string, slots = [1]) {
   return [...(places[0]?.inner ?? []).map(({ slot, below }) => `${slot} ${below}`), ...warnings].join()
 }
 
-t.test("an image's VOLUME is copied with the mount around it, or is named", async (t) => {
+t.test('a VOLUME of the image is copied with the mount around it, or is named in a warning', async (t) => {
   t.equal(seen('rows-1', '/lib/db'), '')
   t.equal(seen('rows-1', '/lib/db/data'), 's.1 data')
   t.equal(seen('rows-{{.Task.Slot}}', '/lib/db/data', [1, 2]), 's.1 data')

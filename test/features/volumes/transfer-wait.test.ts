@@ -1,3 +1,4 @@
+/** Tests how a client that waits for a volume move detects that the task has failed on the new node. */
 import t from 'tap'
 import { transfersOver } from '../../../lib/features/volumes/transfers.js'
 
@@ -14,6 +15,6 @@ t.test('a failed task ends the wait by its code, or by the text of an older mana
   await t.rejects(waitFor({ reason: 'db.1 failed on b: exited' }), /is on b now, but db.1 failed/)
 })
 
-t.test('an unknown code is no success', async (t) => {
+t.test('an unknown cause code does not count as success', async (t) => {
   await t.rejects(waitFor({ reason: 'something new', cause: { code: 'newer' } }), { code: 'ERR_SKEIN_TIMEOUT' })
 })

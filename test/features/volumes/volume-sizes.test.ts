@@ -1,4 +1,7 @@
-/** What the leader makes of the sizes that nodes report. */
+/**
+ * Tests how the leader records the volume sizes that nodes report, and enforces a namespace's `volumeBytes` quota. `BenchCluster`
+ * runs the real store and planners in memory. Data is "bound" if the cluster has recorded which node has it.
+ */
 import t from 'tap'
 import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { findUnmeasured } from '../../../lib/features/volumes/disks/problems.js'
@@ -16,6 +19,7 @@ function site() {
   const cluster = new BenchCluster({ level: 6 })
   const [a = '', b = ''] = cluster.nodes(2, { drivers: ['docker'], supports: 6 })
   cluster.apply(create)
+  // Applies a node's report, and returns the number of store operations that it caused.
   const report = (node: string, bindings: readonly string[], sizes: Readonly<Record<string, number | undefined>>): number => {
     const data = Object.entries(sizes).map(([source, sizeBytes]) => ({ source, writers: [], ...(sizeBytes && { sizeBytes }) }))
     const ops = measuredOps(cluster.tables, node, bindings, { data, fillers: [] }, cluster.nowMs)
@@ -26,7 +30,7 @@ function site() {
   return { cluster, a, b, report, bind, used: () => volumeBytesIn(cluster.tables, 'team') }
 }
 
-t.test('a small change writes nothing, an unknown size stays, and a removed volume goes', async (t) => {
+t.test('a small change writes nothing, an unknown size keeps the last one, and a removed volume stops counting', async (t) => {
   const { a, report, used } = site()
   const name = `${scope}rows`
   t.same(

@@ -1,3 +1,10 @@
+/**
+ * Tests that a task starts only where its data is. A "binding" records which node has a volume or directory, and its "mark" is a
+ * fingerprint that shows if the data was replaced.
+ *
+ * `clusterOfThree(level)` runs the real store and planners in memory, and its `settle` runs them until nothing changes.
+ * `mounting(replicas, sources)` is a spec with those mounts.
+ */
 import t from 'tap'
 import type { NodeEngines } from '../../../lib/control/manager/engines/engines.js'
 import { hasLostItsSlot } from '../../../lib/features/volumes/slots/volume-use.js'
@@ -23,6 +30,10 @@ const present = (more: Partial<DataInspection> = {}): DataInspection => ({
 })
 const path = '/srv/data@db.1'
 
+/**
+ * Returns `go` if the task may start, the node that it should move to, or the reason why it waits. The inspections describe the
+ * data on h0 (the task's node), h1 and so on.
+ */
 function resultOf(
   binding: Partial<DataQuery['binding']>,
   [here = missing, ...others]: readonly DataInspection[],
@@ -41,7 +52,7 @@ function resultOf(
   return decision.type === 'move' ? `move to ${decision.to.nodeName}` : decision.why
 }
 
-t.test('data that was used must be the same data', async (t) => {
+t.test('once data has been used, a task waits if it is missing or was replaced', async (t) => {
   const cases: readonly (readonly [Partial<DataQuery['binding']>, DataInspection, RegExp])[] = [
     [{ mark: 'id:1' }, present(), /^go$/],
     [{ mark: 'id:1' }, missing, /volume data is missing on h0.*`skein volume bind data h0 --empty`/],
@@ -63,7 +74,7 @@ t.test('data that was used must be the same data', async (t) => {
   for (const [binding, here, expected] of cases) t.match(resultOf(binding, [here]), expected, JSON.stringify([binding, here]))
 })
 
-t.test('a first use guesses at nothing', async (t) => {
+t.test('on first use, a task moves to existing data, and waits if the choice is ambiguous', async (t) => {
   const first = { hasData: false }
   t.equal(resultOf(first, [missing, missing]), 'go')
   t.equal(resultOf(first, [missing, missing, present()]), 'move to h2')
@@ -156,7 +167,7 @@ t.test('binding elsewhere is refused under a running task, and moves a waiting o
   )
 })
 
-t.test('an image volume goes with its slot, but not while a restored service has no tasks yet', async (t) => {
+t.test('an image volume loses its slot on a scale-down or removal, but not while a restored service has no tasks yet', async (t) => {
   const { cluster } = clusterOfThree(5)
   const db = cluster.service('db', mounting(2, []))
   const lost = () => [1, 2].filter((slot) => hasLostItsSlot(cluster.tables, { service: db, slot }))
@@ -170,7 +181,7 @@ t.test('an image volume goes with its slot, but not while a restored service has
   t.same(lost(), [1, 2])
 })
 
-t.test('a VOLUME is named before any task exists, unless it is covered or bound data holds the task', async (t) => {
+t.test('a VOLUME gets a warning before any task exists, unless it is mounted or other data pins the task to a node', async (t) => {
   const callAll = async () => [{ response: {} }, { response: { volumes: ['/data/'] } }]
   const engines = { nodes: () => [], callAll } as unknown as NodeEngines
   const warningFor = (...targets: readonly string[]) =>
@@ -182,7 +193,7 @@ t.test('a VOLUME is named before any task exists, unless it is covered or bound 
   t.same([await warningFor('/data'), await warningFor('/other')], [undefined, undefined])
 })
 
-t.test('a service waits while Compose or Swarm runs its twin on the data, until that is accepted', async (t) => {
+t.test('a service waits while Compose or Swarm runs the same service on the data, until two writers are accepted', async (t) => {
   const [used, service] = [{ mark: 'id:1' }, 'shop_db']
   const writtenBy = (name: string) => [present({ writers: ['other-1'], writingServices: [name] })]
   t.match(resultOf(used, writtenBy('shop_db'), { service }), /container other-1 on h0 may write/)

@@ -1,3 +1,7 @@
+/**
+ * Tests the dashboard's log viewer: paging, following, grouping stack traces, stripping control codes and parsing JSON lines.
+ * Also tests how the dashboard shows a service spec.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -19,7 +23,10 @@ const rowOf = (text: string, atMs = 1, task = 'a'): LogRow => ({ atMs, task, nod
 const lineOf = (text: string, atMs = 1, task = 'a'): LogLine => ({ ...rowOf(text, atMs, task), at: new Date(atMs) })
 const textsOf = (rows: readonly { text: string }[]) => rows.map(({ text }) => text)
 
-/** Reads the services a and b. Each has one task of its own name. */
+/**
+ * Runs a log query for the services a and b, which each have one task of the same name. `present` holds the stored lines, and
+ * `followed` those that a request with `follow` returns.
+ */
 async function batchesOf(present: readonly LogLine[], query: string, followed = present): Promise<LogBatch[]> {
   async function* logs(ref: string, { since, until, head, tail, follow }: LogSearchOptions) {
     const response = searchResultBuffer<LogLine>({ head, tail } as LogRequest)
@@ -69,7 +76,7 @@ t.test('pieces become one row, and followed lines neither repeat the page nor do
   )
 })
 
-t.test('the page drops whole milliseconds far from the reader, and knows where to read them again', async (t) => {
+t.test('the page drops rows far from the viewed one in whole milliseconds, and records where to reload them', async (t) => {
   const rows = [1, 2, 2, 3, 4].map((atMs) => rowOf('x', atMs))
   t.same(trimLogWindow({ rows }, undefined, { rows: 3, chars: 9 }), { rows: rows.slice(1), earlierMs: 1, laterMs: undefined })
   t.same(trimLogWindow({ rows }, rows[0], { rows: 9, chars: 2 }), { rows: rows.slice(0, 3), earlierMs: undefined, laterMs: 3 })
@@ -143,7 +150,7 @@ t.test('a JSON line has a level, a message and exact fields, and anything else s
   t.doesNotThrow(() => fc.assert(property, seeded))
 })
 
-t.test('a release that knows neither traces nor coverage is asked without them', async (t) => {
+t.test('a request is retried without traces and coverage if an older release rejects them', async (t) => {
   async function* older(request: LogRequest) {
     if (request.traces) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'unknown key', { option: 'traces' })
     yield request
@@ -152,7 +159,7 @@ t.test('a release that knows neither traces nor coverage is asked without them',
   t.strictSame((await response[Symbol.asyncIterator]().next()).value, { follow: false })
 })
 
-t.test('a spec shows fields that the page has never heard of, and no value that a viewer may not see', async (t) => {
+t.test('a spec shows unknown fields, and hides the values that a viewer may not see', async (t) => {
   const task = { command: ['a', 'b'], env: { KEY: 'hush' }, payload: { a: 'hush' } }
   t.same(Object.fromEntries(specRows({ task, routes: [{ requestHeaders: { k: 'hush' } }], future: { on: false, job: {} } })), {
     'task.command': '["a","b"]',

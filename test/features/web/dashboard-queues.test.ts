@@ -1,3 +1,4 @@
+/** Tests what the dashboard shows for job queues. Throughput is in jobs per second, derived from successive totals. */
 import t from 'tap'
 import { jobDetails, QueueMeter } from '../../../lib/features/web/dashboard/queue-rows.js'
 import type { QueueStatus } from '../../../lib/index.js'

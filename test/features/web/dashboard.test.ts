@@ -1,3 +1,8 @@
+/**
+ * Tests the web dashboard without a browser: its task and service rows, the patches sent to the page, one-time login links, and
+ * the checks on a request's transport and origin. A row's `tone` selects its status colour, and its `verbs` are the actions
+ * offered.
+ */
 import t from 'tap'
 import { routeUrls } from '../../../lib/features/web/dashboard/detail-rows.js'
 import { accessTokenIn } from '../../../lib/features/web/dashboard/key-sessions.js'
@@ -19,6 +24,7 @@ function rowsOf(tasks: readonly Partial<Task>[], wallMs = 0) {
 }
 
 t.test('a slot shows its live tasks, and a failure for as long as it matters', async (t) => {
+  // Columns: the tasks (newest first), the milliseconds since they changed, and the expected rows as `tone state why`.
   const cases: [Partial<Task>[], number, string[]][] = [
     [[{}, failed, failed], 0, ['warn restarted last attempt: exit 1']],
     [[{}, failed], 60_000, ['ok running']],
@@ -60,7 +66,7 @@ t.test('a slow reader gets one patch with only the net change', async (t) => {
   await t.rejects(patches.next(), { name: 'AbortError' })
 })
 
-t.test('a key works once, expires, and is not a token', async (t) => {
+t.test('a login link key works once, expires, and is not a session token', async (t) => {
   let nowMs = 0
   const admission = new LinkKeyAuth({ now: () => nowMs })
   const [key, late] = [admission.newKey('read'), admission.newKey('operate')]
@@ -134,7 +140,7 @@ t.test('a route’s URL has the scheme of its host, and the port of the peer', a
 
 const isTrusted = (address: string): boolean => address === '10.0.0.1'
 
-t.test('a request is private over TLS, on loopback, or by the word of a trusted proxy', async (t) => {
+t.test('a request is private over TLS, on loopback, or if a trusted proxy reports HTTPS', async (t) => {
   const https = { host: 'ops.test', 'x-forwarded-proto': 'https' }
   const cases: [from: string, headers: Record<string, string>, boolean, encrypted?: boolean][] = [
     ['127.0.0.1', { host: '127.0.0.1:80' }, true],

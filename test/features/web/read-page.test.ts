@@ -1,3 +1,4 @@
+/** Tests the error that an app gets if it bundles skein, which leaves the dashboard's HTML file behind. */
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'

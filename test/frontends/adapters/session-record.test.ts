@@ -1,3 +1,4 @@
+/** Tests when the HTTP session store rewrites a session, and when the session expires (`endMs`). */
 import t from 'tap'
 import { nextRecord, recordOf } from '../../../lib/frontends/adapters/session-record.js'
 import { ttlMsMax } from '../../../lib/model/apps/kv.js'
@@ -7,6 +8,7 @@ const at = (nowMs: number, maxAge: number, data = {}, cookie = {}) =>
 
 t.test('a stored session is rewritten only for a change, or after a tenth of its lifetime', async (t) => {
   const stored = at(10_000, 1_000)
+  // Columns: the case, the session to save, and the expiry that is written, or undefined if nothing is written.
   const cases = [
     ['just before a tenth', at(10_099, 1_000), undefined],
     ['at a tenth', at(10_100, 1_000), 11_100],
@@ -22,7 +24,7 @@ t.test('a stored session is rewritten only for a change, or after a tenth of its
   for (const [name, input, endMs] of cases) t.equal(nextRecord(stored, input)?.endMs, endMs, name)
 })
 
-t.test('the end comes from the cookie or from the default, and is at most a year away', async (t) => {
+t.test('the expiry comes from the cookie or from the default, and is at most a year away', async (t) => {
   const cookies = [undefined, { expires: null, originalMaxAge: null }, { maxAge: 7 }, { expires: new Date(9) }, { maxAge: 1e12 }]
   t.strictSame(
     cookies.map((cookie) => recordOf('id', { cookie }, 5, 0).endMs),

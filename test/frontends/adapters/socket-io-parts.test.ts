@@ -1,3 +1,7 @@
+/**
+ * Tests how the Socket.IO adapter sends messages over skein's pub/sub topics. A message is encoded, split into "parts" that fit a
+ * topic's size limit, queued in an outbox, and reassembled by the receiver.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
@@ -32,7 +36,7 @@ t.test('a message arrives as JSON would, and binary values arrive as buffers', a
   t.throws(() => encodeMessage([Buffer.alloc(100)], 100, 'a message'), { code: 'ERR_SKEIN_TOO_LARGE', message: /at most 100;/ })
 })
 
-t.test('no bytes make the decoder throw, and other values are not parts', async (t) => {
+t.test('the decoder never throws on corrupt bytes, and isPart rejects other values', async (t) => {
   const full = encodeMessage({ a: Buffer.from('b') }, 1000, 'a message')
   fc.assert(
     fc.property(fc.nat(full.length), fc.uint8Array(), (retained, rest) => {
@@ -98,7 +102,7 @@ t.test('the outbox keeps the order, holds a burst back, and refuses more than it
   )
 })
 
-t.test('a burst may take longer than the deadline while a leader takes it, but not without one', async (t) => {
+t.test('a burst may outlast the deadline while a leader accepts its messages, but fails without a leader', async (t) => {
   for (const hasLeader of [true, false]) {
     let [nowMs, calls] = [0, 0]
     const broadcast = async (): Promise<void> => {

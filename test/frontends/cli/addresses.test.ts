@@ -1,3 +1,4 @@
+/** Tests the URLs and addresses that the CLI prints for a service after a deploy. */
 import t from 'tap'
 import { addressesOf } from '../../../lib/control/client/waiting/addresses.js'
 import { addressLines } from '../../../lib/frontends/cli/print/service-outcomes.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests `skein backup` and `skein restore`. `run` executes the CLI in this process against the fake cluster in `deps.state`, and
+ * returns the exit code.
+ */
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
@@ -9,7 +13,7 @@ import { Tables } from '../../../lib/protocol/store/index.js'
 import { command } from '../../protocol/store/commands.js'
 import { fakeDeps, run } from './fake-deps.js'
 
-t.test('backup writes what the cluster gives, and restore makes a directory from it', async (t) => {
+t.test('backup writes the bytes from the cluster, and restore creates a data directory from them', async (t) => {
   const cwd = t.testdir()
   const env = { SKEIN_CONNECT: 'skein://token@127.0.0.1:7946', SKEIN_PASSPHRASE: 'correct horse' }
   const deps = fakeDeps({ cwd, env })
@@ -45,7 +49,7 @@ t.test('backup writes what the cluster gives, and restore makes a directory from
   t.match(fed.out(), /keys 1,/)
 })
 
-t.test("a rebuild's cure for a constraint is quoted for the shell", async (t) => {
+t.test('the fix that a rebuild suggests for an unmet constraint is quoted for the shell', async (t) => {
   const lines: string[] = []
   const print = rebuildPrinter(fakeDeps({}), (line) => lines.push(line))
   print({ type: 'plan', volumes: [], unmet: [{ service: 'db', constraint: "node.labels.rack==ann's" }] })

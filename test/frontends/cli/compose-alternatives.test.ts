@@ -1,3 +1,7 @@
+/**
+ * Tests the advice that `skein compose` gives for the Docker Compose commands and flags that it lacks. `run` executes the CLI
+ * against a fake cluster and returns the exit code. `deps.urls` lists the connections that it opened.
+ */
 import t from 'tap'
 import { composeAlternatives } from '../../../lib/frontends/cli/commands/compose/alternatives.js'
 import { fakeDeps, run } from './fake-deps.js'

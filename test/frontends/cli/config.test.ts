@@ -1,3 +1,7 @@
+/**
+ * Tests `skein config`, and configs in services and stacks. `run` executes the CLI in this process and returns the exit code.
+ * `deps.state` holds the fake cluster's objects, and records the API calls.
+ */
 import { existsSync } from 'node:fs'
 import t from 'tap'
 import { namespaceLabel } from '../../../lib/features/stacks/compose/index.js'
@@ -19,7 +23,7 @@ t.test('a config is read from a file or from stdin, byte for byte', async (t) =>
   t.strictSame(piped.state.calls, [{ method: 'configs.create', args: ['app', 'piped', {}] }])
 })
 
-t.test('ls shows sizes, inspect the data, rm removes and names what is not there', async (t) => {
+t.test('ls shows sizes, inspect shows the data, and rm removes configs and reports missing ones', async (t) => {
   const withTwo = (): FakeDeps => {
     const deps = fakeDeps()
     deps.state.configs = [config('one', 'x'), config('two', 'listen 80;', { of: 'web' })]

@@ -1,3 +1,4 @@
+/** Tests how the Docker-style flags of `skein run`, `service create` and `service update` become a service spec. */
 import { Command } from 'commander'
 import t from 'tap'
 import { changeSpec } from '../../../lib/frontends/cli/service-spec/change.js'
@@ -5,6 +6,7 @@ import { addChangeOptions, changesFrom } from '../../../lib/frontends/cli/servic
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { fakeDeps, run } from './fake-deps.js'
 
+/** Runs a command line against a fake cluster, and returns the spec of the service that it creates. */
 async function created(line: string): Promise<ServiceSpec> {
   const deps = fakeDeps()
   if ((await run(deps, line)) !== 0) throw new Error(deps.err())

@@ -1,3 +1,7 @@
+/**
+ * Tests `skein context`. A context stores a cluster's credential and addresses under a name. The tests share one contexts file,
+ * so their order matters.
+ */
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -10,6 +14,7 @@ const [prod, test] = [await keyAt('10.0.0.1:7470'), await keyAt('10.0.0.2:7470')
 const HOME = t.testdir()
 const file = join(HOME, '.config/skein/contexts.json')
 
+/** Runs a command line against a fake cluster, and asserts that no access key is printed. `urls` lists what it connected to. */
 async function ran(line: string, env: Readonly<Record<string, string>> = {}) {
   const deps = fakeDeps({ env: { HOME, ...env }, readStdin: async () => Buffer.from(`${test}\n`) })
   const code = await run(deps, line)
@@ -18,7 +23,7 @@ async function ran(line: string, env: Readonly<Record<string, string>> = {}) {
   return { code, text, urls: deps.urls, namespaces: deps.state.namespacesRequested }
 }
 
-t.test('contexts lie in a file that only its owner reads', async (t) => {
+t.test('contexts are stored in a file that only its owner can read', async (t) => {
   t.match(await ran(`context add prod ${prod} --namespace shop`), { code: 0 })
   t.match(await ran('context add test'), { code: 0 })
   t.equal(statSync(file).mode & 0o777, 0o600)
@@ -65,7 +70,7 @@ t.test('bad input changes nothing, and no error shows a key', async (t) => {
   t.match(await ran('service ls'), { code: 1, text: /contexts.json: it is not a list of contexts/ })
 })
 
-t.test('commands at once lose no context, and an abandoned lock is taken over', async (t) => {
+t.test('concurrent commands lose no context, and an abandoned lock is taken over', async (t) => {
   const env = { XDG_CONFIG_HOME: t.testdir() }
   const add = (name: string, stepMs: number) => {
     const clock = fakeClock()

@@ -1,3 +1,4 @@
+/** Tests that the CLI's `cp` interprets its source and destination as `docker cp` does. */
 import t from 'tap'
 import { copyModeOf, copyRequestOf } from '../../../lib/frontends/cli/commands/services/copy-rules.js'
 
@@ -15,6 +16,8 @@ t.test('exactly one argument of cp is in a container', async (t) => {
 })
 
 t.test('a copy lands where docker cp puts it', async (t) => {
+  // Columns: the source and its type, the destination and its type, and the result. `onto` copies to the destination path itself,
+  // and `inside` creates an entry in that directory.
   const rows = [
     ['a', 'file', 'b', 'missing', 'onto'],
     ['a', 'file', 'b/', 'missing', /b\/ is not a directory/],

@@ -1,3 +1,8 @@
+/**
+ * Tests `skein deploy`, `stack deploy` and `stack config`, also on clusters with an older feature level (the set of features that
+ * all managers support). `run` executes the CLI in this process against the fake cluster in `deps.state`, and returns the exit
+ * code.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -124,7 +129,7 @@ t.test("at level 5, Traefik's ratelimit gives no routes, and takes none away", a
   t.match(deps.err(), /without routes.*rateLimit: that needs feature level 6.*because of routes.rateLimit; nothing was changed/s)
 })
 
-t.test('a deploy names the services that a node without rights will not find', async (t) => {
+t.test('a deploy warns of the service names that a node cannot resolve', async (t) => {
   const file =
     'services: {web: {image: a, volumes: [./a:/a]}, db: {image: b}, alone: {image: c, networks: [other]}}\nnetworks: {other: }'
   const deps = fakeDeps({ cwd: t.testdir({ file }) })

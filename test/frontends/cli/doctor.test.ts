@@ -1,3 +1,9 @@
+/**
+ * Tests `skein doctor`, which checks whether it is safe to stop a node. Each finding is `fine`, `watch` (a warning) or `stop`
+ * (unsafe, exit code 1). `next` is the node to be stopped, and a "dial" is a test connection from one node to another.
+ *
+ * `run` executes the CLI in this process against the fake cluster in `deps.state`, and returns the exit code.
+ */
 import t from 'tap'
 import type { DoctorContext } from '../../../lib/features/problems/doctor/findings.js'
 import { findSafety } from '../../../lib/features/problems/doctor/safety.js'
@@ -45,7 +51,7 @@ function contextWith(nodes: readonly Node[], more: Partial<DoctorContext> = {}, 
   }
 }
 
-/** Every node dials every other, and fails where `closed` has "FROM TO". */
+/** A report in which every node can connect to every other, except for the pairs that `closed` lists as "FROM TO". */
 function dialsAmong(nodes: readonly Node[], ...closed: readonly string[]) {
   const dials = nodes.flatMap((from) =>
     nodes.map(({ id, name, address }) => ({
@@ -263,7 +269,7 @@ t.test('doctor names the services that lack tasks, with the reason, and still le
   t.match(deps.out(), 'db.1 waits 5 s; the last attempt: exited with code 1 (skein task logs id-db.1.1)')
 })
 
-t.test('doctor exits 1 when no manager may stop, and 0 for the one that is away already', async (t) => {
+t.test('doctor exits 1 when no manager may stop, and 0 for the one that is already down', async (t) => {
   const nodes = [m1, m2, { ...m3, ...down }]
   const deps = depsOf(nodes, 2)
   t.equal(await run(deps, 'doctor --format json'), 1)
@@ -275,7 +281,7 @@ t.test('doctor exits 1 when no manager may stop, and 0 for the one that is away 
   t.equal(await run(depsOf(nodes, 2), 'doctor nobody'), 1)
 })
 
-t.test('doctor judges by who can dial whom, and gives no tick to what it has not checked', async (t) => {
+t.test('doctor considers which nodes can connect to each other, and reports what it has not checked as unknown', async (t) => {
   const apart = dialsAmong(all, 'm2 m3', 'm3 m2')
   const tied = dialsAmong(all, 'w1 m2', 'w1 m3')
   const older = { why: 'older', remedy: 'upgrade', isLasting: true }

@@ -1,3 +1,7 @@
+/**
+ * Tests `skein service endpoints`, which lists the addresses of a service's tasks. `run` executes the CLI in this process against
+ * a fake cluster, and returns the exit code.
+ */
 import t from 'tap'
 import type { Endpoint } from '../../../lib/protocol/contract/networks.js'
 import { fakeNode, fakeService } from './fake-cluster.js'
@@ -30,7 +34,7 @@ function setUp() {
   return made
 }
 
-t.test('service endpoints says where tasks answer, which are to stop, and whose node is away', async (t) => {
+t.test('service endpoints shows the address of each task, and whether it is ready, draining or on an absent node', async (t) => {
   const displayed = setUp()
   t.equal(await run(displayed, 'service endpoints web'), 0, displayed.err())
   const lines = displayed.out().trimEnd().split('\n')

@@ -1,3 +1,7 @@
+/**
+ * A fake of the public `Cluster` client for the CLI's tests, with builders for services, tasks and nodes. It records calls and
+ * schedules nothing.
+ */
 import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -24,7 +28,10 @@ import type { Task, Why } from '../../../lib/protocol/contract/tasks.js'
 import type { Progress } from '../../../lib/protocol/contract/watch.js'
 import { clusterOver } from '../../support/cluster-over.js'
 
-/** What a fake cluster holds and what was asked of it. Every answer is made from `state`; tests change it freely. */
+/**
+ * A fake cluster's objects, and the calls made to it. Every response is built from this state, which tests may change at any
+ * time.
+ */
 export interface FakeState {
   services: Service[]
   tasks: Task[]
@@ -44,14 +51,14 @@ export interface FakeState {
   problems: Problem[]
   why: Omit<Why, 'task'>
   stale: boolean
-  /** What converge yields, by service name; an error at the end is thrown. */
+  /** The progress of a service's rollout, by service name. Throw from the iterator to make the rollout fail. */
   converge: (service: string, signal: AbortSignal | undefined) => AsyncIterable<Progress>
   /** The progress of a removed service or a drained node, by id. */
   ends: (id: string) => AsyncIterable<Progress>
-  /** Thrown by the call of this name, as `services.create`. */
+  /** Errors to throw, by method name, such as `services.create`. */
   failures: Map<string, Error>
   readonly calls: { readonly method: string; readonly args: readonly unknown[] }[]
-  /** The fake has the same objects in every namespace. */
+  /** The names passed to `cluster.namespace()`. The fake has the same objects in every namespace. */
   readonly namespacesRequested: string[]
 }
 
@@ -167,7 +174,7 @@ function needsPeers(): never {
   throw new Error('this call is tested against real peers')
 }
 
-/** The fake keeps no releases, like a manager of release 0.4.0. */
+/** Fails like a manager that is too old to have the method. For example, the fake keeps no stack history, like release 0.4.0. */
 async function tooOld(): Promise<never> {
   throw new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'releases' })
 }
@@ -200,7 +207,7 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
   return cluster
 }
 
-/** Answers the members that are not faked. */
+/** Handles the RPCs of the real client methods, which are used wherever `fakeMembers` has no replacement. */
 function fakeCaller(state: FakeState): ControlCaller {
   return {
     async call(method, params) {

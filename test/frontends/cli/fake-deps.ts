@@ -1,3 +1,4 @@
+/** Runs the CLI inside a test's process, with a fake cluster, a manual clock, simulated signals and captured output. */
 import type { Clock } from '../../../lib/base/clock.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import type { CliSignal } from '../../../lib/frontends/cli/deps.js'
@@ -20,6 +21,7 @@ export interface FakeDeps extends CliDeps {
 export interface FakeClock extends Clock {
   /** Lets time pass and runs what is due, in order. */
   advance(byMs: number): void
+  /** The number of pending timers. */
   readonly waiting: () => number
 }
 
@@ -104,7 +106,10 @@ export function fakeDeps(more: Partial<CliDeps> & { readonly tty?: boolean; read
   } as FakeDeps
 }
 
-/** Runs a command line of plain words; quotes are not needed, `args` adds words with spaces. */
+/**
+ * Runs the CLI and returns its exit code. `line` is split at spaces, without quoting, so pass arguments that contain spaces in
+ * `args`.
+ */
 export async function run(deps: FakeDeps, line: string, ...args: readonly string[]): Promise<number> {
   return runCli([...line.split(' ').filter((word) => word !== ''), ...args], deps)
 }

@@ -1,3 +1,4 @@
+/** Tests how the CLI chooses a value for V8's `--heap-growing-percent` flag, which trades memory for fewer garbage collections. */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { growthPercentOf } from '../../../lib/frontends/cli/heap-growth.js'

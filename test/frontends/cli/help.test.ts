@@ -1,3 +1,7 @@
+/**
+ * Tests the CLI's help and its examples. `run` executes the CLI in this process with fake dependencies, and returns the exit
+ * code.
+ */
 import type { Command } from 'commander'
 import t from 'tap'
 import { splitWords } from '../../../lib/features/stacks/compose/values/words.js'

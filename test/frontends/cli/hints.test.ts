@@ -1,3 +1,7 @@
+/**
+ * Tests the "Did you mean" hints for typos, and for commands that users know from Docker, Compose or kubectl. `run` executes the
+ * CLI against a fake cluster and returns the exit code, which is 2 for a usage error.
+ */
 import t from 'tap'
 import { commandEquivalents } from '../../../lib/frontends/cli/hints.js'
 import { buildProgram } from '../../../lib/frontends/cli/program.js'
@@ -13,7 +17,7 @@ t.test('every suggested command exists, and its parser accepts the suggestion', 
   }
 })
 
-t.test('every habit in the table is a usage error with its suggestions', async (t) => {
+t.test('every foreign command in the table is a usage error that suggests its equivalents', async (t) => {
   for (const [habits, meant] of Object.entries(commandEquivalents))
     for (const line of habits.split(', ')) {
       const deps = fakeDeps()

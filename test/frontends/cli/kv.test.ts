@@ -1,10 +1,14 @@
+/**
+ * Tests how `skein kv ls` prints long lists, large or binary values, and failures. `run` executes the CLI in this process against
+ * a fake cluster, and returns the exit code.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 
 const encoder = new TextEncoder()
 
-/** A cluster with this many keys, each made when it is asked for. */
+/** A fake cluster with `count` keys, which are generated lazily. */
 function depsOf(count: number, makeValue: (index: number) => Uint8Array, more: { readonly columns?: number } = {}): FakeDeps {
   const deps = fakeDeps(more)
   const entries = function* (): Generator<[string, { value: Uint8Array; version: number }]> {
@@ -15,7 +19,7 @@ function depsOf(count: number, makeValue: (index: number) => Uint8Array, more: {
   return deps
 }
 
-t.test('a list of many pieces is printed whole in every format', async (t) => {
+t.test('a long list is printed completely in every format', async (t) => {
   for (const line of ['kv ls', 'kv ls -q', 'kv ls --format json', 'kv ls --format jsonl']) {
     const deps = depsOf(5_000, () => encoder.encode('1'))
     t.equal(await run(deps, line), 0, line)
@@ -57,7 +61,7 @@ t.test('a value is shown as binary if its first bytes are not text', async (t) =
   )
 })
 
-t.test('a list that breaks off is one JSON value still, and names the failure', async (t) => {
+t.test('a list that fails midway is still valid JSON, and includes the error', async (t) => {
   const deps = fakeDeps()
   const broken = function* (): Generator<[string, { value: Uint8Array; version: number }]> {
     yield ['a', { value: encoder.encode('1'), version: 1 }]

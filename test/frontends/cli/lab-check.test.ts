@@ -1,3 +1,7 @@
+/**
+ * Tests `skein lab new` and `skein lab check`, which grades a student's Raft implementation, or a link to their solution of a
+ * Raft lab challenge. `plain` is the source of a correct Raft, and `edited` injects bugs into it by replacing text.
+ */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -46,7 +50,7 @@ t.test('a file in UTF-16, as PowerShell writes it, is graded, and its syntax err
   t.match(await lab(dir, 'check', 'broken.mjs', '--stage', 'election'), { code: 1, out: /SyntaxError.*at broken\.mjs:2/ })
 })
 
-t.test("a failure prints its story and how to replay it, and the student's text stays text", slow, async (t) => {
+t.test('a failure prints its events and how to replay it, and escapes control codes in the output of the student', slow, async (t) => {
   const dir = t.testdir({
     'my raft.mjs': edited(plain, ['&& isFree', ''], ['this.currentTerm++', "this.currentTerm++; console.log('\\x1b[2J')"]),
   })

@@ -1,3 +1,4 @@
+/** Tests the Raft lab, a teaching page that runs Raft in the browser, as built into `npm/`. */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'

@@ -1,3 +1,7 @@
+/**
+ * Tests `skein level`. The feature level is the set of features that all managers support, and a "hold" is a label on the
+ * managers that stops it from rising. `run` executes the CLI against the fake cluster in `deps.state`, and returns the exit code.
+ */
 import t from 'tap'
 import { holdLabel } from '../../../lib/model/level.js'
 import { fakeNode } from './fake-cluster.js'

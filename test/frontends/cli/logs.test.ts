@@ -1,3 +1,7 @@
+/**
+ * Tests how `skein service logs` and `skein task logs` print to pipes and terminals. `run` executes the CLI in this process and
+ * returns the exit code. The fake cluster returns the lines in `state.logs`, and records the API calls in `state.calls`.
+ */
 import t from 'tap'
 import type { LogOptions } from '../../../lib/model/tasks/task-io.js'
 import { epochMs, fakeService } from './fake-cluster.js'
@@ -14,7 +18,7 @@ function setUp(): FakeDeps {
   return made
 }
 
-t.test('lines go to the stream they were written to, in a pipe as the task wrote them', async (t) => {
+t.test('each line goes to its original stream, and a pipe gets it unchanged', async (t) => {
   const made = setUp()
   t.equal(await run(made, 'service logs web'), 0)
   t.equal(made.out(), 'web.1@m1 | hello\n')
@@ -38,7 +42,7 @@ t.test('an access log goes to stdout as a whole', async (t) => {
   t.same([made.out(), made.err()], ['web.1@m1 | hello\nother@w1 | oh\u001b[31m no\n', ''])
 })
 
-t.test('a pipe gets bytes that are not UTF-8, and a line that was cut in one piece', async (t) => {
+t.test('a pipe gets bytes that are not UTF-8 unchanged, and a split line rejoined', async (t) => {
   const made = setUp()
   const written: (string | Uint8Array)[] = []
   made.stdout.write = (text) => void written.push(text)
@@ -63,7 +67,7 @@ t.test('a pipe gets bytes that are not UTF-8, and a line that was cut in one pie
   )
 })
 
-t.test('a terminal gets colours that end with their line, and every other control sequence as text', async (t) => {
+t.test('on a terminal, colours are reset after each line and other control sequences are escaped', async (t) => {
   const esc = '\u001b'
   const cases: readonly (readonly [written: string, coloured: string, plain: string])[] = [
     ['plain', 'plain', 'plain'],

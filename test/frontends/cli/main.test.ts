@@ -1,3 +1,4 @@
+/** Tests the built CLI, `npm/cli.js`, as a real child process. */
 import { execFile, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,7 +20,7 @@ function skein(
   })
 }
 
-t.test('the program itself: help, version and failure end the process with their codes and whole output', async (t) => {
+t.test('help, version and failures exit with the right code and complete output', async (t) => {
   const [help, version, usage, nowhere] = await Promise.all([
     skein('--help'),
     skein('--version'),
@@ -33,6 +34,7 @@ t.test('the program itself: help, version and failure end the process with their
   t.match(JSON.parse(nowhere.stdout), { error: { code: 'ERR_SKEIN_INVALID_OPTION' } })
 })
 
+// A join string contains a secret token, which `ps` would show to other users.
 t.test(
   'the join string of a peer that runs is not in the list of processes',
   { skip: process.platform !== 'linux' && 'no /proc' },
@@ -50,7 +52,7 @@ t.test(
   },
 )
 
-t.test('--help loads neither links nor disk nor YAML', async (t) => {
+t.test('--help does not load the WebSocket, LevelDB, YAML or MessagePack libraries', async (t) => {
   // Every module the program loads is written to stderr.
   const dir = t.testdir({
     'hooks.mjs': `import { writeSync } from 'node:fs'

@@ -1,3 +1,7 @@
+/**
+ * Tests how the CLI selects a namespace, by `--namespace`, `--all-namespaces` or SKEIN_NAMESPACE. `run` executes the CLI against
+ * a fake cluster and returns the exit code. `deps.urls` lists the connections that it opened.
+ */
 import t from 'tap'
 import { fakeService } from './fake-cluster.js'
 import { fakeDeps, run } from './fake-deps.js'
@@ -32,7 +36,7 @@ t.test('a bad or empty name is refused before anything connects', async (t) => {
   }
 })
 
-t.test('only --all-namespaces adds a column, and keeps namesakes apart', async (t) => {
+t.test('only --all-namespaces adds a NAMESPACE column, which distinguishes objects of the same name', async (t) => {
   const printed = async (line: string): Promise<string> => {
     const deps = fakeDeps()
     const spec = { name: 'app_web', labels: { 'com.docker.stack.namespace': 'app' }, task: { command: ['true'] } }

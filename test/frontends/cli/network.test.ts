@@ -1,3 +1,7 @@
+/**
+ * Tests `skein network`, and networks in services and stacks. `run` executes the CLI in this process and returns the exit code.
+ * `state` holds the fake cluster's objects, records the API calls, and throws the errors in `state.failures`.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { meta } from './fake-cluster.js'

@@ -1,4 +1,7 @@
-/** Users' text can neither drive the terminal nor forge a line, whichever command prints it. */
+/**
+ * Tests that user-supplied text cannot inject terminal control sequences or forge a line of output, whichever command prints it.
+ * `run` executes the CLI in this process against a fake cluster.
+ */
 import t from 'tap'
 import { logLine } from '../../../lib/base/loggers.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -10,7 +13,7 @@ const text = 'a\x1b[2Jb\x9b\r\nFORGED\u202e'
 const raw = /[^\P{Cc}\n\t]|\u202e|^FORGED/mu
 const entryOf = (value: string) => ({ value: Buffer.from(value), version: 1 })
 
-t.test('no command prints a control character or a line of the user', async (t) => {
+t.test('no command prints a control character or a forged line from user input', async (t) => {
   const cwd = t.testdir({ 's.yml': `services:\n  a:\n    command: x\n    ${visibleJson(JSON.stringify(text))}: 1\n` })
   const deps = fakeDeps({ cwd })
   deps.state.nodes.push(fakeNode('m1'))
@@ -38,7 +41,7 @@ t.test('no command prints a control character or a line of the user', async (t) 
   }
 })
 
-t.test('a value reaches a pipe unchanged, and a terminal as text', async (t) => {
+t.test('a value reaches a pipe unchanged, and is escaped on a terminal', async (t) => {
   for (const [tty, expected] of [
     [false, 'a\x1b[2J\nb'],
     [true, 'a^[[2J\nb'],

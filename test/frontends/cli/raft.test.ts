@@ -1,3 +1,8 @@
+/**
+ * Tests `skein raft verify`, `dump` and `recover`, which work offline on a real manager's data directory. "Sealed" means
+ * encrypted, and a "locked" manager has its keys encrypted with a passphrase. `run` executes the CLI in this process, and returns
+ * the exit code.
+ */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -15,7 +20,7 @@ function freshDir(t: Test): string {
   return dir
 }
 
-/** A manager that has written a key and is stopped. */
+/** Starts a manager, writes one key-value entry and stops it. Returns its data directory. */
 async function stoppedManager(t: Test): Promise<string> {
   const dir = freshDir(t)
   const peer = await createPeer({ dir })
@@ -25,7 +30,7 @@ async function stoppedManager(t: Test): Promise<string> {
   return dir
 }
 
-t.test('raft verify of a whole log exits 0, of a damaged one 1 and says where, what is lost and what to do', async (t) => {
+t.test('raft verify exits 0 for an intact log, and 1 for a damaged one with the location, the loss and the remedy', async (t) => {
   const dir = await stoppedManager(t)
   const good = fakeDeps()
   t.equal(await run(good, `raft verify ${dir}`), 0, good.err())

@@ -1,3 +1,7 @@
+/**
+ * Tests CLI commands whose input file is a named pipe, which may block for ever. `run` executes the CLI in this process with a
+ * fake cluster and clock, and returns the exit code.
+ */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -48,7 +52,7 @@ for (const line of [
   )
 }
 
-t.test('a process that waits for a pipe ends by its time limit', { skip: noPipes }, async (t) => {
+t.test('a process that waits for a pipe exits after --timeout', { skip: noPipes }, async (t) => {
   const cwd = withPipe(t, 'none')
   const args = [cli, 'config', 'create', 'app', 'none', '--connect', 'skein://x@127.0.0.1:1', '--timeout', '100ms']
   const { status, stderr, signal } = spawnSync(process.execPath, args, { cwd, encoding: 'utf8', timeout: 60_000 })
@@ -56,7 +60,7 @@ t.test('a process that waits for a pipe ends by its time limit', { skip: noPipes
   t.equal(status, exitCodes.timedOut, stderr)
 })
 
-/** Lets the fake clock go on until the command has said that it waits for this file. */
+/** Advances the fake clock until the command prints that it is waiting for this file. */
 async function printsWaiting(deps: ReturnType<typeof fakeDeps>, name: string): Promise<void> {
   while (!deps.err().includes(`${name}: it is a pipe`)) {
     deps.clock.advance(500)

@@ -1,7 +1,12 @@
+/**
+ * Tests `repeatedSecrets`, which finds the value of a stored secret repeated in plain text in a stack's environment variables or
+ * configs. It asks the cluster whether each candidate substring matches.
+ */
 import t from 'tap'
 import { repeatedSecrets } from '../../../lib/frontends/cli/repeated-secrets.js'
 import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
 
+/** Maps each secret to texts that contain it at `%`. */
 const cases = {
   'hush-hush-hush': ['a = 1\npassword = %\n', 'https://a.test/%/b', 'a?key=%&b=1', 'login(%)'],
   'hu/sh+hush+hush==': ['KEY=%', '{"key":"%"}', '<key>%</key>', 'db://u:%@db/a'],

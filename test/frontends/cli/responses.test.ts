@@ -1,3 +1,7 @@
+/**
+ * Tests the CLI's output across commands: tables, JSON, errors and exit codes. `run` executes the CLI in this process and returns
+ * the exit code. `deps.state` holds the fake cluster's objects, and records the API calls.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { fakeNode, fakeService, fakeTask } from './fake-cluster.js'
@@ -153,7 +157,7 @@ t.test('with --format json stdout is exactly one JSON value, whatever the comman
   }
 })
 
-t.test('a list as JSON is the answer of the API; as JSON lines, one item a line', async (t) => {
+t.test('a list in JSON is the API response, and in JSON lines has one item per line', async (t) => {
   const json = fullDeps()
   await run(json, 'service ls --format json')
   t.match(JSON.parse(json.out()), {
@@ -192,7 +196,7 @@ t.test('a kv value in JSON keeps its byte order mark', async (t) => {
   t.equal(JSON.parse(deps.out()).items[0].value, '\uFEFFid,name')
 })
 
-t.test('a stale answer says so on stderr, and in JSON', async (t) => {
+t.test('a response from a manager without a quorum is marked as stale on stderr and in JSON', async (t) => {
   for (const format of ['table', 'json', 'jsonl']) {
     const deps = fullDeps()
     deps.state.stale = true
@@ -235,7 +239,7 @@ t.test('flags reach the calls they belong to', async (t) => {
   }
 })
 
-t.test('removing several goes on after a failure, and fails in the end', async (t) => {
+t.test('removing several services continues after a failure, and then exits 1', async (t) => {
   const deps = fullDeps()
   t.equal(await run(deps, 'service rm nope lone neither'), 1)
   t.strictSame(

@@ -1,3 +1,7 @@
+/**
+ * Tests `skein secret` and the `--secret` flag. `run` executes the CLI in this process and returns the exit code. `state` holds
+ * the fake cluster's objects, and records the API calls.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { meta } from './fake-cluster.js'
@@ -17,7 +21,7 @@ t.test('a secret is read from a file or from stdin, byte for byte, and its value
   }
 })
 
-t.test('a file that cannot be read is named, and nothing is asked of the cluster', async (t) => {
+t.test('an unreadable file is reported before any call to the cluster', async (t) => {
   const deps = fakeDeps({ cwd: t.testdir({}) })
   t.equal(await run(deps, 'secret create db-password nowhere.txt'), 2)
   t.match(deps.err(), /: file: nowhere\.txt cannot be read \(there is no such file\); .* with - from stdin\n$/)

@@ -1,3 +1,7 @@
+/**
+ * Tests the CLI commands that rotate join tokens and the root CA, and `skein lock` and `unlock`, which encrypt and decrypt a
+ * peer's key file with a passphrase. `run` executes the CLI in this process against a fake cluster, and returns the exit code.
+ */
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -43,7 +47,7 @@ t.test('ca show and ca rotate print the issuing root and the pending nodes, and 
   }
 })
 
-t.test('lock seals the keys of a directory, unlock opens them; the passphrase is never an argument', async (t) => {
+t.test('lock encrypts the keys of a directory and unlock decrypts them; the passphrase is never an argument', async (t) => {
   const cwd = t.testdir()
   const store = new KeyStore(cwd)
   const keys = await makeKeyPair()

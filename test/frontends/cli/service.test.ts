@@ -1,3 +1,9 @@
+/**
+ * Tests `skein service`: how flags become a spec, and how commands wait for tasks and print their progress.
+ *
+ * `run` executes the CLI in this process against a fake cluster, and returns the exit code. `deps.state.calls` records the API
+ * calls. A test scripts a rollout's progress with `deps.state.converge`, and that of a removal or drain with `deps.state.ends`.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
@@ -63,7 +69,7 @@ t.test('--env-file is read as in Compose, warns of unset variables and refuses i
   t.strictSame(old.state.calls, [])
 })
 
-t.test('a command alone is a whole service; its name comes from the command', async (t) => {
+t.test('a command alone is enough to create a service, which is named after it', async (t) => {
   const deps = fakeDeps()
   t.equal(await run(deps, 'service create --detach /usr/bin/my_tool.sh -x'), 0)
   t.match(deps.state.calls[0]?.args, [{ name: /^my-tool-sh-[0-9a-z]{5}$/, task: { command: ['/usr/bin/my_tool.sh', '-x'] } }])
@@ -91,7 +97,7 @@ t.test(
   },
 )
 
-t.test('update SERVICE changes what its flags name, on either side of the service, and says what changes', async (t) => {
+t.test('update SERVICE accepts flags before or after the service, and prints what changes', async (t) => {
   const spec = { name: 'web', task: { command: ['node', 'server.mjs'], env: { A: '1' } }, mode: { replicas: 5 } }
   const after = async (line: string): Promise<readonly [spec: unknown, output: string]> => {
     const deps = fakeDeps()
@@ -154,7 +160,7 @@ t.test('the two forms of update do not mix', async (t) => {
   }
 })
 
-t.test('a spec the model refuses never reaches the cluster', async (t) => {
+t.test('an invalid spec never reaches the cluster', async (t) => {
   const deps = fakeDeps()
   t.equal(await run(deps, 'service create --name web --constraint nonsense -- x'), 1)
   t.match(deps.err(), /ERR_SKEIN_INVALID_SPEC: placement\.constraints\[0\]/)
@@ -327,7 +333,7 @@ t.test('restart replaces the tasks of each service, and so does update --force w
   t.strictSame(await restarts('service update a'), [])
 })
 
-t.test('on a terminal the block is drawn over itself and fits the screen', async (t) => {
+t.test('on a terminal, the progress is redrawn in place and fits the screen', async (t) => {
   const deps = fakeDeps({ tty: true, columns: 40 })
   const slots = Array.from({ length: 30 }, (_, index) => ({
     slot: index + 1,
@@ -387,7 +393,7 @@ t.test('no logs are suggested for a task that never started', async (t) => {
   t.notMatch(deps.err(), /task logs/)
 })
 
-t.test('a service that does not converge in time exits 124; the limit is handed on', async (t) => {
+t.test('--timeout is passed to the API, and a service that does not converge in time exits 124', async (t) => {
   const deps = fakeDeps()
   deps.state.converge = failing(
     new SkeinError('ERR_SKEIN_NOT_CONVERGED', 'web: 0 of 1', { service: 'web', running: 0, desired: 1 }),

@@ -1,3 +1,8 @@
+/**
+ * Tests `skein stack deploy` and `skein stack rm`. `run` executes the CLI in this process against a fake cluster, and returns the
+ * exit code. `deps.state.calls` records the API calls, of which `follow` is the wait for services. `deps.state.converge` scripts
+ * their progress.
+ */
 import { stripVTControlCharacters } from 'node:util'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -18,6 +23,7 @@ const file = `services:
     command: node same.mjs
 `
 
+/** A fake cluster that runs an earlier version of the stack `shop`, and one service outside it. */
 function depsIn(cwd: string): FakeDeps {
   const deps = fakeDeps({ cwd })
   const member = (name: string, command: string) =>
@@ -64,7 +70,7 @@ t.test('deploy creates, updates against the version it saw, leaves the rest, and
   )
 })
 
-t.test('--prune removes what the file no longer names; --detach does not wait for its end', async (t) => {
+t.test('--prune removes services that the file no longer names; --detach does not wait for them to exit', async (t) => {
   const deps = depsIn(t.testdir({ 'stack.yaml': file }))
   t.equal(await run(deps, 'stack deploy --prune --detach -c stack.yaml shop --format json'), 0)
   t.strictSame(writes(deps), ['services.create shop_new', 'services.replace id-shop_changed', 'services.remove id-shop_gone'])
@@ -88,7 +94,7 @@ t.test('--prune removes what the file no longer names; --detach does not wait fo
   t.notOk(plain.state.calls.some(({ method }) => method === 'follow'))
 })
 
-t.test('a bad file creates nothing, and asks no cluster', async (t) => {
+t.test('an invalid file is rejected without connecting to the cluster', async (t) => {
   const cases: readonly (readonly [text: string, message: RegExp])[] = [
     ['services: {web: {comand: x}}', /services\.web\.comand: unknown key; did you mean `command`\?/],
     [
@@ -128,7 +134,7 @@ t.test('a deploy that stops half way says what was done', async (t) => {
   t.match(deps.err(), /the deploy stopped half way; confirmed so far: \+ shop_new created;[\s\S]*ERR_SKEIN_VERSION_CONFLICT/)
 })
 
-t.test('all services are waited for together, in the time that is left; removed ones until they have ended', async (t) => {
+t.test('all services are awaited together within the remaining time, and removed ones until they have exited', async (t) => {
   const deps = depsIn(t.testdir({ 'stack.yaml': file }))
   t.equal(await run(deps, 'stack deploy --prune --timeout 30s -c stack.yaml shop'), 0, deps.err())
   t.strictSame(
@@ -176,7 +182,7 @@ t.test('all failing services are reported, and exhausted restarts decide the exi
   t.match(only.err(), /✖ ERR_SKEIN_NOT_CONVERGED: shop_new: 0 of 1 run\n$/)
 })
 
-t.test('a terminal shows all services at once, drawn over themselves', async (t) => {
+t.test('a terminal shows the progress of all services, redrawn in place', async (t) => {
   const deps = fakeDeps({
     cwd: t.testdir({ 'stack.yaml': 'services: {a: {command: x}, b: {command: x}}' }),
     tty: true,
@@ -197,7 +203,7 @@ t.test('a terminal shows all services at once, drawn over themselves', async (t)
   )
 })
 
-t.test('an unchanged service that does not run is given a new try', async (t) => {
+t.test('an unchanged service that is not running is retried', async (t) => {
   const deps = depsIn(t.testdir({ 'stack.yaml': file }))
   deps.state.services = deps.state.services.map((each) =>
     each.name === 'shop_same' ? { ...each, running: 0, desired: 1 } : each,

@@ -1,4 +1,7 @@
-/** What `skein up` does under nohup, and what it tells a supervisor. */
+/**
+ * Tests how `skein up` detects that it runs under nohup, and which failures a supervisor should answer with a restart. The
+ * samples imitate `status` and `fdinfo` in Linux's /proc. SIGHUP is the lowest bit of the `SigIgn` mask.
+ */
 import t from 'tap'
 import { type ErrorCode, SkeinError } from '../../../lib/base/errors.js'
 import { type HangupEvidence, outlivesTerminal } from '../../../lib/frontends/cli/hangup.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests how `skein top` displays usage metrics. `run` executes the CLI in this process with a fake cluster and clock, and returns
+ * the exit code.
+ */
 import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { topLines } from '../../../lib/frontends/cli/print/top-view.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests `skein up`, which runs a peer in the foreground, with a fake in place of the peer. `run` executes the CLI in this process
+ * and resolves to its exit code. `deps.signal` simulates a signal.
+ */
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -149,7 +153,7 @@ t.test('a peer with a passphrase and no memory file system suggests only command
   }
 })
 
-t.test('an empty SKEIN_JOIN is refused instead of founding a cluster', async (t) => {
+t.test('an empty SKEIN_JOIN is refused instead of bootstrapping a new cluster', async (t) => {
   const { deps, options } = fakePeer({}, { env: { SKEIN_JOIN: '' } })
   t.equal(await run(deps, 'up'), 2)
   t.match(deps.err(), /SKEIN_JOIN is set and empty/)
@@ -237,7 +241,7 @@ t.test('a signal during startup aborts the start and exits 130', async (t) => {
   t.equal(deps.err(), '')
 })
 
-t.test('demo hands over its flags and its exit code', async (t) => {
+t.test('demo passes its flags to the demo, and returns its exit code', async (t) => {
   const cases: readonly (readonly [line: string, options: DemoFlags])[] = [
     ['demo', { script: false, keep: false, format: 'text' }],
     ['demo --script --format json', { script: true, keep: false, format: 'json' }],
@@ -293,7 +297,7 @@ t.test('wrong flags exit 2 wherever they are detected, including an empty --dir'
   t.equal(await run(fakePeer().deps, 'up --dir', ''), 2)
 })
 
-t.test('up --kubernetes needs its offer, and no other node takes one', async (t) => {
+t.test('up --kubernetes needs --cpus and --memory, excludes --docker, and is required for --memory', async (t) => {
   const cases = {
     '--kubernetes --cpus 2': '--cpus 8 --memory 16G',
     '--memory 1G': '--memory needs --kubernetes',

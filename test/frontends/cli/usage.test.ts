@@ -1,3 +1,7 @@
+/**
+ * Tests the CLI's usage errors, help and timeouts, and how it finds the cluster to connect to. `run` executes the CLI in this
+ * process against a fake cluster, and returns the exit code. `deps.urls` lists the connections that it opened.
+ */
 import { join } from 'node:path'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -139,7 +143,7 @@ t.test('a join string given as an argument is hidden from the process list', asy
   t.same(titles, ['skein'])
 })
 
-t.test('with nowhere to connect to, it says every way to name a cluster', async (t) => {
+t.test('with no cluster to connect to, the error lists the ways to specify one', async (t) => {
   const cwd = t.testdir({ bad: { 'control.json': '{"url": 5}' } })
   const none = fakeDeps({ cwd, env: {} })
   t.equal(await run(none, 'node ls'), 2)
@@ -152,7 +156,7 @@ t.test('with nowhere to connect to, it says every way to name a cluster', async 
   t.match(bad.err(), /ERR_SKEIN_CORRUPT: .*control\.json: expected/)
 })
 
-t.test('a peer that was killed is named, with how to start it again', async (t) => {
+t.test('if the local peer has stopped, the error shows how to start it again', async (t) => {
   const cwd = t.testdir({ gone: { 'control.json': '{"url": "skein://gone"}' } })
   const connect = async () => {
     throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'a:1 cannot be reached: connect ECONNREFUSED', { address: 'a:1' })
@@ -165,7 +169,7 @@ t.test('a peer that was killed is named, with how to start it again', async (t) 
   t.notMatch(fixture.err(), /start it again/)
 })
 
-t.test('logs lead to the files of a node whose peer cannot be asked', async (t) => {
+t.test('if the peer is unavailable, logs points to the log files in its directory', async (t) => {
   const cwd = t.testdir({ w: { tasks: { logs: {} } } })
   for (const line of ['service logs web', 'task logs web.1']) {
     const deps = fakeDeps({ cwd, env: {} })
@@ -174,7 +178,7 @@ t.test('logs lead to the files of a node whose peer cannot be asked', async (t) 
   }
 })
 
-t.test('a command may be given more time than one call may', async (t) => {
+t.test('a long --timeout still limits each call to one hour', async (t) => {
   await using session = new CliSession(fakeDeps(), { timeout: 7_200_000 })
   t.equal(session.call.deadlineMs, 3_600_000)
 })
@@ -191,7 +195,7 @@ t.test('neither a closed stdout nor requested help is a failure', async (t) => {
   t.equal(await run(fakeDeps(), 'help'), 0)
 })
 
-t.test('a timeout after a release was submitted does not claim that nothing changed', async (t) => {
+t.test('a timeout after a deploy was submitted does not claim that nothing changed', async (t) => {
   const clock = new ManualClock()
   await using session = new CliSession({ ...fakeDeps(), clock }, { timeout: 1_000 })
   session.submittedStack = 'shop'

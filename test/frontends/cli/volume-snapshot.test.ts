@@ -1,8 +1,10 @@
+/** Tests the `skein volume snapshot` commands and their older names. The API calls a snapshot a "copy". */
 import t from 'tap'
 import { fakeDeps, run } from './fake-deps.js'
 
 const snapshot = { id: 's1', kind: 'copy', nodeName: 'h2', volumes: ['db'], sizeBytes: 1024, takenAt: new Date(0) }
 
+/** Runs `skein volume LINE` in this process against a stub of the volumes API. */
 async function outcomeOf(line: string) {
   const calls: unknown[] = []
   const volumes = {

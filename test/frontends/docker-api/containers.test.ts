@@ -1,3 +1,7 @@
+/**
+ * Tests how skein's Docker Engine API presents tasks as containers: `docker ps` and its filters, events, logs and exec. Expected
+ * containers are written `SERVICE.SLOT.GENERATION`, where the generation counts the tasks that a replica has had.
+ */
 import t from 'tap'
 import {
   containerFilterTerms,
@@ -162,7 +166,7 @@ t.test('the events between two states of a task', async (t) => {
   for (const [was, now, actions] of cases) t.equal(actionsOf(was, now).join(' '), actions, JSON.stringify([was, now]))
 })
 
-t.test('containers follow Docker’s definition', needsDefinition, async (t) => {
+t.test('containers conform to Docker’s OpenAPI definition', needsDefinition, async (t) => {
   const [info, sent] = [{ address: undefined, networks }, (value: unknown) => JSON.parse(JSON.stringify(value))]
   const found = all.flatMap((each) => [
     ...departuresFrom('ContainerSummary', sent(summaryOf(each, info, 0))),
@@ -187,7 +191,7 @@ t.test('a line of a log has its time, its details and its own bytes in one frame
   t.throws(() => logQueryOf(new QueryParams('follow=1')), { name: 'DockerError', status: 400 })
 })
 
-t.test('the book of commands forgets the oldest that do not run', async (t) => {
+t.test('a full exec registry evicts the oldest commands that are not running', async (t) => {
   const book = new ExecRegistry()
   const attached = { stdin: false, stdout: true, stderr: true }
   const add = (word: string) =>

@@ -1,3 +1,7 @@
+/**
+ * Tests that skein's Docker Engine API parses URLs, query parameters, filters and bodies as Docker does. Also tests its error
+ * mapping, and the redaction of responses for the viewer role.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -32,6 +36,7 @@ const find = routerOf(
 )
 
 t.test('the router takes any version, and decodes the reference', async (t) => {
+  // Columns: the request, then the expected route, object reference and minor API version.
   const table = [
     ['GET /nodes', 'GET /nodes', '', 50],
     ['GET /v1.12/nodes/', 'GET /nodes', '', 12],
@@ -69,7 +74,7 @@ t.test('any URL is routed or refused, and so is each of its parameters', async (
   )
 })
 
-t.test('parameters read as in the engine', async (t) => {
+t.test('query parameters are parsed as Docker parses them', async (t) => {
   const query = new QueryParams('a=False&b=True&c=&d=none&e=2&since=1700000000.123456789&until=0')
   t.strictSame(
     [...'abcdef'].map((name) => query.flag(name)),
@@ -127,7 +132,7 @@ t.test('any JSON is read or refused with 400 or 501, as filters and as a body', 
   t.ok(seen.has(200) && seen.has(400) && [...seen].every((status) => [200, 400, 501].includes(status)))
 })
 
-t.test('a body is read as Go reads it', async (t) => {
+t.test('a body is decoded as Go decodes JSON', async (t) => {
   const read = struct({
     Name: string,
     On: boolean,
@@ -183,13 +188,13 @@ t.test('skein’s errors become Docker’s', async (t) => {
   for (const [error, status, message] of table) t.match(dockerErrorOf(error), { status, message })
 })
 
-t.test('a viewer’s answer has no value of a variable, however deep', async (t) => {
+t.test('a response to a viewer hides the values of environment variables at any depth', async (t) => {
   const label = 'traefik.http.middlewares.a.basicauth.users'
   const text = JSON.stringify([{ Spec: { Env: ['A=1=\n2', 'B'], Labels: { [label]: 'hash', Env: 'x' } } }], withoutValues)
   t.strictSame(JSON.parse(text), [{ Spec: { Env: ['A=(hidden)', 'B'], Labels: { [label]: '(hidden)', Env: 'x' } } }])
 })
 
-t.test('a viewer’s answer has no login of a driver', async (t) => {
+t.test('a response to a viewer hides credentials in driver options', async (t) => {
   const responseWith = (token: string, o: string) => [
     { Options: { token, tag: 'a' }, DriverOpts: { o } },
     { Options: ['ndots:1'] },

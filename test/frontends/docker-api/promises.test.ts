@@ -1,4 +1,10 @@
-/** A stack that skein has deployed goes through Docker's socket and through the export. Neither changes a promise in silence. */
+/**
+ * Tests that a stack deployed by skein keeps its "promises" when Docker's client updates it through the Docker API, or when it is
+ * exported to Kubernetes. A promise is the data that a mount shows, or a route with its access rules. Any change to one must be
+ * refused or reported.
+ *
+ * A mount of the type `files` is a project folder that skein has uploaded. Docker's client sends a bind mount in its place.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -37,7 +43,7 @@ function deployed(was: ServiceSpec, file: ServiceSpec, stack = [was]): { spec: S
   return { spec, output: [...warnings, ...promiseWarnings(was, spec)].join('\n') }
 }
 
-t.test('the line of a relative path keeps what skein has made of it', async (t) => {
+t.test('a bind mount of the same relative path keeps the mount that skein created for it', async (t) => {
   const cases: readonly (readonly [Mount, Mount])[] = [
     [copy, bind('/ci/data')],
     [copy, bind('/ci/data/', { target: '/data/' })],
@@ -57,7 +63,7 @@ t.test('the line of a relative path keeps what skein has made of it', async (t) 
   }
 })
 
-t.test('an update that may hide data by accident is refused, and another change of a mount is named', async (t) => {
+t.test('an update that may hide data by accident is refused, and any other change of a mount gets a warning', async (t) => {
   const change = (own: Mount, sent: Mount) => deployed(withMounts(bare, [own]), withMounts(bare, [sent]))
   t.throws(() => change(copy, bind('/ci/other')), /hide what tasks have written to the copy .*skein stack deploy/)
   t.throws(() => change(copy, bind('/ci/data', { target: '/moved' })), /hide what/)
@@ -68,7 +74,7 @@ t.test('an update that may hide data by accident is refused, and another change 
   t.match(splitFolderWarnings(dump, [withMounts(bare, [copy])]), [/other services have the copy/])
 })
 
-t.test('a label that a route was made from cannot change, on whichever service it stands', async (t) => {
+t.test('a Traefik label that a route was derived from cannot change, whichever service has it', async (t) => {
   const [range, rule] = ['traefik.http.middlewares.office.ipallowlist.sourcerange', 'traefik.http.routers.a.rule']
   const labelled = (labels: object) => ({ image: 'a:1', deploy: { labels } })
   const services = {
@@ -109,7 +115,7 @@ t.test("a service keeps the isolation that Docker's client drops from its file",
 const selfHosted = join(publicDir, '../self-hosted')
 const skip = existsSync(publicDir) && existsSync(selfHosted) ? false : 'needs ../shared/data/compose and self-hosted'
 
-/** File 19 shows every key, and nobody can deploy it as it is. This adds what it names without a definition. */
+/** The sample `full-example.yml` shows every key, but cannot be deployed as it is. Adds the definitions that it lacks. */
 function completed(text: string): string {
   return text
     .replace('node=foo', 'node.hostname==foo')
@@ -138,6 +144,7 @@ function publicStacks(): Promise<Stack[]> {
   return Promise.all([...filesIn(publicDir), ...projects].map((files) => loadStack(files, { stack: 'st', env, read })))
 }
 
+/** How skein deployed the stack (`folders`, `replicas`, `route`), and how Docker's later deploy differs (`checkout`, `edit`). */
 const situations = fc.record({
   folders: fc.constantFrom('sent', 'bound', 'volume'),
   replicas: fc.integer({ min: 1, max: 3 }),
@@ -172,6 +179,7 @@ function asDockerReads(spec: ServiceSpec, { paths = [] }: Stack, { checkout, edi
   return withMounts(spec, mounts)
 }
 
+/** The promises that an update through the Docker API breaks or fails to report, or its unexpected error. Should be empty. */
 function silencesOfSocket(was: ServiceSpec, file: ServiceSpec, { checkout, edit }: Situation): readonly unknown[] {
   const isSameFile = edit === 'none' && checkout === ''
   try {
@@ -189,6 +197,7 @@ function silencesOfSocket(was: ServiceSpec, file: ServiceSpec, { checkout, edit 
   }
 }
 
+/** The promises that the Kubernetes export breaks without a note. Should be empty. */
 function silencesOfExport(services: readonly ServiceSpec[]): readonly unknown[] {
   const { manifests, notes } = exportStack({ stack: 'st', services, configs: new Map(), registry: 'r.test' })
   const claims = new Map<string, string>()
@@ -222,7 +231,7 @@ function silencesOfExport(services: readonly ServiceSpec[]): readonly unknown[] 
   })
 }
 
-t.test('no door changes a promise of a public stack file in silence', { skip }, async (t) => {
+t.test('neither the Docker API nor the export silently changes the mounts or routes of a public stack file', { skip }, async (t) => {
   const stacks = await publicStacks()
   t.ok(stacks.flatMap(({ paths = [] }) => paths).length >= 10, 'the files have relative paths')
   for (const stack of stacks) {

@@ -1,4 +1,7 @@
-/** Checks answers against Docker's OpenAPI definition, which lies beside the project and is not part of it. */
+/**
+ * Validates responses against Docker's OpenAPI definition. That file is outside the repository, so tests pass `needsDefinition`
+ * to be skipped without it.
+ */
 import { existsSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
@@ -32,7 +35,7 @@ const undeclared: readonly string[] = [
   '^.BridgeNfIptables',
   '^.BridgeNfIp6tables',
   '.PreviousSpec',
-  // The definition names the engine's type of network for an attachment, which has Swarm's.
+  // The definition gives an attachment the engine's network type, but a real attachment has Swarm's.
   ...['ID', 'Version', 'CreatedAt', 'UpdatedAt', 'Spec', 'DriverState'].map((name) => `NetworksAttachments[].Network.${name}`),
 ]
 /** Values that a real engine sends and the definition's lists lack. */
@@ -41,9 +44,9 @@ const unlisted: readonly unknown[] = ['rollback_started', 'rollback_paused', 'ro
 let definition: Definition | undefined
 
 /**
- * Lists where an answer departs from the definition: wrong types, values outside an enum, missing and unknown fields, and a
- * status of success that the operation does not have.
- * @throws without the definition
+ * Lists how a response violates the definition: wrong types, values outside an enum, missing and unknown fields, and a success
+ * status that the operation does not have.
+ * @throws if the definition file is missing
  */
 export function departures(method: string, url: string, status: number, body: unknown): readonly string[] {
   definition ??= parse(readFileSync(file, 'utf8'), { uniqueKeys: false }) as Definition
@@ -58,7 +61,7 @@ export function departures(method: string, url: string, status: number, body: un
   return response.schema === undefined || body === undefined ? [] : check(response.schema, body, '')
 }
 
-/** The same for one value, such as an `EventMessage` of a stream. */
+/** Lists how one value violates the named schema, such as `EventMessage`. */
 export function departuresFrom(name: string, value: unknown): readonly string[] {
   definition ??= parse(readFileSync(file, 'utf8'), { uniqueKeys: false }) as Definition
   return check({ $ref: `#/definitions/${name}` }, value, name)

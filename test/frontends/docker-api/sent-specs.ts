@@ -1,4 +1,4 @@
-/** Generates the service specs that Docker's clients send. */
+/** Generators for property tests (fast-check) of the Swarm service specs that Docker's clients send. */
 import fc from 'fast-check'
 
 const some = <T>(...items: T[]) => fc.shuffledSubarray(items)
@@ -113,7 +113,7 @@ function under(prefix: string, values: Record<string, fc.Arbitrary<unknown>>): R
   return Object.fromEntries(Object.entries(values).map(([path, each]) => [`${prefix}.${path}`, each]))
 }
 
-/** By the path of the field. */
+/** A generator for each field of a spec, by dotted path. */
 export const fieldValues = {
   ...under('TaskTemplate', ofTemplate),
   Labels: pairs,

@@ -1,4 +1,7 @@
-/** The HTTP side, with routes of the test's own. */
+/**
+ * Tests the HTTP server behind skein's Docker Engine API, with stub routes and no cluster: its Unix socket, mutual TLS, body
+ * limits, streams and upgraded connections. `api.request` returns a parsed response, and `api.open` the raw stream.
+ */
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -58,7 +61,7 @@ t.test('the socket has the mode 0660, replaces only a dead socket, and leaves no
   await t.rejects(listenOnSocket(path + 'x'.repeat(100), serving()), { message: /at most 10\d bytes/ })
 })
 
-t.test('skein does not take its own socket for an engine', async (t) => {
+t.test('skein does not mistake its own socket for a Docker engine', async (t) => {
   const { path, host } = await start(t)
   const other = join(freshDir(t), 'engine.sock')
   t.equal(findEngineSocket({ DOCKER_HOST: `unix://${other}` }), other)
@@ -83,7 +86,7 @@ t.test('TCP serves only clients with a certificate of the authority', async (t) 
   await t.rejects(listenOnPort('127.0.0.1:0', { cert: own, key: own, ca: '' }, serving()), { code: 'ERR_SKEIN_INVALID_OPTION' })
 })
 
-t.test('a bad body gets Docker’s answer, which repeats nothing of it', async (t) => {
+t.test('an invalid body gets Docker’s error response, which does not quote the body', async (t) => {
   const api = await start(t)
   const malformed = await api.request('POST /echo', '{"Data": hunter2}')
   t.match(malformed, { status: 400, body: { message: /^invalid JSON/ } })
@@ -98,7 +101,7 @@ t.test('a bad body gets Docker’s answer, which repeats nothing of it', async (
     t.equal((await api.request('POST /echo', `${largest} `, { connection: 'keep-alive', ...headers })).status, 413)
 })
 
-t.test('a stream waits for a client that does not read, and ends when the client goes', async (t) => {
+t.test('a stream applies backpressure, and ends when the client disconnects', async (t) => {
   const [chunk, ended] = [Buffer.alloc(64 * 1024), deferred<void>()]
   let pulled = 0
   async function* endless() {

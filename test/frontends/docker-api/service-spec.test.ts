@@ -1,3 +1,10 @@
+/**
+ * Tests the translation between Docker's service specs and skein's, in both directions. A stored spec's `note` records what
+ * Docker's client sent, so that it can be returned in the same form.
+ *
+ * `sentSpecs` generates random Docker specs, and `specWith` builds one from dotted paths. A "viewer" is a role that may not see
+ * values such as those of environment variables.
+ */
 import { deepStrictEqual, ok } from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
@@ -25,7 +32,7 @@ const translated = (spec: ServiceSpec, desired = 1) => toDocker({ spec, desired 
 const resolved = (spec: ServiceSpec) => resolveServiceSpec(spec).resolved
 const withoutNote = ({ note: _note, ...spec }: ServiceSpec): ServiceSpec => spec
 
-t.test('the generated specs use every row of the table', async (t) => {
+t.test('the generated specs cover every translated field', async (t) => {
   const unused = dockerFields.map(({ path }) => path).filter((path) => !(path in fieldValues))
   t.strictSame(unused, ['Name', 'TaskTemplate.Runtime'])
 })
@@ -39,7 +46,7 @@ t.test('what was sent comes back, also after any other spec', async (t) => {
   t.doesNotThrow(() => fc.assert(property, runs))
 })
 
-t.test('a second send changes nothing, whether of the same spec or of the answer', async (t) => {
+t.test('sending the same spec again, or the returned one, changes nothing', async (t) => {
   const property = fc.property(sentSpecs, (sent) => {
     const spec = store(sent)
     const pinned = withValue(spec, 'task.image', `${spec.task.image?.split('@')[0]}@sha256:${'a'.repeat(64)}`)
@@ -57,7 +64,7 @@ t.test('without its note, a spec is shown with the same meaning, and can be sent
   t.doesNotThrow(() => fc.assert(property, runs))
 })
 
-t.test("skein's later changes show through the note", async (t) => {
+t.test('later changes made through skein take precedence over the note', async (t) => {
   const property = fc.property(sentSpecs, sentSpecs, (first, later) => {
     const { note = '' } = store(first)
     const changed = { ...store(later), note }
@@ -78,7 +85,7 @@ t.test('a viewer sees the sent spec without values', async (t) => {
   t.strictSame(valueAt(translated(seen), `${container}.Env`), ['B=(hidden)', 'A=(hidden)', 'C'])
 })
 
-t.test("the note hides a driver's login from viewers, and a deployer still reads it back", async (t) => {
+t.test('the note hides driver credentials from viewers, and a deployer still reads them back', async (t) => {
   const DriverConfig = { Name: 'local', Options: { type: 'cifs', o: 'username=me,password=hush' } }
   const sent = specWith({
     'TaskTemplate.LogDriver': { Name: 'splunk', Options: { 'splunk-token': 'hush' } },
@@ -130,6 +137,7 @@ t.test("Docker's fields become the settings that do the same", async (t) => {
     t.strictSame(valueAt(store(specWith({ [path]: value })), ours), expected, path)
 })
 
+/** A spec with settings for which Docker has no fields. */
 const own: ServiceSpec = {
   name: 'web',
   task: {
@@ -208,7 +216,7 @@ t.test("a scale by the docker command changes only the count of skein's own serv
   })
 })
 
-t.test('a field that skein cannot honour is a warning, or a refusal if it guards something', async (t) => {
+t.test('an unsupported field gets a warning, or is refused if ignoring it would be unsafe', async (t) => {
   const mount = (more: object) => ({ [`${container}.Mounts`]: [{ Type: 'volume', Source: 'data', Target: '/d', ...more }] })
   const warned: [Record<string, unknown>, RegExp][] = [
     [{ ...mount({}), Mode: { Replicated: { Replicas: 2 } } }, /share the volume data/],
@@ -253,7 +261,7 @@ t.test('any value in any field is stored or refused, and any note is shown', asy
   t.doesNotThrow(() => fc.assert(property, { ...runs, numRuns: 3 * runs.numRuns }))
 })
 
-t.test("a task's id leads back to the task, and its first twelve characters tell it from its siblings", async (t) => {
+t.test('a Docker task id maps back to the task, and its first twelve characters are unique within the service', async (t) => {
   const service = 'abcdefghijkl'
   const tasks = [1, 2, 100_000].flatMap((slot) => [1, 2, 999_999_999].map((generation) => ({ service, slot, generation })))
   t.strictSame(tasks.map(dockerTaskId).map(ownTaskId), tasks.map(taskId))

@@ -1,4 +1,7 @@
-/** Starts Docker's API on a cluster, and asks it as a client would. */
+/**
+ * Serves skein's Docker Engine API on a temporary socket, with a test client that validates responses against Docker's OpenAPI
+ * definition if that file is available.
+ */
 import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { join } from 'node:path'
@@ -22,9 +25,12 @@ export interface TestApi {
   readonly path: string
   /** For DOCKER_HOST. */
   readonly host: string
-  /** Takes a line such as `GET /nodes`. A string is sent as it is. @throws if the answer departs from Docker's definition */
+  /**
+   * Takes a line such as `GET /nodes`. A string body is sent as it is, and any other as JSON.
+   * @throws if the response violates Docker's definition
+   */
   request(line: string, body?: unknown, headers?: Readonly<Record<string, string>>): Promise<Reply>
-  /** Resolves with the headers of a stream. */
+  /** Resolves as soon as the headers arrive, and leaves the body unread. */
   open(line: string, body?: unknown, headers?: Readonly<Record<string, string>>): Promise<IncomingMessage>
 }
 
@@ -64,7 +70,7 @@ export function apiAt(t: Test, socketPath: string): TestApi {
   return { path: socketPath, host: `unix://${socketPath}`, request, open }
 }
 
-/** The query for Docker's filters, in the shape of lists. */
+/** Encodes Docker's `filters` query parameter, with a list of values for each key. */
 export function filtered(filters: Readonly<Record<string, readonly string[]>>): string {
   return `filters=${encodeURIComponent(JSON.stringify(filters))}`
 }

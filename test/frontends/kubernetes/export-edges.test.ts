@@ -1,4 +1,9 @@
-/** Stacks whose export once leaked a secret, lost a port, or failed under kubectl. */
+/**
+ * Edge cases of `skein stack export --kubernetes`, in which it could leak a secret, lose a port or data, or fail under kubectl.
+ *
+ * `exportIn` runs the command on a project directory or a fake cluster. It returns the manifests (`yaml`, `get('Kind/name')`) and
+ * the notes and commands printed to stderr (`output`). The secret values contain "hush".
+ */
 import { spawnSync } from 'node:child_process'
 import t, { type Test } from 'tap'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
@@ -59,7 +64,7 @@ t.test('a changed job has another name', async (t) => {
   t.not(await idsOf('one'), await idsOf('two'))
 })
 
-t.test('a cluster address passes every port that the stack uses', async (t) => {
+t.test('a ClusterIP Service exposes every port that the stack uses', async (t) => {
   const environment = { A: 'http://Api/', B: 'Api:9090', C: 'statsd:8125', DB_HOST: 'db', D: 'db:9187' }
   const { get } = await exportIn(
     dirOf(t, { services: { a: { image, environment }, Api: { image }, statsd: { image }, db: { image } } }),
@@ -70,7 +75,7 @@ t.test('a cluster address passes every port that the stack uses', async (t) => {
   t.equal(get('Service/db').spec.clusterIP, 'None')
 })
 
-t.test('zones, large configs, guards, images and shared volumes', async (t) => {
+t.test('time zones, large configs, access rules, images and shared volumes', async (t) => {
   const route = { host: 'example.com', port: 80 }
   const services = {
     web: { image, configs: ['page'], volumes: ['both:/both'], 'x-skein-routes': [route] },
@@ -89,7 +94,7 @@ t.test('zones, large configs, guards, images and shared volumes', async (t) => {
   t.same(output.match(/(?<=docker push ).*/g), ['r.test/team/b:1', 'r.test/team/b-2:1'])
 })
 
-t.test('a running stack has the names of its file, and its sent files come from ConfigMaps', async (t) => {
+t.test('a running stack is exported with the names from its file, and its uploaded files come from ConfigMaps', async (t) => {
   const deps = fakeDeps()
   const mounts = [
     { type: 'files', source: '/s/nginx.conf', target: '/etc/nginx.conf', digest: `sha256:${'a'.repeat(64)}`, readOnly: true },
@@ -117,7 +122,7 @@ t.test('replicas keep sharing a volume, and a single replica keeps its own claim
   t.match(output, /a claim b-two-N; to carry that data over/)
 })
 
-t.test('a user without root can write its volumes', async (t) => {
+t.test('a non-root user can write to its volumes', async (t) => {
   const services = {
     plain: { image, volumes: ['a:/data'] },
     owner: { image, user: '7:8', volumes: ['b:/data'] },
@@ -154,7 +159,7 @@ t.test('a running stack hides the variables that repeat a secret, and promises n
   t.match(output, /gets no Ingress.*with -c/)
 })
 
-t.test('folders and volumes with like names keep their data apart', async (t) => {
+t.test('folders and volumes with similar names keep their data apart', async (t) => {
   const services = {
     one: { image, volumes: ['./a/data:/a', './b/data:/b', './b/data:/again'] },
     all: { image, volumes: ['my_data:/a', 'my-data:/b'], deploy: { mode: 'global' } },
@@ -168,7 +173,7 @@ t.test('folders and volumes with like names keep their data apart', async (t) =>
   ])
 })
 
-t.test('a pod gets what Docker gives a container unasked, or a note says that it does not', async (t) => {
+t.test('a pod gets what Docker gives a container by default, or a note reports the difference', async (t) => {
   const services = {
     db: { image, hostname: 'database', volumes: ['data:/data'], healthcheck: { test: 'pg_isready -h db' } },
     web: { image, environment: { DB_HOST: 'database' }, healthcheck: { test: 'curl http://web/' }, deploy: { replicas: 2 } },

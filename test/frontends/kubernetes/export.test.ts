@@ -1,3 +1,9 @@
+/**
+ * Tests `skein stack export --kubernetes`, which turns a stack into Kubernetes manifests.
+ *
+ * `exportIn` runs the command on a project directory or a fake cluster. It returns the manifests (`yaml`, `get('Kind/name')`) and
+ * the notes and commands printed to stderr (`output`). `wideStack` is a sample project whose secret values contain "hush".
+ */
 import { join } from 'node:path'
 import fc from 'fast-check'
 import t, { type Test } from 'tap'
@@ -18,7 +24,7 @@ const podOf = (workload: Json): Json => workload.spec.template.spec
 const exportOf = (t: Test, services: object, more: object = {}, files: object = {}) =>
   exportIn(t.testdir({ 'compose.yaml': JSON.stringify({ name: 's', services, ...more }), ...files }))
 
-t.test('the shop', async (t) => {
+t.test('the example shop is exported, and needs a registry for its built image', async (t) => {
   const shop = join(root, 'examples/shop')
   const { ids, get, output } = await exportIn(shop, ...registry)
   t.same(
@@ -121,7 +127,7 @@ t.test('a setting without a counterpart is named with its line', async (t) => {
   }
 })
 
-t.test('schedules', async (t) => {
+t.test('cron schedules are translated, and one that Kubernetes cannot express is suspended', async (t) => {
   const cases = {
     '@daily': '@daily',
     '0 30 3 * * 7': '30 3 * * 0',
@@ -140,7 +146,7 @@ t.test('schedules', async (t) => {
   t.match(output, 'cannot express "0 0 L * *"')
 })
 
-t.test('an awaited service becomes a Job that outlasts the start of its database', async (t) => {
+t.test('a service that must complete first becomes a Job, with retries while its database starts', async (t) => {
   const { objects } = await exportOf(t, {
     db: { image: 'db:1' },
     migrate: { image: 'a:1', restart: 'no', depends_on: ['db'] },
@@ -161,7 +167,7 @@ t.test("a mounted folder with a secret's file stays out of the manifests", async
   t.match(yaml, 'kubectl create secret generic a-keys --from-file=k=keys/k')
 })
 
-t.test('a running stack', async (t) => {
+t.test('a running stack is exported from the cluster', async (t) => {
   const depsWith = (task: TaskTemplate) => {
     const deps = fakeDeps()
     deps.state.services = [fakeService('s_web', { spec: { name: 's_web', labels: { [stackLabel]: 's' }, task } })]

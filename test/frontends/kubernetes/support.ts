@@ -1,4 +1,4 @@
-/** Runs `skein stack export --kubernetes` in memory. */
+/** Runs `skein stack export --kubernetes` inside the test's process, and provides sample stacks and strings for it. */
 import { parseAllDocuments } from 'yaml'
 import type { Json } from '../../support/kube.js'
 import { type FakeDeps, fakeDeps, run } from '../cli/fake-deps.js'
@@ -6,6 +6,7 @@ import { type FakeDeps, fakeDeps, run } from '../cli/fake-deps.js'
 export interface Exported {
   readonly code: number
   readonly yaml: string
+  /** What was printed to stderr: notes, errors and the commands that the user must run. */
   readonly output: string
   readonly objects: readonly Json[]
   /** Each object as `Kind/name`. */

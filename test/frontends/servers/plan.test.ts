@@ -1,3 +1,11 @@
+/**
+ * Tests how `skein server` plans to install and remove skein on Linux hosts, without ssh. A plan has `works` (the work for each
+ * host), `servers` (the steps shown to the user) and `problems` (what blocks it). The start mode `found` bootstraps a new
+ * cluster.
+ *
+ * `freshServer(n)` describes host hN without skein, `afterInstall(work)` a host after its work, and `planInputOf` builds the
+ * planner's input.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import type { ServerPlanInput } from '../../../lib/frontends/servers/draft.js'
@@ -77,7 +85,7 @@ t.test('no server gets settings of ACME without acme-client', async (t) => {
   t.match(plan(added([bare(1)], without), email).works, [{ needsAcme: true, start: 'restart' }])
 })
 
-t.test('an interrupted run goes on', async (t) => {
+t.test('an interrupted installation resumes', async (t) => {
   const [first, second] = added(several(2)) as [ServerInfo, ServerInfo]
   const starts = (...servers: ServerInfo[]) => plan(servers).works.map(({ start }) => start)
   const stopped = (info: ServerInfo) => ({ ...info, unit: info.unit && { ...info.unit, isActive: false } })
@@ -91,7 +99,7 @@ t.test('an interrupted run goes on', async (t) => {
   t.match(removed.works[1], { start: 'join', asideAs: '/var/lib/skein.removed-id-h2' })
 })
 
-t.test('a node that none of the servers runs is named, or forbids the plan', async (t) => {
+t.test('a node that none of the listed servers runs is reported as skipped, or blocks the plan', async (t) => {
   const [h1, h2, h3, h4] = added(several(4)) as [ServerInfo, ServerInfo, ServerInfo, ServerInfo]
   const partly = (servers: readonly ServerInfo[], more = {}) => planServers({ ...situationOf([h1, h2, h3, h4], more), servers })
   t.match(partly([h1, h2, bare(3), h4]).problems, [{ message: /node h3 at 10.0.0.3:7470; .* skein server rm admin@h3$/ }])
@@ -131,7 +139,7 @@ t.test('the node of a lost server is found by its short name or its address, unl
   t.equal(guessNode('alias', nodes, ['10.0.0.1'])?.name, 'n1')
 })
 
-t.test('a dead server is one record, by its target or by its node', async (t) => {
+t.test('an unreachable server is found by its ssh target or by its node name', async (t) => {
   const servers = added([bare(1), bare(2, { target: 'admin@10.0.0.2' }), bare(3, { target: 'prod' })]).map((info) => ({ info }))
   const nodes = situationOf(servers.map(({ info }) => info)).cluster?.nodes as Node[]
   const context = withTargets({ connect: '' }, ['admin@h1', 'admin@10.0.0.2', 'prod'], servers)
@@ -144,7 +152,7 @@ t.test('a dead server is one record, by its target or by its node', async (t) =>
   t.strictSame(withTargets(context, ['prod'], []).nodes, { prod: 'id-h3' })
 })
 
-t.test('the ufw rule for an old address goes, once every server is seen', async (t) => {
+t.test('the ufw rule for an old address is removed only if every server was inspected', async (t) => {
   const before = added([bare(1, { ufw: ['ufw allow from 10.9.9.9 to any port 7470'] }), bare(2), bare(3)])
   const [h1, h2, h3] = before as [ServerInfo, ServerInfo, ServerInfo]
   const moved = { ...h3, addresses: ['10.0.0.33'], identity: h3.identity && { ...h3.identity, address: '10.0.0.33:7470' } }
@@ -212,7 +220,7 @@ t.test("ufw gets only what it lacks, and the user's own rules decide", async (t)
   t.strictSame(plan([bare(1, { ufw: [] }), bare(2)], { firewall: false }).works[0]?.rules, [])
 })
 
-t.test('a removal refuses while data is bound, and replaces a manager', async (t) => {
+t.test('a removal is refused while the server holds volume data, and promotes a replacement for a manager', async (t) => {
   const servers = added(several(4))
   const nodes = (situationOf(servers).cluster?.nodes ?? []).map((node) => ({ ...node, availability: 'active', tasks: 0 }) as Node)
   const leaver = { target: 'admin@h1', info: servers[0], failure: undefined, node: nodes[0], isKnown: true }

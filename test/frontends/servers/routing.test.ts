@@ -1,3 +1,8 @@
+/**
+ * Tests how `skein server` prepares hosts for routed networks, which need WireGuard and an open UDP port between the nodes.
+ * `freshServer(n)` describes host hN without skein, and `afterInstall(work)` a host after its planned work. A plan's `servers`
+ * lists the steps shown to the user.
+ */
 import t from 'tap'
 import type { ServerPlanInput } from '../../../lib/frontends/servers/draft.js'
 import { admittedSources, missingUdpRules } from '../../../lib/frontends/servers/firewall.js'
@@ -42,7 +47,7 @@ t.test('only a kernel without the module gets wireguard-go', async (t) => {
   })
 })
 
-t.test('another distribution is told what to install', async (t) => {
+t.test('on a distribution other than Debian, the user is told what to install', async (t) => {
   const servers = [...pair, bare(3, { isDebian: false })]
   t.match(plan(servers, { routed: true }).problems, [{ message: /h3.*install wireguard-tools, iptables there/ }])
   const { problems, notes, works } = plan(servers, inUse)

@@ -1,4 +1,7 @@
-/** Servers as `inspect` would find them. */
+/**
+ * Fixtures for testing the server installer's planners without ssh. A `ServerInfo` is what the installer learns by inspecting a
+ * host.
+ */
 import type { ServerPlanInput } from '../../../lib/frontends/servers/draft.js'
 import type { ServerInfo } from '../../../lib/frontends/servers/inspect.js'
 import type { ServerWork } from '../../../lib/frontends/servers/plan.js'
@@ -7,6 +10,7 @@ import { ownMark } from '../../../lib/model/legacy-text/markers.js'
 
 export const build = { skein: '0.6.0-aaaaaaaaaa', acme: '5.4.0-bbbbbbbbbb', acmeCommand: 'npm install acme-client' }
 
+/** The Debian host hN at 10.0.0.N, with Docker and without skein. */
 export function bare(n: number, more: Partial<ServerInfo> = {}): ServerInfo {
   return {
     target: `admin@h${n}`,
@@ -38,7 +42,7 @@ export function bare(n: number, more: Partial<ServerInfo> = {}): ServerInfo {
   }
 }
 
-/** The server after its work is done. */
+/** The server as it would be after the planned work. */
 export function done(work: ServerWork): ServerInfo {
   const { info, name, address, folder } = work
   const files = { ...info.files, ...work.files }
@@ -60,7 +64,7 @@ export function done(work: ServerWork): ServerInfo {
   }
 }
 
-/** The cluster consists of those servers that have an identity of it. */
+/** The planner's input. The cluster consists of the servers whose identity names the cluster `c1`. */
 export function situationOf(servers: readonly ServerInfo[], more: Partial<ServerPlanInput> = {}): ServerPlanInput {
   const nodes = servers.flatMap(({ identity }) =>
     identity?.cluster === 'c1'

@@ -1,4 +1,7 @@
-/** Which Node and which Docker a server gets. */
+/**
+ * Tests which Node and which Docker `skein server` installs on a host. `freshServer(n)` describes a host without skein, and
+ * `afterInstall(work)` a host after its planned work.
+ */
 import t from 'tap'
 import { dockerState } from '../../../lib/frontends/servers/inspect.js'
 import { outdatedFiles, withLiveRestore } from '../../../lib/frontends/servers/install.js'
@@ -11,6 +14,7 @@ import { bare, done, situationOf } from './server-info.js'
 const pin = pinnedNode.version
 const file = { node: '/n.tgz', nodeSha256: 'f'.repeat(64) }
 
+/** A host with these versions of the system's Node and of the Node in skein's folder. An empty string means none. */
 function host(system: string, installed = '', current = `0.7.0-a-node-${installed}`) {
   const nodes = [
     { version: system, path: '/usr/bin/node' },
@@ -66,7 +70,7 @@ t.test('an old Node gets a warning, and is still installed', async (t) => {
   })
 })
 
-t.test('a unit is outdated if its text differs from that of this release', async (t) => {
+t.test('a systemd unit is outdated if its text differs from what this release writes', async (t) => {
   const work = planServers(situationOf([bare(1)])).works[0] as ServerWork
   const unit = serverPaths.unit('skein.service')
   const edited = (from: string, to: string) =>
@@ -75,13 +79,13 @@ t.test('a unit is outdated if its text differs from that of this release', async
   t.strictSame(outdatedFiles(edited('OOMPolicy=continue\n', ''), work.folder), [unit])
 })
 
-t.test("live-restore joins a prepared config, and never overrides the user's choice", async (t) => {
+t.test('live-restore is merged into an existing Docker config, and never overrides an explicit setting', async (t) => {
   t.strictSame(JSON.parse(withLiveRestore('') ?? ''), { 'live-restore': true })
   t.strictSame(JSON.parse(withLiveRestore('{"mtu":1400}') ?? ''), { mtu: 1400, 'live-restore': true })
   for (const text of ['{"live-restore":false}', '{', '[]', 'null', '1']) t.equal(withLiveRestore(text), undefined, text)
 })
 
-t.test('no second engine is installed beside a snap', async (t) => {
+t.test('Docker counts as missing only if no other engine, such as a snap, is present', async (t) => {
   const none = { dockerGroup: '', dockerd: '', dockerSnap: '', dockerState: 'inactive\n' }
   const [dockerGroup, dockerd, dockerSnap] = ['docker\n', '/usr/sbin/dockerd\n', '/snap/bin/docker\n']
   const cases = [

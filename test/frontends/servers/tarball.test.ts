@@ -1,3 +1,4 @@
+/** Tests `packSkein`, which packs the locally installed skein and its dependencies into a tarball for upload to Linux servers. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -26,7 +27,7 @@ const skein = (folder: string) =>
 const a = (folder: string, ...more: string[]) =>
   put(folder, { dependencies: { b: '2' }, optionalDependencies: { native: '1' } }, 'prebuilds/linux-arm64/a.node', ...more)
 
-t.test('the parcel is the same wherever npm has put the packages, and holds no code for another system', async (t) => {
+t.test('the tarball is the same wherever npm has put the packages, and holds no code for another system', async (t) => {
   const global = skein('lib/node_modules/skein')
   a('lib/node_modules/skein/node_modules/a', 'prebuilds/darwin-x64+arm64/a.node', 'build/Release/a.node', '.DS_Store')
   put('lib/node_modules/skein/node_modules/a/node_modules/b', { version: '2.0.0' })

@@ -1,4 +1,4 @@
-/** The readers and writers of targets, units and environment files. */
+/** Tests how the server installer parses ssh targets and ssh's errors, and reads and writes systemd units and environment files. */
 import fc from 'fast-check'
 import t from 'tap'
 import { parseTarget, sshArguments, sshFailure } from '../../../lib/frontends/servers/ssh.js'
@@ -15,7 +15,7 @@ import {
 const seeded = { seed: 62, numRuns: 300 }
 const awkward = fc.string({ unit: fc.constantFrom(...' \t"\'\\$%`;#=-@:[]/.0a{}ü'), maxLength: 20 })
 
-t.test('targets', async (t) => {
+t.test('ssh targets are parsed, and those that could inject options or commands are rejected', async (t) => {
   const cases = {
     h1: [undefined, 'h1', undefined],
     'admin@h1.example.com:2222': ['admin', 'h1.example.com', 2222],
@@ -37,7 +37,7 @@ t.test('targets', async (t) => {
   t.doesNotThrow(() => fc.assert(fc.property(awkward, isPlain), seeded))
 })
 
-t.test("ssh's failures have names", async (t) => {
+t.test('the error output of ssh is classified by reason', async (t) => {
   const cases = {
     'No ED25519 host key is known for h and you have requested strict checking.\nHost key verification failed.':
       'unknown-host-key',

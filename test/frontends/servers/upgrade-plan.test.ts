@@ -1,3 +1,8 @@
+/**
+ * Tests the decisions of `skein server upgrade`, which restarts one server at a time: in which order, what blocks the restart of
+ * the `next` node, and what to wait for afterwards. A "finding" is the result of a `skein doctor` check (`watch` warns, `stop` is
+ * unsafe), and a "dial" is a test connection between two nodes.
+ */
 import t from 'tap'
 import {
   degradedServices,
@@ -27,7 +32,7 @@ const finding = (check: Finding['check'], state: Finding['state'], unknown = fal
 const quorum = (voters: number, reachable: number) => ({ quorum: { voters, reachable, mayLose: 0 }, stale: false })
 const older = [finding('quorum', 'watch', true), finding('addresses', 'watch', true)]
 
-t.test('the gate never takes unknown for good', async (t) => {
+t.test('a restart is blocked if a check that it depends on fails or is unknown', async (t) => {
   const usual = { next: a, nodes: [a, b, c, w], status: quorum(3, 3), findings: [], dials: [dial('b', 'c')] }
   const uncompared: Finding = { ...finding('clocks', 'watch', true), reasons: [{ code: 'clocks-uncompared', nodes: ['w'] }] }
   const alone = { nodes: [a], status: quorum(1, 1), findings: [finding('quorum', 'stop')] }
@@ -63,7 +68,7 @@ t.test('the gate never takes unknown for good', async (t) => {
   for (const [name, info, expected] of cases) t.match(restartBlockers({ ...usual, ...info }).join(), expected, name)
 })
 
-t.test('a begun step comes first, and the leader last', async (t) => {
+t.test('a server whose upgrade has begun comes first, and the leader last', async (t) => {
   const ranks = [
     upgradeRank(a, true),
     upgradeRank({ ...w, state: 'down' }, false),
@@ -74,7 +79,7 @@ t.test('a begun step comes first, and the leader last', async (t) => {
   t.same(ranks, [0, 1, 2, 3, 4])
 })
 
-t.test("an upgrade's hold holds the level, and differs from a user's", async (t) => {
+t.test('the hold label of an upgrade keeps the feature level from rising, and differs from one that a user sets', async (t) => {
   const labels = { [holdLabel]: ownHold(5) }
   t.match(findLevel({ level: 5 }, [{ ...a, labels, description: { software: ownSoftware } as never }]), { type: 'stay' })
   t.same(
@@ -83,7 +88,7 @@ t.test("an upgrade's hold holds the level, and differs from a user's", async (t)
   )
 })
 
-t.test('the plan names each task that ends with its peer', async (t) => {
+t.test('the plan names each task that restarts with its peer', async (t) => {
   const task = (name: string, more: object) =>
     ({ name, service: name, node: 'a', desired: 'running', observed: 'running', ...more }) as Task
   const tasks = [

@@ -1,4 +1,6 @@
-/** The start of each advice, and the names of the mistakes that it fits. Every other mistake gets none. */
+/** The advice that the Raft grader (`skein lab check`) should give a student for each of the deliberate bugs in mistakes.ts. */
+
+/** Maps the start of each piece of advice to the names of the mistakes that should get it. All other mistakes should get none. */
 const fitting: Readonly<Record<string, RegExp>> = {
   'Reset the election timer only': /^a timer reset by/,
   'Reset the election timer when': /^no timer reset/,
@@ -33,7 +35,7 @@ export function adviceFor(mistake: string): RegExp {
   return new RegExp(`^${Object.keys(fitting).find((advice) => fitting[advice]?.test(mistake)) ?? '$'}`)
 }
 
-/** What follows the facts. */
+/** Extracts the advice from a failure message, which first states what happened. */
 export function adviceIn(message = ''): string {
   return message
     .split(/\. (?!Acknowledged)/)

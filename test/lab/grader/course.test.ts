@@ -1,3 +1,7 @@
+/**
+ * Checks the manual's Raft course against the Raft lab, the browser simulator that it links to. A link's fragment encodes a
+ * lesson, or an attempt at a challenge. `page` reads a page of the manual.
+ */
 import t from 'tap'
 import { checkLink } from '../../../lib/lab/raft-lab/check-link.js'
 import { lessons } from '../../../lib/lab/raft-lab/lessons.js'

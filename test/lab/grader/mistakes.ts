@@ -1,10 +1,14 @@
-/** The mistakes that students make, as edits of a correct Raft. docs/reference/grader-rules.md maps the paper's rules to them. */
+/**
+ * Bugs that students make, for testing that the Raft grader (`skein lab check`) catches them. Each is a list of `[before, after]`
+ * text replacements in the source of a correct Raft. docs/reference/grader-rules.md maps the paper's rules to them by name.
+ */
 import type { GradedProperty, GraderStage } from '../../../lib/lab/grader/report.js'
 import { atStartOf, type Edit } from './rafts.js'
 
 export interface Mistake {
+  /** The first stage of the grader that must fail. */
   readonly stage: GraderStage
-  /** The rule that the story must point at. */
+  /** The rule that the grader must report as broken. */
   readonly rule: GradedProperty
   readonly edits: readonly Edit[]
 }
@@ -27,6 +31,7 @@ const learned = 'Math.min(leaderCommit, prevLogIndex + entries.length)'
 const sameTerm = 'this.termAt(prevLogIndex) === prevLogTerm'
 const ownSnapshot = 'this.compact(index, this.termAt(index), data)'
 const installs = 'this.compact(args.lastIncludedIndex, args.lastIncludedTerm, args.data)'
+/** Source code that evaluates `call` while `this[method]` is replaced by a no-op. */
 const without = (method: string, call: string): string =>
   `((result) => (delete this.${method}, result))((this.${method} = () => {}, ${call}))`
 const followsWithout = (snippet: string, method: string): Edit => [

@@ -1,3 +1,8 @@
+/**
+ * The exhaustive test of the Raft grader (`skein lab check`): it must pass every correct Raft, and fail every injected bug at the
+ * right stage. `styles`, `liberties`, `ticking` and `preVoting` are the sources of correct variants, and `mistakes` are text
+ * edits that break them. `gradeHere` runs one stage in this process.
+ */
 import t from 'tap'
 import { stages } from '../../../lib/lab/grader/report.js'
 import { mistakes } from './mistakes.js'
@@ -5,7 +10,7 @@ import { edited, gradeHere, liberties, plain, preVoting, styles, ticking } from 
 
 t.setTimeout(1_790_000)
 
-/** In these styles, no scenario brings these mistakes out. */
+/** The combinations of style and mistake that no scenario exposes, and which therefore pass. */
 const hidden: readonly (readonly [style: RegExp, mistake: RegExp])[] = [
   // The leader has stored its no-op, so the up-to-date check refuses every rival of that term.
   [/no-op/, /own vote that is not stored|vote cleared by a leader/],

@@ -1,4 +1,7 @@
-/** Correct Rafts. Most are edits of the Raft on the course's page of answers. */
+/**
+ * The source code of correct Raft implementations in many styles, all of which the grader (`skein lab check`) must pass. Most are
+ * text edits of `plain`, the model answer in the manual's course.
+ */
 import { runInNewContext } from 'node:vm'
 import { replaceGlobals, setRunning } from '../../../lib/lab/grader/globals.js'
 import { TopLevelGlobals } from '../../../lib/lab/grader/load.js'
@@ -22,7 +25,7 @@ export const atStartOf = (head: string, code: string): Edit => [`  ${head} {\n`,
 const batchOf = (count: number): Edit => ['ENTRIES_MAX = 4', `ENTRIES_MAX = ${count}`]
 const withNoOp: Edit = ['= 0\n    }\n', '= 0\n    }\nthis.log.push({ term: this.currentTerm, command: null }); this.persist()\n']
 
-/** Every mistake applies to each of these. */
+/** Variants to which every edit in mistakes.ts can be applied. */
 export const styles = {
   plain,
   'whole logs, and slow timers': edited(plain, batchOf(1e6), ['_MS = 50', '_MS = 200'], ['_MS = 150', '_MS = 1500']),
@@ -72,6 +75,7 @@ const dropsStaleReplies: readonly Edit[] = [
     "'requestVote', args, (results) => { if (this.role !== 'candidate' || args.term !== this.currentTerm) return",
   ],
 ]
+/** Leader stickiness: a server refuses to vote while it leads, or within an election timeout of the leader's last message. */
 const loyal: readonly Edit[] = [
   ['return false\n', 'return false\nthis.heardAt = Date.now()\n'],
   atStartOf(
@@ -104,7 +108,7 @@ export const safeCommits = {
   ]),
 }
 
-/** Liberties that the paper or the thesis allows, or that no server can tell from the network's faults. */
+/** Deviations that the paper or the thesis allows, or that other servers cannot distinguish from network faults. */
 export const liberties = {
   ...safeCommits,
   'stale replies dropped unread': edited(plain, ...dropsStaleReplies),

@@ -1,4 +1,10 @@
-/** The scripted seeds come first, so a few of them prove much. mutants.test.ts runs all seeds, for every style and mistake. */
+/**
+ * Tests the Raft grader (`skein lab check`) on a few seeds, which cover much because the first seeds are scripted scenarios.
+ * mutants.test.ts runs all seeds, for every style and mistake.
+ *
+ * `plain`, `styles` and the like are the sources of correct Rafts, and `mistakes` are text edits that break them.
+ * `gradeHere(source, stage, seedCount, firstSeed)` runs one stage. A failure's "story" is the trace shown to the student.
+ */
 import t from 'tap'
 import { gradedProperties, seedsDefault, stages } from '../../../lib/lab/grader/report.js'
 import { scenarioOf } from '../../../lib/lab/grader/scenarios/by-seed.js'
@@ -101,7 +107,7 @@ t.test('a timer that applies, a pipeline and a pre-vote hide no mistake with sna
   }
 })
 
-t.test('a stage needs nothing of the later ones', async (t) => {
+t.test('a stage does not require the features of later stages', async (t) => {
   const forgetful = edited(plain, ['this.host.store(', 'void ('], ['installSnapshot(args', 'unused(args'])
   t.equal((await gradeHere(forgetful, 'replication', 14)).failure, null)
 })

@@ -1,3 +1,7 @@
+/**
+ * Tests `checkLink`, which grades a student's answer to a challenge in the Raft lab, a browser simulator. The answer is a URL
+ * with a script of `TIME_MS:ACTION:SERVER` steps, which is replayed. `off=` lists the Raft rules that the challenge disables.
+ */
 import t from 'tap'
 import { challenges } from '../../../lib/lab/raft-lab/challenges.js'
 import { checkLink } from '../../../lib/lab/raft-lab/check-link.js'
@@ -57,13 +61,13 @@ t.test('an edited link does not pass', async (t) => {
   t.equal(checkLink(linkOf('two-leaders'), undefined, 'lose-a-commit').outcome, 'unsolved', 'the assigned challenge counts')
 })
 
-t.test('a link counts within its explanation', async (t) => {
+t.test('a link is found inside surrounding text', async (t) => {
   const link = linkOf('lose-a-commit')
   for (const text of [`${link}\nS3 wins. It lacks x=1.`, `# Answer #1\nSee [my run](${link}).`, `It is ${link}. S3 wins.`])
     t.equal(checkLink(text).outcome, 'solved', text)
 })
 
-t.test('a text that is no link to a challenge is refused with the reason', async (t) => {
+t.test('a text without a valid challenge link is refused with the reason', async (t) => {
   for (const [link, reason] of [
     ['', 'names no challenge'],
     ['http://127.0.0.1:7238/#seed=1', 'names no challenge'],

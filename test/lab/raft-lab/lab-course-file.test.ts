@@ -1,3 +1,7 @@
+/**
+ * Tests the parser for course files, the YAML with which a teacher adds lessons and challenges to the Raft lab. A "link" encodes
+ * a simulated run as `TIME_MS:ACTION:SERVER` steps. A lesson's `contrast` is a second run to compare it with.
+ */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
@@ -35,7 +39,7 @@ t.test("the manual's example gives a lesson with two runs, and a challenge that 
   t.notMatch(JSON.stringify(course), /script=([^&]*)/.exec(solution)![1]!, 'the solution does not reach the page')
 })
 
-t.test('every value stays text', async (t) => {
+t.test('a YAML value such as `no` stays a string', async (t) => {
   t.has(parseCourse(lesson, 'f').lessons.at(-1), { title: 'no', question: '', endMs: 1000 })
 })
 
@@ -80,7 +84,7 @@ t.test('a mistake is refused with its line', async (t) => {
   await t.rejects(readCourse('/no/such/course.yaml'), { message: 'course: cannot read /no/such/course.yaml' })
 })
 
-t.test('a damaged file is read or refused with a line, and nothing else', async (t) => {
+t.test('a corrupted file either parses or is refused with a line number', async (t) => {
   const random = seededRandom(1)
   const text = `${lesson}    rule: one-vote\n    moments: [{ at: 50, caption: A, rule: off }]\n${challenge}    goal: { leader: 1 }\n`
   const surprises: unknown[] = []

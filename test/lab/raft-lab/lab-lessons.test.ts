@@ -1,3 +1,8 @@
+/**
+ * Tests that each lesson of the Raft lab, a browser simulator, shows what it claims to. A lesson is a scripted run of the servers
+ * S1, S2 and so on, encoded in a link. The number in a title is the lesson's. `off` disables Raft rules, and `broken` lists the
+ * violated safety properties.
+ */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { builtInCourse, resolveLink } from '../../../lib/lab/raft-lab/course.js'
@@ -7,7 +12,7 @@ import { departureSince, latestMoment, tellingOf } from '../../../lib/lab/raft-l
 import { mainRules } from '../../../lib/lab/raft-lab/rules.js'
 import { Timeline } from '../../../lib/lab/raft-lab/timeline.js'
 
-/** A lesson at a given time, by default its end. Lists have one item for each server. */
+/** Replays a lesson up to `change.atMs`, by default to its end. `views`, `stored` and `applied` have one item for each server. */
 function play(number: number, change: Partial<LabLink> = {}) {
   const { link, endMs } = lessons[number]!
   const { servers, annotations, safety, client, violations } = new Timeline({ ...parseLink(link), atMs: endMs, ...change })
@@ -27,7 +32,7 @@ function play(number: number, change: Partial<LabLink> = {}) {
   }
 }
 
-/** A lesson's other run, at its end. */
+/** Replays to its end a lesson's comparison run, in which its rule is switched the other way. */
 const contrast = (number: number) => {
   const { link, endMs } = lessons[number]!.contrast!
   return play(number, { ...parseLink(link), atMs: endMs })
@@ -116,7 +121,7 @@ t.test('11: the deciding voter refuses the second candidate', async (t) => {
   t.same(play(11).leaders, ['S1 in 1'])
 })
 
-t.test('the same script is green with each main rule, and red without it at the moment that matters', async (t) => {
+t.test('the same script is safe with each main rule, and violates a property at the expected time without it', async (t) => {
   const cases = [
     ['up-to-date', 4, 1040, 'Leader Completeness', /^S2 grants S3 its vote .* although its own log is longer/],
     ['current-term', 10, 2190, 'Leader Completeness', /^S1 commits entry 2 by counting copies/],
@@ -163,7 +168,7 @@ t.test('a lesson pauses at its captions and where a property breaks, and other r
   t.equal(tellingOf(lesson, { ...parseLink(link), script: [] }), undefined, 'a changed run gets no captions')
 })
 
-t.test('each question stands over the moment that it asks about', async (t) => {
+t.test('each question is shown at the moment that it asks about', async (t) => {
   const asked = (number: number) => play(number, { atMs: lessons[number]!.askedAtMs })
   const terms = (number: number) => asked(number).views.map(({ term }) => term)
   t.same([asked(0).leaders, asked(0).requests[0]], [[], 'x=1 at S2: done'])

@@ -1,3 +1,4 @@
+/** Tests that old links to the Raft lab, which each encode a simulated run, still replay to the same state. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { formatLink, parseLink } from '../../../lib/lab/raft-lab/link.js'
@@ -10,7 +11,7 @@ const recorded = JSON.parse(
   link: string
 }[]
 
-t.test('links of release 2 give the same roles, terms, logs and messages under way', async (t) => {
+t.test('links of release 2 give the same roles, terms, logs and messages in flight', async (t) => {
   t.ok(recorded.length >= 22)
   for (const expected of recorded) {
     const { link, cluster } = new Timeline(parseLink(expected.link))

@@ -1,3 +1,7 @@
+/**
+ * Tests `Timeline`, the deterministic simulation behind the Raft lab. A run is encoded in a link: `script` lists
+ * `TIME_MS:ACTION:ARGUMENT` steps, `at` is the time to run to, and `off` disables Raft rules.
+ */
 import t from 'tap'
 import { pick, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { actionsMax, formatLink, parseLink, runMaxMs } from '../../../lib/lab/raft-lab/link.js'
@@ -36,7 +40,7 @@ t.test('random faults break no property, and the link replays them', async (t) =
   }
 })
 
-t.test('with rules off, random faults do not stop the lab, and each red lamp has a cause', async (t) => {
+t.test('with rules off, random faults do not stop the lab, and each violation has a cause', async (t) => {
   for (let seed = 1; seed <= 12; seed++) {
     const random = seededRandom(seed)
     const off = ruleNames.filter(() => random() < 0.5)
@@ -101,7 +105,7 @@ t.test('a step back undoes a step, and an action in the past discards the future
   t.equal(formatLink(run.link), `#seed=1&${elected},50:slow:2&at=50`)
 })
 
-t.test('the lamps notice a leader that lacks or removes an entry', async (t) => {
+t.test('the safety checker notices a leader that lacks or removes an entry', async (t) => {
   const forgetful = open(`${elected},500:crash:1,600:wipe:2,600:wipe:3,600:timeout:2,600:timeout:2&at=1000`)
   t.ok(forgetful.cluster.safety.broken.has('Leader Completeness'))
   const leader = open(`${elected}&at=500`).cluster.leader!.view()

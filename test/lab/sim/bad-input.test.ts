@@ -1,3 +1,7 @@
+/**
+ * Tests the input validation of `skein/sim`: its Raft simulators, and `checkHistory`, which checks key-value operations for
+ * linearizability.
+ */
 import t from 'tap'
 import { checkHistory, simulate, simulateFailover } from '../../../lib/lab/sim/index.js'
 
@@ -25,7 +29,7 @@ t.test('undefined stands for an absent key, and for the return of an unknown out
   t.equal(check({ ...put, ok: null, returnUs: undefined }, get), 'linearizable')
 })
 
-t.test('simulate refuses what it would ignore', async (t) => {
+t.test('simulate refuses unknown or invalid options', async (t) => {
   for (const [input, option] of [
     [{ hooks: { cary: () => undefined } }, 'hooks'],
     [{ hooks: { diskAnswers: 'never' } }, 'hooks.diskAnswers'],

@@ -1,3 +1,7 @@
+/**
+ * Tests `npm run sim`, the command line of the seeded Raft simulator. A seed "holds" if its run violates no invariant, and an
+ * "ingredient" is a fault type. The tests inject a bug through `hooks`.
+ */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
@@ -11,12 +15,12 @@ function sim(argv: readonly string[], hooks?: SimHooks): { code: number; out: st
   return { code, out: out.join('\n'), complaint: complaints.join('\n') }
 }
 
-t.test('seeds that hold are counted, and the code is 0', (t) => {
+t.test('passing seeds are counted, and the exit code is 0', (t) => {
   t.match(sim(['--seeds', '3', '--from', '40', '--events', '200']), { code: 0, out: /^3 seeds from 40 held, \d+ events$/ })
   t.end()
 })
 
-t.test('a seed that fails is named with its step and claim and a shorter run, and both replay', (t) => {
+t.test('a failing seed is printed with its step, its invariant and a shorter run, and both runs replay', (t) => {
   const hooks: SimHooks = { diskAnswers: 'at-once' }
   const { code, out } = sim(['--from', '2', '--events', '300'], hooks)
   t.equal(code, 1)

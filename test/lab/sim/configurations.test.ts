@@ -1,3 +1,7 @@
+/**
+ * Tests the Raft simulator's helpers for membership configurations. A joint configuration has two halves during a change: the new
+ * `voters` and the old `votersOutgoing`.
+ */
 import t from 'tap'
 import { configFault, configText, hasQuorum, quorumsMeet } from '../../../lib/lab/sim/configurations.js'
 
@@ -20,7 +24,7 @@ t.test('a joint configuration decides only with a majority of both halves', (t) 
   t.end()
 })
 
-t.test('quorums meet when one voter changes or both halves decide, and not when two change at once', (t) => {
+t.test('quorums overlap when one voter changes or the configuration is joint, but not when two change at once', (t) => {
   const three = { ...none, voters: [1, 2, 3] }
   t.ok(quorumsMeet(three, { ...none, voters: [1, 2, 3, 4] }))
   t.ok(quorumsMeet(three, { ...none, voters: [1, 2] }))

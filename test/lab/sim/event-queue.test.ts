@@ -1,3 +1,4 @@
+/** Tests the queue that orders the simulators' events in virtual time. */
 import fc from 'fast-check'
 import t from 'tap'
 import { EventQueue } from '../../../lib/lab/sim/event-queue.js'
@@ -14,7 +15,7 @@ t.test('events come in the order of their times, and of their scheduling where t
   t.end()
 })
 
-t.test('hastened events keep their order and come no later than asked', (t) => {
+t.test('hasten caps the delay of pending events, and keeps their order', (t) => {
   fc.assert(
     fc.property(fc.array(fc.nat(50)), fc.nat(20), (delays, delayMax) => {
       const queue = new EventQueue<number>()

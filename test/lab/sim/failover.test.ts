@@ -1,9 +1,12 @@
-/** The effect of one broken link, paused node or death on an otherwise healthy group. */
+/**
+ * Simulates one incident in an otherwise healthy Raft group: a broken link, a paused follower (`sleeper`) or the leader's death.
+ * The first two must not disturb the leader, and a dead leader must be replaced quickly.
+ */
 import t from 'tap'
 import { type FailoverOptions, type Incident, type SimCoreConfig, simulateFailover } from '../../../lib/lab/sim/index.js'
 import { RawNode } from '../../../lib/raft/core/index.js'
 
-/** Seeds that failed once, besides the first ones. */
+/** Regression seeds, which run in addition to the seeds from 1 to N. */
 const failedOnce: Readonly<Record<Incident, readonly number[]>> = {
   'broken-link': [],
   sleeper: [],
@@ -28,7 +31,7 @@ t.test('a leader with a quorum survives one permanently broken link, one-way or 
   t.end()
 })
 
-t.test('a follower that sleeps for elections, again and again, changes no term', (t) => {
+t.test('a follower that is repeatedly paused beyond the election timeout changes no term', (t) => {
   t.same(failures('sleeper', 200), [])
   t.end()
 })

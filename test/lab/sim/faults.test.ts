@@ -1,4 +1,8 @@
-/** Proves that each kind of fault matters: an injected bug is caught with that fault and missed without it. */
+/**
+ * Proves that the Raft simulator's fault types ("ingredients") matter: an injected bug is caught with that fault and missed
+ * without it. `hooks` injects the bug, often as a subclass of the Raft core `RawNode`. `adjust` tunes the plan generated from
+ * each seed.
+ */
 import t from 'tap'
 import {
   type Ingredient,
@@ -12,6 +16,7 @@ import { type MemoryStorageStart, type Message, type Moment, RawNode } from '../
 
 interface Lie extends Pick<SimOptions, 'hooks' | 'adjust'> {
   readonly name: string
+  /** The fault type without which the bug goes unnoticed. */
   readonly needs: Ingredient
   /** Default: 100 seeds of 800 events. */
   readonly runs?: { readonly seeds: number; readonly eventsMax: number }
@@ -25,7 +30,7 @@ const EVENTS = 800
 /** Long enough for a leader to be paused and replaced several times. */
 const longRuns = { seeds: 150, eventsMax: 3_000 }
 
-/** Takes a vote of an earlier term for one of this term. */
+/** Counts a vote from an earlier term as a vote in this term. */
 class CountsOldVotes extends RawNode {
   override step(m: Message): void {
     const isOld = m.type === 'MsgVoteResp' && m.term < this.raft.term && this.raft.state === 'StateCandidate'
@@ -51,7 +56,7 @@ class WaitsForEverybody extends RawNode {
   }
 }
 
-/** Measures its lease in ticks, which do not pass while it sleeps. */
+/** Measures its lease in ticks, which stop while it is paused. */
 class CountsLeaseInTicks extends RawNode {
   #ticks = 0
   override tick(): void {
@@ -69,7 +74,7 @@ class CountsLeaseInTicks extends RawNode {
   }
 }
 
-/** Believes the monotonic clock alone. */
+/** Checks its lease against the monotonic clock only, and ignores the wall clock. */
 class TrustsOneClock extends RawNode {
   override leaseIndex({ monotonicMs }: Moment): number | undefined {
     return super.leaseIndex({ monotonicMs, wallMs: Number.NEGATIVE_INFINITY })
@@ -196,7 +201,7 @@ function misread(start: MemoryStorageStart, index: number, position: number): Me
   return { ...retained, entries }
 }
 
-/** Describes the first seed whose run breaks a claim. Empty if none does. */
+/** Describes the first seed whose run violates an invariant. Empty if none does. */
 function firstNoticed(
   present: readonly Ingredient[],
   { hooks, adjust, runs = { seeds: SEEDS, eventsMax: EVENTS } }: Lie,

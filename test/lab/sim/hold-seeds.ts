@@ -1,6 +1,10 @@
+/**
+ * Runs the Raft simulator over a range of seeds, and collects the invariant violations. The range can be split between test
+ * files.
+ */
 import { type RunCounts, type SimOptions, simulate } from '../../../lib/lab/sim/index.js'
 
-/** Seeds in a test run: 10,000, or as many as SKEIN_SIM_SEEDS says, from SKEIN_SIM_FROM on. */
+/** The number of seeds that the tests cover, starting at `firstSeed`. */
 export const seedsTotal = Number(process.env.SKEIN_SIM_SEEDS ?? 10_000)
 export const firstSeed = Number(process.env.SKEIN_SIM_FROM ?? 1)
 

@@ -1,3 +1,8 @@
+/**
+ * Tests `checkHistory`, which decides whether concurrent get, put and compare-and-set operations are linearizable: explained by
+ * one order that respects their start and end times. `ok: null` marks an unknown outcome, and a "witness" is the explanation of a
+ * violation.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -164,8 +169,8 @@ t.test('a history round-trips through its file, and a bad line is refused by num
 type Action = { readonly kind: 'put' | 'get' | 'cas'; readonly guess: number; readonly unknownOutcome: boolean }
 
 /**
- * A real register, and clients whose operations overlap: each takes effect at one random moment of its own, and some callers never
- * learn the outcome. Values are unique with `unique`, else few and often equal.
+ * Generates a linearizable history. Operations overlap, each takes effect atomically at a random moment, and some callers never
+ * learn the outcome. With `few`, the written values often repeat.
  */
 function recordRegister(seed: number, clients: number, operations: number, values: 'unique' | 'few', keys = 1): Operation[] {
   const random = seededRandom(seed)
@@ -222,7 +227,7 @@ function recordRegister(seed: number, clients: number, operations: number, value
 const fewRuns = { numRuns: 300 }
 const anySeed = fc.integer({ min: 0, max: 2 ** 31 - 1 })
 
-t.test('whatever an atomic register answered is accepted', async (t) => {
+t.test('any history of an atomic register is accepted', async (t) => {
   const property = fc.property(
     anySeed,
     fc.integer({ min: 1, max: 8 }),
@@ -282,7 +287,10 @@ t.test('the checker agrees with brute force on tiny histories', async (t) => {
   t.ok(Math.min(counts.linearizable, counts.violated) > 1_000, `both answers were met: ${JSON.stringify(counts)}`)
 })
 
-/** Tries every order of every choice of what took effect. */
+/**
+ * The brute-force checker. Tries every order of the remaining operations, with and without those whose outcome is unknown.
+ * `holds` is the register's current value.
+ */
 function hasOrder(left: readonly Operation[], holds: Value): boolean {
   const due = left.filter(({ ok, op }) => ok === true || (ok === false && op === 'cas'))
   if (due.length === 0) return true
@@ -303,7 +311,7 @@ t.test('ten thousand operations on ten keys take few steps', async (t) => {
   t.ok(verdict.states < 50_000, `about one step per operation: ${verdict.states}`)
 })
 
-t.test('a search that would not end is given up as undecided', async (t) => {
+t.test('a search that exceeds statesMax is undecided', async (t) => {
   // Eleven writes at once, and reads after them that no order explains.
   const writes = Array.from({ length: 11 }, (_, at) => put(`w${at}`, at, [0, 10]))
   const reads = [get('r', 3, [11, 12]), get('r', 'ghost', [13, 14])]

@@ -1,4 +1,8 @@
-/** Proves that the simulation can fail: each bug injected into a node, disk or network is caught by the expected check. */
+/**
+ * Proves that the Raft simulator can fail: each bug injected into a node, disk or network is caught by the expected check. Most
+ * node bugs are subclasses of the Raft core `RawNode`. The hook `carry` alters messages in transit, and `found` alters what a
+ * node reads from disk after a crash. `claims` describes each invariant.
+ */
 import t from 'tap'
 import {
   type CheckName,
@@ -35,7 +39,7 @@ interface Mutant extends Omit<SimOptions, 'seed'> {
   readonly within: number
 }
 
-/** Nodes built by `create` in place of honest ones. */
+/** Hooks that make the simulator build its nodes with `create`. */
 function nodes(create: (config: SimCoreConfig) => RawNode): SimHooks {
   return { createCore: create }
 }

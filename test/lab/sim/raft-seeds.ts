@@ -1,10 +1,11 @@
 import type { Ingredient, SimOptions } from '../../../lib/lab/sim/index.js'
 
 /**
- * Regression seeds: each once failed or catches a specific bug in the core. Changing how plans are generated changes every seed's
- * run, so new seeds must then be found.
+ * A regression seed for the Raft simulator: it once failed, or catches a specific bug in the Raft core. Changing how plans are
+ * generated changes every seed's run, so new seeds must then be found.
  */
 export interface KnownSeed extends Pick<SimOptions, 'seed' | 'eventsMax' | 'without'> {
+  /** How the seed once failed, or which bug it catches. */
   readonly was: string
 }
 

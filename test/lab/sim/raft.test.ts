@@ -1,9 +1,13 @@
+/**
+ * Runs the Raft core in the deterministic simulator, which derives a workload and faults from each seed and checks Raft's
+ * invariants. raft-more-seeds.test.ts runs the remaining seeds.
+ */
 import t from 'tap'
 import { simulate } from '../../../lib/lab/sim/index.js'
 import { runAll, seedsBetween } from './hold-seeds.js'
 import { knownSeeds } from './raft-seeds.js'
 
-t.test('every claim holds on the first tenth of the seeds', (t) => {
+t.test('every invariant holds on the first tenth of the seeds', (t) => {
   const { failures, events, counts } = runAll(seedsBetween(0, 10))
   t.comment(`${events} events, ${JSON.stringify(counts)}`)
   t.same(failures, [])
@@ -11,7 +15,7 @@ t.test('every claim holds on the first tenth of the seeds', (t) => {
   t.end()
 })
 
-t.test('every claim holds on the seeds that once failed', (t) => {
+t.test('every invariant holds on the regression seeds', (t) => {
   t.same(runAll(knownSeeds).failures, [])
   t.end()
 })

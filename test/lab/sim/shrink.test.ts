@@ -1,8 +1,12 @@
+/**
+ * Tests `shrink`, which reduces a failing run of the Raft simulator to a simpler one. The option `electionsAsInEtcd` provokes the
+ * failure: it lets a candidate request votes before its term is durable.
+ */
 import t from 'tap'
 import { shrink, simulate } from '../../../lib/lab/sim/index.js'
 import { RawNode } from '../../../lib/raft/core/index.js'
 
-t.test('a shrunk run breaks the same claim with fewer ingredients', (t) => {
+t.test('a shrunk run violates the same invariant with fewer fault types', (t) => {
   const hooks = {
     createCore: (config: ConstructorParameters<typeof RawNode>[0]) => new RawNode({ ...config, electionsAsInEtcd: true }),
   }

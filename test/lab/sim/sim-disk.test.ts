@@ -1,3 +1,7 @@
+/**
+ * Tests the Raft simulator's model of a disk. `write` starts a sync and returns its delay, `finish` completes it, and `writeNow`
+ * is durable at once. A write is "torn" if a crash leaves only part of it.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'

@@ -1,3 +1,7 @@
+/**
+ * Model-checks the orchestrator with up to three commands or faults, on one replica that stops itself when its node loses contact
+ * with the cluster (self-fencing).
+ */
 import { holdScope } from '../hold-scope.js'
 
 holdScope('fenced', 3)

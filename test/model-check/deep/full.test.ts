@@ -1,3 +1,7 @@
+/**
+ * Model-checks the orchestrator with up to three commands or faults, on two start-first replicas that reserve all the CPUs of the
+ * cluster.
+ */
 import { holdScope } from '../hold-scope.js'
 
 holdScope('full', 3)

@@ -1,3 +1,7 @@
+/**
+ * Tests `readDockerfile`, which finds a Dockerfile's base images, its registries, its `# syntax` frontend, and any syntax that
+ * needs BuildKit.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { readDockerfile, withoutFrontend } from '../../../lib/model/data/dockerfile.js'
@@ -23,7 +27,7 @@ t.test("BuildKit's syntax is found, and the shell's own `<<` is not taken for it
   t.ok(readDockerfile('# escape=`\nFROM a\nRUN `\n --network=none true').buildKitSyntax)
 })
 
-t.test('base images are told from stages, and from the text of a heredoc', async (t) => {
+t.test('base images are distinguished from stage names, and from the text of a heredoc', async (t) => {
   const text = [
     '\uFEFF# syntax = front.test/end:1',
     'ARG V=1 R="r.test"',
@@ -43,7 +47,7 @@ t.test('base images are told from stages, and from the text of a heredoc', async
   t.same(readDockerfile(text).bases, [], 'the last stage needs no other')
 })
 
-t.test('any text is read, and loses only its frontend', async (t) => {
+t.test('any text can be parsed, and withoutFrontend removes only the syntax directive', async (t) => {
   const words = [
     '# syntax=a/b',
     '# escape=`',

@@ -1,3 +1,4 @@
+/** Tests the validation of a service's mounts, and the expansion of Swarm-style templates such as `{{.Service.Labels}}`. */
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { withServiceValues } from '../../../lib/model/tasks/task-templates.js'

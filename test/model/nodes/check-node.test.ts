@@ -1,3 +1,4 @@
+/** Tests the validation of node descriptions, node names, labels and cluster settings. */
 import t from 'tap'
 import {
   checkClusterSettings,

@@ -1,3 +1,8 @@
+/**
+ * Tests the rotation of the keys that encrypt UDP datagrams between peers. The ring holds a previous, a primary and a next key.
+ * `foundKeyring` creates a cluster's first ring. The optional last argument of the rotation functions counts the nodes removed so
+ * far.
+ */
 import t from 'tap'
 import {
   checkKeyring,

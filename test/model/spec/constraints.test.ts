@@ -1,3 +1,7 @@
+/**
+ * Tests the parsing and matching of Swarm-style placement constraints and spread preferences. `BenchCluster`, an in-memory
+ * cluster, only supplies the node record.
+ */
 import t from 'tap'
 import { meetsConstraints, parseConstraints, parseSpread } from '../../../lib/model/spec/constraints.js'
 import { BenchCluster, codeOf } from '../../control/orchestrator/bench-cluster.js'

@@ -1,3 +1,4 @@
+/** Tests the defaults and validation of a spec's container settings, and of a network's Docker settings. */
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { checkEngineNetwork } from '../../../lib/model/traffic/network.js'

@@ -1,8 +1,15 @@
+/**
+ * Tests `services.ensure`, with which an app declares a service in its code. Only a spec that the service has not had before is
+ * applied, so an old instance of the app cannot undo a deploy. A manual scale is kept.
+ */
 import t from 'tap'
 import { mergeEnsureRecords, planEnsure } from '../../../lib/model/spec/ensure.js'
 import { declaredReplicas, type Service, type ServiceSpec } from '../../../lib/model/spec/service.js'
 
-/** Steps are `ensure` or `set` (any other write), with an image tag and a count. Each write of a bare tag pins a new digest. */
+/**
+ * Each step is `ensure` or `set` (any other write), with an image tag and a replica count. Writing a bare tag pins a new digest,
+ * here the step's index. Returns the final image and count.
+ */
 function play(steps: string): string {
   let service: Pick<Service, 'spec' | 'ensured'> | undefined
   let earlier: ServiceSpec[] = []

@@ -1,3 +1,7 @@
+/**
+ * Tests the validation of service modes, health checks and dependencies, cron times across daylight saving changes, and the spec
+ * of a one-off job that is derived from a service.
+ */
 import t from 'tap'
 import { nextCronMs } from '../../../lib/model/apps/cron.js'
 import { newServiceSpec } from '../../../lib/model/spec/new-spec.js'
@@ -35,7 +39,7 @@ await t.test('bad modes, health checks and dependencies are refused with their p
   }
 })
 
-await t.test('a daily time comes once on the days when the clocks change', async (t) => {
+await t.test('a daily schedule fires once on the days when daylight saving time starts or ends', async (t) => {
   const next = (after: string): string =>
     new Date(nextCronMs('30 2 * * *', 'Europe/Berlin', Date.parse(after))!).toISOString().slice(0, 16)
   t.equal(next('2027-03-27T12:00Z').slice(0, 10), '2027-03-28')

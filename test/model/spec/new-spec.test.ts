@@ -1,3 +1,7 @@
+/**
+ * Tests `newServiceSpec`, which validates a submitted spec against the service's previous one (`was`). It rejects restart windows
+ * that are too short for their attempts, and keeps the previous order of lists whose order has no meaning.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import t from 'tap'

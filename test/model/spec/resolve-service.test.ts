@@ -1,3 +1,7 @@
+/**
+ * Tests `resolveServiceSpec`, which validates a service spec. It returns a copy of the input (`spec`) and a form with all
+ * defaults filled in (`resolved`).
+ */
 import { posix } from 'node:path'
 import fc from 'fast-check'
 import t from 'tap'
@@ -6,7 +10,7 @@ import { checkName, replicasMax, resolveServiceSpec } from '../../../lib/model/i
 
 const minimal = { name: 'web', task: { command: ['node', 'server.js'] } }
 
-/** Returns the error from resolving a spec with these changes. */
+/** Returns the validation error for this spec. Throws if the spec is accepted. */
 function rejection(value: unknown): { readonly path: string; readonly message: string } {
   try {
     resolveServiceSpec(value)
@@ -79,7 +83,7 @@ t.test('keys that are undefined are as if absent', async (t) => {
   t.same(Object.keys(spec.task), ['command'])
 })
 
-t.test('every malformed spec is refused naming the key path, what was got and the remedy', async (t) => {
+t.test('every malformed spec is refused with the key path, the received value and the remedy', async (t) => {
   const task = (more: object) => ({ ...minimal, task: { ...minimal.task, ...more } })
   const cases: readonly (readonly [value: unknown, path: string, message: RegExp])[] = [
     [null, '', /expected an object with the keys name, labels/],

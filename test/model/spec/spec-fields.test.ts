@@ -1,3 +1,8 @@
+/**
+ * Tests the table that has one row for each field of a service spec. A row's `level` is the feature level that introduced the
+ * field. Its `change` is the effect of changing it: `keep` leaves the tasks alone, `version` starts a new spec version, and
+ * `replace` also replaces the tasks.
+ */
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { comparisonOf, haveSameProgram, haveSameVersion } from '../../../lib/model/spec/spec-change.js'
@@ -55,7 +60,7 @@ t.test('a nested field that keeps tasks is left out of the comparison, also in l
   t.notOk(isSame({ items: [{ id: 1 }] }, {}))
 })
 
-t.test('the default of a later field is not stored, so an upgrade changes no task', async (t) => {
+t.test('the default of a field from a later feature level is not stored, so an upgrade changes no task', async (t) => {
   const rows = { first: { ...row, level: 1, default: true }, bare: { ...row, level: 1 }, later: { ...row, default: true } }
   t.strictSame(withDefaults(rows, {}), { first: true, bare: undefined })
 })

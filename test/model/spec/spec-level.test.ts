@@ -1,3 +1,7 @@
+/**
+ * Tests which feature level a spec or task needs, so that no older manager or worker gets a field that it does not know. A field
+ * that is missing from the table of fields ("unlisted") needs this release's level.
+ */
 import t from 'tap'
 import { releaseLevel } from '../../../lib/base/version.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'

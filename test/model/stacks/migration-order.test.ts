@@ -1,3 +1,7 @@
+/**
+ * Tests how a stack deploy orders its service updates around migrations. A migration is a job that other services await with
+ * `service_completed_successfully`. Their new specs are "held" until it has completed.
+ */
 import { ok } from 'node:assert'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -34,12 +38,13 @@ function stepsOf(services: readonly IntendedService[], more: Partial<ReleaseInte
   return new ReleasePlanner({ ...intent, ...more }).steps()
 }
 
+/** The planned steps as text: a name is a write of that service, and `[name]` is a wait for that migration. */
 const outline = (...args: Parameters<typeof stepsOf>): string =>
   stepsOf(...args)
     .flatMap((step) => ('name' in step ? step.name : isMigrationStep(step) ? `[${step.names}]` : []))
     .join(' ')
 
-t.test('the order of writes and waits', async (t) => {
+t.test('changed services are written after their migrations, with exceptions for detached deploys and rollbacks', async (t) => {
   const shop = (kind: Kind) => [
     serviceOf('m', kind, job),
     serviceOf('web', kind, after('m')),
@@ -96,7 +101,7 @@ t.test('in any graph, each service is written once, and an existing one only aft
   }
 })
 
-t.test("an operator's changes go on top of a held spec", async (t) => {
+t.test('changes that an operator makes meanwhile are merged into a held spec, and win conflicts', async (t) => {
   const spec = (task: object, more = {}) => ({ name: 'web', task: { image: 'app:1', ...task }, ...more }) as ServiceSpec
   const built = { image: 'app:2', localImage: { ids: { a: '2' } } }
   for (const [held, now, merged, overridden] of [

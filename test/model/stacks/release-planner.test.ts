@@ -1,3 +1,8 @@
+/**
+ * Tests the order of the steps in a release (one deploy of a stack) when a route or volume moves between services. `write`
+ * creates or updates a service, and `prove` waits until all services work. `serve` and `switch` give a route to its new service,
+ * and `yield` takes it from the old one.
+ */
 import { ok } from 'node:assert'
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
@@ -26,7 +31,10 @@ function plannerOf(before: Files, after: Files, sharesAddresses: boolean): Relea
   return new ReleasePlanner({ services, inherited: [], isDetached: false, isRollback: false, sharesAddresses })
 }
 
-/** Before, after, the leader's steps, and the adapter's if they differ. */
+/**
+ * Columns: the services before and after the deploy, the steps that the leader runs, and, if they differ, those that the client
+ * runs below feature level 7.
+ */
 const table: readonly (readonly [Files, Files, string, string?])[] = [
   [{ a: at('/') }, { a: at('/') }, 'write a'],
   [{ a: at('/') }, { b: at('/') }, 'write b, prove, serve b, remove a', 'write b, prove, switch b, remove a, write b'],
@@ -38,7 +46,7 @@ const table: readonly (readonly [Files, Files, string, string?])[] = [
   [{ a: {}, b: { dependsOn: ['a'] } }, {}, 'prove, remove b, wait, remove a'],
 ]
 
-t.test('the steps of both executors', async (t) => {
+t.test('the leader and the client each get the expected steps', async (t) => {
   for (const [before, after, leader, adapter = leader] of table)
     t.strictSame(
       [true, false].map((shares) => outline(plannerOf(before, after, shares).steps())),

@@ -1,3 +1,7 @@
+/**
+ * Tests `awaitsReport(reports, task, fromMs, periodMs)`, which tells the leader whether it still lacks a node's confirmation that
+ * a task ran for a whole period. A "gap" is a time in which the node could not observe the task, and restarts the period.
+ */
 import t from 'tap'
 import { awaitsReport, type NodeReports, type ObservationGap, withoutAssumptions } from '../../../lib/model/tasks/reports.js'
 
@@ -15,6 +19,7 @@ function reportsOf(untilMs: number, gap?: Omit<ObservationGap, 'why'>) {
 }
 
 t.test('a period from 100 to 200 passes only when an observed stretch of that length is reported', async (t) => {
+  // Columns: the case, the time up to which the node has reported, the gap, the expected result, and the reports requested.
   for (const [name, untilMs, gap, awaits, wanted] of [
     ['reported', 200, undefined, false, []],
     ['not reported', 199, undefined, true, [200]],

@@ -1,3 +1,4 @@
+/** Tests `levelOfTask`, the feature level that a worker must support to run a task. */
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { levelOfTask } from '../../../lib/model/tasks/task-level.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests a task's status across releases. From feature level 7 it has a structured `reason`. Below that, only its `message` text
+ * is stored and interpreted. `openHarness` opens a real store, and the operation `found` bootstraps the cluster.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { withReasons } from '../../../lib/control/client/with-reasons.js'
@@ -23,7 +27,7 @@ async function runningTask(level: number) {
 const reworded = { message: 'any other words', reason: { code: 'not-ready', detail: 'HTTP 503' } } as const
 const newer = { state: 'running', message: 'is throttled', reason: { code: 'throttled', percent: 90 } }
 
-t.test('at level 7 the reason decides, survives a snapshot, and ends with the next report', async (t) => {
+t.test('at level 7 the reason overrides the message, survives a snapshot, and is cleared by the next report', async (t) => {
   const { report, store } = await runningTask(7)
   const task = await report(reworded)
   t.same([isFailing(task), taskText(task)], [true, 'not ready: HTTP 503'])
@@ -66,7 +70,7 @@ t.test('a client gives a reason for the tasks and nodes of older and newer manag
     })
 })
 
-t.test('no report stores more than 300 characters twice', async (t) => {
+t.test('a report stores at most 300 characters of message, and under 700 in total', async (t) => {
   const code = fc.constantFrom(...plainTaskCodes, ...detailedTaskCodes, 'placed', 'exited', 'unschedulable', 'waiting-for-data')
   const field = fc.oneof(fc.constant('x'.repeat(5_000)), fc.anything())
   const reasons = fc.oneof(fc.anything(), fc.record({ code, detail: field, node: field, source: field, exitCode: field }))

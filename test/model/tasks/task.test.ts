@@ -1,3 +1,4 @@
+/** Tests the order of task states, which only ever advance, and task ids, which have the form `SERVICE_ID.SLOT.GENERATION`. */
 import fc from 'fast-check'
 import t from 'tap'
 import { canAdvance, isTerminal, parseTaskId, taskId, taskStateRank, taskStates } from '../../../lib/model/index.js'
@@ -16,7 +17,7 @@ t.test('exactly the states after running are terminal', async (t) => {
   )
 })
 
-t.test('an attempt ends once', async (t) => {
+t.test('a task never leaves a terminal state', async (t) => {
   for (const from of taskStates.filter(isTerminal)) {
     for (const to of taskStates) t.equal(canAdvance(from, to), false, `${from} and ${to}`)
   }

@@ -1,7 +1,11 @@
+/**
+ * Tests `withoutValues`, which redacts a spec for the viewer role. A spec's `note` holds, as JSON, what a Docker client sent for
+ * it.
+ */
 import t from 'tap'
 import { hiddenValue, withoutValues } from '../../../lib/model/tenants/hidden.js'
 
-t.test('a viewer sees the options of drivers without their logins', async (t) => {
+t.test('a viewer sees driver options without their credentials', async (t) => {
   const taskWith = (o: string, token: string, url: string) => ({
     mounts: [{ driverOptions: { type: 'cifs', o } }, { driverOptions: { o: 'addr=10.0.0.1,rw' } }],
     secrets: [{ secret: 'token' }],
@@ -13,7 +17,7 @@ t.test('a viewer sees the options of drivers without their logins', async (t) =>
   )
 })
 
-t.test('a viewer sees no login in a note of release 0.5.0', async (t) => {
+t.test('a viewer sees no credentials in a note written by release 0.5.0', async (t) => {
   const specWith = (token: string) => ({ note: JSON.stringify({ docker: [{ Options: { token } }, { DriverOpts: { token } }] }) })
   t.strictSame(withoutValues(specWith('a')), specWith(hiddenValue))
 })

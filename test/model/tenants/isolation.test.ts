@@ -1,3 +1,7 @@
+/**
+ * Tests namespace isolation. A setting that could reach the host or other namespaces belongs to a permission "group", such as
+ * `host-paths`, which the namespace must be allowed. Host names and ports are granted to a namespace too.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
@@ -13,7 +17,7 @@ import { quotas } from '../../../lib/protocol/store/resources/namespace/quotas.j
 const container = (settings: TaskTemplate['container']) => ({ image: 'app', container: settings })
 const volume = (more: object) => ({ image: 'app', mounts: [{ type: 'volume', source: 'data', target: '/data', ...more }] })
 
-t.test('a setting needs the group that its value calls for', async (t) => {
+t.test('the permission group that a setting needs depends on its value', async (t) => {
   const cases: readonly (readonly [task: object, groups: string])[] = [
     [{ image: 'app', env: { A: '{{.Task.Slot}}' }, health: { tcp: { port: 80 } } }, ''],
     [{ command: ['sh'] }, 'process'],
@@ -61,7 +65,7 @@ t.test('a setting needs the group that its value calls for', async (t) => {
   t.strictSame(rejected({ image: 'app', network: 'host', later: false }), ['network', 'later'])
 })
 
-t.test('a field that declares nothing is closed, and every field of today declares', async (t) => {
+t.test('a field without an isolation rule needs the group `all`, and every current field has a rule', async (t) => {
   t.strictSame(
     [...guardedIn({ task: [{ later: false }] }, { task: { tenant: true, fields: { later: {} } } })],
     [{ path: 'task[0].later', group: 'all' }],
@@ -71,7 +75,7 @@ t.test('a field that declares nothing is closed, and every field of today declar
   t.strictSame(silent(specFields), [])
 })
 
-t.test('two grants overlap exactly if some request would reach both', async (t) => {
+t.test('two host grants overlap exactly if some request would match both', async (t) => {
   const names = ['a.x', 'b.x', 'a.a.x', 'b.a.x', 'x']
   const grants = [...names, '*.x', '*.a.x', '*.b.x']
   const requests = [...names, 'c.b.x']
@@ -88,7 +92,7 @@ t.test('two grants overlap exactly if some request would reach both', async (t) 
   )
 })
 
-t.test('a range of ports is read only as it is written', async (t) => {
+t.test('a port range is accepted only in its canonical form', async (t) => {
   const texts = fc.oneof(fc.string(), fc.stringMatching(/^[-0-9]{1,12}$/))
   const isRight = (text: string): boolean => {
     const range = readPortRange(text)

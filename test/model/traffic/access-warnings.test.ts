@@ -1,3 +1,7 @@
+/**
+ * Tests the warnings about an HTTP route's access rules, such as a password or an IP allowlist: a published port bypasses them, a
+ * deploy removes or changes them, or they see a proxy's address instead of the client's.
+ */
 import t from 'tap'
 import type { Route, ServiceSpec } from '../../../lib/index.js'
 import { openPortWarnings } from '../../../lib/model/traffic/open-ports.js'

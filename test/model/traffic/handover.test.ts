@@ -1,3 +1,7 @@
+/**
+ * Tests the helpers with which a deploy moves routes, ports and volumes (a service's "claims") to another service. A "lent" route
+ * is one that the old service keeps in its new spec until its successor takes over.
+ */
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
@@ -30,13 +34,13 @@ t.test('a service gives up its routes and published ports without a change of it
   }
 })
 
-t.test('it keeps what nobody else wants', async (t) => {
+t.test('a service keeps the claims that no other service wants', async (t) => {
   const spec = { name: 'a', task: process, ports: [{ published: 80 }], routes: [{ host: 'a.test', port: 80 }] }
   const rest = claimsOf(withoutClaimed(spec, [claimsOf({ name: 'b', task: process, ports: [{ published: 80 }] })]))
   t.strictSame([rest.routes, rest.published], [['a.test/'], []])
 })
 
-t.test('a lent route whose port is gone follows the wider route, and goes if there is none', async (t) => {
+t.test('a lent route whose port is gone uses the port of the wider route, and is dropped if there is none', async (t) => {
   const site = { host: 'a.test', port: 8080 }
   const admin = { host: 'a.test', path: '/admin', allow: ['10.0.0.0/8'] }
   const next = { name: 'a', task: container, routes: [site] }
@@ -50,7 +54,7 @@ t.test('a lent route whose port is gone follows the wider route, and goes if the
   }
 })
 
-t.test('a port of the node and a writable volume exclude a second service', async (t) => {
+t.test('two services cannot run together if both bind the same host port or write the same volume', async (t) => {
   const mounting = (readOnly: boolean) =>
     claimsOf({ name: 'a', task: { ...container, mounts: [{ type: 'volume', source: 'data', target: '/data', readOnly }] } })
   const bound = claimsOf({ name: 'a', task: process, ports: ['80:80'] })

@@ -1,3 +1,4 @@
+/** Tests the validation of a service's HTTP routes, and how `RouteIndex` chooses the route for a request's host and path. */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
@@ -63,7 +64,7 @@ t.test('equivalent spellings of a path reach the same route, and keep their byte
   t.equal(withoutPrefix('/a/b', '/a/b'), '/')
 })
 
-t.test('a route without tls follows the certificate of its host', async (t) => {
+t.test('a route without tls redirects to HTTPS according to the route that has the certificate for its host', async (t) => {
   const tls = { secret: 'pem' }
   for (const [secure, plain, expected] of [
     [{ host: 'x.a.test' }, { host: 'x.a.test' }, true],

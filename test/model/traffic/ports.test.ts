@@ -1,3 +1,7 @@
+/**
+ * Tests the parsing and validation of a service's ports, including Docker's short syntax. A task without an image runs as a
+ * process on the host.
+ */
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { parsePorts } from '../../../lib/model/traffic/short-ports.js'

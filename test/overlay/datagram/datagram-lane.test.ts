@@ -1,3 +1,10 @@
+/**
+ * Tests `DatagramLane`, the encrypted UDP channel between peers, against replays, forgeries and key rotation. To "seal" is to
+ * encrypt and authenticate, and to "open" is the reverse. A sender's "epoch" increases when it restarts.
+ *
+ * `MemoryDatagrams` is a fake network that holds packets until `deliver()`. Its `delivery` hook returns the copies of each packet
+ * that arrive. `foundKeyring` creates a cluster's first keys.
+ */
 import { createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import t from 'tap'
@@ -153,7 +160,7 @@ t.test('an epoch forged with a stolen key silences the real sender only until th
   )
 })
 
-t.test('a packet is refused the second time under whichever key of the ring, however often the ring moved on', async (t) => {
+t.test('a replayed packet is dropped after each key rotation', async (t) => {
   const { net, a, b } = pair()
   let ring = firstRing
   for (let rotation = 0; rotation < 6; rotation++) {
@@ -196,7 +203,7 @@ t.test('an oversized packet is dropped unread, and the largest one fits', async 
   t.throws(() => a.lane.send('b:1', new Uint8Array(payloadMaxBytes + 1)), { name: 'SkeinBug' })
 })
 
-t.test('a packet of another key, of another cluster, or of a key this node never had is dropped by its reason', async (t) => {
+t.test('a packet with a wrong key, another cluster or an unknown key id is dropped and counted by reason', async (t) => {
   const { net, b } = pair()
   const wrongKey = station(net, 'c:1', 'cccccccccccc', { ring: foundKeyring([randomBytes(32), randomBytes(32)], 0) })
   const elsewhere = station(net, 'd:1', 'dddddddddddd', { cluster: 'cluster00002' })
@@ -209,7 +216,7 @@ t.test('a packet of another key, of another cluster, or of a key this node never
   t.same(drops(b), { 'bad-seal': 1, 'other-cluster': 1, 'unknown-key': 1 })
 })
 
-t.test('a packet cannot be passed off as another sender’s, nor sent back to its own', async (t) => {
+t.test('a packet is dropped if its sender is forged, or if it is reflected to its sender', async (t) => {
   const { net, a, b } = pair()
   net.delivery = (_from, _to, bytes) => {
     const forged = Buffer.from(bytes)
@@ -225,7 +232,7 @@ t.test('a packet cannot be passed off as another sender’s, nor sent back to it
   t.same(drops(a), { own: 1 })
 })
 
-t.test('a lane without a keyring sends nothing, opens nothing, and begins when it gets one', async (t) => {
+t.test('a lane neither sends nor receives until it gets a keyring', async (t) => {
   const { net, a, b } = pair()
   b.ring = undefined
   t.notOk(b.lane.send('a:1', Buffer.from('x')))
@@ -313,7 +320,7 @@ function mutate(packet: Uint8Array, random: () => number): Uint8Array {
   }
 }
 
-t.test('senders remembered are bounded: the one silent for longest goes', async (t) => {
+t.test('the number of remembered senders is bounded', async (t) => {
   const net = new MemoryDatagrams()
   const b = station(net, 'b:1', 'bbbbbbbbbbbb', { sendersMax: 10 })
   let sealing: PacketCipher | undefined
@@ -351,7 +358,7 @@ t.test(
   },
 )
 
-t.test('over UDP: sealed packets go to and fro, the port is refused when taken, and closing frees it', async (t) => {
+t.test('over UDP: packets pass in both directions, a taken port is refused, and closing frees it', async (t) => {
   const open = async (node: string): Promise<DatagramLane> =>
     new DatagramLane(await UdpSocket.bind('127.0.0.1:0'), { node, cluster, epoch: 1, keyring: () => firstRing })
   const [a, b] = [await open('aaaaaaaaaaaa'), await open('bbbbbbbbbbbb')]
@@ -372,7 +379,7 @@ t.test('over UDP: sealed packets go to and fro, the port is refused when taken, 
   await again.close()
 })
 
-t.test('over UDP: whatever a stranger sends to the port, nothing comes back', async (t) => {
+t.test('over UDP: unauthenticated packets get no reply', async (t) => {
   const node = 'bbbbbbbbbbbb'
   const lane = new DatagramLane(await UdpSocket.bind('127.0.0.1:0'), { node, cluster, epoch: 1, keyring: () => firstRing })
   t.teardown(() => lane.close())

@@ -1,3 +1,7 @@
+/**
+ * Tests `HostAddresses`, the non-blocking DNS cache for sending UDP datagrams. `find` returns a cached address, or undefined
+ * until the lookup has finished. `recordContact` notes that a packet came from an address, which `find` then prefers.
+ */
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { HostAddresses } from '../../../lib/overlay/datagram/host-addresses.js'
@@ -91,7 +95,7 @@ t.test('a name’s addresses are tried in turn, and an address is kept while it 
   t.same(new Set(next()), new Set(addresses), 'silent for long')
 })
 
-t.test('a flood of forged senders is not remembered without end', async (t) => {
+t.test('the number of remembered sender addresses is bounded', async (t) => {
   const { hosts, tick, response } = setUp()
   hosts.find('a')
   response('a').resolve(['10.0.0.1', '10.0.0.2'])
@@ -101,7 +105,7 @@ t.test('a flood of forged senders is not remembered without end', async (t) => {
   t.not(hosts.find('a'), hosts.find('a'), 'each in turn, which works as well')
 })
 
-t.test('where nothing arrives any more every address is tried again', async (t) => {
+t.test('once the preferred address stops responding, every address is tried again', async (t) => {
   const { hosts, time, tick, response } = setUp()
   hosts.find('a')
   response('a').resolve(['2001:db8::1', '10.0.0.1'])

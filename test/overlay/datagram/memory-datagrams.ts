@@ -1,7 +1,8 @@
+/** An in-memory replacement for UDP sockets, with which tests can drop, duplicate or alter datagrams. */
 import { SkeinError } from '../../../lib/base/errors.js'
 import type { DatagramReader, DatagramSocket } from '../../../lib/overlay/datagram/datagram-socket.js'
 
-/** What the network does with a datagram: the bytes of each copy that arrives. */
+/** Returns the copies of a datagram that arrive: none to drop it, or several to duplicate it. */
 export type Delivery = (from: string, to: string, bytes: Uint8Array) => readonly Uint8Array[]
 
 /** An in-process network. Datagrams wait until `deliver` is called, so a test controls the order of events. */

@@ -1,3 +1,7 @@
+/**
+ * Tests the sliding window that detects replayed datagrams by their packet counter. A counter is "fresh" if it has not been
+ * accepted before, and is not older than the window.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { ReplayWindow, windowPackets } from '../../../lib/overlay/datagram/replay-window.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests `UdpSocket` with IPv4, IPv6 and host names, on real loopback sockets. `localFaults` counts the datagrams that it could
+ * not send.
+ */
 import { networkInterfaces } from 'node:os'
 import t, { type Test } from 'tap'
 import { type DatagramSocket, UdpSocket } from '../../../lib/overlay/datagram/index.js'
@@ -69,7 +73,7 @@ t.test('a socket reports an address of the other family as unreachable', { skip 
   t.equal(four.localFaults, 1)
 })
 
-t.test('an address in a zone that this machine does not have is sent nothing', { skip }, async (t) => {
+t.test('sending to an IPv6 zone that this machine lacks fails', { skip }, async (t) => {
   const socket = await bind(t, '[::1]:0')
   t.notOk(socket.send(`[::1%nowhere]:${portOf(socket)}`, Buffer.from('?')))
   t.ok(socket.send(`[::1]:${portOf(socket)}`, Buffer.from('!')))

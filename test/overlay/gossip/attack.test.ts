@@ -1,4 +1,11 @@
-/** How a manager handles gossip from a worker whose key was stolen. All messages are encoded and decoded. */
+/**
+ * Tests that a worker with a stolen key cannot use gossip to exhaust, crash or mislead a manager. m1 and m2 are managers, and w1
+ * and w2 are workers.
+ *
+ * Each node is the "owner" of its rows, whose versions count up within an "epoch". A higher epoch replaces them all. A "delta"
+ * carries the rows between two versions. A "digest" lists each owner's epoch, newest version (`max`) and the version up to which
+ * tombstones are purged (`gc`). A "holder" stores all owners' rows, and may "retract" an owner's rows to remove them everywhere.
+ */
 import t from 'tap'
 import { pick, type Random, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { natural } from '../../../lib/base/wire/decode.js'
@@ -23,6 +30,7 @@ function manager(): GossipScope {
   })
 }
 
+/** Delivers a message and returns the responses, all through the wire encoding. Throws if a response exceeds the size limit. */
 function heard(space: GossipScope, from: string, message: GossipMessage): GossipMessage[] {
   return space.receive(from, decodeGossip(encodeGossip(message))).map((send) => {
     const bytes = encodeGossip(send.message)
@@ -98,7 +106,7 @@ function leastMs(rounds: number, action: (round: number) => void): number {
   return leastMs
 }
 
-/** A manager filled with rows of w1, and the version of the last row. */
+/** A manager that holds this many rows of w1, with versions from 1 to `rows`. */
 function holding(rows: number): GossipScope {
   const space = manager()
   for (let from = 0; from < rows; from += 1_000) {
@@ -145,7 +153,7 @@ for (const [kind, messageOf] of Object.entries(smallMessages)) {
   })
 }
 
-t.test('a row that is written over and over, or deleted and made again, weighs no more than once', async (t) => {
+t.test('a row that is repeatedly rewritten or recreated counts only once against the size limit', async (t) => {
   const space = manager()
   for (let version = 1; version < 4_000; version += 2) {
     const value = new Uint8Array(16_000)
@@ -307,7 +315,7 @@ t.test('a node cannot learn a holder’s versions of other owners by naming them
   }
 })
 
-/** A manager that receives many owners at once, all of which are then removed. */
+/** A manager that has recorded `count` owners as removed. */
 function afterRemovals(count: number, self = 'm1'): GossipScope {
   const space = new GossipScope({
     scope: 's',
@@ -407,7 +415,7 @@ t.test('temporarily refused owners are listed, in as many messages as needed', a
   t.equal(listed.size, count + 1)
 })
 
-t.test('names as long as they may be do not make a message too long', async (t) => {
+t.test('owner names of maximum length do not push a message over the size limit', async (t) => {
   const space = manager()
   const names = Array.from({ length: 400 }, (_, number) => `o${number}`.padEnd(256, 'x'))
   for (const owner of names)
@@ -520,7 +528,7 @@ t.test('a holder survives 20,000 well-formed random messages and sends only vali
   t.pass()
 })
 
-/** The maximum length. */
+/** A scope name of the maximum length. */
 const scope = 's'.repeat(256)
 const edges = [0, 1, 2, 255, 2 ** 16, 2 ** 32, 2 ** 48, 2 ** 51, 2 ** 52, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]
 

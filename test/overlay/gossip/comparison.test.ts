@@ -1,4 +1,11 @@
-/** The messages that two processes exchange in a comparison, with equal and with different rows. */
+/**
+ * Tests gossip's anti-entropy exchange (a "comparison"), in which two nodes find the rows that either lacks. It narrows down from
+ * a `fingerprint` (one hash), through `buckets` (hashes of groups of owners) and a `digest` (versions by owner), to `deltas` (the
+ * rows).
+ *
+ * A row's "owner" is the node that wrote it. A `holder` stores all owners' rows, a `reader` gets them from a holder, and an
+ * `author` only publishes its own.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -124,7 +131,7 @@ t.test('an author opens with a digest of itself and answers only digests', async
   t.same(author.comparison.onBuckets('b', other.ownerTable.bucketHashes()), [])
 })
 
-t.test('fingerprints are equal exactly where the same is held, in whatever order it came', async (t) => {
+t.test('fingerprints are equal exactly if the contents are, whatever the order of arrival', async (t) => {
   const entry = fc.record({ owner: fc.nat(4), rows: fc.integer({ min: 0, max: 2 }), epoch: fc.integer({ min: 1, max: 2 }) })
   const hold = (values: readonly { owner: number; rows: number; epoch: number }[]): Side => {
     const holder = side('x')
@@ -159,7 +166,7 @@ function spaceOf(self: string, part: GossipRole): GossipScope {
   return new GossipScope({ scope: 's', self, epoch: 1, part, random: seededRandom(3), accepts: () => true })
 }
 
-t.test('a new partner is compared with at once, and nobody else in its place', async (t) => {
+t.test('the next tick starts a comparison with a new partner, and with no other', async (t) => {
   const partners = ['m1', 'm2', 'm3']
   for (const last of partners) {
     const space = spaceOf('m0', 'holder')

@@ -1,4 +1,8 @@
-/** A state machine of random joins, crashes, restarts, writes, deletions, partitions and time, after which everybody must agree. */
+/**
+ * A property test of gossip's eventual consistency. After random joins, crashes, restarts, writes, deletions, partitions and
+ * message loss, every node must show exactly the rows that the live nodes wrote. `GossipNet` runs the real protocol on a
+ * simulated network, in virtual time. A node starts each time with a new "epoch" and no rows.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { GossipNet } from './gossip-net.js'
@@ -45,6 +49,7 @@ const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
 
 const idOf = (number: number): string => `node0000000${number}`
 
+/** Runs the steps, ends all faults and lets gossip settle. Describes the first node that disagrees, if any. */
 function play(steps: readonly Step[], seed: number): string | undefined {
   const net = new GossipNet(seed, { tombstoneMs: 3_000, hideMs: 60_000 })
   const truth = Array.from({ length: nodesMax }, (): Truth => ({ rows: new Map(), epoch: 1_000, lostEpoch: 1_000, up: false }))

@@ -1,4 +1,11 @@
-/** What went wrong elsewhere with gossiped tables (moby's NetworkDB), as scenarios here. Times are virtual. */
+/**
+ * Replays known bugs of Docker's gossiped tables (moby's NetworkDB), and related scenarios, against skein's gossip. `GossipNet`
+ * runs the real protocol in virtual time. `visibleState` lists a node's rows as `OWNER/KEY=VALUE`, and `agrees` is true if all
+ * nodes show the same.
+ *
+ * A row's "owner" is the node that wrote it, and its "epoch" rises when it restarts. Rows spread by pushes, and by periodic
+ * anti-entropy "comparisons".
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { ownersPerDigest } from '../../../lib/overlay/gossip/comparison.js'
@@ -92,7 +99,7 @@ t.test('a row keeps its owner however often it is passed on (libnetwork#1944)', 
   t.equal(net.visibleState(idOf(7)), `${idOf(0)}/k=v`)
 })
 
-t.test('while a node that joins takes 10,000 rows in, a row written elsewhere reaches all within 1 s (moby#50193)', async (t) => {
+t.test('while a joining node receives 10,000 rows, a row written elsewhere reaches all within 1 s (moby#50193)', async (t) => {
   const net = netOf(20)
   for (let key = 0; key < 10_000; key++) net.write(idOf(key % 10), `k${key}`, `value ${key}`)
   t.ok(until(net, 60_000, () => net.agrees) < 60_000)
@@ -128,7 +135,7 @@ t.test('local updates go first, and relayed updates stay within the flush budget
   t.same([...sent].sort(), ['m1', ...writers].sort(), 'and everybody’s has its turn')
 })
 
-t.test('100,000 rows are taken in in chunks: no message is over its bound (moby#52661)', async (t) => {
+t.test('100,000 rows are transferred in chunks, each within the message size limit (moby#52661)', async (t) => {
   const pair = new GossipNet(7)
   pair.start(idOf(0))
   for (let key = 0; key < 100_000; key++) pair.write(idOf(0), `service-${key}`, `10.0.${key >> 8}.${key & 255}:8080`)
@@ -140,7 +147,7 @@ t.test('100,000 rows are taken in in chunks: no message is over its bound (moby#
   t.equal(pair.node(idOf(1)).watched.size, 100_000)
 })
 
-t.test('quick restarts of every node one after another leave nothing different within 10 s (moby#47728)', async (t) => {
+t.test('all nodes agree within 10 s of a quick rolling restart (moby#47728)', async (t) => {
   const net = netOf(12)
   for (let number = 0; number < 12; number++) net.write(idOf(number), 'vip', `first ${number}`)
   net.run(1_000)
@@ -216,7 +223,7 @@ t.test('a removed owner is dropped and refused for ever', async (t) => {
   for (const id of deaf) t.equal(net.visibleState(id), '')
 })
 
-t.test('a failed owner’s rows are forgotten after a day, and come back with it all the same', async (t) => {
+t.test('a failed owner’s rows are dropped after hideMs, and still return when it does', async (t) => {
   const net = new GossipNet(2, { hideMs: 5_000 })
   for (let number = 0; number < 3; number++) net.start(idOf(number))
   net.write(idOf(2), 'k', 'v')
@@ -231,7 +238,7 @@ t.test('a failed owner’s rows are forgotten after a day, and come back with it
   t.ok(until(net, 5_000, () => shows(net, idOf(0), `${idOf(2)}/k=v`)) < 5_000)
 })
 
-t.test('with more owners than one digest holds, comparing equals costs little and differences are found', async (t) => {
+t.test('with more owners than fit in one digest, comparing equal nodes is cheap and differences are still found', async (t) => {
   const count = ownersPerDigest + 300
   const pair = new GossipNet(11)
   // One process receives the rows of many short-lived owners.

@@ -1,10 +1,15 @@
-/** Many spaces of one scope and the network between them, in virtual time; every message is encoded and decoded. */
+/**
+ * Simulates nodes that gossip in one scope (a separately replicated set of rows), in virtual time. Every node stores and relays
+ * all rows, as a manager does. Messages are encoded, decoded and delivered without delay, unless the test drops them or
+ * partitions the network.
+ */
 import { type Random, seededRandom } from '../../../lib/base/random.js'
 import { GossipScope, type GossipTiming, type OutgoingGossip } from '../../../lib/overlay/gossip/gossip-scope.js'
 import { decodeGossip, encodeGossip, type GossipMessage } from '../../../lib/overlay/gossip/messages.js'
 
 export interface NetNode {
   readonly id: string
+  /** The node's replica of the scope. */
   readonly space: GossipScope
   readonly epoch: number
   /** The state rebuilt from the changes reported so far. */
@@ -89,7 +94,7 @@ export class GossipNet {
     }
   }
 
-  /** What a node shows, as one text; equal texts are equal states. */
+  /** The rows that a node can see, as a sorted string for comparison. */
   visibleState(id: string): string {
     const rows = [...this.node(id).space.rows('table')].map(
       ({ owner, key, value }) => `${owner}/${key}=${Buffer.from(value).toString()}`,
@@ -97,7 +102,7 @@ export class GossipNet {
     return rows.sort().join(' ')
   }
 
-  /** True when all nodes show the same. */
+  /** Whether all nodes see the same rows. */
   get agrees(): boolean {
     return new Set([...this.nodes.keys()].map((id) => this.visibleState(id))).size <= 1
   }
@@ -122,7 +127,7 @@ export class GossipNet {
     }
   }
 
-  /** Fails loudly when a change does not begin where the last one ended. */
+  /** Applies a node's reported changes to `watched`. Throws if a change's previous value is not the value reported last. */
   #watch({ id, space, watched }: NetNode): void {
     for (const { owner, key, prev, next } of space.takeChanges()) {
       const name = `${owner}/${key}`

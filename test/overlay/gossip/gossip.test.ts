@@ -1,3 +1,8 @@
+/**
+ * Tests `Gossip`, which replicates rows that only their owner node writes, on a manual clock and an in-memory network. A `holder`
+ * (a manager) stores and relays all rows, while an `author` (a worker) stores and sends only its own. Updates are pushed to a
+ * node's partners, and periodic comparisons repair lost pushes.
+ */
 import t from 'tap'
 import type { Clock } from '../../../lib/base/clock.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -8,6 +13,7 @@ import { decodeGossip, encodeGossip } from '../../../lib/overlay/gossip/messages
 
 interface Fixture {
   readonly clock: ManualClock
+  /** The nodes that can neither send nor receive. */
   readonly cut: Set<string>
   readonly nodes: Map<string, Gossip>
   /** How often a node's timer went off. */
@@ -82,7 +88,7 @@ t.test('all managers learn the rows that each worker sends to one manager, and w
   t.equal(load(managers[0] as Gossip).get('w7', 'cpu'), 700, 'the update arrives within two flushes')
 })
 
-t.test('a worker that moves to another manager brings its rows along, and what changed while it had none', async (t) => {
+t.test('a worker that switches managers sends its rows, including changes made while it had no manager', async (t) => {
   const w = setUp()
   const m1 = w.add('m1', 'holder')
   const m2 = w.add('m2', 'holder')
@@ -223,7 +229,7 @@ function settled(workersTotal: number): Fixture {
   return w
 }
 
-t.test('while nothing changes a worker speaks every eight seconds and wakes no more often, a manager every four', async (t) => {
+t.test('an idle worker wakes and sends only every eight seconds, and an idle manager sends every four', async (t) => {
   const w = settled(30)
   const [manager, worker] = [w.nodes.get('m1'), w.nodes.get('worker000003')] as [Gossip, Gossip]
   const before = { worker: worker.counters, manager: manager.counters, wakes: w.ticks('worker000003') }

@@ -1,4 +1,8 @@
-/** The cost of comparisons and the time to repair a lost push, with a thousand owners or more. Times are virtual. */
+/**
+ * Tests gossip traffic and catch-up times with a thousand or more owners (nodes that write rows). A manager (`holder`) relays all
+ * rows, a `reader` receives them, and periodic comparisons repair lost pushes. `Links` simulates the network in virtual time, and
+ * its `until` returns the milliseconds that passed.
+ */
 import t from 'tap'
 import { Links } from './links.js'
 
@@ -19,7 +23,7 @@ function settled(count: number): { readonly w: Links; readonly owners: readonly 
   return { w, owners }
 }
 
-t.test('while a thousand owners write two rows a second each, a reader compares itself at most every other second', async (t) => {
+t.test('while a thousand owners write two rows a second each, a reader compares at most every other second', async (t) => {
   const { w, owners } = settled(1_000)
   w.sent = []
   for (let flush = 0; flush < 600; flush++) {
@@ -46,7 +50,7 @@ t.test('a new manager does not receive the same rows repeatedly', async (t) => {
   t.ok(megabytes < 30, `${megabytes} MB for 11`)
 })
 
-t.test('a reader among a thousand hears soon that two thousand endpoints of one owner ended, and each time', async (t) => {
+t.test('with a thousand owners, each deletion of two thousand endpoints reaches a reader within 3 s', async (t) => {
   const { w } = settled(1_000)
   w.add('w1', 'author')
   w.link('w1', { partners: ['m1'] })
@@ -62,7 +66,7 @@ t.test('a reader among a thousand hears soon that two thousand endpoints of one 
   }
 })
 
-t.test('a reader hears soon what its only manager missed while it was cut off', async (t) => {
+t.test('a reader soon receives the rows that its only manager missed during a partition', async (t) => {
   const { w, owners } = settled(5_000)
   w.add('m2', 'holder')
   w.link('m1', { partners: ['m2'], readers: ['r1'] })

@@ -1,6 +1,7 @@
 /**
- * Processes that gossip in one scope over links of 100 Mbit/s and 50 ms, in virtual time. Most owners have no process: their
- * writes are injected into a manager.
+ * Simulates processes that gossip in one scope (a separately replicated set of rows) over links of 100 Mbit/s and 50 ms, in
+ * virtual time. A row's owner is the node that writes it. Most owners have no process here: their writes are injected into a
+ * manager. Managers' names start with `m`.
  */
 import { seededRandom } from '../../../lib/base/random.js'
 import { string } from '../../../lib/base/wire/decode.js'
@@ -21,7 +22,7 @@ export class Links {
   readonly #nodes = new Map<string, Gossip>()
   readonly #freeAtMs = new Map<string, number>()
   readonly #versions = new Map<string, number>()
-  /** Everything that was sent since this was emptied. */
+  /** Every message sent so far. A test resets this to start a measurement. */
   sent: { readonly from: string; readonly type: GossipMessage['type']; readonly bytes: number }[] = []
 
   add(self: string, part: GossipRole): Gossip {
@@ -75,7 +76,7 @@ export class Links {
       this.#nodes.get(manager)?.receive('m0', encodeGossip(message))
   }
 
-  /** Virtual milliseconds until the condition holds. */
+  /** Advances the clock until the condition holds. Returns the elapsed milliseconds, or infinity after five minutes. */
   until(holds: () => boolean): number {
     const fromMs = this.clock.now()
     while (!holds()) {

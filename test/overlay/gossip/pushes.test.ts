@@ -1,4 +1,7 @@
-/** What a manager pushes to readers and other managers while one worker writes constantly. Times are virtual. */
+/**
+ * Tests how much gossip a manager pushes to other managers and to readers (workers that receive all rows) while one worker writes
+ * constantly. Pushes are flushed every 100 ms of virtual time. Periodic comparisons deliver the rows that were not pushed.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { GossipScope } from '../../../lib/overlay/gossip/gossip-scope.js'

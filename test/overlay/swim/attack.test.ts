@@ -1,6 +1,9 @@
 /**
- * Packets from a member with a stolen key must never crash a process, exhaust memory or do lasting damage. All packets are
- * encoded and decoded.
+ * Tests that SWIM membership packets from a member with a stolen key never crash a process, exhaust memory or do lasting damage.
+ * A member overrides a false record of itself with a higher incarnation, or with a higher epoch, which normally counts its
+ * restarts.
+ *
+ * `OverlaySim` simulates a whole group in virtual time. `IsolatedMember` runs one member whose input the test supplies.
  */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
@@ -30,7 +33,10 @@ function packet(to: NodeId, message: SwimMessage, records: readonly MemberRecord
   return { to, from: thief, epoch: 1, incarnation: 1, message, records }
 }
 
-/** A member that knows the thief. Its outgoing packets are encoded too. */
+/**
+ * Starts the victim, linked to the thief. `hear` delivers a packet from the thief. Packets in both directions are encoded and
+ * decoded.
+ */
 function target() {
   const core = new SwimCore({
     id: victim,
@@ -53,7 +59,7 @@ function target() {
     core,
     sent,
     hear,
-    /** Every timer on the way runs. */
+    /** Advances time, running every timer that falls due. */
     run(forMs: number): void {
       const endMs = nowMs + forMs
       while (core.wakeAtMs <= endMs) {
@@ -96,7 +102,7 @@ t.test('a member that keeps receiving forged later epochs of itself survives and
   t.ok(epoch > 1_000 && epoch % 10 === 1, `epoch ${epoch}: one above what was said`)
 })
 
-t.test('a forged address does not stick: its owner says again where it is', async (t) => {
+t.test('a member corrects a forged address by announcing its real address again', async (t) => {
   const sim = new OverlaySim({ members: 12, seed: 1 })
   sim.run(2_000)
   const before = sim.core(0).member(sim.idOf(5))?.address
@@ -116,7 +122,7 @@ t.test('a forged address does not stick: its owner says again where it is', asyn
   t.ok(sim.isConverged)
 })
 
-t.test('members that were made up are bounded in number', async (t) => {
+t.test('forged members cannot grow the member table beyond its limit', async (t) => {
   const { core, hear } = target()
   for (let from = 2; from < 40_000; from += 500) {
     const records = Array.from({ length: 500 }, (_each, at) => record(idOf(from + at), { profile: undefined }))
@@ -125,7 +131,7 @@ t.test('members that were made up are bounded in number', async (t) => {
   t.equal(core.members().length, 32_768)
 })
 
-t.test('a pull that names one member ten thousand times gets one record', async (t) => {
+t.test('a pull that names one member thousands of times gets one record', async (t) => {
   const { hear, sent } = target()
   const before = sent.length
   hear({ type: 'pull', ids: new Array<NodeId>(7_000).fill(victim) })
@@ -175,6 +181,7 @@ t.test('a packet with an address in invalid UTF-8 is refused, because relaying w
   t.throws(() => decodePacket(bytes), { code: 'ERR_SKEIN_BAD_MESSAGE' })
 })
 
+// Briefs are summaries of member records, sent in response to a sync request.
 t.test('unsolicited and excess briefs are ignored', async (t) => {
   const size = 1_000
   const one = new Lonely(size)
@@ -206,7 +213,7 @@ t.test('pings with a differing digest are not answered with old rumours forever'
   t.equal(sent(), 0)
 })
 
-t.test('packets of members that nobody knows leave nothing behind', async (t) => {
+t.test('packets from unknown members leave no state behind', async (t) => {
   const one = new Lonely(3)
   one.receive(99, { type: 'nack', seq: 1 })
   t.equal(one.core.heardMs(nodeId(99)), undefined)

@@ -1,4 +1,9 @@
-/** How updates spread: in one wave despite other rumours, at a bounded rate, and again to members that missed them. */
+/**
+ * Tests how SWIM membership updates (rumours) spread: in one immediate wave despite other rumours, at a bounded rate, and again
+ * to members that missed them. A digest is a hash of a member's table, and a sync repairs the differences between two tables.
+ *
+ * `OverlaySim` simulates a group in virtual time. Its `runUntil` returns the elapsed milliseconds, or undefined on timeout.
+ */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -61,7 +66,7 @@ function sent(effects: readonly SwimEffect[], type: SwimMessage['type']): SwimPa
   return effects.flatMap((effect) => (effect.type === 'send' && effect.packet.message.type === type ? [effect.packet] : []))
 }
 
-t.test('while no packet is lost the first wave reaches everyone: no seed takes much longer than another', async (t) => {
+t.test('without packet loss, the first wave reaches every member within 100 ms for every seed', async (t) => {
   for (const members of [30, 100, 300]) {
     const spreadTimes = seeds.map((seed) => broadcast({ members, seed }).allMs ?? Number.POSITIVE_INFINITY)
     t.ok(Math.max(...spreadTimes) <= 100, `${members}: news known to all after ${spreadTimes.join(', ')} ms`)
@@ -145,7 +150,7 @@ t.test(
   },
 )
 
-t.test('newcomers whose introduction is lost, or whose host stands still, are known all the same', async (t) => {
+t.test('all members learn of a newcomer even if packets are lost or the member that it joined through is paused', async (t) => {
   for (const seed of [1, 2, 3]) {
     const lossy = new OverlaySim({ members: 60, seed, begin: 'cold', conditions: { lossRate: 0.2 } })
     gather(lossy, 60)
@@ -267,7 +272,7 @@ t.test('a member returning from a partition of any length makes no member declar
   }
 })
 
-t.test('a farewell to the only other member is not forgotten by the housekeeping of that moment', async (t) => {
+t.test('a leave reaches the only other member even if it coincides with periodic housekeeping', async (t) => {
   const sim = new OverlaySim({ members: 2, seed: 1 })
   const heard: string[] = []
   sim.run(29_996)
@@ -288,7 +293,7 @@ t.test('an unknown sender’s record is pulled once, however many packets it sen
   t.equal(requests(400), 0, 'it is no stranger any more')
 })
 
-t.test('a suspicion ends to the millisecond, however far off its end was and however it moved', async (t) => {
+t.test('a suspicion expires on time, also after a confirmation or a stall moved its deadline', async (t) => {
   const suspected = (by: readonly number[]): MemberRecord =>
     record(50, {
       state: 'suspect',

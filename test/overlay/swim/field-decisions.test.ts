@@ -1,4 +1,11 @@
-/** Simulations of other projects' false and missed failure detections. Numbers refer to their trackers. */
+/**
+ * Replays other projects' false and missed failure detections against the SWIM failure detector. Issue numbers refer to their
+ * trackers, and T9 and T10 to the targets of `npm run bench:overlay`. A member is `degraded` while its host accepts connections
+ * but its process does not respond.
+ *
+ * `OverlaySim` simulates a group in virtual time. After `kill` a member's port refuses connections, and after `powerOff` nothing
+ * responds. `keepPeace` runs a group in which no member dies, and counts false detections.
+ */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -13,7 +20,7 @@ import {
 import { keepPeace, OverlaySim, pauseRepeatedly } from '../../lab/sim/overlay/index.js'
 import { eventsDuring, others } from './watching.js'
 
-t.test('moby#26946, consul#19965: a member whose datagrams are filtered stays alive, says so, and takes it back', async (t) => {
+t.test('moby#26946, consul#19965: a member with blocked datagrams stays alive, and uses links until they are unblocked', async (t) => {
   const sim = new OverlaySim({ members: 20, seed: 1 })
   sim.filterDatagrams(4)
   const events = eventsDuring(sim, () => sim.run(60_000))
@@ -204,7 +211,7 @@ t.test('a member that stalls after a ping still leaves its relays time to answer
     t.ok(message.type === 'ping-req' && message.remainingMs > 0 && message.remainingMs <= 1000, JSON.stringify(message))
 })
 
-t.test('a stopped process is degraded for others within seconds, and alive again when it goes on', async (t) => {
+t.test('a paused process is marked degraded within seconds, and alive when it resumes', async (t) => {
   const sim = new OverlaySim({ members: 10, seed: 6 })
   sim.run(2000)
   sim.pause(1, 12_000)
@@ -220,7 +227,7 @@ t.test('a stopped process is degraded for others within seconds, and alive again
   )
 })
 
-t.test('a process that is stopped for longer than is tolerated is dead in the end', async (t) => {
+t.test('a process that is paused for longer than the pause tolerance is declared dead', async (t) => {
   const sim = new OverlaySim({ members: 10, seed: 7, swim: { pauseToleranceMs: 5000 } })
   sim.run(2000)
   sim.pause(1, 60_000)
@@ -302,7 +309,7 @@ t.test('serf#627: a member whose own network fails accuses nobody, and nobody ho
   }
 })
 
-t.test('one firewall that answers "refused" for a living member does not kill it', async (t) => {
+t.test('a firewall that refuses one member’s connections does not get a live member declared dead', async (t) => {
   const sim = new OverlaySim({ members: 12, seed: 11 })
   sim.network.reject(2, 5)
   sim.network.cut(2, 5)

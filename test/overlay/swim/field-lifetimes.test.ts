@@ -1,4 +1,10 @@
-/** Simulations of other projects' bugs with members that join, leave, return or are removed. Numbers refer to their trackers. */
+/**
+ * Replays other projects' bugs with members that join, leave, return or are removed, against the SWIM failure detector. Issue
+ * numbers refer to their trackers. A member's epoch rises when it restarts.
+ *
+ * `OverlaySim` simulates a group in virtual time. After `kill` a member's port refuses connections, and after `powerOff` nothing
+ * responds. `runUntil` returns the elapsed milliseconds, or undefined on timeout.
+ */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -94,7 +100,7 @@ t.test('probes of a dead process do not count against its replacement', async (t
   }
 })
 
-t.test('moby#47728: a rolling restart of all leaves one view of everyone', async (t) => {
+t.test('moby#47728: all members converge after a rolling restart', async (t) => {
   const sim = new OverlaySim({ members: 20, seed: 15 })
   sim.run(2000)
   for (let index = 0; index < 20; index++) {
@@ -107,7 +113,7 @@ t.test('moby#47728: a rolling restart of all leaves one view of everyone', async
 t.test('piko#314, consul#21633: the dead stay dead, whoever still remembers them', async (t) => {
   const sim = new OverlaySim({ members: 20, seed: 16 })
   sim.run(2000)
-  // One member is away while another dies, and comes back with the old picture.
+  // One member is partitioned while another dies, and returns with an outdated member table.
   sim.network.split(new Map([[9, 1]]))
   sim.kill(4)
   sim.run(25_000)
@@ -227,7 +233,7 @@ t.test('a laptop that slept for an hour comes back as a new incarnation and accu
   t.ok(sim.isConverged)
 })
 
-t.test('a process that comes and goes is degraded for others while it does', async (t) => {
+t.test('a process that keeps crashing and restarting is marked degraded until it is stable', async (t) => {
   const sim = new OverlaySim({ members: 6, seed: 23 })
   sim.run(2000)
   for (let round = 0; round < 6; round++) {

@@ -1,4 +1,8 @@
-/** Dead and left members are remembered for a while to block late rumours, and then forgotten by all members. */
+/**
+ * Tests SWIM tombstones: the records of dead and left members, which are kept for a while to block late rumours and then
+ * forgotten by all members. `OverlaySim` simulates a whole group in virtual time, and `IsolatedMember` runs one member whose
+ * input the test supplies.
+ */
 import t from 'tap'
 import { resolveSwimOptions } from '../../../lib/overlay/swim/index.js'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
@@ -45,7 +49,7 @@ t.test('anti-entropy sends a death only to members that still consider the dead 
   t.strictSame(of(sent, 'share'), [], 'nothing is sent, because the members that the peer lacks are gone')
 })
 
-t.test('tables that differ in the dead alone are the same', async (t) => {
+t.test('member tables that differ only in dead members have the same digest', async (t) => {
   const [one, other] = [new Lonely(4), new Lonely(4, resolveSwimOptions(), [{ ...alive(9), state: 'dead' }])]
   t.equal(one.core.digest, other.core.digest)
   t.equal(other.core.knownCount, one.core.knownCount + 1)

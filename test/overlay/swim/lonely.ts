@@ -1,3 +1,7 @@
+/**
+ * A harness that drives a single SWIM failure detector in virtual time. Members are identified by number, and methods return the
+ * packets that the member sent since the previous call.
+ */
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import {
@@ -45,7 +49,7 @@ export class Lonely {
     this.#take(this.core.start(0))
   }
 
-  /** Lets time pass, punctually; returns what was sent. */
+  /** Advances time, firing each timer exactly when it is due. Returns the packets sent. */
   pass(durationMs: number): SwimPacket[] {
     const end = this.nowMs + durationMs
     while (this.core.wakeAtMs <= end) {
@@ -69,12 +73,13 @@ export class Lonely {
     return this.#sent.splice(0)
   }
 
-  /** Sends that member a sync request, so that its briefs are accepted afterwards. */
+  /** Sends that member a sync request, so that its briefs (summaries of member records) are accepted afterwards. */
   requestSync(number: number): SwimPacket[] {
     this.#take(this.core.join(this.nowMs, [nodeId(number)]))
     return this.#sent.splice(0)
   }
 
+  /** Reports what happened to a link or a test connection to `peer`. */
   evidence(peer: NodeId, saw: PeerEvidence): SwimPacket[] {
     this.#take(this.core.evidence(this.nowMs, peer, saw))
     return this.#sent.splice(0)

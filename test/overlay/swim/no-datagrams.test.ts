@@ -1,4 +1,7 @@
-/** Groups with blocked datagrams. Each case was found by random fault injection and then minimised. */
+/**
+ * Tests SWIM membership when UDP is blocked. Each case was found by random fault injection and then minimised. In the simulator,
+ * `filterDatagrams` blocks a member's UDP, and `hide` makes it refuse incoming connections, as if behind NAT.
+ */
 import t from 'tap'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
 import { eventsDuring } from './watching.js'
@@ -32,7 +35,7 @@ t.test('two members restarted in turn find each other, although one only dials o
   t.ok(sim.runUntil(() => sim.isConverged, 60_000) !== undefined)
 })
 
-t.test('a row of neighbours that only dial out is suspected by nobody while all are well', async (t) => {
+t.test('adjacent healthy members that accept no incoming connections are never suspected', async (t) => {
   for (const seed of [1, 2]) {
     const sim = new OverlaySim({ members: 8, seed, begin: 'cold' })
     const ring = Array.from({ length: 8 }, (_, at) => at).sort((a, b) => (sim.idOf(a) < sim.idOf(b) ? -1 : 1))

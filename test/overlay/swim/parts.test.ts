@@ -1,3 +1,8 @@
+/**
+ * Unit tests for the components of the SWIM failure detector. An accusation records that a member's probe failed, and how: no
+ * response (`silent`), a closed port (`refused`), or an open port with an unresponsive process (`accepting`). A rumour is a
+ * membership update that is queued for gossip.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
@@ -46,8 +51,9 @@ const evidence: SuspicionState = {
   localHealth: 0,
 }
 
-t.test('the end of a suspicion, case by case', async (t) => {
+t.test('the time at which a suspect is declared dead depends on the evidence', async (t) => {
   const refused = (count: number): Accusation[] => silent(count).map(({ by }) => ({ by, saw: 'refused' }))
+  // Columns: the case, how it differs from `evidence`, and when the suspect is declared dead.
   const table: readonly [string, Partial<SuspicionState>, number][] = [
     ['one accuser: the longest', {}, 1000 + 24_000],
     ['three confirmations: the shortest', { credible: silent(4) }, 1000 + 4000],
@@ -96,7 +102,7 @@ t.test('every slot is drawn once per round, also those that were added meanwhile
   t.equal(order.next(0), undefined)
 })
 
-t.test('a ping waits for three times what pings take, within its bounds', async (t) => {
+t.test('the ping timeout is three times the round-trip time, within its bounds', async (t) => {
   const trips = new PingRoundTrips()
   t.equal(trips.pingTimeoutMs(100, 500), 500, 'nothing known')
   for (let sample = 0; sample < 100; sample++) trips.add(1)
@@ -107,7 +113,7 @@ t.test('a ping waits for three times what pings take, within its bounds', async 
   t.equal(trips.pingTimeoutMs(100, 500), 500)
 })
 
-t.test('rumours: our own first, then the least told, the living before the dead; each as often as allowed', async (t) => {
+t.test('rumours are sent a limited number of times: the least sent first, then our own, then live before dead members', async (t) => {
   const rumours = new Rumours(nodeId(1))
   rumours.add(record(5, { state: 'dead', profile: undefined }))
   rumours.add(record(4, { profile: undefined }))
@@ -142,7 +148,7 @@ t.test('at the rumour limit the most-sent rumour is evicted', async (t) => {
   t.ok(left.has(nodeId(3)) && left.has(nodeId(3000)) && left.has(nodeId(3001)))
 })
 
-t.test('awareness stays within 0 and 8 and stretches time', async (t) => {
+t.test('the local health score stays between 0 and 8 and scales timeouts', async (t) => {
   const awareness = new Awareness()
   awareness.add(-3)
   t.equal(awareness.scale(100), 100)
@@ -150,7 +156,7 @@ t.test('awareness stays within 0 and 8 and stretches time', async (t) => {
   t.equal(awareness.scale(100), 900)
 })
 
-t.test('timers fire in order, are cancelled, and move together', async (t) => {
+t.test('timers fire in order, and can be cancelled or postponed together', async (t) => {
   const timers = new Timers()
   const fired: number[] = []
   for (const dueMs of [30, 10, 20, 10]) timers.at(dueMs, () => fired.push(dueMs))
@@ -162,7 +168,7 @@ t.test('timers fire in order, are cancelled, and move together', async (t) => {
   t.strictSame(fired, [10, 10, 20])
 })
 
-t.test('whatever is cancelled and whenever, the others fire in the order of a sorted list', async (t) => {
+t.test('after any sequence of cancellations, the remaining timers fire in order', async (t) => {
   const step = fc.oneof(
     { weight: 4, arbitrary: fc.record({ type: fc.constant('at' as const), dueMs: fc.integer({ min: 0, max: 500 }) }) },
     { weight: 3, arbitrary: fc.record({ type: fc.constant('cancel' as const), which: fc.nat() }) },
@@ -250,7 +256,7 @@ t.test('a table built on a roster has the same records, counts and digest as a t
   )
 })
 
-t.test('coordinates learn the round trips of a plane', async (t) => {
+t.test('network coordinates learn to predict the round-trip times between points on a plane', async (t) => {
   const random = seededRandom(5)
   const positions = Array.from({ length: 12 }, () => [random() * 50, random() * 50] as const)
   const trip = (a: number, b: number): number => {
@@ -335,7 +341,7 @@ t.test('a snapshot is plain data and restores a table with the same digest, with
   t.equal(new MemberTable(rosterOf(snapshot)).digest, new MemberTable(new Roster(members)).digest)
 })
 
-t.test('options that cannot work are refused by name', async (t) => {
+t.test('invalid options are refused with an error that names them', async (t) => {
   for (const [input, message] of [
     [{ probeIntervalMs: 0 }, /swim\.probeIntervalMs: must be a number from 1, got 0/],
     [{ pingTimeoutMinMs: 600 }, /pingTimeoutMinMs/],

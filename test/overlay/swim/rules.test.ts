@@ -1,4 +1,11 @@
-/** Rules of the core that group tests cannot check, because most groups do nearly as well without any one rule. */
+/**
+ * Tests individual rules of the SWIM failure detector. Group tests cannot check them, because most groups do nearly as well
+ * without any one rule. Members form a ring sorted by id, and each observes its five successors.
+ *
+ * `IsolatedMember` runs only member 1 of a group. Its `receive` and `pass` (advance time) return the packets that it sent, and
+ * `triages` lists the TCP test connections that it requested. `suspect(3, 'silent', 2)` is a record in which member 2 accuses
+ * member 3 of not responding.
+ */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { type MemberProfile, type MemberRecord, packetBytes, roundTripMs } from '../../../lib/overlay/swim/index.js'
@@ -7,7 +14,7 @@ import { alive, Lonely, nodeId, of, suspect } from './lonely.js'
 
 const refuted = (number: number): MemberRecord => ({ ...alive(number), incarnation: 2, profile: undefined })
 
-t.test('compound messages: what is new rides on the pings and acks that go anyway', async (t) => {
+t.test('updates are piggybacked on pings and acks', async (t) => {
   const one = new Lonely(30)
   one.receive(2, { type: 'gossip' }, [suspect(3, 'silent', 2)])
   const [ack] = of(one.receive(4, { type: 'ping', seq: 1, digest: one.core.digest }), 'ack')
@@ -80,7 +87,7 @@ t.test('a timer started right after a clock jump is not delayed by the jump', as
   t.not(one.stateOf(2), 'alive')
 })
 
-t.test('coordinates: round trips of probes tell how far a member is', async (t) => {
+t.test('coordinates estimate the round-trip time to a member from its probes', async (t) => {
   const one = new Lonely(2)
   const there = one.core.coordinate
   for (let round = 0; round < 60; round++) {
@@ -150,7 +157,7 @@ t.test('a witnessed death in a bulk sync is accepted unless a dead member has re
   t.ok(isRequested(unproven.receive(8, { type: 'share' }, [dead(8), ...much])), 'one witness: it is asked itself')
   t.equal(unproven.stateOf(20), 'alive')
 
-  // After a partition, the other side's decisions on our members look the same.
+  // After a partition, the other side reports our live members as dead, with witnesses, just like real deaths.
   const reunited = new Lonely(40)
   reunited.receive(8, { type: 'gossip' }, [{ ...suspect(30, 'silent', 8, 9), state: 'dead' }])
   reunited.receive(8, { type: 'gossip' }, [refuted(30)])
@@ -203,7 +210,7 @@ t.test('anti-entropy: every bucket is sent complete and within the packet limit,
 
 t.test('anti-entropy: after a partition the sides probe the accused instead of exchanging verdicts', async (t) => {
   const dead = (number: number): MemberRecord => ({ ...suspect(number, 'silent', 8, 9), state: 'dead' })
-  // They hold 20 dead that we hold alive, and 25 alive that we hold dead.
+  // The other side considers member 20 dead and member 25 alive. We consider 20 alive and 25 dead.
   const briefs = Array.from({ length: 40 }, (_, at) => (at + 1 === 20 ? { ...alive(20), state: 'dead' as const } : alive(at + 1)))
   const meet = (isReunion: boolean): ReturnType<Lonely['receive']> => {
     const one = new Lonely(40)
@@ -262,7 +269,7 @@ t.test('rumours go to suspects only if no other member is available', async (t) 
   t.ok(of(pair.pass(1_000), 'gossip').length > 0)
 })
 
-t.test('a neighbour that starts again at another address before anybody missed it is linked to there', async (t) => {
+t.test('a neighbour that restarts at a new address before it is suspected is linked at that address', async (t) => {
   const one = new Lonely(4)
   t.same(one.neighbours, ['h2:1', 'h3:1', 'h4:1'])
   const moved = (number: number, address: string): MemberRecord => {
@@ -314,7 +321,7 @@ t.test('a refusal counts only if this member or another accuser could connect be
   t.notOk(other.triages.includes(nodeId(20)), 'and not everybody')
 })
 
-t.test('a member whose machine takes connections is asked once more before it is called stopped', async (t) => {
+t.test('a member whose host accepts connections is pinged once more before it is marked degraded', async (t) => {
   const one = new Lonely(10)
   while (one.triages.length === 0) one.pass(1)
   const [peer] = one.triages.splice(0) as [NodeId]

@@ -1,4 +1,10 @@
-/** Bursts of updates, duplicates, requests and unresponsive members. */
+/**
+ * Tests that the SWIM failure detector's queues and traffic stay bounded under bursts of updates, duplicates, requests and
+ * unresponsive members. A rumour is a membership update that is queued for gossip. Issue numbers refer to other projects'
+ * trackers.
+ *
+ * `OverlaySim` simulates a whole group in virtual time, and `IsolatedMember` runs one member whose input the test supplies.
+ */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -81,7 +87,7 @@ t.test('serf#78: rumours do not pile up where there is nobody to tell', async (t
   t.equal(sim.core(0).load.rumours, 0)
 })
 
-/** One member that knows 2,999 others, none of which is there. */
+/** One member that knows 2,999 others, none of which is running. */
 function crowd(): { readonly core: SwimCore; readonly idAt: (at: number) => NodeId } {
   const idAt = (at: number): NodeId => `m${String(at).padStart(11, '0')}` as NodeId
   const records = Array.from({ length: 3_000 }, (_, at): MemberRecord => {
@@ -98,7 +104,7 @@ t.test(
     const { core, idAt } = crowd()
     core.start(0)
     for (let at = 1; at < 3_000; at++) core.evidence(0, idAt(at), 'linked')
-    /** Bytes of the answer. */
+    /** Requests a full sync as member `at`, and returns the size of the response in bytes. */
     const request = (nowMs: number, at: number): number => {
       const message = { type: 'sync', buckets: new Uint32Array(256) } as const
       const packet = { to: idAt(0), from: idAt(at), epoch: 1, incarnation: 1, message, records: [] }

@@ -1,3 +1,7 @@
+/**
+ * Tests the binary encoding of SWIM membership packets: round trips of generated packets, their sizes, and the refusal of
+ * malformed input.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
@@ -71,7 +75,7 @@ const packet: fc.Arbitrary<SwimPacket> = shape({
   records: fc.array(record, { maxLength: 12 }),
 })
 
-t.test('every packet reads back as it was written, in exactly the bytes that were announced', async (t) => {
+t.test('every packet survives a round trip, and has the size that packetBytes predicts', async (t) => {
   fc.assert(
     fc.property(packet, (each) => {
       const bytes = encodePacket(each)
@@ -82,7 +86,7 @@ t.test('every packet reads back as it was written, in exactly the bytes that wer
   )
 })
 
-t.test('bytes of a stranger are refused with a path, and nothing else happens', async (t) => {
+t.test('decoding random or corrupted bytes throws only ERR_SKEIN_BAD_MESSAGE', async (t) => {
   const rejections = { count: 0 }
   const attempt = (bytes: Uint8Array): void => {
     try {
@@ -105,7 +109,7 @@ t.test('bytes of a stranger are refused with a path, and nothing else happens', 
   t.ok(rejections.count > 1000, 'most were refused')
 })
 
-t.test('a truncated packet, one with bytes too many and one of another version say what is wrong', async (t) => {
+t.test('a truncated packet, trailing bytes and an unknown version are refused', async (t) => {
   const full = encodePacket({
     to: '000000000001' as NodeId,
     from: 'zzzzzzzzzzzz' as NodeId,
@@ -122,7 +126,7 @@ t.test('a truncated packet, one with bytes too many and one of another version s
   t.throws(() => decodePacket(other), { message: /swim\.version: expected version 1/ })
 })
 
-t.test('a count that promises more than follows allocates nothing', async (t) => {
+t.test('an item count that exceeds the remaining bytes is refused before allocation', async (t) => {
   const pull = encodePacket({
     to: '000000000001' as NodeId,
     from: '000000000002' as NodeId,

@@ -1,3 +1,7 @@
+/**
+ * Tests `SwimRunner`, which connects the SWIM failure detector to the clock and the network. It sends over UDP datagrams or over
+ * links, the TLS connections between peers. A triage is a TCP test connection to a member that does not respond.
+ */
 import { createServer } from 'node:net'
 import t, { type Test } from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
@@ -104,7 +108,7 @@ for (const datagrams of ['udp', 'none'] as const) {
     const left: SwimEvent[] = []
     members.all[0]?.runner.watch((event) => left.push(event))
 
-    t.test('nobody links to everybody', async (t) => {
+    t.test('members do not form a full mesh', async (t) => {
       const linked = members.all
         .slice(1)
         .map(({ pool }) => members.all.filter(({ node }) => pool.link(node) !== undefined).length)
@@ -137,7 +141,7 @@ for (const datagrams of ['udp', 'none'] as const) {
   })
 }
 
-t.test('members whose datagrams are filtered say so once, and stay together', async (t) => {
+t.test('members whose datagrams are blocked warn once and stay in the group', async (t) => {
   const warnings: string[] = []
   const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) }
   const members = new Members(t, 'filtered')
@@ -148,7 +152,7 @@ t.test('members whose datagrams are filtered say so once, and stay together', as
   t.ok(members.all.every(({ runner }) => runner.members().every(({ state }) => state !== 'dead')))
 })
 
-/** A runner on links that go nowhere. */
+/** A runner with fake links. `sent` collects its messages, and `kept` holds the nodes that it wants links to. */
 function alone(clock: ManualClock) {
   type Listener = (from: { readonly node: string }, message: Uint8Array) => void
   const listeners: Listener[] = []
@@ -186,7 +190,7 @@ t.test('malformed packets and packets with a forged sender are counted and dropp
   t.equal(runner.members().length, 1)
 })
 
-t.test('of a thousand lost members that no datagram reaches, a few are tried by link at a time', async (t) => {
+t.test('at most eight of a thousand dead members without UDP are redialled at a time', async (t) => {
   const clock = new ManualClock()
   const { runner, kept, receive } = alone(clock)
   runner.start()
@@ -216,7 +220,7 @@ t.test('of a thousand lost members that no datagram reaches, a few are tried by 
   t.equal(kept.size, 0)
 })
 
-t.test('a host that slept for an hour makes a new incarnation', async (t) => {
+t.test('a member raises its incarnation after its host slept for an hour', async (t) => {
   const clock = new ManualClock()
   let [wallAheadMs, incarnation] = [0, 0]
   const sleeper = Object.assign(Object.create(clock) as ManualClock, {
@@ -235,7 +239,7 @@ t.test('a host that slept for an hour makes a new incarnation', async (t) => {
   t.equal(clock.pending, 0, 'and leaves no timer behind')
 })
 
-t.test('connecting tells a process that is there, a port that refuses, and a name that does not exist apart', async (t) => {
+t.test('a test connection distinguishes an open port, a closed port and an invalid address', async (t) => {
   const port = await freePort()
   const server = createServer((socket) => socket.destroy())
   await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve))

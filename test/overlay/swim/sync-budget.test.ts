@@ -1,3 +1,7 @@
+/**
+ * Tests `SyncBudget`, which limits the bytes that a SWIM member sends in response to requests for its member table, and shares
+ * them fairly among the requesters.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'

@@ -1,4 +1,10 @@
-/** The short form of the table of targets: few seeds of small groups; `npm run bench:overlay -- --sim` runs the long one. */
+/**
+ * Checks the SWIM failure detector against its numbered speed and cost targets (T1 to T17), with a few seeds and small simulated
+ * groups. `npm run bench:overlay -- --sim` runs the long form.
+ *
+ * `detectDeath` crashes a process or powers off a machine, and measures how long the first member, the leader and all members
+ * take to notice. `keepPeace` measures traffic and false detections while no member dies.
+ */
 import t, { type Test } from 'tap'
 import {
   broadcast,
@@ -20,7 +26,7 @@ function median(values: readonly (number | undefined)[]): number {
   return sorted[sorted.length >> 1] as number
 }
 
-/** Every seed within twice the bar, the median within the bar. */
+/** Asserts that the median over all seeds meets the target, and that the worst seed takes at most twice the target. */
 function within(t: Test, name: string, values: readonly (number | undefined)[], barMs: number): void {
   const middle = median(values)
   t.ok(middle <= barMs, `${name}: median ${middle} ms of at most ${barMs}`)
@@ -28,7 +34,7 @@ function within(t: Test, name: string, values: readonly (number | undefined)[], 
   t.ok(worst <= 2 * barMs, `${name}: worst ${worst} ms (seed ${seeds[values.indexOf(worst)]})`)
 }
 
-t.test('T1, T2, T17: a process that dies is known within moments, to a leader too', async (t) => {
+t.test('T1, T2, T17: all members, including the leader, detect a crashed process quickly', async (t) => {
   for (const [members, firstMs, allMs] of [
     [3, 300, 500],
     [100, 500, 1000],
@@ -57,7 +63,7 @@ t.test('T1, T2, T17: a process that dies is known within moments, to a leader to
   t.ok((large.firstMs ?? 1e9) <= 500 && (large.allMs ?? 1e9) <= 1500, `1,000: ${large.firstMs} and ${large.allMs} ms`)
 })
 
-t.test('T2: a process that dies in the moment its group has formed is known as soon', async (t) => {
+t.test('T2: a crash right after the group has formed is detected just as quickly', async (t) => {
   for (const members of [5, 10])
     for (const victim of [0, 1, 2]) {
       const all = seeds.map((seed) => {
@@ -75,7 +81,7 @@ t.test('T2: a process that dies in the moment its group has formed is known as s
     }
 })
 
-t.test('T3, T4, T17: a machine that falls silent is known after its suspicion, to a leader too', async (t) => {
+t.test('T3, T4, T17: all members, including the leader, detect an unresponsive machine when its suspicion expires', async (t) => {
   for (const [members, firstMs, allMs] of [
     [3, 4000, 4200],
     [100, 6000, 6500],
@@ -102,7 +108,7 @@ t.test('T3, T4, T17: a machine that falls silent is known after its suspicion, t
   }
 })
 
-t.test('T3: a machine that falls silent is missed within two rounds, whatever the order of probes', async (t) => {
+t.test('T3: an unresponsive machine is suspected within two rounds, in any probe order', async (t) => {
   for (const seed of seeds) {
     const sim = new OverlaySim({ members: 60, seed })
     sim.run(1500 + 100 * seed)
@@ -116,7 +122,7 @@ t.test('T3: a machine that falls silent is missed within two rounds, whatever th
   }
 })
 
-t.test('T5: a fifth of all machines at once', async (t) => {
+t.test('T5: the simultaneous loss of a fifth of all machines is detected within 11 s', async (t) => {
   const runs = seeds.slice(0, 3).map((seed) => detectDeath({ members: 100, seed }, 'machine', 0.2))
   t.ok(median(runs.map((run) => run.allMs)) <= 11_000, `all known after ${runs.map((run) => run.allMs).join(', ')} ms`)
 })
@@ -147,7 +153,7 @@ t.test('T6, T7: updates reach all members, even with 20% packet loss', async (t)
   }
 })
 
-t.test('T8: where packets are lost at random nobody dies of it', async (t) => {
+t.test('T8: random packet loss gets no member declared dead', async (t) => {
   for (const members of [3, 50])
     for (const lossRate of [0.1, 0.2]) {
       const peace = keepPeace({ members, seed: 3, conditions: { lossRate } }, 3_600_000 / members)
@@ -155,7 +161,7 @@ t.test('T8: where packets are lost at random nobody dies of it', async (t) => {
     }
 })
 
-t.test('T10: ten of a hundred whose loops stall for 2 to 20 s, over and over, accuse nobody and are not given up', async (t) => {
+t.test('T10: repeated event-loop stalls of 2 to 20 s in ten of a hundred members cause no suspicions or deaths', async (t) => {
   const peace = keepPeace({ members: 100, seed: 1 }, 60_000, stallAtRandom(10, [2000, 20_000], 5000))
   t.equal(peace.falseDead, 0)
   t.equal(peace.suspicions, 0)
@@ -174,7 +180,7 @@ t.test('T11, T12: an idle member costs at most three packets and 350 bytes a sec
   }
 })
 
-t.test('T13: a member wakes and reads as seldom among a thousand as among a hundred', async (t) => {
+t.test('T13: a member’s wake-ups and received packets do not grow from a hundred members to a thousand', async (t) => {
   /** Calls into the core per member and second. */
   const workOf = (members: number): { readonly wakes: number; readonly reads: number } => {
     const [sim, lastingMs] = [new OverlaySim({ members, seed: 4 }), 10_000]
@@ -219,7 +225,7 @@ t.test('halves that start apart have the state that a partition leaves, and merg
   }
 })
 
-t.test('T14, T15, T16: one group again after a partition, a restart, and a restart of all', async (t) => {
+t.test('T14, T15, T16: the group converges after a partition, one restart, and a restart of all members', async (t) => {
   for (const [members, healMs, oneMs, allMs] of [
     [3, 5000, 1000, 2000],
     [50, 10_000, 1500, 5000],
@@ -232,7 +238,7 @@ t.test('T14, T15, T16: one group again after a partition, a restart, and a resta
   }
 })
 
-t.test('the same seed is the same run', async (t) => {
+t.test('the same seed gives the same result', async (t) => {
   const run = (): unknown => detectDeath({ members: 20, seed: 42, conditions: { lossRate: 0.1 } }, 'machine')
   t.strictSame(run(), run())
 })

@@ -1,7 +1,11 @@
+/**
+ * Tests the parsing of `host:port` addresses and the choice of the address that a peer advertises. Also tests `evidenceOf`, which
+ * classifies a connection error for the failure detector.
+ */
 import t from 'tap'
 import { addressToAdvertise, evidenceOf, parseAddress, parseListen } from '../../../lib/overlay/transport/index.js'
 
-t.test('host and port are read, IPv6 in brackets', async (t) => {
+t.test('host and port are parsed, with IPv6 addresses in brackets', async (t) => {
   t.strictSame(parseListen('127.0.0.1:0'), { host: '127.0.0.1', port: 0 })
   t.strictSame(parseListen('[::]:7000'), { host: '::', port: 7000 })
   t.strictSame(parseAddress('node-1.example:65535'), { host: 'node-1.example', port: 65_535 })

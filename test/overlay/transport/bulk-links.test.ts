@@ -1,3 +1,8 @@
+/**
+ * Tests `callBulk`, which sends large calls, such as Raft snapshots, over a second connection to a peer. Each test runs over
+ * WebSockets and in memory. `Pools` creates connection pools, `makeHost` supplies a pool's identity and handlers, and `keep`
+ * makes a pool stay connected to a node.
+ */
 import t from 'tap'
 import type { LinkEvent } from '../../../lib/overlay/transport/index.js'
 import { eventOf, makeHost, networks, Pools } from './support.js'
@@ -47,7 +52,7 @@ for (const network of networks()) {
       t.equal(await server.callBulk(clientHost.node, 'raft.snapshot', null), 'here')
     })
 
-    t.test('without an address to dial, and after the end, a call in bulk is refused', async (t) => {
+    t.test('a bulk call fails without the node’s correct address, and after the pool has stopped', async (t) => {
       const pools = new Pools(t, network)
       const client = pools.client('client', makeHost())
       await t.rejects(client.callBulk('nobody000000', 'raft.snapshot', null), { code: 'ERR_SKEIN_UNREACHABLE' })

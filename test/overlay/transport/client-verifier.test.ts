@@ -1,9 +1,13 @@
+/**
+ * Tests `ClientVerifier`, which closes the connections of clients whose certificates are no longer valid. It works in batches,
+ * because signature checks block the event loop.
+ */
 import t from 'tap'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { ClientVerifier } from '../../../lib/overlay/transport/client-verifier.js'
 import type { Link } from '../../../lib/overlay/transport/index.js'
 
-t.test('a thousand clients are judged some at a time, and nodes not at all', async (t) => {
+t.test('a thousand links are verified in small batches, skipping those of nodes', async (t) => {
   const clock = new ManualClock()
   const verifier = new ClientVerifier(clock)
   let checks = 0

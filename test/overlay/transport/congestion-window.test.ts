@@ -1,9 +1,16 @@
+/**
+ * Tests `CongestionWindow`, which limits the unread data on a connection so that heartbeats do not wait behind large transfers.
+ * The sender inserts marks between frames, and the receiver acknowledges each mark when it has read that far.
+ */
 import t from 'tap'
 import { CongestionWindow } from '../../../lib/overlay/transport/congestion-window.js'
 
 const frameBytes = 16 * 1024
 
-/** Sends `frames` over a line of limited bandwidth, whose socket could buffer all of them at once. */
+/**
+ * Simulates sending `frames` over a line of limited bandwidth, whose socket could buffer all of them at once. `aheadBytes` of
+ * other traffic are already queued. Returns the total time, the longest queueing delay and the number of delays over two seconds.
+ */
 function transfer(bytesPerSecond: number, frames: number, latencyMs = 1, aheadBytes = 0) {
   const pace = new CongestionWindow()
   const responses: { readonly mark: number; readonly atMs: number }[] = []
@@ -28,7 +35,7 @@ function transfer(bytesPerSecond: number, frames: number, latencyMs = 1, aheadBy
   return { tookMs: lineFreeMs, worstMs: Math.max(...waits), overTwoSeconds: waits.filter((waitMs) => waitMs > 2_000).length }
 }
 
-t.test('on a slow line a heartbeat never waits long for what is large, and the line is never idle', async (t) => {
+t.test('on a slow line a large transfer uses the full bandwidth without delaying heartbeats for long', async (t) => {
   for (const kilobits of [256, 1000, 3000, 10_000]) {
     const bytesPerSecond = (kilobits * 1000) / 8
     const { tookMs, worstMs } = transfer(bytesPerSecond, 200)
@@ -47,7 +54,7 @@ t.test('later marks correct a base round-trip time that other traffic inflated',
   }
 })
 
-t.test('on a fast line it soon goes as fast as without a pace, also where answers take a while', async (t) => {
+t.test('on a fast line the window barely reduces throughput, even at a higher latency', async (t) => {
   const gigabit = 125_000_000
   const aloneMs = (1000 * 20_000 * frameBytes) / gigabit
   t.ok(transfer(gigabit, 20_000).tookMs < 1.1 * aloneMs)

@@ -1,7 +1,12 @@
+/**
+ * Tests `DuplicateIds`, which decides what happens when a second process connects under the id of a connected node. It probes the
+ * existing link to tell a duplicate from a restart. `check` takes the node id, the new process's instance id, the existing link
+ * and the time, and returns an error if it refuses.
+ */
 import t from 'tap'
 import { DuplicateIds } from '../../../lib/overlay/transport/duplicate-ids.js'
 
-/** A link whose other end answers probes, or not. */
+/** A fake link to the process `instance`. A test acknowledges probes by setting `ackedProbe`. */
 function link(instance: string) {
   return {
     instance,
@@ -13,7 +18,7 @@ function link(instance: string) {
   }
 }
 
-t.test('the first link of a node, and another one of the same process, are always welcome', async (t) => {
+t.test('a node’s first link and further links from the same process are always accepted', async (t) => {
   const duplicates = new DuplicateIds()
   t.equal(duplicates.check('n', 'a', undefined, 0), undefined)
   t.equal(duplicates.check('n', 'a', link('a'), 0), undefined)
@@ -34,7 +39,7 @@ t.test('a process that answers probes keeps its link, however often a duplicate 
   t.equal(duplicates.check('n', 'b', older, 101_000), undefined)
 })
 
-t.test('a link whose process died without a word gives way after a second', async (t) => {
+t.test('a link that does not acknowledge a probe can be replaced after a second', async (t) => {
   const duplicates = new DuplicateIds()
   const older = link('a')
   older.probe()

@@ -1,8 +1,12 @@
+/**
+ * Tests credit-based flow control for RPC streams. The writer spends credit for the bytes that it sends, and the reader grants it
+ * back as items are consumed.
+ */
 import t from 'tap'
 import { StreamReader, StreamWriter, windowBytes } from '../../../lib/overlay/transport/flow.js'
 import { failure } from './support.js'
 
-t.test('credit goes back once half of the window was taken, all of it in the end', async (t) => {
+t.test('the reader grants credit each time half of the window has been consumed', async (t) => {
   const granted: number[] = []
   const inlet = new StreamReader((bytes) => granted.push(bytes))
   const quarter = windowBytes / 4
@@ -33,7 +37,7 @@ t.test('a waiting reader gets the item, then the end', async (t) => {
   t.strictSame(await inlet.take(), { done: true })
 })
 
-t.test('an error at the end comes after the items, a failure instead of them', async (t) => {
+t.test('end(error) delivers the buffered items before the error, while fail(error) discards them', async (t) => {
   const ended = new StreamReader(() => undefined)
   ended.push('a', 1)
   ended.end(new Error('late'))
@@ -45,7 +49,7 @@ t.test('an error at the end comes after the items, a failure instead of them', a
   t.match(await failure(failed.take()), { message: 'now' })
 })
 
-t.test('a writer waits without credit and goes on with it, or when released', async (t) => {
+t.test('a writer without credit waits until it is granted credit or released', async (t) => {
   const outlet = new StreamWriter()
   await outlet.ready()
   outlet.spend(windowBytes)

@@ -1,3 +1,7 @@
+/**
+ * Tests the handshake that follows TLS on a connection between peers, without a network. The dialler, which opened the
+ * connection, and the acceptor agree on a wire version and authenticate each other.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -10,6 +14,10 @@ const b = 'bbbbbbbbbbbb'
 const cluster = 'cluster00000'
 const manager = (node: string): Identity => ({ node, role: 'manager', cluster, key: `key of ${node}` })
 
+/**
+ * The dialler's settings. `identify` verifies the peer's certificate chain, `admit` may return a refusal, and `meant` is the node
+ * that the dialler expects to reach.
+ */
 function self(overrides: Partial<LocalEnd> = {}): LocalEnd {
   return {
     node: a,
@@ -37,7 +45,7 @@ interface Ends {
   readonly messages: number
 }
 
-/** Runs both ends against each other; `spoil` may change what travels. */
+/** Runs both ends against each other. `tamper` may alter each message in transit. */
 function shake(
   dialler: LocalEnd,
   acceptor: LocalEnd,
@@ -60,13 +68,13 @@ function shake(
   return { ...outcomes, messages }
 }
 
-t.test('two managers of one cluster know each other afterwards', async (t) => {
+t.test('two managers of one cluster learn each other’s identity', async (t) => {
   const { dialler, acceptor } = shake(self(), acceptorSelf())
   t.strictSame(dialler, { type: 'established', identity: manager(b), version: 1, purpose: 'all', instance: 'two' })
   t.strictSame(acceptor, { type: 'established', identity: manager(a), version: 1, purpose: 'all', instance: 'one' })
 })
 
-t.test('each end gets the other’s chain to judge by', async (t) => {
+t.test('each end receives the other’s certificate chain for verification', async (t) => {
   const seen: (readonly Uint8Array[])[] = []
   const verify = (identity: Identity) => (chain: readonly Uint8Array[]) => {
     seen.push(chain)
@@ -82,12 +90,12 @@ t.test('each end gets the other’s chain to judge by', async (t) => {
   )
 })
 
-t.test('the dialler says what the link is for', async (t) => {
+t.test('the dialler chooses the purpose of the link', async (t) => {
   const { dialler, acceptor } = shake(self({ purpose: 'bulk' }), acceptorSelf())
   t.match([dialler, acceptor], [{ purpose: 'bulk' }, { purpose: 'bulk' }])
 })
 
-t.test('the newest version both speak is agreed', async (t) => {
+t.test('the ends agree on their newest common wire version', async (t) => {
   const { dialler, acceptor } = shake(self({ versions: { min: 1, max: 5 } }), acceptorSelf({ versions: { min: 2, max: 3 } }))
   t.match([dialler, acceptor], [{ version: 3 }, { version: 3 }])
 })
@@ -96,6 +104,7 @@ const reject = (): never => {
   throw new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'certificate (expired): long ago', { reason: 'expired' })
 }
 const removed = new SkeinError('ERR_SKEIN_REMOVED', 'node was removed', { node: a })
+/** Columns: the title, the settings of each end, and the error expected at each end. */
 const wrong: readonly (readonly [
   title: string,
   dialler: Partial<LocalEnd>,
@@ -215,7 +224,7 @@ t.test('a refusal carries a certificate chain, except to unauthenticated peers',
   t.equal(chains.length, 1)
 })
 
-t.test('random bytes or a changed byte at any step: nobody throws, and nobody takes the other for somebody else', async (t) => {
+t.test('a random or corrupted message at any step causes neither an exception nor a wrong identity', async (t) => {
   const { messages } = shake(self(), acceptorSelf())
   t.equal(messages, 5)
   const check = ({ dialler, acceptor }: Ends): void => {
@@ -246,7 +255,7 @@ t.test('random bytes or a changed byte at any step: nobody throws, and nobody ta
   )
 })
 
-t.test('a chain beyond its bounds is a bad message, not work', async (t) => {
+t.test('an oversized certificate chain is refused before it is verified', async (t) => {
   const checked: unknown[] = []
   const identify = (chain: readonly Uint8Array[]): Identity => {
     checked.push(chain)

@@ -1,8 +1,12 @@
+/**
+ * Tests timeouts that allow for event-loop stalls. After a stall, Node runs timers before it reads sockets, so a late timer must
+ * not conclude that a peer is unresponsive. `clock.stall` advances time so that timers fire late.
+ */
 import t from 'tap'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { afterFairly, evaluateSilence } from '../../../lib/overlay/transport/lateness.js'
 
-t.test('a timer in time acts at once', async (t) => {
+t.test('a timer that fires on time runs its action at once', async (t) => {
   const clock = new ManualClock()
   let acted = false
   afterFairly(clock, 100, () => {
@@ -25,7 +29,7 @@ t.test('a timer late after a stall gives the loop a turn, in which it can be can
   t.equal(clock.pending, 0)
 })
 
-t.test('silence is judged only by a check that ran in time', async (t) => {
+t.test('only a check that ran on time reports a peer as unresponsive', async (t) => {
   const view = { nowMs: 10_000, dueMs: 10_000, heardMs: 1000, silentAfterMs: 8000 }
   t.equal(evaluateSilence(view), 'silent')
   t.equal(evaluateSilence({ ...view, heardMs: 2001 }), 'heard')

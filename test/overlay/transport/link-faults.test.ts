@@ -1,3 +1,8 @@
+/**
+ * Tests `LinkFaults`, which injects network faults for chosen peers. `silent` blocks both directions, `deaf` blocks incoming
+ * data, `mute` blocks outgoing data, and `refused` resets and refuses connections. `over` wraps a transport, `losing` a datagram
+ * socket, and `trying` the failure detector's test connections.
+ */
 import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
@@ -30,7 +35,7 @@ t.test('without a fault the wrapper behaves like the underlying network', async 
   })
 })
 
-/** What one end received. */
+/** Records the first byte of each message that a connection receives, and how the connection ended. */
 class Ear {
   readonly heard: number[] = []
   end: ConnectionEnd | undefined
@@ -46,7 +51,7 @@ class Ear {
   }
 }
 
-/** `here` has the faults, `there` does not. */
+/** Opens an in-memory connection between two hosts. Faults are injected at the `here` end only. */
 async function pair() {
   const faults = new LinkFaults()
   const clock = new ManualClock()
@@ -62,7 +67,7 @@ async function pair() {
   return { faults, clock, switchboard, listener, here, there, hereHears: new Ear(here), thereHears: new Ear(there) }
 }
 
-/** Everything that is under way arrives. */
+/** Delivers the messages that are in flight. */
 async function pass(clock: ManualClock): Promise<void> {
   for (let times = 0; times < 5; times++) {
     await tick()
@@ -119,7 +124,7 @@ t.test('a connection destroyed during a silent fault ends locally at once and re
   t.equal(hereHears.end?.evidence, 'reset')
 })
 
-t.test('where it is refused, links are reset and dials fail as where nobody listens', async (t) => {
+t.test('a refused fault resets existing connections and fails new ones with ECONNREFUSED', async (t) => {
   const { clock, faults, switchboard, hereHears, thereHears } = await pair()
   faults.set('there:1', 'refused')
   await pass(clock)
@@ -139,7 +144,7 @@ t.test('one named peer is cut off, the others are not', async (t) => {
   here.destroy()
 })
 
-t.test('datagrams of a faulty peer are lost in the directions that its links are', async (t) => {
+t.test('a fault blocks datagrams in the same directions as connections', async (t) => {
   for (const [fault, isHeard] of [
     ['silent', { here: false, there: false }],
     ['deaf', { here: false, there: true }],
@@ -184,7 +189,7 @@ t.test('a test connection to a faulty peer times out or is refused at once', asy
   t.equal(saw, 'silent')
 })
 
-t.test('a listener that closes waits for no path that is dead', async (t) => {
+t.test('closing a listener does not wait for connections that a fault blocks', async (t) => {
   const faults = new LinkFaults()
   const transport = faults.over(new WsTransport({ clock: systemClock }))
   const accepted: Connection[] = []

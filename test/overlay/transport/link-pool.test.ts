@@ -1,3 +1,11 @@
+/**
+ * Tests `LinkPool`, which holds one link (an authenticated connection) to each peer. `dial` connects once, while `keep`
+ * reconnects until the peer is released or forgotten. The event `missed` reports a failed attempt, and `evidence` classifies how
+ * a connection failed or ended. A newcomer is a joining peer that has no certificate yet.
+ *
+ * `Pools` creates pools over WebSockets or in memory, `makeHost` supplies a pool's identity and handlers, and `eventOf` waits for
+ * a pool's next event of a type.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
@@ -28,12 +36,13 @@ import {
   until,
 } from './support.js'
 
+/** The order of node ids matters: when two peers dial each other, both keep the link that the smaller id dialled. */
 const smaller = '000000000aaa'
 const larger = 'zzzzzzzzzzzz'
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
-/** The age of the certificate. */
+/** A manager's credentials, with a certificate that was issued `agoMs` ago. */
 const issuedAgo = (agoMs: number): Credentials => authority.credentials('manager', larger, { issuedMs: Date.now() - agoMs })
 
 /** A certificate of another cluster, from a client that knows our server name, for example from a join token. */
@@ -46,7 +55,7 @@ const quick = { redial: { firstMs: 5, maxMs: 20 } }
 
 for (const network of networks()) {
   t.test(network.name, async (t) => {
-    t.test('a link is known by node id at both ends, and down is told at both', async (t) => {
+    t.test('both ends identify a link by node id, and both emit down when it closes', async (t) => {
       const pools = new Pools(t, network)
       const [serverHost, clientHost] = [makeHost(), makeHost({ role: 'worker' })]
       const server = await pools.listen('server', serverHost)
@@ -111,7 +120,7 @@ for (const network of networks()) {
       t.match(await failure(server.dial(server.address)), { code: 'ERR_SKEIN_PRECONDITION', message: /itself/ })
     })
 
-    t.test('clients have no id, may be many, and call', async (t) => {
+    t.test('several clients without node ids can connect and make calls', async (t) => {
       const pools = new Pools(t, network)
       const server = await pools.listen(
         'server',
@@ -172,7 +181,7 @@ for (const network of networks()) {
       t.equal((await up).node, larger)
     })
 
-    t.test('somebody else at a kept address is not taken for the peer', async (t) => {
+    t.test('a different node at a kept peer’s address is not mistaken for that peer', async (t) => {
       const pools = new Pools(t, network)
       const server = await pools.listen('server', makeHost({ node: larger }))
       const client = pools.client('client', makeHost(), quick)
@@ -243,7 +252,7 @@ for (const network of networks()) {
       await lasting
     })
 
-    t.test('a client whose certificate ends loses its link at the next look, a node does not', async (t) => {
+    t.test('verifyClients closes the link of a client whose certificate expired, and leaves a node’s link open', async (t) => {
       const pools = new Pools(t, network)
       const server = await pools.listen('server', makeHost())
       const certificate = authority.credentials('operator', 'operator0001', { issuedMs: Date.now() - 90 * dayMs + 1_500 })
@@ -346,7 +355,7 @@ for (const network of networks()) {
       t.equal(server.counters.malformed, 1)
     })
 
-    t.test('a manager is linked at once where an older key of it holds a worker’s link, and that one goes', async (t) => {
+    t.test('a manager’s link at once replaces the links opened with its former worker key', async (t) => {
       const pools = new Pools(t, network)
       const server = await pools.listen('server', makeHost())
       const up = eventOf(server, 'up')
@@ -414,7 +423,7 @@ for (const network of networks()) {
       t.ok(again.isUp)
     })
 
-    t.test('one worker’s certificate does not take the places of others', async (t) => {
+    t.test('one worker cannot use up the link limit', async (t) => {
       const pools = new Pools(t, network)
       const server = await pools.listen('server', makeHost(), { linksMax: 16 })
       const worker = pools.client('worker', makeHost({ role: 'worker' }))
@@ -423,7 +432,7 @@ for (const network of networks()) {
       await pools.client('manager', makeHost()).dial(server.address)
     })
 
-    t.test('newcomers that stay make room for the next one, and take none from members', async (t) => {
+    t.test('the oldest newcomer’s link is closed to admit the next, and members’ links are unaffected', async (t) => {
       const pools = new Pools(t, network)
       const serverHost = makeHost({ handlers: { 'join.join': async () => 'welcome' } })
       const server = await pools.listen('server', serverHost, { newcomersMax: 3, linksMax: 5 })
@@ -455,7 +464,7 @@ for (const network of networks()) {
   })
 }
 
-t.test('memory: silence is found out by the keep-alive, and is no evidence of death', async (t) => {
+t.test('memory: the keep-alive detects a partition and reports it as silent, not as a crash', async (t) => {
   const board = new MemoryNetwork(systemClock)
   const options = { clock: systemClock, random, keepAliveMs: 5, silentAfterMs: 20, ...quick }
   const server = await LinkPool.listen(makeHost({ node: larger }), { ...options, transport: board.host('b'), listen: 'b:0' })
@@ -472,7 +481,7 @@ t.test('memory: silence is found out by the keep-alive, and is no evidence of de
   await Promise.all([client.stop(), server.stop()])
 })
 
-t.test('memory: a server whose clock jumps does not take a dead process for one that answers', async (t) => {
+t.test('memory: a server whose clock jumps does not mistake a dead process for a responsive one', async (t) => {
   const board = new MemoryNetwork(systemClock)
   const clock = new ManualClock()
   const server = await LinkPool.listen(makeHost(), { clock, random, transport: board.host('b'), listen: 'b:0' })
@@ -571,7 +580,7 @@ t.test('ws: connections that never finish the handshake are ended by the timeout
   t.ok(link.isUp)
 })
 
-t.test('ws: junk from a stranger or from a peer ends that connection, is counted, and hurts nobody else', async (t) => {
+t.test('ws: garbage before or after the hello closes only that connection, and is counted', async (t) => {
   const pools = new Pools(t, {
     name: 'ws',
     transport: () => new WsTransport({ clock: systemClock }),
@@ -690,7 +699,7 @@ t.test('a bulk link coexists with the main link, emits no events and closes inde
   t.strictSame(events, [])
 })
 
-t.test('a newcomer with a token reaches join methods and nothing else, and checks the root before it says a word', async (t) => {
+t.test('a newcomer may call only join methods, and verifies the root certificate first', async (t) => {
   const [ws] = networks()
   const pools = new Pools(t, ws as ReturnType<typeof networks>[number])
   const server = await pools.listen('server', makeHost({ node: larger, handlers: { 'control.echo': async () => 1 } }))
@@ -706,7 +715,7 @@ t.test('a newcomer with a token reaches join methods and nothing else, and check
   t.match(result, { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'unknown-root' } })
 })
 
-t.test('a dial that nobody answers says after how many whole milliseconds', async (t) => {
+t.test('a dial timeout reports its duration in whole milliseconds', async (t) => {
   const transport = {
     dial: (_address: string, _credentials: unknown, signal: AbortSignal) =>
       new Promise<never>((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason))),

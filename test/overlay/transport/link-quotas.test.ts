@@ -1,3 +1,7 @@
+/**
+ * Tests `LinkQuotas`, which stops one node, or all apps together, from using up a peer's connection limit. `take` counts a
+ * connection until it ends, and `rejection` returns an error if another would exceed a quota.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { LinkQuotas } from '../../../lib/overlay/transport/link-quotas.js'
@@ -5,7 +9,7 @@ import type { Identity, LinkRole } from '../../../lib/protocol/security/index.js
 
 const identity = (role: LinkRole, key: string, node = ''): Identity => ({ node, role, cluster: 'c', key })
 
-t.test('apps together leave half of the places to others, however many certificates they have', async (t) => {
+t.test('all apps together may use only half of the link limit, however many certificates they have', async (t) => {
   const quotas = new LinkQuotas(16)
   const ends = Array.from({ length: 8 }, (_, at) => {
     const { promise, resolve } = deferred()
@@ -20,7 +24,7 @@ t.test('apps together leave half of the places to others, however many certifica
   t.equal(quotas.rejection(identity('app', 'another')), undefined)
 })
 
-t.test('a node has its places by its id, however often it asks for a new key', async (t) => {
+t.test('a node’s quota is counted by its id, so a new key does not reset it', async (t) => {
   const quotas = new LinkQuotas(16)
   const ended = deferred().promise
   for (const key of ['first', 'second']) quotas.take({ identity: identity('worker', key, 'w1'), ended })

@@ -1,3 +1,8 @@
+/**
+ * Tests `LinkOutbox`, which prioritises and bounds the outgoing messages of a connection between peers. Heartbeats go first, then
+ * Raft log entries (appends), then RPCs. When the outbox is full, a lossy message is dropped, a `bounded` one throws, and an
+ * `always` one is still accepted. An overrun reports a peer that has stopped reading.
+ */
 import t from 'tap'
 import { channels, readFrame } from '../../../lib/base/wire/index.js'
 import type { Connection } from '../../../lib/overlay/transport/index.js'
@@ -41,7 +46,7 @@ function stuck() {
   return { connection, sent, outbox, drain, overruns: () => overruns }
 }
 
-t.test('a raft frame passes what is queued', async (t) => {
+t.test('a raft frame overtakes queued messages', async (t) => {
   const { outbox, sent, drain } = stuck()
   outbox.sendOrdered(channels.rpc, new Uint8Array(MiB), 'bounded')
   const before = sent.length
@@ -96,7 +101,7 @@ t.test('a congested connection drops lossy messages and counts them; an oversize
   t.equal(outbox.dropped, 2)
 })
 
-t.test('a full queue refuses bounded messages with ERR_SKEIN_BUSY and still takes what ends calls', async (t) => {
+t.test('a full queue refuses bounded messages with ERR_SKEIN_BUSY, but accepts those that must always be sent', async (t) => {
   const { outbox } = stuck()
   for (let index = 0; index < 33; index++) outbox.sendOrdered(channels.rpc, new Uint8Array(MiB), 'bounded')
   t.throws(() => outbox.sendOrdered(channels.rpc, Uint8Array.of(1), 'bounded'), { code: 'ERR_SKEIN_BUSY' })
@@ -120,7 +125,7 @@ t.test('a peer that sends requests and never reads is detected', async (t) => {
   t.equal(overruns(), 1)
 })
 
-t.test('capacity comes back when the queue has drained, or the link is closed, and not before', async (t) => {
+t.test('awaitCapacity resolves only when the queue has drained or the link is closed', async (t) => {
   const { outbox, connection, drain } = stuck()
   await outbox.awaitCapacity()
   outbox.sendOrdered(channels.rpc, new Uint8Array(2 * MiB), 'bounded')

@@ -1,4 +1,7 @@
-/** A process that accepts links, reports its address and runs until it is killed. */
+/**
+ * A child process that link-pool.test.ts pauses and kills with real signals. It accepts connections from peers, prints its
+ * address and runs until it is killed.
+ */
 
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { LinkPool } from '../../../lib/overlay/transport/index.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests `Reconnector`, which keeps reconnecting to one peer, using exponential backoff with jitter. Its `missed` callback reports
+ * a failed attempt. In the fixture, `pass` advances the clock, `drop` breaks the link, and `times` lists when each attempt began.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
@@ -41,7 +45,7 @@ function setUp(error: () => SkeinError | undefined, random = () => 1) {
 
 const refused = new SkeinError('ERR_SKEIN_UNREACHABLE', 'nobody', { address: 'a:1' })
 
-t.test('pauses double up to their bound', async (t) => {
+t.test('the backoff doubles up to its maximum', async (t) => {
   const { reconnector, pass, times, clock } = setUp(() => refused)
   reconnector.start()
   await pass(4000)
@@ -50,7 +54,7 @@ t.test('pauses double up to their bound', async (t) => {
   t.equal(clock.pending, 0)
 })
 
-t.test('pauses are drawn by chance, so that many who lost the same peer do not come back at once', async (t) => {
+t.test('the backoff has jitter, so that peers do not all reconnect at once', async (t) => {
   const dialled = await Promise.all(
     [0, 1].map(async (chance) => {
       const { reconnector, pass, times } = setUp(
@@ -69,7 +73,7 @@ t.test('pauses are drawn by chance, so that many who lost the same peer do not c
   ])
 })
 
-t.test('a refusal only an operator can lift is asked about no faster than the slowest redial', async (t) => {
+t.test('a refusal that only an operator can resolve is retried at the maximum backoff', async (t) => {
   const { reconnector, pass, times } = setUp(() => new SkeinError('ERR_SKEIN_REMOVED', 'removed', { node: 'x' }))
   reconnector.start()
   await pass(2500)
@@ -77,7 +81,7 @@ t.test('a refusal only an operator can lift is asked about no faster than the sl
   reconnector.stop()
 })
 
-t.test('while the link is up nothing is dialled; after a lasting link the pauses begin anew', async (t) => {
+t.test('nothing is dialled while the link is up, and only a long-lived link resets the backoff', async (t) => {
   let error: SkeinError | undefined = refused
   const { reconnector, pass, times, drop } = setUp(() => error)
   reconnector.start()
@@ -106,7 +110,7 @@ t.test('a new address is dialled at once', async (t) => {
   reconnector.stop()
 })
 
-t.test('a new address does not wait for a dial to the old one, and that one is not called missed', async (t) => {
+t.test('a new address aborts the dial to the old address without reporting a failure', async (t) => {
   const clock = new ManualClock()
   const options = resolveLinkOptions({ clock, random: () => 1 })
   const dialled: string[] = []
@@ -134,7 +138,7 @@ t.test('a new address does not wait for a dial to the old one, and that one is n
   t.equal(clock.pending, 0)
 })
 
-t.test('a permanent refusal is retried rarely, and a refusal of an unknown key soon', async (t) => {
+t.test('a refusal for an unknown root is retried at the maximum backoff, and one for a retired root sooner', async (t) => {
   for (const [reason, times] of [
     ['unknown-root', [0, 1000, 2000]],
     ['retired-root', [0, 100, 300, 700, 1500]],

@@ -1,3 +1,8 @@
+/**
+ * Tests RPC over a link (an authenticated connection between two peers), on WebSockets and in memory. `call` gets one response,
+ * `stream` receives a sequence of items, and `streamUp` uploads chunks. `makeHost` supplies one end's identity and handlers, and
+ * `failure` resolves with the error that a promise rejects with.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { SkeinBug } from '../../../lib/base/assert.js'
@@ -40,7 +45,7 @@ const forever = (signal: AbortSignal): Promise<never> =>
 
 for (const network of networks()) {
   t.test(network.name, async (t) => {
-    t.test('a call carries its params there and the answer back, whoever dialled', async (t) => {
+    t.test('either end of a link can call the other with parameters and get a response', async (t) => {
       const echo: RpcHandler = async (params, { identity }) => ({ params, from: identity.role })
       const { server, client, serverNode, clientNode } = await connect(
         t,
@@ -53,7 +58,7 @@ for (const network of networks()) {
       t.strictSame(await server.call(clientNode, 'control.echo', value), { params: value, from: 'manager' })
     })
 
-    t.test('many calls at once each get their own answer', async (t) => {
+    t.test('concurrent calls each get their own response', async (t) => {
       const { link } = await connect(t, network, { 'control.double': async (params) => (params as number) * 2 })
       const responses = await Promise.all(Array.from({ length: 500 }, (_, index) => link.call('control.double', index)))
       t.strictSame(
@@ -62,13 +67,13 @@ for (const network of networks()) {
       )
     })
 
-    t.test('an answer of many frames arrives whole', async (t) => {
+    t.test('a response that spans many frames arrives intact', async (t) => {
       const { link } = await connect(t, network, { 'control.large': async (size) => new Uint8Array(size as number).fill(5) })
       const response = (await link.call('control.large', 5_000_000)) as Uint8Array
       t.ok(response.length === 5_000_000 && response.every((byte) => byte === 5))
     })
 
-    t.test('an answer over the bound is ERR_SKEIN_TOO_LARGE, and the link lives on', async (t) => {
+    t.test('an oversized response or request fails with ERR_SKEIN_TOO_LARGE, and the link stays up', async (t) => {
       const { link } = await connect(t, network, { 'control.large': async (size) => new Uint8Array(size as number) })
       t.match(await failure(link.call('control.large', 17 * 1024 * 1024)), { code: 'ERR_SKEIN_TOO_LARGE' })
       t.match(await failure(link.call('control.large', new Uint8Array(17 * 1024 * 1024))), { code: 'ERR_SKEIN_TOO_LARGE' })
@@ -102,7 +107,7 @@ for (const network of networks()) {
       )
     })
 
-    t.test('errors arrive with their code, words and detail; other errors as ERR_SKEIN_REMOTE', async (t) => {
+    t.test('skein errors keep their code, message and detail, and other errors become ERR_SKEIN_REMOTE', async (t) => {
       const { link } = await connect(t, network, {
         'control.no': async () => {
           throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask another', { leader: 'n2', address: 'b:1' })
@@ -174,7 +179,7 @@ for (const network of networks()) {
       t.match(await failure(link.call('control.wait', null, { signal: abort.signal })), { code: 'ERR_SKEIN_ABORTED' })
     })
 
-    t.test('a call past its deadline is ERR_SKEIN_TIMEOUT, and its handler is told', async (t) => {
+    t.test('a call that times out fails with ERR_SKEIN_TIMEOUT, and its handler’s signal aborts', async (t) => {
       const fired = deferred<number | undefined>()
       const { link } = await connect(t, network, {
         'control.wait': (_params, { signal, deadlineMs }) => {
@@ -189,7 +194,7 @@ for (const network of networks()) {
       t.equal(await fired.promise, 20)
     })
 
-    t.test('when the link goes down, calls reject with ERR_SKEIN_LINK_LOST and handlers are told', async (t) => {
+    t.test('when the link goes down, calls reject with ERR_SKEIN_LINK_LOST and their handlers’ signals abort', async (t) => {
       const begun = deferred<AbortSignal>()
       const { link, client } = await connect(t, network, {
         'control.wait': (_params, { signal }) => {
@@ -220,7 +225,7 @@ for (const network of networks()) {
       t.strictSame(await collect(link.stream('control.count', 0)), [])
     })
 
-    t.test('what a stream sent before its error is read before it', async (t) => {
+    t.test('a stream that fails delivers its earlier items before the error', async (t) => {
       const { link } = await connect(t, network, {
         'control.fail': async function* () {
           yield 1
@@ -238,7 +243,7 @@ for (const network of networks()) {
       t.match(error, { code: 'ERR_SKEIN_SESSION_INVALID' })
     })
 
-    t.test('a reader that leaves ends the stream at its source', async (t) => {
+    t.test('a reader that stops iterating ends the stream’s handler', async (t) => {
       const left = deferred<AbortSignal>()
       const { link } = await connect(t, network, {
         'control.count': async function* (_params, { signal }) {
@@ -256,7 +261,7 @@ for (const network of networks()) {
       t.ok((await left.promise).aborted)
     })
 
-    t.test('a source that waits for something else is let go by its signal', async (t) => {
+    t.test('aborting a stream aborts the signal of its waiting handler', async (t) => {
       const left = deferred()
       const { link } = await connect(t, network, {
         'control.quiet': async function* (_params, { signal }) {
@@ -274,7 +279,7 @@ for (const network of networks()) {
       await left.promise
     })
 
-    t.test('a slow reader holds its source back within the window, and other calls pass', async (t) => {
+    t.test('a slow reader applies backpressure to its stream without blocking other calls', async (t) => {
       const item = new Uint8Array(10_000)
       let sent = 0
       const { link } = await connect(t, network, {
@@ -338,7 +343,7 @@ for (const network of networks()) {
       t.ok(receivedAtFrame >= 0 && receivedAtFrame < 100, `the frame came after ${receivedAtFrame} of 400 chunks`)
     })
 
-    t.test('a heartbeat and its answer pass calls that carry much, in both directions', async (t) => {
+    t.test('a heartbeat and its response overtake large calls', async (t) => {
       const { link } = await connect(t, network, {
         'control.copy': async (params) => params,
         'session.beat': async (params) => params,
@@ -368,7 +373,7 @@ for (const network of networks()) {
       t.match(await failure(link.call('session.fail', 100_000, { channel })), { code: 'ERR_SKEIN_REMOTE' })
     })
 
-    t.test('chunks sent up arrive whole and in order, cut to 64 KiB, and the answer comes back', async (t) => {
+    t.test('uploaded data arrives in chunks of at most 64 KiB, and the caller gets the response', async (t) => {
       const { link, client, serverNode } = await connect(t, network, {
         'raft.snapshot': async (params, { chunks }) => {
           let sizeBytes = 0
@@ -497,7 +502,7 @@ for (const network of networks()) {
       over.resolve()
     })
 
-    t.test('a thousand streams that one change wakes wait for each other, and the link stays', async (t) => {
+    t.test('hundreds of streams that send a large item at once all deliver it without breaking the link', async (t) => {
       const change = deferred()
       const item = new Uint8Array(130_000)
       let waiting = 0
@@ -518,7 +523,7 @@ for (const network of networks()) {
       t.same(new Set(await Promise.all(all)), new Set([item.length]))
     })
 
-    t.test('a bug in a handler reaches the caller as an error, and ends the pool whose bug it is', async (t) => {
+    t.test('a SkeinBug in a handler fails the call and stops the handler’s pool', async (t) => {
       const { server, link } = await connect(t, network, {
         'control.bug': async () => {
           throw new SkeinBug('never so')
@@ -530,7 +535,7 @@ for (const network of networks()) {
   })
 }
 
-t.test('any message comes back from its bytes', async (t) => {
+t.test('every message type survives encoding and decoding', async (t) => {
   const messages: readonly RpcMessage[] = [
     { type: 'call', id: 2, mode: 'up', method: 'raft.snapshot', params: { a: [1] }, deadlineMs: 5 },
     { type: 'result', id: 3, value: null },
@@ -604,7 +609,7 @@ t.test('small values from workers and untrusted streams are limited by their dec
   t.same(lines, [{ text: 'short' }])
 })
 
-t.test('a request with too many values is refused without being built, and the link lives on', async (t) => {
+t.test('a request with too many values is refused without being decoded, and the link stays up', async (t) => {
   const [network] = networks()
   let requests = 0
   const echo: RpcHandler = async (params) => {
@@ -625,7 +630,7 @@ t.test('a request with too many values is refused without being built, and the l
   }
 })
 
-t.test('the head of a long call is read as it was written, whatever its id', (t) => {
+t.test('headOfCall reads the id and method of a long call, whatever their encoded sizes', (t) => {
   const params = 'x'.repeat(200)
   for (const id of [1, 127, 128, 255, 256, 65_535, 65_536, 2 ** 32 - 1]) {
     for (const method of ['a', 'control.echo', 'm'.repeat(31), 'm'.repeat(32), 'm'.repeat(100)])

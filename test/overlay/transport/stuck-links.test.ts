@@ -1,3 +1,7 @@
+/**
+ * Tests `LinkPool.suspect`, which checks the connection to a peer and replaces it if it no longer responds. That applies only to
+ * kept peers: those that `keep` has told the pool to stay connected to.
+ */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
@@ -65,7 +69,7 @@ async function linked(t: Test, dialler: string, acceptor: string) {
   return { client, server, proxy, events, ping: (pool: LinkPool, node: string) => pool.call(node, 'control.ping', null) }
 }
 
-t.test('a stuck link is replaced at once, and only the end that doubted it gets events', async (t) => {
+t.test('a stuck link is replaced at once, and only the end that suspected it gets events', async (t) => {
   const { client, server, proxy, events, ping } = await linked(t, smaller, larger)
   const before = client.link(larger)
   proxy.freeze()
@@ -80,7 +84,7 @@ t.test('a stuck link is replaced at once, and only the end that doubted it gets 
   t.same(events, ['dialler down', 'dialler up'])
 })
 
-t.test('a link that answers stays, however often it is doubted; so does one that answers late', async (t) => {
+t.test('a suspected link is not replaced if it responds, even late', async (t) => {
   const { client, proxy, events, ping } = await linked(t, larger, smaller)
   const before = client.link(smaller)
   for (let times = 0; times < 3; times++) {
@@ -108,7 +112,7 @@ t.test('a peer that is not kept or is gone is not dialled', async (t) => {
   t.equal(proxy.count(), 1)
 })
 
-t.test('nothing is left of a doubt when the links are stopped', async (t) => {
+t.test('stopping the pool cancels the check of a suspected link', async (t) => {
   const { client, proxy } = await linked(t, smaller, larger)
   proxy.freeze()
   client.suspect(larger)

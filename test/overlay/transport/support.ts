@@ -1,3 +1,7 @@
+/**
+ * Fixtures for the transport tests. A `LinkPool` holds a peer's links, its authenticated connections to other peers. The pool's
+ * host supplies the node id, the credentials and the RPC handlers.
+ */
 import type { SkeinError } from '../../../lib/base/errors.js'
 import { makeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -20,20 +24,21 @@ import type { CertifiedRole, Credentials } from '../../../lib/protocol/security/
 export const random = seededRandom(42)
 export const cluster = makeId(random)
 export const authority = await TestAuthority.make(cluster)
-/** The authority of a cluster that has nothing to do with this one. */
+/** The certificate authority of an unrelated cluster. */
 export const stranger = await TestAuthority.make('otherother00')
 
 export interface TestHost extends LinkHost {
   readonly handlers: Map<string, RpcHandler>
+  /** The Raft frames received so far. */
   readonly frames: { readonly from: string; readonly frame: Uint8Array }[]
   onFrame?: () => void
 }
 
 export interface TestHostOptions {
   readonly node?: string
-  /** Default manager. */
+  /** Defaults to `manager`. A newcomer is a joining peer that has no certificate yet. */
   readonly role?: CertifiedRole | 'newcomer'
-  /** Default: what the authority gives for node and role. */
+  /** Defaults to a certificate that `authority` issues for the node and role. */
   readonly credentials?: Credentials
   readonly handlers?: Readonly<Record<string, RpcHandler>>
   readonly admit?: (identity: Identity) => SkeinError | undefined
@@ -109,7 +114,7 @@ export class Pools {
   }
 }
 
-/** The first event that fits; listening begins at once. */
+/** Resolves with the pool's next event of this type for which `matches` returns true. Starts listening at once. */
 export function eventOf<Type extends LinkEvent['type']>(
   pool: LinkPool,
   type: Type,
@@ -124,7 +129,7 @@ export function eventOf<Type extends LinkEvent['type']>(
   })
 }
 
-/** What the work rejects with. */
+/** Resolves with the error that `work` rejects with. If `work` succeeds, resolves with an error that reports this. */
 export async function failure(work: Promise<unknown>): Promise<unknown> {
   return work.then(
     (value) => new Error(`expected a rejection, got ${String(value)}`),

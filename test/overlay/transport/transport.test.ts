@@ -1,3 +1,8 @@
+/**
+ * Tests the two transports that carry messages between peers: WebSocket over mutual TLS, and the in-memory network.
+ * `testTransport` is their shared conformance suite. A listener's `turnedAway` counts the sockets that closed without completing
+ * the WebSocket upgrade.
+ */
 import dns from 'node:dns'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage } from 'node:http'
@@ -21,7 +26,7 @@ const authority = await TestAuthority.make()
 const server = authority.credentials('manager', 'servingnode0')
 const client = authority.credentials('worker', 'diallingnode')
 
-t.test('suites', async (t) => {
+t.test('both transports pass the conformance suite', async (t) => {
   await testTransport(t, {
     name: 'ws',
     open: async () => {
@@ -96,7 +101,7 @@ t.test('small and large messages arrive whole and in order, in both directions, 
   await listener.close()
 })
 
-t.test('an address that no URL could hold is unreachable, and nothing worse', async (t) => {
+t.test('an address that is invalid in a URL fails with ERR_SKEIN_UNREACHABLE', async (t) => {
   const { lookup } = dns
   t.teardown(() => {
     dns.lookup = lookup
@@ -146,7 +151,7 @@ t.test('at the limit of pending upgrades the oldest socket is evicted, and an ho
   await listener.close()
 })
 
-t.test('a name with several addresses is dialled at each, as the same cluster', async (t) => {
+t.test('a name that resolves to several addresses connects even if the first refuses', async (t) => {
   const { lookup } = dns
   t.teardown(() => {
     dns.lookup = lookup
@@ -202,7 +207,7 @@ t.test('a listener that closes leaves no timer behind, however far each connecti
   }
 })
 
-t.test('a stranger learns that TLS is spoken, and nothing else: no certificate, no name, no word', async (t) => {
+t.test('a client without the cluster’s server name gets only a TLS alert, and no certificate', async (t) => {
   const transport = new WsTransport({ clock: systemClock })
   const listener = await transport.listen('127.0.0.1:0', server, () => t.fail('nobody comes'))
   const port = Number(listener.address.split(':')[1])
@@ -293,14 +298,14 @@ t.test('a browser, another protocol and junk are turned away, and nobody crashes
   await listener.close()
 })
 
-t.test('a listener whose owner has no certificate yet takes nobody, and says nothing of another cluster', async (t) => {
+t.test('a listener without a certificate yet appears unreachable, not as another cluster', async (t) => {
   const transport = new WsTransport({ clock: systemClock })
   const listener = await transport.listen('127.0.0.1:0', authority.newcomer(), () => t.fail('nobody comes'))
   t.match(await failure(transport.dial(listener.address, client, never)), { code: 'ERR_SKEIN_UNREACHABLE' })
   await listener.close()
 })
 
-t.test('a certificate replaced under a listener is what the next one sees; connections that are open stay', async (t) => {
+t.test('a listener presents its replaced certificate to new connections, and open connections stay up', async (t) => {
   const mine = authority.credentials('manager', 'servingnode0')
   const transport = new WsTransport({ clock: systemClock })
   const taken: Connection[] = []
@@ -333,14 +338,14 @@ t.test('a frame over the bound ends the connection', async (t) => {
   await listener.close()
 })
 
-t.test('a dial to something that is not skein says so', async (t) => {
+t.test('a malformed address, or a listen address that is not local, is an invalid option', async (t) => {
   const transport = new WsTransport({ clock: systemClock })
   t.match(await failure(transport.dial('nonsense', client, never)), { code: 'ERR_SKEIN_INVALID_OPTION' })
   t.match(await failure(transport.listen('no port', server, () => undefined)), { code: 'ERR_SKEIN_INVALID_OPTION' })
   t.match(await failure(transport.listen('203.0.113.1:0', server, () => undefined)), { code: 'ERR_SKEIN_INVALID_OPTION' })
 })
 
-t.test('memory: what is sent over a cut waits and arrives when it is healed', async (t) => {
+t.test('memory: a message sent during a partition arrives when the partition heals', async (t) => {
   const clock = new ManualClock()
   const board = new MemoryNetwork(clock)
   const accepted = deferred<Connection>()
@@ -385,14 +390,14 @@ function closed(socket: Socket): Promise<void> {
 async function tcp(address: string): Promise<Socket> {
   const [host, port] = address.split(':')
   const socket = connect({ host: host as string, port: Number(port) })
-  // A reset is as good an end as any here.
+  // Ignore resets, because the tests only wait for the socket to close.
   socket.on('error', () => undefined)
   socket.resume()
   await once(socket, 'connect')
   return socket
 }
 
-t.test('a manager without its records calls no dialler a stranger', async (t) => {
+t.test('a manager that lacks its cluster state appears unreachable to an unknown peer, not as another cluster', async (t) => {
   const transport = new WsTransport({ clock: systemClock })
   const starting = authority.credentials('manager', 'startingnode')
   starting.lacksRecords = () => true

@@ -1,4 +1,7 @@
-/** Each promise has the checker of the same name. */
+/**
+ * The invariants (promises) that the pairwise tests, `npm run pairs`, check on a simulated cluster. Each has a checker file of
+ * the same name in this folder.
+ */
 export type PromiseName =
   | 'data'
   | 'serving'
@@ -15,7 +18,11 @@ export type PromiseName =
   | 'privacy'
   | 'releases'
 
-/** What a checker holds against a promise. The fields after `text` are facts for the exceptions. No exception covers an anomaly without a kind. */
+/**
+ * A violation of an invariant. It fails the case unless an exception covers it: a rule that tolerates it in limited
+ * circumstances, such as during a host's outage. Exceptions match on the fields after `text`, and never cover an anomaly without
+ * a `kind`.
+ */
 export interface Anomaly {
   readonly promise: PromiseName
   readonly text: string
@@ -38,9 +45,9 @@ export interface Anomaly {
     | 'killed-migration'
   /** When the request, command or wait began. Default: now. */
   readonly sinceMs?: number
-  /** The hosts that it needed. */
+  /** The hosts that the request, command or wait depended on. */
   readonly hosts?: readonly string[]
-  /** Set unless it is about the case's own service. */
+  /** The name prefix of the affected services. Undefined for the service under test. */
   readonly about?: string | undefined
   readonly version?: string | undefined
   readonly slot?: number

@@ -1,15 +1,22 @@
-/** Lasting failures of visitors are listed, and every alert clears after its cause. No fault excuses either. */
+/**
+ * Checks alerting in the pairwise tests, which run on a simulated cluster. If the requests of visitors (simulated HTTP clients)
+ * keep failing, `cluster.problems()` must report it, and every alert must clear once its cause is gone. Injected faults excuse
+ * neither.
+ */
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { VisitResponse } from '../simulation/proxy.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 
 const lastingMs = 10_000
-/** A longer time without a failure does not count, because nobody may have come. */
+/** A gap between two failures adds at most this much to an outage, because there may have been no requests. */
 const silenceMsMax = 1_000
-/** This many good answers in a row end an outage, so that the failures of one host in three are one too. */
+/** This many successful responses in a row end an outage, so that failures on one of the three hosts count as an outage too. */
 const servedMin = 3
-/** Errors leave their window after 20 s, and a task that has crashed twice is watched for a minute. */
+/**
+ * The time that an alert gets to clear. Errors leave their window after 20 s, and a task that has crashed twice is watched for a
+ * minute.
+ */
 const clearsMs = 75_000
 /** A failed move or restore is listed for ten minutes. */
 const failedTransferMs = 600_000
@@ -32,6 +39,7 @@ export class CandourChecker {
     else if (this.#served >= servedMin) this.#outage = undefined
   }
 
+  /** Reports a violation if a lasting outage has no problem that names the service. */
   async read(service: Service): Promise<void> {
     const { id } = service
     if (!this.#isLasting()) return
@@ -45,7 +53,10 @@ export class CandourChecker {
     this.#sim.checker.finds({ promise: 'candour', text })
   }
 
-  /** Call at rest. Only a rollback stays listed, until the next deploy, and data that a failover has left behind. */
+  /**
+   * Waits for all alerts to clear. Call it once the service has settled. Two may remain: an automatic rollback, until the next
+   * deploy, and data that a failover left behind.
+   */
   async expectCleared(service: Service): Promise<void> {
     const sim = this.#sim
     for (const sinceMs = sim.time.nowMs; ; await sim.sleep(2_000)) {
@@ -63,7 +74,7 @@ export class CandourChecker {
     }
   }
 
-  /** That alert is true until an operator decides which data counts. */
+  /** This alert is correct until an operator chooses which data to keep. */
   #isAboutDataLeftBehind({ id }: Problem): boolean {
     return id.startsWith('missedData/') && [...this.#sim.checker.met].some(({ kinds }) => kinds.includes('left-behind'))
   }

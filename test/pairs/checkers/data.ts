@@ -1,4 +1,8 @@
-/** Written data remains until a command names it for removal. Each container writes when it starts and when it ends. */
+/**
+ * Checks for data loss in the pairwise tests, which run on a simulated cluster. Each slot (the stable identity of a replica) must
+ * keep its data until a command asks to remove it. A volume's content is modelled as one number, which each container rewrites
+ * when it starts and when it exits.
+ */
 import { type Container, type Data, type Engine, isRunning } from '../../drill/simulated/engine.js'
 import { names } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
@@ -17,15 +21,19 @@ export class DataChecker {
   readonly #sim: PairSimulation
   /** By slot, where its last container wrote. */
   readonly #owners = new Map<number, DataOwner>()
-  /** The contents that restores have named, and on which no container has started yet. */
+  /** The contents that restores have requested, and on which no container has started yet. */
   readonly restored = new Set<number>()
-  /** A sleeping volume equals its copy. So a task may start on the named content before the restore, and again after it. */
+  /**
+   * Restored contents that may appear once more. While a service is scaled to zero, its volume equals its snapshot, so a task may
+   * start on that content both before and after the restore.
+   */
   readonly #mayReturn = new Set<number>()
 
   constructor(sim: PairSimulation) {
     this.#sim = sim
   }
 
+  /** Checks that a starting container has its slot's latest data, and is the only writer. */
   mounted({ host, containers }: Engine, container: Container, data: Data): void {
     const { checker, ledger, time } = this.#sim
     const { slot, source, exit } = container
@@ -55,6 +63,7 @@ export class DataChecker {
     return [...this.#owners].filter(([slot]) => this.#sim.records.wanted.has(slot)).map(([, { host }]) => host)
   }
 
+  /** Checks that the latest data of each slot still exists on some host. */
   check(): void {
     const contents = this.#sim.hosts.flatMap(({ engine }) => [...engine.data.values()].map(({ content }) => content))
     for (const [slot, { data }] of this.#owners) {
@@ -69,7 +78,10 @@ export class DataChecker {
     return missed !== undefined && lastWriteOf(missed) === data.content && !this.#sim.healed.includes(container)
   }
 
-  /** The hosts that a move has given all of the data. Once such a host has failed, nobody knows whether a task has written there. */
+  /**
+   * The hosts to which a move has copied all of the data. If such a host fails, the cluster cannot know whether a task has
+   * written there.
+   */
   #movedTo({ data, leftAtMs }: DataOwner): readonly string[] {
     const { hosts, records } = this.#sim
     const moving = leftAtMs === undefined ? [] : records.hostsOf(names.volume, leftAtMs)

@@ -1,4 +1,8 @@
-/** What is due happens, or is listed as a problem: copies, jobs, a timed canary's result, and the count that the load asks for. */
+/**
+ * Checks in the pairwise tests, which run on a simulated cluster, that background work either happens on time or is reported by
+ * `cluster.problems()`. It covers scheduled volume snapshots (copies), queue jobs, the decision on a timed canary, and
+ * autoscaling.
+ */
 
 import { nextCronMs } from '../../../lib/model/apps/cron.js'
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
@@ -8,7 +12,7 @@ import { isRolling } from '../simulation/operator.js'
 import { names, requestsPerReplica } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 
-/** How late anything may be. It covers a move of the data, or a shrink's waiting time. */
+/** The tolerated delay. It is long enough for a volume move, or for the autoscaler's scale-down delay. */
 export const lateMs = 8_000
 
 /** The kinds of problem that account for each delay. */
@@ -30,6 +34,7 @@ export class DueChecker {
     this.#sim = sim
   }
 
+  /** Called periodically. Tracks how long each kind of work has been due, and requires a listed problem after `lateMs`. */
   async read(service: Service): Promise<void> {
     const { time, visitors, workers, ledger } = this.#sim
     const { spec, desired, rollout } = service

@@ -1,4 +1,8 @@
-/** Success is reported on evidence. A version that fails is never recorded as good. */
+/**
+ * Checks in the pairwise tests that a command reports success only if the simulated containers confirm it, and that a broken
+ * version is never recorded as good. A version is an image tag that also states how it behaves, such as `v2-good` or
+ * `v3-crashing`.
+ */
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Container } from '../../drill/simulated/engine.js'
 import { tagOf } from '../../drill/simulated/programs.js'
@@ -6,7 +10,7 @@ import { isGood, names, versionOf } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import type { Anomaly } from './anomaly.js'
 
-/** What the engines show against a reported success. */
+/** Something in the simulated Docker engines that contradicts a reported success. */
 export type Contradiction = Omit<Anomaly, 'promise'>
 
 export class EvidenceChecker {
@@ -25,10 +29,14 @@ export class EvidenceChecker {
       })
   }
 
-  /** What speaks against a finished rollout of this spec. @param earlier The containers that a restart must replace. */
+  /**
+   * Returns evidence that the rollout of this spec has not finished, if there is any.
+   * @param earlier The containers that a restart must replace.
+   */
   contradictionOf({ spec }: Pick<Service, 'spec'>, earlier: readonly Container[] = []): Contradiction | undefined {
     const version = tagOf(spec.task.image)
     if (!isGood(version)) return { kind: 'untried', text: `${version} cannot serve` }
+    // `healed` lists every container that has become healthy.
     if (!this.#sim.healed.some(({ program }) => program.version === version))
       return { kind: 'untried', text: `${version} has never run` }
     const other = this.#sim
@@ -39,7 +47,7 @@ export class EvidenceChecker {
     return { kind: 'outdated', version: found, hosts: [this.#sim.hostOf(other)], text: `${found} still runs` }
   }
 
-  /** A rollback or an abort is acknowledged. Every version of a case has its own image. */
+  /** Checks that an acknowledged rollback or abort goes to a different, good version. Every version in a case has its own image. */
   wentBack(label: string, before: Service, after: Service): void {
     const [from, to] = [versionOf(before), versionOf(after)]
     if (from === to || !isGood(to)) this.#finds(`${label} goes from ${from} to ${to}`)

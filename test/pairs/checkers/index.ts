@@ -1,4 +1,8 @@
-/** Shows the checkers what happens, and sorts their anomalies into exceptions and broken promises. */
+/**
+ * Passes the events of a pairwise test's simulated cluster to the checkers, each of which verifies one invariant (a promise). A
+ * violation (an anomaly) fails the case unless an exception covers it: a rule that tolerates it in limited circumstances, such as
+ * during a host's outage.
+ */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Container, Data, Engine } from '../../drill/simulated/engine.js'
 import type { Witness } from '../../drill/simulated/site.js'
@@ -33,8 +37,9 @@ export class Checkers implements Witness {
   readonly due: DueChecker
   readonly progress: ProgressChecker
   readonly candour: CandourChecker
+  /** Resolves with the first anomaly that no exception covers. */
   readonly broken = deferred<Anomaly>()
-  /** The exceptions that the case has met. */
+  /** The exceptions that have applied in this case. */
   readonly met = new Set<Rule>()
   readonly #sim: PairSimulation
   #isBroken = false
@@ -53,6 +58,7 @@ export class Checkers implements Witness {
     this.candour = new CandourChecker(sim)
   }
 
+  /** Reports an anomaly, and fails the case unless an exception covers it. */
   finds(anomaly: Anomaly): void {
     if (this.#isBroken) return
     this.record()
@@ -65,7 +71,10 @@ export class Checkers implements Witness {
     else this.met.add(rule)
   }
 
-  /** Waits for a condition. Each `ms` without it is an anomaly, so an exception buys more time, and never ends the wait. */
+  /**
+   * Waits for a condition, and reports the anomaly each time `ms` passes without it. An exception therefore extends the wait, but
+   * never ends it.
+   */
   async expectWithin(ms: number, holds: () => boolean | Promise<boolean>, anomaly: Anomaly): Promise<void> {
     const sim = this.#sim
     for (let sinceMs = sim.time.nowMs; !(await sim.within(ms, holds)); sinceMs = sim.time.nowMs)
@@ -80,7 +89,7 @@ export class Checkers implements Witness {
     if (container.program.name === names.service) this.data.mounted(engine, container, data)
   }
 
-  /** Updates the records that limit the exceptions. */
+  /** Samples the outages and the leader's state, from which exceptions decide whether they apply. */
   record(): void {
     this.#sim.outages.check()
     this.#sim.records.check()
@@ -99,7 +108,7 @@ export class Checkers implements Witness {
     this.candour.onResponse(response)
   }
 
-  /** Never resolves. */
+  /** Runs the periodic checks. Never resolves. */
   async watch(): Promise<never> {
     for (; ; await this.#sim.sleep(readEveryMs)) await this.read()
   }
@@ -113,7 +122,7 @@ export class Checkers implements Witness {
     this.observed.check()
     if (service.stale) return
     if (settings === ledger.settings) this.settings.read(service)
-    // A visitor who waited at a host when it shut down cannot reach the new tasks.
+    // A request that was waiting at a host when it shut down cannot reach the new tasks.
     const hasSeveral = service.desired > 1 && this.#sim.serving().length > 1 && ledger.rebooting === undefined
     if (settings === ledger.settings && hasSeveral) ledger.replacesLoneTask = false
     this.evidence.read(service)

@@ -1,4 +1,8 @@
-/** One namespace's ordinary work does not stop another's. The other checkers watch the service while a team works beside it. */
+/**
+ * Checks in the pairwise tests, which run on a simulated cluster, that work in one namespace does not block another. A team is a
+ * second namespace, whose commands are checked here while the other checkers watch the service under test. `checker.finds`
+ * reports a violation.
+ */
 import { isRunning } from '../../drill/simulated/engine.js'
 import type { Program } from '../../drill/simulated/programs.js'
 import { names } from '../simulation/shapes.js'
@@ -41,10 +45,10 @@ export async function checkTeamWork(
   }
 }
 
-/** Covers a lost host's return, a measurement and a start. */
+/** Long enough for a failed host to return, the volume to be measured and a task to start. */
 const quotaMs = 60_000
 
-/** A team's writer stops over its quota, and returns within it. */
+/** Waits for the team's service to stop when its volume exceeds the quota, or to run again once it is within the quota. */
 export async function checkWriter(sim: PairSimulation, team: string, wanted: 'stopped' | 'running'): Promise<void> {
   const owner = sim.hosts.find(({ engine }) => [...engine.data.keys()].some((source) => source.includes(`.${team}.`)))
   const state = () => (sim.running(`${team}/${names.service}`).length > 0 ? 'running' : 'stopped')

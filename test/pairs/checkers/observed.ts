@@ -1,4 +1,8 @@
-/** Every proof covers an observed monitor period: a container of the version was healthy for that long, under an engine and a peer that could see it. */
+/**
+ * Checks in the pairwise tests, which run on a simulated cluster, that a version is marked as proven (known to work) only after
+ * its whole monitor period was observed. One of its containers must have been healthy for that long, while its Docker engine was
+ * responsive and its node's peer was running.
+ */
 import { defaultMonitorMs, isProven } from '../../../lib/model/tasks/rollout.js'
 import type { Store } from '../../../lib/protocol/store/store.js'
 import type { Container } from '../../drill/simulated/engine.js'
@@ -8,7 +12,7 @@ import type { PairSimulation } from '../simulation/simulation.js'
 export class ObservedChecker {
   readonly #sim: PairSimulation
   readonly #followed = new WeakSet<Store>()
-  /** Since when each container has been healthy and in sight. */
+  /** Since when each container has been both healthy and observable. */
   readonly #sinceMs = new Map<Container, number>()
   /** The longest such time, by version. */
   readonly #longestMs = new Map<string, number>()
@@ -18,7 +22,10 @@ export class ObservedChecker {
     this.#sim = sim
   }
 
-  /** Checks each commit at once, because a proof that comes too early may be earned a moment later. */
+  /**
+   * Subscribes to every manager's store. Each commit is checked at once, because a version that was marked too early may complete
+   * its period a moment later.
+   */
   check(): void {
     this.#measure()
     for (const { peer } of this.#sim.hosts) {

@@ -1,10 +1,16 @@
-/** A part of the promise of settings: a paused update reaches no further slot. */
+/**
+ * Checks in the pairwise tests, which run on a simulated cluster, that a paused rolling update replaces no further replicas. A
+ * violation is reported under the `settings` invariant.
+ */
 import type { PairSimulation } from '../simulation/simulation.js'
 
-/** A command that was given this much earlier may still arrive after the pause. */
+/** A command that was issued this long before the pause may still arrive after it. */
 const inFlightMs = 100
 
-/** Call once the pause is acknowledged. It holds during `work`, unless another command steers the rollout. */
+/**
+ * Checks that the rollout stays paused during `work`, unless another command changes it. Call this once the pause is
+ * acknowledged.
+ */
 export async function checkPause(sim: PairSimulation, requestedAtMs: number, work: () => Promise<void>): Promise<void> {
   const { records, checker } = sim
   checker.record()

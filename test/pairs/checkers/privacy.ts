@@ -1,4 +1,7 @@
-/** No operation copies a password to a place that the viewers' filter misses. */
+/**
+ * Checks at the end of a pairwise test case that no operation has exposed the service's password to a user with the viewer role.
+ * `withoutValues` is the filter that redacts API responses for viewers.
+ */
 import { withoutValues } from '../../../lib/model/tenants/hidden.js'
 import { names, password } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'

@@ -1,4 +1,8 @@
-/** The newest good deploy runs, unless it has reported a failure with an expected reason. Repeating it must then succeed. */
+/**
+ * Checks in the pairwise tests, which run on a simulated cluster, that the newest deploy of a good version ends up running. The
+ * only alternative is a reported failure with an expected reason, and repeating the deploy must then succeed. `checker.finds`
+ * reports a violation.
+ */
 import type { SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { type Attempt, type ExpectedRejection, findRejection, reasonOf } from '../rejections.js'
@@ -10,11 +14,11 @@ import type { PairSimulation } from '../simulation/simulation.js'
 export interface Rollout {
   readonly label: string
   readonly sinceMs: number
-  /** Of a command that names no version, such as a rollback, it is known from the acknowledgement. */
+  /** For a command that names no version, such as a rollback, this is set from the acknowledgement. */
   version: string | undefined
-  /** `open` also stands for a wait that an expected pause or canary has ended. `failed` may have been applied. */
+  /** A command stays `open` if an expected pause or canary ended its wait. A `failed` command may still have been applied. */
   outcome: 'open' | 'succeeded' | 'refused' | 'failed'
-  /** Set for a deploy. */
+  /** Issues the command again. Set only for a deploy. */
   readonly repeat?: (() => Promise<IssuedCommand>) | undefined
 }
 
@@ -36,7 +40,7 @@ export class ProgressChecker {
     return this.rollouts.filter((each) => each.sinceMs > sinceMs && each.outcome !== 'refused')
   }
 
-  /** Returns whether the error is the right response. */
+  /** Returns whether the error is an expected rejection of the command, and reports a violation if it is not. */
   failed(attempt: Attempt, error: SkeinError): boolean {
     const [sim, { label, sinceMs, about, version }, reason] = [this.#sim, attempt, reasonOf(error)]
     sim.checker.record()
@@ -57,7 +61,7 @@ export class ProgressChecker {
     return rejection !== undefined
   }
 
-  /** Call at rest, when the containers are known to run the version of the spec. */
+  /** Checks that the right version runs. Call this once the service has settled, so that its containers match its spec. */
   rests(service: Service): void {
     const [sim, { newest }, version] = [this.#sim, this, versionOf(service)]
     if (newest === undefined || this.#mayRun(newest, version)) return
@@ -66,7 +70,7 @@ export class ProgressChecker {
     else sim.checker.finds({ promise: 'progress', text })
   }
 
-  /** The operations have ended, and the rollout is paused. */
+  /** Called if the rollout is still paused after all operations have ended. */
   paused({ rollout }: Service): void {
     const { newest } = this
     if (newest !== undefined && newest.outcome !== 'failed')

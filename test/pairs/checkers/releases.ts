@@ -1,4 +1,8 @@
-/** A release runs its migrations to their end before it changes what depends on them, and has one result. */
+/**
+ * Checks stack releases (the deploys of a whole stack) in the pairwise tests, which run on a simulated cluster. Migration jobs
+ * must run one at a time, and finish before the services that depend on them change. The caller, `stacks.follow` and the history
+ * must all report the same result.
+ */
 import { isSkeinError } from '../../../lib/base/errors.js'
 import type { DeployResult, StackEvent } from '../../../lib/protocol/contract/stacks.js'
 import type { Container } from '../../drill/simulated/engine.js'
@@ -6,7 +10,7 @@ import { tagOf } from '../../drill/simulated/programs.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import type { Anomaly } from './anomaly.js'
 
-/** These end a call without saying anything about its release. */
+/** Error codes that end a call without revealing the outcome of its release. */
 const inconclusive = ['ABORTED', 'TIMEOUT', 'NOT_CONVERGED', 'NO_QUORUM', 'OUTCOME_UNKNOWN', 'UNREACHABLE', 'LINK_LOST']
 
 /** Checks one stack, in which version N of each service needs schema N of the job `migrate`. */
@@ -14,7 +18,7 @@ export class ReleasesChecker {
   readonly #sim: PairSimulation
   readonly #stack: string
   readonly #migrations = new Set<Container>()
-  /** The services that the running deploy must hold back. */
+  /** The services that the current deploy must not update until their migration has succeeded. */
   held: readonly string[] = []
 
   constructor(sim: PairSimulation, stack: string) {
@@ -36,7 +40,7 @@ export class ReleasesChecker {
     }
   }
 
-  /** Makes a call, and compares its end with `follow` and the history. Rejects as the call does. */
+  /** Makes a call, and compares its outcome with `stacks.follow` and the history. Rejects if the call does. */
   async checkCall(call: (onProgress: (event: StackEvent) => void) => Promise<DeployResult>): Promise<void> {
     const events: StackEvent[] = []
     const end = await endOf(call((event) => void events.push(event)))

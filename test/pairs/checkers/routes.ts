@@ -1,4 +1,8 @@
-/** After every commit on every manager: a URL moves only to a service that works, and keeps its access rules and its certificate. */
+/**
+ * Checks HTTP routing in the pairwise tests, after every commit on every simulated manager. A URL may move only to a service that
+ * works, and must keep its access rules and its certificate. `ServedSite` computes from a manager's store how a request would be
+ * routed, and `deliveries` lists the tasks that could receive it.
+ */
 import { RouteIndex, withoutPrefix } from '../../../lib/model/traffic/http-route.js'
 import { hasLogin } from '../../../lib/model/traffic/route-options.js'
 import type { Store } from '../../../lib/protocol/store/store.js'
@@ -40,7 +44,7 @@ export class RoutesChecker {
     this.#hosts.delete(host)
   }
 
-  /** A restarted manager has a new store. */
+  /** Subscribes to the stores that are not followed yet. A restarted manager has a new store. */
   check(): void {
     if (this.#hosts.size === 0) return
     for (const { peer } of this.#sim.hosts)
@@ -77,7 +81,7 @@ function checkSwitch({ view, url, now, before }: Visit): string | undefined {
   if (before?.redirects === false && now.redirects && now.certificate === undefined && !hasLogin(now.route))
     return 'is redirected to HTTPS without a certificate'
   const declared = [...view.services()].flatMap(({ id, specVersion }) => view.spec(id, specVersion)?.routes ?? [])
-  // Once a path has its own service, its other spellings belong to the wider route.
+  // Once a path has its own service, other spellings such as `/ADMIN` belong to the wider route.
   const isPending = [...view.services()].some(({ served }) =>
     served?.waiting?.some(({ address }) => address.startsWith(url.host)),
   )
@@ -97,7 +101,7 @@ function checkTasks({ view, url, now }: Visit): string | undefined {
   return undefined
 }
 
-/** Whichever task has served the page, and whichever is asked for its script, the page's version gets that request. */
+/** Checks that a request for a page's script can reach the version that served the page, whichever task receives it first. */
 function checkAsset({ view, url, now }: Visit, { catalog }: ServedSite, balancer: Balancer): string | undefined {
   if (!isAsset(now.route, url)) return undefined
   const imageOf = (id = '') => specOf(view, id)?.task.image

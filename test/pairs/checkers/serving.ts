@@ -1,11 +1,18 @@
-/** A service that has a good version, and capacity for it, keeps serving: its visitors, and the jobs that it has begun. */
+/**
+ * Checks availability in the pairwise tests, which run on a simulated cluster. A service that has a good version and the capacity
+ * to run it must keep serving its visitors (simulated HTTP clients) and the queue jobs that it has started. `checker.finds`
+ * reports a violation.
+ */
 import type { Container } from '../../drill/simulated/engine.js'
 import type { VisitResponse } from '../simulation/proxy.js'
 import { names } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import type { Visitor } from '../simulation/visitors.js'
 
-/** The leader's decision precedes a stop by the agent's notice of 500 ms, and a few writes. It cannot know what came later. */
+/**
+ * How long before a stop the leader may have decided on it: the agent's notice of 500 ms, plus a few writes. The leader cannot
+ * take later changes into account.
+ */
 const noticeMs = 1_000
 
 export class ServingChecker {
@@ -29,7 +36,10 @@ export class ServingChecker {
     else checker.finds({ promise: 'serving', kind: 'error-answer', version, text: `a visitor gets ${status} from ${version}` })
   }
 
-  /** A busy worker may be replaced. Its slot must not go while an equal, idle worker stays. */
+  /**
+   * Checks that a scale-down does not remove a busy queue worker while an idle one of the same version stays. Replacing a busy
+   * worker's task is allowed.
+   */
   async workerStops(stopped: Container): Promise<void> {
     const sim = this.#sim
     const { workers, time, operator, cluster, checker } = sim

@@ -1,4 +1,8 @@
-/** An acknowledged setting remains until someone changes it. No guard comes off as a side effect, and a refusal changes nothing. */
+/**
+ * Checks in the pairwise tests, which run on a simulated cluster, that an acknowledged service setting stays until a command
+ * changes it, and that a refused command changes nothing. A guard, here a route's IP allow list, must reach every proxy and never
+ * disappear as a side effect.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Settings } from '../simulation/ledger.js'
@@ -20,13 +24,13 @@ export class SettingsChecker {
   read({ spec }: Service): void {
     const { settings } = this.#sim.ledger
     for (const key of Object.keys(settings) as (keyof Settings)[]) {
-      // A service that scales by itself ignores `mode`.
+      // An autoscaled service ignores `mode`.
       if (isDeepStrictEqual(spec[key], settings[key]) || (key === 'mode' && spec.autoscale !== undefined)) continue
       this.#finds(`the acknowledged setting ${key} has become ${JSON.stringify(spec[key])}`)
     }
   }
 
-  /** A visitor has arrived at a proxy. */
+  /** Called when a simulated request arrives at a proxy. Checks that the proxy has the acknowledged guard. */
   met({ proxy, host }: Visitor): void {
     const { ledger, time, checker } = this.#sim
     const [routes, state] = [proxy.service?.routes ?? [], this.#guards.get(proxy)]

@@ -1,4 +1,7 @@
-/** Every command ends, and everything settles once its blockers are gone. A listed problem is no excuse. */
+/**
+ * Checks in the pairwise tests, which run on a simulated cluster, that every command finishes and that the service reaches a
+ * steady state once nothing blocks it. Raising an alert does not excuse a failure to settle.
+ */
 
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
@@ -7,10 +10,10 @@ import type { PairSimulation } from '../simulation/simulation.js'
 
 /** Several times a rollout's deadline. */
 const timeoutMs = 40_000
-/** Longer than any command's own patience. */
+/** Longer than any command's own timeout. */
 const operationsMs = 300_000
 
-/** Runs operations, which must end. */
+/** Runs `work`, and reports a violation if it does not finish in time. */
 export async function checkEnding(sim: PairSimulation, work: () => Promise<unknown>): Promise<void> {
   const cancel = sim.time.clock.after(operationsMs, () => void reportHang(sim))
   await work()
@@ -23,7 +26,7 @@ export interface Settled {
   readonly waitsFor?: 'promotion' | 'deploy'
 }
 
-/** Waits for rest, after the operations have lifted their blockers. */
+/** Waits until the service has settled or needs the operator. Call this after the operations have removed whatever blocked it. */
 export async function checkSettling(sim: PairSimulation): Promise<Settled> {
   const { checker, time, operator } = sim
   for (const endMs = time.nowMs + timeoutMs; ; await sim.sleep(500)) {

@@ -1,3 +1,7 @@
+/**
+ * Checks in the pairwise tests, which run on a simulated cluster, that a canary serves no more than its configured percentage of
+ * requests until it is promoted. A visitor is a simulated HTTP client.
+ */
 import { isUnplanned } from '../simulation/outages.js'
 import type { VisitResponse } from '../simulation/proxy.js'
 import type { PairSimulation } from '../simulation/simulation.js'
@@ -8,7 +12,7 @@ const excessMax = 4
 
 export class ShareChecker {
   readonly #sim: PairSimulation
-  /** By version, the answers above its share. */
+  /** For each version, the number of responses above its share. */
   readonly #excess = new Map<string, number>()
   #wasAlone = false
 
@@ -17,9 +21,9 @@ export class ShareChecker {
   }
 
   onResponse(response: VisitResponse, { host, sinceMs }: Visitor): void {
-    // A proxy whose host was away may know only the canary. Its answers must not be charged to the other proxies.
+    // A proxy whose host had an outage may know only the canary. Its responses must not count against the other proxies.
     if (response.version === undefined || this.#sim.outages.of([host], sinceMs).some(isUnplanned)) return
-    // What a canary has answered without a promoted task beside it is checked by itself.
+    // Responses from a period in which no promoted task was serving do not carry over.
     const isAlone = this.#sim.outages.hadNoTask(this.#sim.time.nowMs)
     if (this.#wasAlone && !isAlone) this.#excess.clear()
     this.#wasAlone = isAlone

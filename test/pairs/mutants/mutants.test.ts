@@ -1,3 +1,7 @@
+/**
+ * Mutation tests for the pairwise tests (`npm run pairs`). Each runs one case in a child process with a bug injected into skein,
+ * and expects a violation of the invariant that `promise` names.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'

@@ -1,4 +1,8 @@
-/** Each mutant plants a bug in the built code, or takes a fix out, and names a pair that must then break this promise. */
+/**
+ * The bugs that mutants.test.ts injects to show that the pairwise tests detect them. Each adds a bug to the built code or removes
+ * a fix: in `file`, the function named in `returns` is made to return the given expression. The case `pair` must then violate the
+ * invariant that `promise` names.
+ */
 import type { Mutation } from '../../support/mutant.js'
 
 export interface Mutant extends Mutation {

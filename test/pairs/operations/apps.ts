@@ -1,11 +1,17 @@
-/** An app's own state beside the service. Only a fault can disturb it, so one shape is enough. */
+/**
+ * Operations for the pairwise tests in which an app uses the key-value store and pub/sub topics. Only a fault can disturb these,
+ * so one shape (service configuration) is enough.
+ *
+ * `meanwhile` runs the overlapping operation, `operator.insist` retries a call until it succeeds, and `checker.finds` reports a
+ * violation.
+ */
 import { CallQueue } from '../../../lib/control/client/connection/call-queue.js'
 import { PutBatcher } from '../../../lib/control/client/connection/put-batcher.js'
 import { clusterOver } from '../../support/cluster-over.js'
 import type { Operation } from './operation.js'
 
 const lifetimesMs = [1_000, 1_500, 2_000, 3_000, 5_000]
-/** A key may be read for a second after its end, and its answer takes some time too. */
+/** A key may stay readable for a second after it expires, and the response takes some time too. */
 const graceMs = 1_300
 
 export const apps = {

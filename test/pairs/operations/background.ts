@@ -1,4 +1,8 @@
-/** States of the app, and work beside the service. */
+/**
+ * Operations for the pairwise tests that create background conditions: unready tasks, busy queue workers, a dependency's canary,
+ * and work in another namespace (a team). Each calls `meanwhile` to run the overlapping operation while its condition holds. The
+ * `ledger` records what was done, for the checkers.
+ */
 
 import { callerIn } from '../../../lib/control/client/namespaces.js'
 import type { Services } from '../../../lib/protocol/contract/services.js'
@@ -19,7 +23,7 @@ export const background = {
       const [[container], { lastUnready }] = [sim.serving(), sim.ledger]
       if (container === undefined) return await meanwhile()
       sim.record(`slot ${container.slot} (${container.program.version}) turns unready`)
-      // Nobody could know of an unready task that no probe reaches.
+      // Probes must reach the task, or the cluster could not learn that it is unready.
       container.isUnreached = false
       container.isUnready = true
       const cancel = sim.time.clock.after(progressDeadlineMs, () => sim.ledger.longUnready.add(container.program.version))
@@ -39,7 +43,7 @@ export const background = {
     methods: [],
     needs: ['ready-check'],
     async play(sim, meanwhile) {
-      // The engines call a container healthy before its first probe has passed.
+      // The simulated engines mark a container as healthy before its first probe has passed.
       const containers = sim.serving()
       await sim.sleep(noticeMs)
       sim.record('probes do not reach the tasks that serve')
@@ -135,7 +139,7 @@ export const background = {
   },
 } satisfies Record<string, Operation>
 
-/** Gives a new team a service, and plays the team's next step together with `meanwhile`. */
+/** Creates a namespace with one service, and then runs `step` concurrently with `meanwhile`. */
 async function besideTeam(
   sim: PairSimulation,
   meanwhile: Meanwhile,

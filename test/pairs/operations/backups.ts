@@ -1,4 +1,8 @@
-/** An off-site backup in each mode. */
+/**
+ * Operations for the pairwise tests that take an off-site backup (a run) in each backup mode, while `meanwhile` runs the
+ * overlapping operation. They check that the backup includes the volume unless it is skipped, and that its temporary snapshot (a
+ * copy) is removed.
+ */
 
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { completeRun } from '../../../lib/features/backup/off-site/manifest.js'

@@ -1,4 +1,10 @@
-/** A stack in Compose mode, with a host port and a folder, is updated from another checkout, rolled back, moved or removed. */
+/**
+ * Operations for the pairwise tests on a stack in Compose mode, which runs on one node with a host port and a bind mount. The
+ * stack is updated from another checkout, rolled back, moved or removed, and must keep its data.
+ *
+ * `meanwhile` runs the overlapping operation, `operator.insist` retries a call until it succeeds, and `checker.finds` reports a
+ * violation.
+ */
 import { loadStack } from '../../../lib/features/stacks/compose/index.js'
 import { modeLabels } from '../../../lib/model/stacks/stack-mode.js'
 import { isRunning } from '../../drill/simulated/engine.js'
@@ -108,7 +114,7 @@ async function playPartial(sim: PairSimulation, meanwhile: Meanwhile): Promise<v
   await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
 }
 
-/** A container's own files outlast a restart and a stop, but not `--force-recreate`. */
+/** A container's writable layer survives a restart and a stop, but not `--force-recreate`. */
 async function playReuse(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const { operator, cluster, checker } = sim
   const { stack, port, owner } = await begin(sim)

@@ -1,11 +1,15 @@
-/** Changes of the number of replicas, by hand and by the autoscaler. */
+/**
+ * Operations for the pairwise tests that change the replica count, manually or through the autoscaler. `meanwhile` runs the
+ * overlapping operation, `visitors.during` sets the simulated HTTP load, and `sim.within` waits a limited time for a condition. A
+ * slot is the stable identity of one replica.
+ */
 import { lateMs } from '../checkers/due.js'
 import { isRolling } from '../simulation/operator.js'
 import { autoscaleOf, names, replicasMax } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import { follow, type Operation } from './operation.js'
 
-/** Long enough for the checker to find a count late. */
+/** Long enough for the checker to report that autoscaling is overdue. */
 const countMs = lateMs + 3_000
 
 export const counts = {
@@ -25,7 +29,7 @@ export const counts = {
     methods: ['services.remove', 'services.create'],
     shape: 'named-volume',
     async play(sim, meanwhile) {
-      // No other command can do anything to a service that is gone, so the removal only comes between two steps.
+      // No other command can act on a removed service, so the removal is skipped when steps overlap.
       if (!sim.ledger.hasOverlap) await returningToSlots(sim, () => sim.operator.recreate())
       await meanwhile()
     },
@@ -67,7 +71,7 @@ export const counts = {
   },
 } satisfies Record<string, Operation>
 
-/** A service that stops and starts must run in the same slots, because the volumes of the others are outdated. */
+/** Runs `stopAndStart`, and checks that the service returns to the same slots, because the volumes of other slots are outdated. */
 export async function returningToSlots(sim: PairSimulation, stopAndStart: (count: number) => Promise<void>): Promise<void> {
   const slotsInUse = (): readonly number[] => sim.running().map(({ slot }) => slot)
   const [before, { ledger, checker }] = [slotsInUse(), sim]
@@ -111,7 +115,7 @@ function scaleTo(replicas: number): Operation {
   }
 }
 
-/** A service that may sleep keeps that setting. */
+/** Enables autoscaling, but never raises an existing minimum, so a service that may scale to zero keeps that setting. */
 async function autoscale({ operator, setting }: PairSimulation, min: number): Promise<void> {
   const before = await operator.read()
   if (before.spec.autoscale !== undefined && before.spec.autoscale.min <= min) return

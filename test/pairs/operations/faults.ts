@@ -1,13 +1,17 @@
-/** The drill's faults, as steps of a triple. Each hits the app, the leader, or the host of the service's first task. */
+/**
+ * The faults that the pairwise tests inject between random operations. They reuse the faults of the drill (test/drill), and hit
+ * the app, the leader, a follower or the host of the service's first task (`host: 'db'`). `meanwhile` runs the overlapping
+ * operation, and `outages.begin` opens a period in which the checkers tolerate certain failures.
+ */
 import { clusterUnrest } from '../../drill/simulated/check-rest.js'
 import { interrupt } from '../../drill/simulated/outages.js'
 import type { Fault } from '../../drill/steps.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import type { Operation } from './operation.js'
 
-/** The time that the tasks get after the cluster is whole again. */
+/** The time that tasks get to recover once the cluster is healthy again. */
 const recoveryMs = 3_000
-/** The step lasts this much longer, and nothing is excused any more. */
+/** How long the step continues after recovery, when the fault no longer excuses failures. */
 const watchMs = 7_000
 /** For an election, and the detection of a lost host. */
 const failoverMs = 20_000
@@ -40,7 +44,7 @@ export const faults = {
       await Promise.all([faultOf({ kind: 'power-cut', host: 'db', seconds: 25 }).play(sim, meanwhile), expectFailover()])
     },
   },
-  // No record shows this fault. Only the visitors' answers do.
+  // This fault is visible only in HTTP responses, not in the cluster state.
   'app-fails': {
     methods: [],
     async play(sim, meanwhile) {
@@ -79,14 +83,16 @@ function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
   }
 }
 
-/** Of the 30 s in which the disk must be named, a real peer may need 10 for its test write. */
+/**
+ * Hangs a host's disk, and expects an alert within 20 s. The limit is 30 s, of which a real peer may need 10 for its test write.
+ */
 function hungDisk(choose: (sim: PairSimulation) => PairSimulation['leader']): Operation {
   return {
     methods: [],
     async play(sim, meanwhile) {
       const host = choose(sim) ?? sim.firstHost
       const { peer } = host
-      // The list names the host in another way if a second fault has taken it or the quorum.
+      // If a second fault has stopped the host or broken the quorum, the problem list reports the host differently.
       const isNamed = async (): Promise<boolean> => {
         const { items, stale } = await sim.cluster.problems()
         return stale || host.peer !== peer || items.some(({ node }) => node === peer?.node)

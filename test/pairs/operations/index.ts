@@ -1,4 +1,7 @@
-/** The table of operations. A new entry is crossed with all others. */
+/**
+ * Collects the steps of the pairwise tests (`npm run pairs`): operations, such as a deploy or a drain, and injected faults. A new
+ * operation is automatically paired with all the others on a simulated cluster.
+ */
 
 import { apps } from './apps.js'
 import { background } from './background.js'

@@ -1,4 +1,10 @@
-/** A stack beside the service, whose app and cron job wait for an irreversible migration. */
+/**
+ * Operations for the pairwise tests on a separate stack, `books`, whose app and cron job depend on an irreversible database
+ * migration. Version N of the app needs schema N.
+ *
+ * `meanwhile` runs the overlapping operation, `operator.insist` retries a call until it succeeds, and `checker.finds` reports a
+ * violation.
+ */
 import { isSkeinError } from '../../../lib/base/errors.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
@@ -38,7 +44,10 @@ export const migrations = {
   }),
 } satisfies Record<string, Operation>
 
-/** Removes the stack afterwards, because its failed job is rightly listed as a problem. */
+/**
+ * Builds an operation that runs on a new stack and checks it continuously. The stack is removed afterwards, because a failed
+ * migration job would correctly stay listed as a problem.
+ */
 function onBooks(play: (books: Books, meanwhile: Meanwhile) => Promise<void>): Operation {
   return {
     methods: ['releases.begin'],
@@ -72,7 +81,7 @@ class Books {
   readonly name: string
   readonly checker: ReleasesChecker
   readonly #sim: PairSimulation
-  /** The app waits for the migration itself, or through another service. */
+  /** Whether the app depends on the migration through another service, rather than directly. */
   readonly #isIndirect: boolean
   #pushes = 0
 
@@ -102,6 +111,7 @@ class Books {
     )
   }
 
+  /** Waits up to ten seconds for a migration to be running. */
   async migrates(): Promise<void> {
     await this.#sim.within(10_000, () => this.#sim.running(`${this.name}_migrate`).length > 0)
   }
@@ -130,7 +140,7 @@ class Books {
     })
   }
 
-  /** Repeats the call until it succeeds, or gets the error that it should. */
+  /** Retries the call until it succeeds, is aborted or fails with the expected error. */
   async #run(label: string, call: Parameters<ReleasesChecker['checkCall']>[0]): Promise<void> {
     const { operator, time } = this.#sim
     const attempt = { label, sinceMs: time.nowMs, about: this.name }

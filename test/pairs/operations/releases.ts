@@ -1,4 +1,10 @@
-/** A tenant at its quota and without ports renames both services of its stack, while the release is disturbed. */
+/**
+ * Operations for the pairwise tests in which a tenant renames both services of its stack, which publish no ports, while its
+ * namespace is at its service quota. The release (the deploy of the stack) is cancelled, or loses its access key, its client or
+ * the leader. It must complete or, if it was stopped, keep the old services.
+ *
+ * `meanwhile` runs the overlapping operation, and `operator.insist` retries a call until it succeeds.
+ */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { callerIn } from '../../../lib/control/client/namespaces.js'
@@ -47,7 +53,7 @@ async function rename(sim: PairSimulation, disturbance: Disturbance, meanwhile: 
   const call: ControlCaller['call'] = async (method, params, head) => {
     if (method === 'releases.read' && disturbance === 'kill-client') await deferred().promise
     if (method !== 'releases.submit') return await inner.call(method, params, head)
-    // Simulated links carry no identity.
+    // Simulated connections carry no identity, so call the leader directly as the access key.
     const control = sim.leader?.peer?.manager.control
     if (control === undefined) throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader', { leader: undefined })
     const principal = { role: 'key', name: team, key: { ...key, id } } as const
@@ -73,6 +79,6 @@ async function rename(sim: PairSimulation, disturbance: Disturbance, meanwhile: 
   if (isSubmitted && isStopped && isRenamed)
     sim.checker.finds({ promise: 'settling', kind: 'late', sinceMs: attempt.sinceMs, text })
   else if (!isRenamed && !(isRetained && (isStopped || !isSubmitted))) sim.checker.finds({ promise: 'settling', text })
-  // The list of problems names the pending switch until the tenant deploys again.
+  // The unfinished route switch stays listed as a problem until the tenant deploys again.
   if (!isRenamed) await operator.insist(() => stacks.deploy(filesOf(team, 2), { prune: true }), team)
 }

@@ -1,4 +1,8 @@
-/** Operations that move tasks or data between the hosts. */
+/**
+ * Operations for the pairwise tests that move tasks or volume data between simulated hosts. `operator.give` issues a command, and
+ * `follow` runs the overlapping operation (`meanwhile`) while that command is in progress. The `ledger` and `outages` record what
+ * was done, so that the checkers can tolerate its unavoidable effects.
+ */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
@@ -8,7 +12,7 @@ import type { PairSimulation } from '../simulation/simulation.js'
 import { awaitRecovery } from './faults.js'
 import { follow, type Operation } from './operation.js'
 
-/** Another operation may hold a drain up until its timeout, and a stream for 30 s more. */
+/** Another operation may delay a drain until its timeout, and an open stream for 30 s more. */
 const drainMsMax = 90_000
 
 export const relocations = {
@@ -58,7 +62,7 @@ export const relocations = {
     methods: ['nodes.shutdown'],
     async play(sim, meanwhile) {
       const { ledger, setting, hosts, firstHost: host } = sim
-      // Hosts are patched in turn, because a second one would take the quorum with it.
+      // Only one host reboots at a time, because a second would break the quorum.
       if (ledger.rebooting !== undefined || hosts.some(({ peer }) => !peer?.isServing)) return await meanwhile()
       const reboot = async (): Promise<void> => {
         sim.record(`$ reboot ${host.name}`)
@@ -123,7 +127,7 @@ export interface Begun {
   readonly to: string
 }
 
-/** A transfer is acknowledged with its first progress. */
+/** Wraps a volume move, snapshot or restore as an operator command, which counts as acknowledged at its first progress event. */
 export function transfer(sim: PairSimulation, run: (call: TransferCall) => Promise<VolumeTransfer>) {
   return {
     async write(): Promise<Begun> {

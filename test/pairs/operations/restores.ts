@@ -1,4 +1,7 @@
-/** Operations that replace the data of the volume. */
+/**
+ * Operations for the pairwise tests that replace a volume's data from a snapshot (a copy) or an imported archive. The simulation
+ * models a volume's content as one number. `follow` runs the overlapping operation (`meanwhile`) while a command is in progress.
+ */
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
 import { archiveOf } from '../../drill/simulated/uploads.js'
@@ -39,7 +42,7 @@ export const restores = {
         cluster: { volumes },
       } = sim
       const { isAccepted, ended } = await importArchive(sim)
-      // The import may be over already, and a cancellation would then hit a scheduled copy.
+      // The import may have finished already, and the cancellation would then hit a scheduled snapshot.
       const imports = async () =>
         (await operator.insist(() => volumes.transfers())).items.filter(
           ({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase),
@@ -54,7 +57,7 @@ export const restores = {
   },
 } satisfies Record<string, Operation>
 
-/** An enclosing operation may hold the task up until this operation has ended. */
+/** Limits the waits, because the enclosing operation may block the task until this operation has ended. */
 const timeoutMs = 20_000
 
 function waitBriefly(sim: PairSimulation, { ended }: IssuedCommand): Promise<unknown> {

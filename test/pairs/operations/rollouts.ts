@@ -1,4 +1,8 @@
-/** Deploys, and the commands that steer them. */
+/**
+ * Operations for the pairwise tests that deploy, pause, promote, abort, roll back or restart the service. A version's suffix sets
+ * its simulated behaviour: `deaf` never listens, `faulty` passes its checks but responds with 500, and `stalling` stalls its
+ * node's worker and crashes. `follow` runs the overlapping operation (`meanwhile`) while a command is in progress.
+ */
 
 import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
@@ -9,7 +13,7 @@ import { names, type Quality, versionOf, withVersion } from '../simulation/shape
 import type { PairSimulation } from '../simulation/simulation.js'
 import { follow, type Operation, underWay } from './operation.js'
 
-/** A few visitors give this canary about twenty requests. */
+/** Under the load `few`, this canary receives about twenty requests. */
 const timed = { percent: 50, promote: 5_000 }
 const manual = { percent: 10, promote: 'manual' } as const
 /** Longer than a worker waits for a ping. */
@@ -23,7 +27,7 @@ export const rollouts = {
   'deploy-deaf': deployOf('deaf'),
   'deploy-faulty': {
     methods: ['services.replace'],
-    // Without any visitor, nothing could tell this version from a sound version.
+    // Only requests can reveal that this version is faulty.
     play: (sim, meanwhile) =>
       sim.visitors.during('few', async () => {
         await deployOf('faulty', timed).play(sim, meanwhile)
@@ -61,13 +65,13 @@ export const rollouts = {
     methods: ['rollouts.steer'],
     async play(sim, meanwhile) {
       const [{ operator, ledger }, { services }] = [sim, sim.cluster]
-      // It pauses the rollout that is open, or else its own.
+      // Pause the rollout in progress, or start one to pause.
       if (!isRolling(await operator.read())) await underWay(sim, await deploy(sim, operator.newVersion('good')))
       ledger.pausedUntilMs = Number.POSITIVE_INFINITY
       const requestedAtMs = sim.time.nowMs
       const rejection = await operator.run({ label: 'pause', write: () => services.pauseRollout(names.service) })
       await (rejection === undefined ? checkPause(sim, requestedAtMs, meanwhile) : meanwhile())
-      // A stopped service takes no resume, and its pause outlasts the start.
+      // A stopped service refuses a resume, and is still paused after it starts.
       if (rejection === undefined) await sim.within(120_000, () => !sim.records.service()?.stopped)
       ledger.pausedUntilMs = sim.time.nowMs
       await (await roll(sim, 'resume', () => services.resumeRollout(names.service))).ended
@@ -93,6 +97,7 @@ function deployOf(quality: Quality, canary?: CanaryPolicy): Operation {
   }
 }
 
+/** Freezes the Docker engine of the version's first healthy container during its monitor period. */
 async function freezeUnder(sim: PairSimulation, version: string, { ended }: IssuedCommand): Promise<void> {
   let hasEnded = false
   void ended.finally(() => (hasEnded = true))
@@ -139,7 +144,7 @@ export function deploy(sim: PairSimulation, version: string, canary?: CanaryPoli
   return roll(sim, `deploy ${version}`, write, version)
 }
 
-/** Gives a command that begins or continues a rollout. */
+/** Issues a command that begins or continues a rollout. */
 export function roll(
   sim: PairSimulation,
   label: string,

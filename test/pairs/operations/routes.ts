@@ -1,4 +1,8 @@
-/** Changes of routes, each on a site of its own. The checker of routes requests its URLs after every commit. */
+/**
+ * Operations for the pairwise tests that change HTTP routes, each on its own site: a host name with its services. The routes
+ * checker verifies the site's URLs after every commit. `meanwhile` runs the overlapping operation, and a `deaf` version never
+ * listens on its port.
+ */
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { acmeSecretName, type Route } from '../../../lib/model/traffic/http-route.js'
 import { selfSigned } from '../../support/self-signed.js'
@@ -45,7 +49,7 @@ export const routes = {
       await site.change(async () => {
         await site.update('web', 'v0-good', [{ tls: 'acme' }])
         await meanwhile()
-        // The simulation has no authority. The leader finds this certificate at the service's next change.
+        // The simulation has no ACME server, so store the certificate directly. The leader finds it at the service's next change.
         await site.certify(acmeSecretName(site.host))
         await site.update('web', 'v1-good', [{ tls: 'acme' }])
       })

@@ -1,4 +1,8 @@
-/** Changes of routes, ports and schedules. */
+/**
+ * Operations for the pairwise tests that change a service's routes, published ports and volume snapshot schedule. A guard is an
+ * access rule on a route, here an IP allow list. `operator.set` updates the spec and records the value for the checkers, and
+ * `meanwhile` runs the overlapping operation.
+ */
 import { lateMs } from '../checkers/due.js'
 import { proxyAt } from '../simulation/proxy.js'
 import { route, sideSpec } from '../simulation/shapes.js'
@@ -20,7 +24,7 @@ export const settings = {
       const site = { ...route, host: `${name}.test` }
       const guarded = { ...sideSpec(name, 'v0-good'), routes: [site, { ...site, path: '/admin', allow: ['10.0.0.0/8'] }] }
       await operator.run({ label: `create ${name}`, write: () => cluster.services.create(guarded, { wait: true }) })
-      // This version never serves, so the guarded one answers throughout.
+      // The new version never listens, so the old version, which needs the access rule, serves throughout.
       await operator.run({
         label: `deploy ${name} without /admin`,
         write: () => cluster.services.update(name, () => ({ ...sideSpec(name, 'v1-deaf'), routes: [site] })),
@@ -44,7 +48,7 @@ export const settings = {
     async play(sim, meanwhile) {
       await sim.operator.set('schedule more copies', { backup: { cron: '*/5 * * * * *' } })
       await meanwhile()
-      // Long enough for the service to fall asleep, and for the next copy to be late.
+      // Long enough for the service to scale to zero, and for the next snapshot to be overdue.
       await sim.sleep(lateMs + 10_000)
     },
   },

@@ -1,4 +1,8 @@
-/** A service beside the main one whose task exits with 0: a periodic one, and one that runs once. */
+/**
+ * Operations for the pairwise tests on a separate service (a chore) whose task exits with 0, and either restarts periodically or
+ * runs once. A deploy may succeed only after its version has run, and an old version must not run again. `meanwhile` runs the
+ * overlapping operation, and `schemas.reports` lists the completed runs.
+ */
 import { isSkeinError } from '../../../lib/base/errors.js'
 import type { RestartPolicy } from '../../../lib/model/spec/service.js'
 import type { PairSimulation } from '../simulation/simulation.js'

@@ -1,4 +1,7 @@
-/** The service as the only member of a stack, and stacks beside it. */
+/**
+ * Operations for the pairwise tests that deploy and roll back stacks: one that contains only the service under test, and two that
+ * share a secret. `follow` runs the overlapping operation (`meanwhile`) while a command is in progress.
+ */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
 import { namesUsed } from '../../../lib/features/stacks/compose/generations.js'
@@ -21,7 +24,7 @@ export const stacks = {
     needs: ['stack'],
     async play(sim, meanwhile) {
       const version = sim.operator.newVersion('good')
-      // The files state the service's present settings.
+      // The stack files repeat the service's current settings.
       const issued = await release(
         sim,
         `stack deploy ${version}`,
@@ -39,7 +42,7 @@ export const stacks = {
       const [older, newer] = [operator.newVersion('good'), operator.newVersion('good')]
       const filesOf = ({ spec }: Service, version: string) => ({ loaded: stackOf(withVersion(spec, setting, version)) })
       const [begun, built, { caller }] = [deferred(), deferred<boolean>(), sim.terminal]
-      // A delay after the deploy has taken its place stands in for a slow build.
+      // Simulate a slow build by delaying the response after the deploy has taken its place in the order of deploys.
       const call: ControlCaller['call'] = async (method, params, head) => {
         const response = await caller.call(method, params, head)
         begun.resolve()
@@ -90,7 +93,7 @@ export const stacks = {
     methods: ['releases.begin', 'releases.report'],
     needs: ['stack', 'history'],
     async play(sim, meanwhile) {
-      // This command asks for all settings of the earlier release.
+      // A stack rollback restores all settings of the earlier deploy, so stop expecting the current ones.
       sim.ledger.settings = {}
       const issued = await release(sim, 'stack rollback', (before, call) => {
         sim.operator.limitsSlots(before, replicasMax)
@@ -108,7 +111,7 @@ function stackWithSecret(name: string, secret: string, value: string | undefined
   return { ...stackOf({ ...spec, labels, task: { ...spec.task, secrets: [secret] } }), name, secrets }
 }
 
-/** A stack's command is acknowledged when it begins to wait. */
+/** Issues a stack command, which counts as acknowledged at its first `waiting` event. */
 function release(
   { operator, checker }: PairSimulation,
   label: string,

@@ -1,4 +1,7 @@
-/** Stops and starts of the service. */
+/**
+ * Operations for the pairwise tests that stop the service and start it again. The overlapping operation (`meanwhile`) runs during
+ * the stop in one, and during the start in the other.
+ */
 import type { IssuedCommand } from '../simulation/operator.js'
 import { names } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
@@ -24,6 +27,7 @@ export const stops = {
   },
 } satisfies Record<string, Operation>
 
+/** Records the stop so that the checkers tolerate the downtime, and checks that the same replica slots run afterwards. */
 async function whileStopped(sim: PairSimulation, work: () => Promise<void>): Promise<void> {
   const { ledger, time } = sim
   ledger.openStops++
@@ -44,7 +48,7 @@ function stop(sim: PairSimulation): Promise<IssuedCommand> {
   })
 }
 
-/** A start that a fault has lost would leave the service stopped, so it is repeated. */
+/** Retries the start, because the service would stay stopped if a fault lost the command. */
 function start({ cluster: { services }, operator }: PairSimulation): Promise<IssuedCommand> {
   return operator.give({
     label: 'start',

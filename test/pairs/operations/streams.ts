@@ -1,4 +1,7 @@
-/** Visitors with open streams, which keep a stopping task draining. */
+/**
+ * Operations for the pairwise tests in which clients hold long-lived streams open, so that a stopping task keeps draining. A
+ * rollback must finish without waiting for them. `meanwhile` runs the overlapping operation.
+ */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { isRolling } from '../simulation/operator.js'
 import { names } from '../simulation/shapes.js'

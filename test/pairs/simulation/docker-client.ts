@@ -1,4 +1,7 @@
-/** Updates the service through the handler of Docker's socket, without HTTP. */
+/**
+ * Lets the pairwise tests update a service as the Docker CLI would, by calling the handler of skein's Docker-compatible API
+ * directly, without HTTP.
+ */
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { DockerError } from '../../../lib/frontends/docker-api/errors.js'

@@ -1,4 +1,7 @@
-/** What the operator has asked for and done in one case. The checkers and the exceptions read it. */
+/**
+ * Records what the simulated operator has requested and done in one case of the pairwise tests. The checkers read it to know what
+ * to expect, and which violations to tolerate. A slot is the stable identity of one replica.
+ */
 
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
@@ -11,7 +14,7 @@ const never = Number.NEGATIVE_INFINITY
 export class Ledger {
   /** The acknowledged settings. Each change makes a new object. */
   settings: Settings = {}
-  /** The share of each version that nobody has promoted, in percent. */
+  /** The percentage of requests that each unpromoted canary version may serve. */
   readonly unpromoted = new Map<string, number>()
   /** The number of slots that commands have asked to remove, and that skein has not chosen yet. */
   slotsToRemove = 0
@@ -23,7 +26,10 @@ export class Ledger {
   readonly destinations = new Map<string, string>()
   /** The host that is between its shutdown and the return of its tasks. */
   rebooting: string | undefined
-  /** A command has replaced the task of a lone replica, or has scaled a rollout to one. Rest or growth ends that. */
+  /**
+   * Whether a command has replaced the task of a single replica, or has scaled to one during a rollout. Cleared when the service
+   * settles or grows.
+   */
   replacesLoneTask = false
   /** When a container of a broken version last started. */
   brokenStartMs = never
@@ -41,15 +47,15 @@ export class Ledger {
   cancelledAtMs = never
   /** When a restore of the volume was last seen under way. */
   restoredUntilMs = never
-  /** The service or its dependency has had a manual canary since the last rest. */
+  /** Whether the service or its dependency has had a manual canary since the service last settled. */
   hasManualCanary = false
   /** Containers that turned unready while no other container of a promoted version served. */
   readonly lastUnready = new Set<Container>()
-  /** The versions that the app has kept unready for a rollout's whole deadline, since the last rest. */
+  /** The versions that the app has kept unready for a rollout's whole deadline, since the service last settled. */
   readonly longUnready = new Set<string>()
-  /** Every version answers with errors, as when the app's database is away. */
+  /** Whether every version responds with errors, as when the app's database is down. */
   isAppFailing = false
-  /** Operations have overlapped since the last rest. */
+  /** Whether operations have overlapped since the service last settled. */
   hasOverlap = false
 
   /** A deploy's share also applies to the canaries that it supersedes. */
@@ -59,6 +65,7 @@ export class Ledger {
       this.unpromoted.set(each, Math.max(this.unpromoted.get(each) ?? 0, percent))
   }
 
+  /** Called when the service has settled. */
   rests(): void {
     this.replacesLoneTask = false
     this.slotsToRemove = 0

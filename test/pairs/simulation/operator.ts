@@ -1,4 +1,7 @@
-/** Gives commands through the public client, records them in the ledger, and shows their ends to the checkers. */
+/**
+ * The simulated operator of the pairwise tests. It issues commands through the public client, records what they requested in the
+ * ledger, and passes their outcomes to the checkers, which verify skein's invariants.
+ */
 import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Contradiction } from '../checkers/evidence.js'
@@ -12,9 +15,9 @@ export interface Command<Written> {
   readonly label: string
   /** Resolves with the acknowledgement. */
   write(before: Service): Promise<Written>
-  /** Follows the command to its end, as the command line does. */
+  /** Waits for the command to finish, as the CLI does. */
   wait?(written: Written): Promise<unknown>
-  /** After a reported success: what the engines show against it. */
+  /** Called after a reported success. Returns anything in the simulated Docker engines that contradicts it. */
   contradiction?(written: Written): Contradiction | undefined
   readonly sets?: Settings
   readonly replacesTasks?: true
@@ -62,7 +65,7 @@ export class Operator {
     this.#isAway = false
   }
 
-  /** Repeats a call until it succeeds. Each failure needs an exception. */
+  /** Retries a call until it succeeds. Each error still fails the case, unless it is expected or an exception rule tolerates it. */
   async insist<T>(call: () => Promise<T>, about?: Attempt['about']): Promise<T> {
     for (; ; await this.#sim.sleep(500)) {
       const sinceMs = this.#sim.time.nowMs
@@ -74,7 +77,7 @@ export class Operator {
     }
   }
 
-  /** Resolves once the command is acknowledged or refused. */
+  /** Issues a command, and resolves once it is acknowledged or refused. */
   async give<Written>(command: Command<Written>): Promise<IssuedCommand> {
     const { ledger, checker, time } = this.#sim
     const { label, sets = {}, about, target, version, rollsOut, replacesTasks } = command
@@ -84,7 +87,7 @@ export class Operator {
     this.#sim.record(`$ ${label}`)
     if (rollsOut !== undefined) checker.progress.rollouts.push(attempt)
     if (replacesTasks || sets.mode || sets.autoscale) ledger.changedTasksAtMs = time.nowMs
-    // Until the answer, the old and the new value are both right.
+    // Until the response arrives, both the old and the new value are valid.
     ledger.settings = Object.fromEntries(Object.entries(settings).filter(([key]) => !(key in sets)))
     try {
       const written = await command.write(before)
@@ -103,14 +106,14 @@ export class Operator {
     }
   }
 
-  /** Shows an error to the checker of progress. Returns whether it is the right response. */
+  /** Passes an error to the progress checker. Returns whether it is an expected rejection. */
   failed(attempt: Attempt, error: unknown): boolean {
     if (!(error instanceof SkeinError)) throw error
     this.#sim.record(`  ${attempt.label}: ${error.code}: ${error.message}`)
     return this.#sim.checker.progress.failed(attempt, error)
   }
 
-  /** Gives a command and waits for its end. */
+  /** Issues a command and waits for it to finish. */
   async run<Written>(command: Command<Written>): Promise<SkeinError | undefined> {
     return await (await this.give(command)).ended
   }
@@ -123,7 +126,7 @@ export class Operator {
     })
   }
 
-  /** Records that a command has stated a count, and so has named the further slots for removal. */
+  /** Records that a command has set the replica count, and so allows the replicas above that count to be removed. */
   limitsSlots({ desired, spec, stopped }: Service, count: number): void {
     const stated = stopped && typeof spec.mode === 'object' ? (spec.mode.replicas ?? desired) : desired
     this.#sim.ledger.slotsToRemove += Math.max(0, (spec.autoscale === undefined ? stated : replicasMax) - count)

@@ -1,4 +1,7 @@
-/** Records when each host was unavailable, when no manager could lead, and when no task could serve. Exceptions are limited by these. */
+/**
+ * Records when each simulated host was unavailable, when no manager could lead, and when no task could serve. The pairwise tests
+ * tolerate certain failures only during these periods.
+ */
 import { isGood } from './shapes.js'
 import type { PairSimulation } from './simulation.js'
 
@@ -47,7 +50,7 @@ export class Outages {
     return since(this.hosts, sinceMs).filter(({ host }) => hosts.includes(host))
   }
 
-  /** True if the proxies could know of no serving task at some moment since that time. */
+  /** Whether the proxies may have known of no serving task at some moment since `sinceMs`. */
   hadNoTask(sinceMs: number): boolean {
     return since(this.gaps, sinceMs - noticeMs).length > 0
   }
@@ -58,7 +61,7 @@ export class Outages {
     const failed = down.filter(isUnplanned).map(({ host }) => host)
     const connected = sim.hosts.filter(({ name, peer, isHung }) => peer !== undefined && !isHung && !sim.network.isCut(name))
     const hasLeader = connected.length > 1 && connected.some(({ peer }) => peer?.isLeading)
-    // The surplus of a scale-down gets no new visitors, however long it drains.
+    // A task that a scale-down removes gets no new requests, however long it drains.
     const retained = sim.serving().filter(({ slot }) => sim.records.wanted.has(slot))
     const hasTask = retained.some((container) => !failed.includes(sim.hostOf(container)))
     if (sim.running().some(({ program }) => !isGood(program.version))) this.brokenAtMs = sim.time.nowMs

@@ -1,4 +1,8 @@
-/** A node's proxy without sockets. It follows `lib/runtime/ingress/proxy/dialer`, with the real catalog, balancer and canary counter. */
+/**
+ * Simulates a node's HTTP proxy for the pairwise tests, without sockets. It mirrors `lib/runtime/ingress/proxy/dialer`, and uses
+ * the real catalog of routes and tasks, the real balancer and the real canary counter. A `deaf` version refuses connections, and
+ * a `faulty` one responds with 500.
+ */
 
 import type { CatalogService } from '../../../lib/model/traffic/catalog.js'
 import { routesDigest } from '../../../lib/model/traffic/routes-digest.js'
@@ -33,7 +37,7 @@ export class VisitedProxy implements SiteProxy {
   readonly #catalog = new Catalog()
   readonly #balancer: Balancer
   readonly #canaries: CanaryCounter
-  /** The health of the tasks that the agent has opened. */
+  /** The health of the local tasks that the agent has opened to traffic. */
   readonly #local = new Map<string, string>()
   #usedAtMs: number
   #isWaking = false
@@ -62,7 +66,7 @@ export class VisitedProxy implements SiteProxy {
     this.#usedAtMs = site.time.nowMs
   }
 
-  /** The service with its routes and their guards, as this node knows it. */
+  /** The service under test with its routes and access rules, as this node knows it. */
   get service(): CatalogService | undefined {
     return this.named(names.service)
   }
@@ -83,7 +87,7 @@ export class VisitedProxy implements SiteProxy {
     return typeof found === 'string' ? { problem: `the connection is ${found}` } : {}
   }
 
-  /** Tries each ready task once. Undefined if the visitor has to wait. */
+  /** Forwards a request, trying each ready task once. Returns undefined if the request has to wait. */
   pass(request: Request): VisitResponse | undefined {
     const [{ service }, { time, hosts, network }] = [this, this.#site]
     if (!service?.routes?.length) return { status: 404 }
@@ -119,7 +123,7 @@ export class VisitedProxy implements SiteProxy {
 
   async #wake(): Promise<void> {
     this.#isWaking = true
-    // After a failure, the next attempt of a waiting visitor asks again.
+    // After a failure, the next retry of a waiting request wakes the service again.
     await this.#peer.wake(names.service).catch(() => undefined)
     this.#isWaking = false
   }

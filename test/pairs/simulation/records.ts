@@ -1,4 +1,7 @@
-/** Follows the leader's records for what the engines do not show, such as the slots that a scale-down removes. */
+/**
+ * Samples the leader's store during a pairwise test, for facts that the simulated Docker engines do not show, such as which slots
+ * (replica identities) a scale-down removes. A transfer is a move, snapshot or restore of a volume.
+ */
 
 import { isServing } from '../../../lib/control/orchestrator/task-predicates.js'
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
@@ -11,7 +14,7 @@ import type { PairSimulation } from './simulation.js'
 interface Stop {
   readonly atMs: number
   readonly host: string
-  /** If its slot goes in a scale-down, the last time at which the service still had the earlier count. */
+  /** If a scale-down removes the task's slot, the last time at which the service still had its earlier replica count. */
   readonly scaledAfterMs: number | undefined
   /** Where the other running tasks were. */
   readonly retained: readonly string[]
@@ -41,7 +44,10 @@ export class Records {
     this.#sim = sim
   }
 
-  /** The hosts that have had a task or a transfer since that time. @param start Of the name of a service or volume. */
+  /**
+   * The hosts that have had a task or a transfer since `sinceMs`.
+   * @param start The name prefix of a service or volume.
+   */
   hostsOf(start: string, sinceMs: number): readonly string[] {
     return [...this.#seen.values()].filter(({ name, atMs }) => name.startsWith(start) && atMs >= sinceMs).map(({ host }) => host)
   }
@@ -61,6 +67,7 @@ export class Records {
     })
   }
 
+  /** Whether the slot still exists. That includes a parked slot, which has no task but is kept for later. */
   keeps(slot: number): boolean {
     return this.#slots.has(slot)
   }
@@ -112,7 +119,7 @@ export class Records {
     this.#seen.set(`${name} ${host}`, { name, host, atMs: this.#sim.time.nowMs })
   }
 
-  /** No more slots count as removed than commands have asked for. */
+  /** Records the slots that have disappeared as removed, but only as many as commands have asked to remove. */
   #followSlots(view: StoreView): void {
     const { ledger } = this.#sim
     const { id = '', parked = [] } = view.serviceByName(names.service) ?? {}

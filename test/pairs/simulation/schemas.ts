@@ -1,4 +1,7 @@
-/** Irreversible migrations. A job's image tag, such as `schema-2`, names the schema that it migrates to. */
+/**
+ * Simulates irreversible database migrations for the pairwise tests. A job's image tag, such as `schema-2`, names the schema that
+ * it migrates to. A tag that ends in `-report` is a short job that only records that it ran.
+ */
 import type { Behaviour, Program } from '../../drill/simulated/programs.js'
 
 /** Longer than a rollout's deadline and a drain's timeout, and shorter than the time that a shutdown may take. */
@@ -11,7 +14,10 @@ export class Schemas {
   /** The runs of the cron jobs that use a schema, each with its version. */
   readonly reports: string[] = []
 
-  /** Undefined for any other program. A migration fails if the database is newer than its files. */
+  /**
+   * How a migration or report container behaves, or undefined for any other program. A migration fails if it is `broken`, or if
+   * the database already has a newer schema.
+   */
   behaviourOf({ name, version }: Program): Behaviour | undefined {
     if (version.endsWith('-report'))
       return { afterMs: 200, outcome: 'completes', work: () => this.reports.push(`${name} ${version}`) > 0 }

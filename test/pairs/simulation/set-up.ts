@@ -1,4 +1,8 @@
-/** Starts the cluster, and gives the service one or two good versions. */
+/**
+ * Prepares a case of the pairwise tests: starts the simulated cluster and deploys one or two good versions of the service.
+ * `setting.needs` lists the extras that the case requires, such as `crowd` (all tasks start on one host) or `history` (a version
+ * to roll back to).
+ */
 
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
@@ -17,7 +21,7 @@ export async function setUp(sim: PairSimulation): Promise<void> {
   const paused = setting.needs.has('crowd') ? ['h2', 'h3'] : []
   for (const host of paused) await nodes.pause(host)
   if (setting.needs.has('dependency')) await services.create(sideSpec(names.dependency, 'v0-good'))
-  // A second version costs as much as an operation. The cases that do not go back to it get one by chance.
+  // A second deploy costs as much as an operation, so cases that do not roll back get one only at random.
   const hasHistory = setting.needs.has('history') || sim.time.random() < 0.2
   for (const version of Array.from({ length: hasHistory ? 2 : 1 }, () => operator.newVersion('good'))) {
     const spec = withVersion(baseSpec(setting), setting, version)

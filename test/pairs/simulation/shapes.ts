@@ -1,4 +1,8 @@
-/** The one service of a case, in its four shapes. Its times are short, because virtual seconds cost processor time. */
+/**
+ * Defines the service on which the pairwise tests (`npm run pairs`) operate. It has four configurations, called shapes: stateless
+ * with either update order, with a named volume, or with a VOLUME in its image. Its timeouts are short, because simulated seconds
+ * cost CPU time.
+ */
 import type { Autoscale } from '../../../lib/model/spec/autoscale.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
@@ -16,18 +20,21 @@ export interface Setting {
   readonly needs: ReadonlySet<Need>
 }
 
-/** `deaf` never listens, and has no checks. `faulty` passes its checks, and answers 500. For `stalling`, see `stalls`. */
+/**
+ * How a version behaves, given as the suffix of its image tag. `deaf` never listens, and has no health checks. `faulty` passes
+ * its checks, but responds with 500. `stalling` becomes healthy, then stalls its node's worker and crashes.
+ */
 export type Quality = 'good' | 'crashing' | 'never-healthy' | 'deaf' | 'faulty' | 'stalling'
 
 export const names = { stack: 'shop', service: 'shop_web', dependency: 'api', queue: 'mail', volume: 'data-1' } as const
 export const route = { host: 'shop.test', port: 80 }
-/** The value of a variable, and a log driver's login. */
+/** Used in an environment variable and as a log driver's token, to check that it never leaks to viewers. */
 export const password = 'hush-hush'
 export const replicasMax = 3
 export const requestsPerReplica = 40
-/** How long a visitor waits for a task. A sound task starts in half of this time. */
+/** How long a simulated request waits for a task. A working task starts in half of this time. */
 export const visitorWaitMs = 3_000
-/** A hanging version outlasts a shrink and a visitor's wait, so that its damage shows. */
+/** Long enough for a hanging version to outlast a scale-down and a request's wait, so that any damage becomes visible. */
 export const progressDeadlineMs = 8_000
 const update = { monitorMs: 1_000, progressDeadlineMs }
 const health = { command: ['healthy'], intervalMs: 30_000, startIntervalMs: 500 }
@@ -48,7 +55,7 @@ export function baseSpec({ shape, needs }: Setting): ServiceSpec {
     name: names.service,
     mode: { replicas: hasVolume ? 1 : replicasMax },
     task: {
-      // The other two names mean something to an encoder.
+      // `constructor` and `toJSON` are names that an encoder could treat specially.
       env: { PASSWORD: password, constructor: 'a', toJSON: 'b' },
       container: { logging: { driver: 'splunk', options: { 'splunk-token': password } } },
       ...(hasVolume && { mounts: [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' }] }),
@@ -63,7 +70,7 @@ export function baseSpec({ shape, needs }: Setting): ServiceSpec {
   }
 }
 
-/** A deploy states its image, its checks and its canary, and leaves the rest. */
+/** Returns the spec with a version's image, health checks and canary policy. Other settings are kept. */
 export function withVersion(spec: ServiceSpec, { shape, needs }: Setting, version: string, canary?: CanaryPolicy): ServiceSpec {
   const { health: _health, ready: _ready, ...task } = spec.task
   const { canary: _canary, ...policy } = spec.update ?? {}
@@ -83,7 +90,7 @@ export function autoscaleOf({ needs }: Setting, min: number): Autoscale {
   }
 }
 
-/** A dependency, or the service of another namespace. */
+/** The spec of an additional service, such as a dependency or another namespace's service. */
 export function sideSpec(name: string, version: string, canary?: CanaryPolicy): ServiceSpec {
   return {
     name,

@@ -1,4 +1,7 @@
-/** Carries the visitors' outcomes to every manager, as a proxy's counter and gossip do. */
+/**
+ * Makes the request and error counts of the pairwise tests' simulated HTTP clients (visitors) available to every manager. In a
+ * real cluster, each proxy counts its requests and publishes the counts as gossip rows.
+ */
 
 import type { UsageSources } from '../../../lib/features/usage/usage-watch.js'
 import type { TrafficSample } from '../../../lib/model/tasks/usage.js'

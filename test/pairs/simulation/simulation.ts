@@ -1,4 +1,8 @@
-/** The site of one case: the drill's hosts, with one service, its visitors, its operator and the checkers. */
+/**
+ * Holds the state of one case of the pairwise tests (`npm run pairs`). `Site`, from test/drill, simulates the hosts and their
+ * Docker engines in virtual time. This adds the service under test, its HTTP clients (visitors), an operator who issues commands,
+ * and the checkers that verify invariants.
+ */
 import { pause } from '../../../lib/base/pause.js'
 import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import { type Container, isRunning } from '../../drill/simulated/engine.js'
@@ -84,7 +88,10 @@ export class PairSimulation extends Site {
     return this.hosts.find(({ engine }) => engine.containers.has(container))?.name ?? ''
   }
 
-  /** The hosts that have had a task or data of a service since that time. @param about The start of its name. */
+  /**
+   * The hosts that have had a task or data of a service since `sinceMs`.
+   * @param about The service's name prefix, or undefined for the service under test.
+   */
   hostsOf(about: string | undefined, sinceMs: number): readonly string[] {
     return [...this.records.hostsOf(about ?? names.service, sinceMs), ...(about === undefined ? this.checker.data.hosts() : [])]
   }
@@ -101,7 +108,7 @@ export class PairSimulation extends Site {
     return pause(this.time.clock, ms)
   }
 
-  /** Resolves with false if the condition does not hold in time. Only a checker decides whether that is a fault. */
+  /** Polls the condition for up to `ms`, and returns whether it held. A timeout does not by itself fail the case. */
   async within(ms: number, holds: () => boolean | Promise<boolean>): Promise<boolean> {
     for (const endMs = this.time.nowMs + ms; !(await holds()); await this.sleep(checkIntervalMs))
       if (this.time.nowMs >= endMs) return false

@@ -1,4 +1,7 @@
-/** A `stalling` version gets healthy, stalls its worker, and crashes. The stall outlasts the monitor period. */
+/**
+ * Simulates the `stalling` version of the pairwise tests. Its container becomes healthy, and then crashes while the node's worker
+ * is stalled. The stall outlasts the monitor period, during which a rolling update watches new tasks for failures.
+ */
 import type { Container } from '../../drill/simulated/engine.js'
 import type { PairSimulation } from './simulation.js'
 

@@ -1,13 +1,16 @@
-/** The visitors of the service's route. They take the hosts in turn, and never repeat a request. */
+/**
+ * Generates the HTTP load of the pairwise tests. Each visitor is one simulated request to the service's route. Visitors go to the
+ * hosts' proxies in turn, and may wait there for a task, but never retry a failed request.
+ */
 import { proxyAt, type Request, type VisitedProxy } from './proxy.js'
 import { replicasMax, requestsPerReplica, visitorWaitMs } from './shapes.js'
 import type { PairSimulation } from './simulation.js'
 
 const tickMs = 250
-/** Visitors for each tick. Of the loads that operations ask for at one time, the first in this list wins. */
+/** The number of requests per tick. If overlapping operations ask for different loads, the first in this list wins. */
 const loads = { many: (replicasMax * requestsPerReplica * tickMs) / 1_000, few: 1, none: 0 }
 type Load = keyof typeof loads
-/** Enough to show a canary's share, and too few to make the service grow. */
+/** Enough requests to measure a canary's share, but too few to trigger a scale-up. */
 const groupSize = 18
 /** The real proxies report their rates over two seconds too. */
 const windowMs = 2_000
@@ -45,7 +48,10 @@ export class Visitors {
     })
   }
 
-  /** A faulty version may start after its deploy has returned. Only visitors can tell it from a sound version. */
+  /**
+   * The current load. It is never `none` while a faulty version runs: that version may start after its deploy has returned, and
+   * only requests reveal its errors.
+   */
   #load(): Load {
     const load = (Object.keys(loads) as Load[]).find((each) => this.#requests.includes(each)) ?? 'few'
     return load === 'none' && this.#sim.running().some(({ program }) => program.version.endsWith('faulty')) ? 'few' : load
@@ -58,7 +64,7 @@ export class Visitors {
     this.#requests.splice(this.#requests.indexOf(load), 1)
   }
 
-  /** Sends a group, and resolves once they and all earlier visitors have their answers. */
+  /** Sends a burst of requests, and resolves once these and all earlier requests have a response. */
   async sendGroup(): Promise<void> {
     this.#sim.record('a group of visitors arrives')
     this.#arrive(groupSize)

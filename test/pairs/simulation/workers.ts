@@ -1,4 +1,7 @@
-/** Runs a real queue worker in each healthy container of the service. A job lasts until the case releases it. */
+/**
+ * Runs a real queue worker for each healthy simulated container of the service in a pairwise test. A job keeps its worker busy
+ * until the test removes it from `held`.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { Coordinator } from '../../../lib/features/coordination/index.js'
 import { createQueue } from '../../../lib/features/queues/index.js'

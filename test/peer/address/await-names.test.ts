@@ -1,3 +1,7 @@
+/**
+ * Tests `awaitNames`, which makes a founder (one of the managers that bootstrap a cluster) wait for the other managers' DNS names
+ * to resolve. On a host with several networks, their addresses decide which address it advertises.
+ */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -28,11 +32,11 @@ t.test('a founder on two networks advertises its address on the network of names
   t.strictSame(await start(5_000), { address: '10.192.0.33:7470', warnings: [], waitedMs: 5_000 })
 })
 
-t.test('if no name resolves, it says that it takes its default route', async (t) => {
+t.test('if no name resolves, a founder warns and advertises the address of its default route', async (t) => {
   t.match(await start(Number.POSITIVE_INFINITY), { address: '172.18.0.2:7470', warnings: [/default route.*set advertise/] })
 })
 
-t.test('a peer that has no choice, founds alone or stops does not wait', async (t) => {
+t.test('a peer does not wait if it has only one possible address, bootstraps alone or is stopping', async (t) => {
   const cases: Partial<AwaitNamesDeps>[] = [
     { interfaces: interfaces.slice(1) },
     { advertise: 'app-1:7470' },

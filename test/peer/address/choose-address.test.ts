@@ -1,3 +1,8 @@
+/**
+ * Tests how a peer chooses its advertised address when the host's addresses change. `findAddress` takes the original, current and
+ * bound addresses, the host's interfaces and the other managers' addresses. Its result `asks-routes` calls for a route lookup,
+ * and `nowhere` means that no address is usable.
+ */
 import t from 'tap'
 import type { InterfaceAddress } from '../../../lib/overlay/transport/index.js'
 import { AddressDebouncer, chooseByRoute, findAddress, namedAddress } from '../../../lib/peer/address/choose-address.js'
@@ -63,7 +68,7 @@ t.test('a machine can lose all addresses, but a loopback-only machine keeps loop
   })
 })
 
-t.test('a new address is believed when it is seen twice in a row', async (t) => {
+t.test('a new address is adopted when it is seen twice in a row', async (t) => {
   const core = new AddressDebouncer('a:1')
   for (const [atMs, address] of ['a:1', 'b:1', 'a:1', 'b:1', undefined, 'b:1'].entries())
     t.equal(core.check(atMs, address), undefined, `${atMs}`)
@@ -72,7 +77,7 @@ t.test('a new address is believed when it is seen twice in a row', async (t) => 
   t.equal(core.check(7, 'b:1'), undefined)
 })
 
-t.test('an address that comes and goes moves the peer at most every half minute', async (t) => {
+t.test('a flapping address changes the advertised address at most every 30 s', async (t) => {
   const core = new AddressDebouncer('a:1')
   const moves: number[] = []
   for (let second = 0; second < 120; second++) {
@@ -90,7 +95,7 @@ t.test('a lost address is reported once for each outage', async (t) => {
   t.equal(core.advertised, 'a:1', 'the old one is kept')
 })
 
-t.test('a founder takes its address from a join string that names its machine once, and another machine', async (t) => {
+t.test('a bootstrapping manager takes its address from a join string that lists its host exactly once, and another host', async (t) => {
   const machine = [lo, bridge, v4('10.0.0.1')]
   t.equal(namedAddress([...others, advertised], machine), advertised)
   for (const named of [

@@ -1,9 +1,13 @@
+/**
+ * Tests `followAddress`, which polls the host's network interfaces and announces a running peer's new address. `sourceTo` fakes a
+ * route lookup: it returns the local address that would be used to reach a host.
+ */
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { type AddressDeps, followAddress } from '../../../lib/peer/address/follow-address.js'
 
-/** A machine with one address, among managers. */
+/** Follows the address of one of two managers. Tests change `machine.address`, and advance the clock with `pass`. */
 function setUp(more: Partial<AddressDeps> = {}) {
   const clock = new ManualClock()
   const stopping = new AbortController()

@@ -1,3 +1,7 @@
+/**
+ * Tests which address a peer advertises when it listens on a wildcard address, and when it widens `0.0.0.0` to `[::]`. `sourceTo`
+ * fakes a route lookup: it returns the local address that would be used to reach a host.
+ */
 import t from 'tap'
 import { localAddress, widenedListen } from '../../../lib/peer/address/choose-address.js'
 import { advertisedAddress } from '../../../lib/peer/address/listen.js'
@@ -28,7 +32,7 @@ t.test('a peer on a wildcard advertises the address that routes to the others, e
   t.equal(await at('', []), '')
 })
 
-t.test('0.0.0.0 takes IPv6 too where others have no other way to the host', async (t) => {
+t.test('0.0.0.0 is widened to [::] if other peers can reach the host only over IPv6', async (t) => {
   const six = { address: 'fd77::1', family: 'IPv6', internal: false }
   const four = { address: '10.0.0.1', family: 'IPv4', internal: false }
   const engine = { ...four, address: '172.17.0.1', isEngineBridge: true }

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { connect } from '../../../lib/peer/client/connect.js'
 
-t.test('connect names a missing URL and a logger that is not one', async (t) => {
+t.test('connect refuses a missing URL or an invalid logger, and names the option', async (t) => {
   await t.rejects(connect(undefined as never), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'url' } })
   await t.rejects(connect('no join string', { logger: {} as never }), {
     code: 'ERR_SKEIN_INVALID_OPTION',

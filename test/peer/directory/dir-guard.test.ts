@@ -1,3 +1,4 @@
+/** Tests `DirGuard`, which detects that a running peer's data directory has been removed, moved or replaced. */
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,3 +1,8 @@
+/**
+ * Tests two files in a peer's data directory. `identity.json` records the node's identity, and `control.json` holds the URL and
+ * credential with which local clients connect. If the directory is encrypted with a passphrase, `control.json` is a symlink into
+ * tmpfs, which keeps the credential off the disk.
+ */
 import { randomUUID } from 'node:crypto'
 import {
   chmodSync,
@@ -30,7 +35,7 @@ const identity = {
   managers: [{ node: 'node00000001', address: '127.0.0.1:1' }],
 }
 
-t.test('an identity comes back as it was written, readable by its owner alone, with no temporary file left', async (t) => {
+t.test('an identity is read back unchanged, is readable only by its owner, and leaves no temporary file', async (t) => {
   const dir = await openStateDir(`${t.testdir()}/deep/er`)
   t.equal(await readIdentity(dir), undefined, 'none yet')
   await writeIdentity(dir, identity)
@@ -39,7 +44,7 @@ t.test('an identity comes back as it was written, readable by its owner alone, w
   t.same(readdirSync(dir.path), ['identity.json'])
 })
 
-t.test('an identity that cannot be understood is refused, naming the file and the remedy', async (t) => {
+t.test('a corrupt identity is refused with an error that names the file and the remedy', async (t) => {
   const dir = await openStateDir(t.testdir())
   for (const text of ['', '{', '{}', '{"format":2}', JSON.stringify({ ...identity, role: 'king' })]) {
     writeFileSync(`${dir.path}/identity.json`, text)
@@ -64,7 +69,7 @@ t.test('a control file that others could read is replaced, not overwritten', asy
   t.equal(statSync(`${dir.path}/control.json`).mode & 0o777, 0o600)
 })
 
-t.test('the control file of a sealed directory is in tmpfs', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+t.test('the control file of an encrypted directory is in tmpfs', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
   const dir = await openStateDir(t.testdir())
   const file = `${dir.path}/control.json`
   await writeControlFile(dir, 'skein://x@127.0.0.1:1', 'memory')
@@ -122,7 +127,7 @@ t.test('no key stays in tmpfs after the peer’s directory is replaced', { skip:
   rmSync(fresh, { recursive: true })
 })
 
-t.test('the first start with a passphrase takes an open control file from the disk, before anything else', async (t) => {
+t.test('the first start with a passphrase deletes a leftover unencrypted control file before joining', async (t) => {
   const dir = t.testdir({ 'control.json': 'left by a peer that was killed' })
   let isThere = true
   const join = (): Promise<string> => {
@@ -166,7 +171,7 @@ t.test('a file that cannot be read or written gives a directory error, not a raw
   await t.rejects(writeControlFile(dir, 'skein://x@127.0.0.1:1', 'disk'), rejected)
 })
 
-t.test('the format names the oldest release that opens it, not the release that wrote it', async (t) => {
+t.test('the stored format names the oldest skein version that can open the directory', async (t) => {
   const dir = await openStateDir(t.testdir())
   for (const [format, stored] of [
     [1, 1],

@@ -1,3 +1,7 @@
+/**
+ * Tests `PeerEndpoints.watch`, which reports changes to endpoints (the addresses of running tasks) from the rows that nodes
+ * gossip. It must stay consistent with `list`, and rescan all rows only when necessary.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { PeerEndpoints } from '../../../lib/peer/discovery/endpoints.js'
@@ -39,6 +43,7 @@ class Rows {
     }
   }
 
+  /** Signals that any row may have changed. */
   everythingMayBeOther(): void {
     this.#observer?.(undefined)
   }

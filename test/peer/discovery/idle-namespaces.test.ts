@@ -1,3 +1,8 @@
+/**
+ * Tests that an idle namespace causes no gossip. A manager joins the gossip scope (the separately replicated set of endpoints) of
+ * a namespace's network only while it has tasks. `submit` applies operations to a real store, and `found` is the operation that
+ * bootstraps the cluster.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'

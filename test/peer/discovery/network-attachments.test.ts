@@ -1,3 +1,7 @@
+/**
+ * Tests `NetworkAttachments`, a manager's index of which nodes have tasks on which networks. `submit` applies operations to a
+ * real store, and `found` is the operation that bootstraps the cluster.
+ */
 import t from 'tap'
 import { NetworkAttachments } from '../../../lib/peer/discovery/network-attachments.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
@@ -33,7 +37,7 @@ async function setUp() {
   return { submit, observe, nodes, hasChanged, followed, clock }
 }
 
-t.test('a node belongs to the networks of its tasks from their assignment to the end of the last of them', async (t) => {
+t.test('a node is attached to a network from its first task’s assignment until its last task ends', async (t) => {
   const { submit, observe, nodes, hasChanged, followed } = await setUp()
   t.equal(nodes(id), '', 'a task that waits is on no node')
   hasChanged()

@@ -1,5 +1,7 @@
 /**
- * Random histories of tasks, crashes, restarts, losses and partitions. Every node must end with exactly its networks' endpoints.
+ * A property test of endpoint gossip, with random histories of tasks, crashes, restarts, lost messages and partitions. In the
+ * end, each manager must list exactly the running tasks, and each worker exactly those on its own networks. `NetworkGossipSim`
+ * runs the real gossip of managers (m1, m2) and workers (w1 to w3) in virtual time.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -29,6 +31,7 @@ const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
   { weight: 6, arbitrary: fc.record({ action: fc.constant('pass' as const), ms: fc.constantFrom(50, 200, 1_000, 7_000) }) },
 )
 
+/** Runs the steps and repairs all faults. Describes the first node whose endpoints are then wrong, if any. */
 async function play(steps: readonly Step[], seed: number): Promise<string | undefined> {
   const town = await NetworkTown.open(nodes, seed)
   const isUp = (id: string): boolean => town.nodes.includes(id)

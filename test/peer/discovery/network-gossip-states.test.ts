@@ -1,4 +1,8 @@
-/** The state kept for failed, departed and removed nodes stays bounded under constant churn. */
+/**
+ * Tests that the state which `NetworkGossip` keeps for failed, departed and removed nodes stays bounded under constant churn.
+ * Each node gossips its tasks' endpoints as rows, and is called their owner. The rows of a failed or departed owner are hidden at
+ * first, and dropped later.
+ */
 import t, { type Test } from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { encode } from '../../../lib/base/wire/index.js'
@@ -60,6 +64,7 @@ function worker(t: Test) {
   })
   return {
     networks,
+    // Sets a node's membership state, and notifies the observers.
     is(node: string, state: 'alive' | 'failed' | 'left'): void {
       states.set(node, state)
       for (const observer of observers) observer(node)
@@ -76,13 +81,14 @@ function worker(t: Test) {
       networks.attach(network)
       return evaluated
     },
+    // Delivers one endpoint row of `owner`, relayed by a manager.
     hear(owner: string, version: number): void {
       const value = encode({ serviceName: 's', host: 'h', ports: [], state: 'ready' })
       const row = { table: endpointTable, key: 'service0000a.1.1', version, value }
       const delta = { owner, epoch: 1, from: 0, to: version, gc: 0, max: version, reset: false, rows: [row] }
       gossip.receive('m1', encodeGossip({ type: 'deltas', scope: scopeOf(networkA), deltas: [delta], push: true }))
     },
-    /** All the owner's rows were retracted before this node joined the network. */
+    /** Delivers a retraction of all the owner's rows, as if it had happened before this node joined the network. */
     hearEnd(owner: string): void {
       const delta = { owner, epoch: 2, from: 0, to: 1, gc: 1, max: 1, reset: true, rows: [] }
       gossip.receive('m1', encodeGossip({ type: 'deltas', scope: scopeOf(networkA), deltas: [delta], push: true }))

@@ -1,4 +1,10 @@
-/** Which nodes hold endpoint rows, and what happens when tasks, nodes and messages are lost. Time is virtual. */
+/**
+ * Tests service discovery by gossip: which nodes receive a network's endpoints, and what happens when tasks, nodes or messages
+ * are lost. Each node publishes its own endpoints as rows, and managers relay them.
+ *
+ * `NetworkGossipSim` runs managers (m1…) and workers (w1…) in virtual time. `member` sets a node's state in the failure detector,
+ * `loses` selects messages to drop, and `until` returns the milliseconds until a condition held.
+ */
 import t from 'tap'
 import { encode } from '../../../lib/base/wire/index.js'
 import { gossipMessageMaxBytes } from '../../../lib/overlay/gossip/messages.js'
@@ -157,7 +163,7 @@ t.test('when every push is lost, endpoints arrive by anti-entropy within 5 s (mo
   t.same(w.visibleTasks('w3', 'a-service'), [a1, a2, next, late])
 })
 
-t.test('when everything is lost for two seconds after a worker was attached, it has its network 2 s later', async (t) => {
+t.test('if all gossip is lost for 2 s after a worker joins a network, the endpoints converge within 2 s more', async (t) => {
   const { town: w } = await town()
   w.loses = isOfNetworks
   await w.runTask(serviceA, 3, 'w3')
@@ -358,7 +364,7 @@ t.test('a watch reacts only to store writes that affect endpoints, and checks on
   await watch.return(undefined)
 })
 
-t.test('a promoted worker uses its tables once they are filled', async (t) => {
+t.test('a promoted worker checks endpoints against its store only once the store is populated', async (t) => {
   const { town: w, a1, a2 } = await town()
   const peer = w.process('w1')
   const eligible = () =>
@@ -455,7 +461,7 @@ t.test(
   },
 )
 
-t.test('without a manager a worker goes on with what it knew, and members still say who is alive', async (t) => {
+t.test('without managers a worker keeps its known endpoints, and still hides those of failed nodes', async (t) => {
   const { town: w, a1, a2 } = await town()
   for (const id of ['m1', 'm2', 'm3']) {
     await w.crash(id)
@@ -560,7 +566,7 @@ t.test('a worker cannot override a retraction through a manager that has not rec
   }
 })
 
-t.test('on managers an endpoint counts only under its service’s name, and on its service’s networks', async (t) => {
+t.test('on managers an endpoint is eligible only under its service’s name and on its service’s networks', async (t) => {
   const { town: w, a1, b1 } = await town()
   const eligible = (of: string): readonly string[] =>
     w
@@ -584,7 +590,7 @@ t.test('on managers an endpoint counts only under its service’s name, and on i
   t.same(eligible(a1), [], 'its service is not on that network')
 })
 
-t.test('on managers an endpoint counts only where raft has put its task', async (t) => {
+t.test('on managers an endpoint is eligible only if the store assigns its task to the publishing node', async (t) => {
   const { town: w, a2 } = await town()
   const w1 = w.process('w1').networks
   w1.set(networkA, a2, { serviceName: 'a-service', host: '6.6.6.6', ports: [], state: 'ready' })

@@ -1,4 +1,8 @@
-/** Runs the real network gossip in virtual time. The test controls links, the store and membership. */
+/**
+ * A harness for service discovery tests. It runs the real gossip of task endpoints between several nodes in virtual time, while
+ * the test controls the connections (links), the managers' store and the failure detector's view (membership). Nodes whose id
+ * starts with `m` are managers.
+ */
 
 import { seededRandom } from '../../../lib/base/random.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
@@ -142,7 +146,7 @@ export class NetworkTown {
     this.#linksChanged()
   }
 
-  /** A manager is a worker from now on, though it keeps its links. */
+  /** Turns a manager into a worker, but keeps its links. */
   demote(id: string): void {
     const process = this.#processes.get(id)
     process?.unfollow?.()
@@ -155,7 +159,7 @@ export class NetworkTown {
     for (const observers of this.#memberObservers.values()) for (const observer of observers) observer(id)
   }
 
-  /** Raises the node's epoch, as if it had refuted a rumour with a higher one. */
+  /** Raises the node's epoch (its restart counter), as if it had refuted a membership update with a higher one. */
   outbid(id: string): void {
     this.#epochs.set(id, (this.#epochs.get(id) ?? 0) + 2)
     this.member(id, 'alive')
@@ -232,7 +236,7 @@ export class NetworkTown {
     this.clock.advance(forMs)
   }
 
-  /** Virtual milliseconds until the condition holds, in steps of 50. */
+  /** Advances time in steps of 50 ms until the condition holds. Returns the elapsed time, or infinity after `limitMs`. */
   until(limitMs: number, holds: () => boolean): number {
     const fromMs = this.clock.now()
     while (!holds()) {
@@ -286,7 +290,7 @@ export class NetworkTown {
     }
   }
 
-  /** Managers are linked with everybody, workers with managers alone. */
+  /** Managers are linked to all nodes, and workers only to managers. */
   #isLinked(a: string, b: string): boolean {
     if (a === b || !this.#processes.has(a) || !this.#processes.has(b)) return false
     return (isManager(a) || isManager(b)) && !this.#cut.has(a) && !this.#cut.has(b)

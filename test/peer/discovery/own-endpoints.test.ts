@@ -1,3 +1,8 @@
+/**
+ * Tests `OwnEndpoints`, which turns the state changes of a node's own tasks into gossip. It attaches the node to their networks,
+ * and publishes a row with the endpoint of each running task. `saw` reports a task's state, and `gone` that the task has been
+ * forgotten.
+ */
 import t from 'tap'
 import type { DesiredState, TaskState } from '../../../lib/model/tasks/task.js'
 import type { NetworkRef } from '../../../lib/model/traffic/network.js'
@@ -91,7 +96,7 @@ t.test('all remaining endpoints are republished when the node’s address change
   t.same([...new Set(rows.map(({ host }) => host))], ['10.0.0.2'])
 })
 
-t.test('an endpoint has the host the node advertises, and the port its environment names in PORT', async (t) => {
+t.test('an endpoint uses the node’s advertised host, and the port in the task’s PORT variable', async (t) => {
   for (const [address, host] of [
     ['10.0.0.1:7946', '10.0.0.1'],
     ['[fd00::1]:7946', 'fd00::1'],

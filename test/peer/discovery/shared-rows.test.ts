@@ -1,4 +1,7 @@
-/** Tasks without ports share gossip rows, and still have an endpoint each. */
+/**
+ * Tests the encoding with which tasks without ports share one gossip row (a bundle), while each still has its own endpoint. The
+ * row lists its tasks as runs of `[first slot, step, count, generation]`, where a slot is a replica's number.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -10,7 +13,7 @@ import { bundleTasksMax, readBundleRow, runsOf, taskIdsOf } from '../../../lib/p
 const service = 'aaaaaaaaaaaa'
 const row = { serviceName: 'n'.repeat(255), host: 'h'.repeat(255), ports: [], state: 'ready' }
 
-t.test('runs name exactly their tasks', async () => {
+t.test('encoding tasks as runs preserves exactly their ids', async () => {
   const task = fc.record({ slot: fc.integer({ min: 1, max: 30 }), generation: fc.integer({ min: 1, max: 3 }) })
   const idOf = (each: { slot: number; generation: number }): string => taskId({ service, ...each })
   const property = fc.property(fc.uniqueArray(task, { selector: idOf, maxLength: 60, size: 'max' }), (tasks) => {
@@ -19,7 +22,7 @@ t.test('runs name exactly their tasks', async () => {
   fc.assert(property, { seed: 1 })
 })
 
-t.test('slots that were dealt in turn are one run, and the most scattered tasks fit a row', async (t) => {
+t.test('evenly spaced slots form one run, and even the worst case fits in a row', async (t) => {
   const tasks = (each: (at: number) => { slot: number; generation: number }) =>
     Array.from({ length: bundleTasksMax }, (_, at) => each(at))
   t.same(runsOf(tasks((at) => ({ slot: 7 + 20 * at, generation: 1 }))), [[7, 20, bundleTasksMax, 1]])

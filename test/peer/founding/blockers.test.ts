@@ -1,3 +1,8 @@
+/**
+ * Tests `FoundingBlockers`, which explains why a cluster has not been bootstrapped yet. A founder is one of the initial managers,
+ * and `expect` is how many of them it waits for. `otherNumber` records a peer with a different `expect`, and `hopeless` returns
+ * an error once this founder should give up.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { FoundingBlockers } from '../../../lib/peer/founding/blockers.js'
@@ -57,7 +62,7 @@ t.test('one bounded line lists present and missing founders, with reasons', asyn
   t.match(blockers.describe([me]), /; and 13 more$/)
 })
 
-t.test('a founder that is alone, at an address that nobody dials, is told to set listen', async (t) => {
+t.test('a lone founder whose address is not among the listed addresses is advised to set listen', async (t) => {
   const blockers = new FoundingBlockers('me', 3)
   blockers.onFailure('a:1', 'connection refused')
   blockers.named(['a:1'], 'a:5')
@@ -83,7 +88,7 @@ t.test('a founder names the peers that respond, but not at the address that they
   t.equal(blockers.wrongAddresses([me, ally]), undefined)
 })
 
-t.test('a peer that has stopped or was replaced has no wrong address', async (t) => {
+t.test('a peer that has stopped or was replaced is not reported as advertising a wrong address', async (t) => {
   const blockers = new FoundingBlockers('me', 3)
   blockers.onResponse(ally.address, 'ally')
   blockers.onFailure(ally.address, new Error('refused'))

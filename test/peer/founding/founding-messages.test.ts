@@ -1,3 +1,7 @@
+/**
+ * Tests the encoding and validation of the messages with which the initial managers bootstrap (found) a cluster. They use Paxos
+ * to agree on the initial cluster state (the beginning), and each persists its acceptor state (its memory).
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
@@ -48,7 +52,7 @@ t.test('the initial state and the acceptor state survive encoding', async (t) =>
   t.equal(readDecided(packMemory('root', { ...memory, decided: false })), undefined)
 })
 
-t.test('a promise made under another token is ignored', async (t) => {
+t.test('a Paxos promise that was saved under another join token is ignored', async (t) => {
   t.equal(readMemory('other', packMemory('root', { promised: ballot, accepted: undefined, decided: false })), undefined)
 })
 

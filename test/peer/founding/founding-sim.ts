@@ -1,4 +1,7 @@
-/** Simulates a founding in virtual time, with crashes, lost state and partitions. */
+/**
+ * Simulates the bootstrap (founding) of a cluster in virtual time, with crashes, lost state, lost messages and partitions. Each
+ * process runs `FoundingCore`, the Paxos logic with which the initial managers agree on one initial cluster state.
+ */
 import { type Random, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import {
   type AcceptorState,
@@ -8,6 +11,7 @@ import {
   type PaxosRequest,
 } from '../../../lib/peer/founding/paxos.js'
 
+/** Stands in for the initial cluster state. `by` is the process that proposed it. */
 export interface Value {
   readonly by: string
   readonly members: readonly string[]
@@ -17,18 +21,19 @@ export interface SimOptions {
   readonly seed: number
   /** The number of processes. */
   readonly processes: number
+  /** The number of initial managers that each process waits for. */
   readonly expect: number
   /** The time at which faults stop. */
   readonly chaosMs: number
   readonly endMs: number
-  /** How often a process may restart without its state, under a new id. */
+  /** The maximum number of restarts, over all processes, that lose their state and take a new id. */
   readonly amnesias: number
   /** A permanent partition; if undefined, partitions come and go. */
   readonly halves?: readonly (readonly number[])[]
 }
 
 export interface SimResult {
-  /** One entry for each process that has decided, in process order. */
+  /** Each process's decided value, or undefined if it has not decided. */
   readonly decided: readonly (Value | undefined)[]
   /** Every value that any process ever considered chosen. */
   readonly values: ReadonlySet<Value>
@@ -39,6 +44,7 @@ interface Process {
   readonly at: number
   self: PaxosParticipant
   core: FoundingCore<Value>
+  /** The state on disk. */
   memory: AcceptorState<Value> | undefined
   up: boolean
   /** Identifies this run of the process. Events scheduled by an earlier run are dropped. */

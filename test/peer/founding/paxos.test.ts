@@ -1,3 +1,8 @@
+/**
+ * Tests `FoundingCore`, the Paxos logic with which the initial managers (founders) bootstrap exactly one cluster.
+ * `simulateFounding` injects faults until `chaosMs`, and returns every value that was chosen. `expect` is the configured number
+ * of founders, and `amnesias` limits the restarts that lose their state.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { FoundingCore, type PaxosEffects, type PaxosRequest } from '../../../lib/peer/founding/paxos.js'
@@ -23,14 +28,14 @@ t.test('loss, crashes, lost state and partitions never yield two clusters, and o
   }
 })
 
-t.test('with up to N - 1 more than expected there is still one cluster', async (t) => {
+t.test('five processes that each expect three still bootstrap only one cluster', async (t) => {
   for (const result of run({ ...chaos, processes: 5, expect: 3, amnesias: 0 }, 400)) {
     if (result.values.size !== 1 || result.decided.includes(undefined)) t.fail(`seed ${result.seed}: ${JSON.stringify(result)}`)
   }
   t.pass('60 runs')
 })
 
-t.test('neither half of a permanent partition founds a cluster', async (t) => {
+t.test('neither half of a permanent partition bootstraps a cluster', async (t) => {
   const halves = [
     [0, 1, 2],
     [3, 4],
@@ -64,7 +69,7 @@ t.test('a promise outlives a restart: a lower ballot is refused', async (t) => {
   t.match(second.handleRequest({ type: 'prepare', ballot: { round: 3, id: 'a' } }).answer, { accepted: { value: 'x' } })
 })
 
-t.test('founders whose answers are slower than a first ballot still found a cluster', async (t) => {
+t.test('founders bootstrap a cluster even if responses take longer than the first ballot', async (t) => {
   const person = (id: string) => ({ id, name: id, address: id })
   const cores = ['a', 'b'].map((id) => new FoundingCore<string>(person(id), 2, seededRandom(1), undefined))
   const [proposer, other] = cores as [FoundingCore<string>, FoundingCore<string>]

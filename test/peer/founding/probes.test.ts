@@ -1,7 +1,12 @@
+/**
+ * Tests `JoinProbes`, which delays the bootstrap of a new cluster while one of the join addresses might belong to an existing
+ * cluster.
+ */
 import t from 'tap'
 import { type JoinProbeResult, JoinProbes } from '../../../lib/peer/founding/probes.js'
 
-t.test('how long an address delays a bootstrap', async (t) => {
+t.test('an address delays a bootstrap according to its probe results', async (t) => {
+  // Columns: the expected delay in milliseconds (undefined if the bootstrap stays blocked), then the probe results in order.
   const table: readonly (readonly [number | undefined, ...JoinProbeResult[]])[] = [
     [0, 'closed'],
     [0, 'foreign'],

@@ -1,8 +1,9 @@
+/** Tests `choreClock`, which wraps a clock so that a peer's periodic background jobs share one timer. */
 import t from 'tap'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { choreClock } from '../../../lib/peer/host/chore-clock.js'
 
-t.test('multiples of two seconds share one timer, which ends with the last of them', async (t) => {
+t.test('intervals that are multiples of two seconds share one timer, which stops when all are cancelled', async (t) => {
   const clock = new ManualClock()
   const [chores, beganMs, calls] = [choreClock(clock), clock.now(), [] as string[]]
   const every = (periodMs: number) => chores.every(periodMs, () => calls.push(`${periodMs} at ${clock.now() - beganMs}`))

@@ -1,3 +1,7 @@
+/**
+ * Tests `HealthMeter`, which samples a node's health: the time that Raft log syncs take, free disk space, whether UDP works, and
+ * when its certificate expires.
+ */
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { HealthMeter } from '../../../lib/peer/host/health-meter.js'
@@ -48,7 +52,7 @@ t.test('a hung disk is queried once and blocks nothing', async (t) => {
   t.equal(readings.length, 2)
 })
 
-t.test('the disk of a directory has free bytes, a path that is gone has none', async (t) => {
+t.test('freeDiskBytes returns the free space of a directory, and undefined for a missing path', async (t) => {
   const dir = t.testdir()
   t.ok(((await freeDiskBytes(dir)) ?? -1) >= 0)
   t.equal(await freeDiskBytes(`${dir}/gone`), undefined)

@@ -1,3 +1,7 @@
+/**
+ * Tests `LagMeter`, which measures event-loop lag and distinguishes sustained overload from isolated stalls. Also tests that
+ * `HealthMeter` does not mistake that lag for slow disk syncs.
+ */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { HealthMeter } from '../../../lib/peer/host/health-meter.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests `LoadAges`, which tracks how long ago each node's latest load report arrived. `saw` takes a node, its report (undefined
+ * while gossip hides it) and the time. A report's `count` is its sequence number.
+ */
 import t from 'tap'
 import { LoadAges } from '../../../lib/peer/host/load-ages.js'
 

@@ -1,3 +1,7 @@
+/**
+ * Tests when `LoadMeter` publishes a node's CPU, memory and event-loop load. Also tests `nextEpoch`, which numbers the starts of
+ * a peer.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests `ownRecordGone`, with which a manager that is waiting for a leader asks other managers whether the cluster still has its
+ * node record.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -5,7 +9,7 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { ownRecordGone } from '../../../lib/peer/joining/check-own-record.js'
 
-t.test('a manager waiting for a leader accepts only from managers that its record is gone', async (t) => {
+t.test('a manager that waits for a leader asks only managers whether its node record is gone', async (t) => {
   const clock = new ManualClock()
   const roles = new Map([['ma', 'worker']])
   const requests: string[] = []

@@ -1,3 +1,7 @@
+/**
+ * Tests `ManagerRediscovery`, with which a worker without a manager, or a manager without a leader, finds managers whose
+ * addresses have changed. It resolves the DNS names in its join string again, and asks the nodes that it is still connected to.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { SeedResolver } from '../../../lib/control/client/connection/seeds.js'
@@ -6,12 +10,16 @@ import type { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { ManagerRediscovery } from '../../../lib/peer/joining/rediscover-managers.js'
 import type { ManagerAddress } from '../../../lib/protocol/contract/peers/session.js'
 
-/** A `ManagerRediscovery` with fake DNS and links. It has a join string only if names are given, and is a worker's unless a leader is. */
+/**
+ * A `ManagerRediscovery` with fake DNS and links. `names` holds the addresses that its join string resolves to, if it has one. It
+ * runs on a worker unless `manager` is given.
+ */
 function setUp(names: string[] | undefined, manager?: { leaderNode(): string | undefined }) {
   const clock = new ManualClock()
+  // The node that listens at each address. A node named `strict` refuses this one as removed.
   const here = new Map<string, { readonly node: string; readonly role: 'manager' | 'worker' }>()
   const linked = new Set<string>()
-  /** A node that is linked as a worker and reports these managers. */
+  /** Former managers that are now linked as workers, each with the manager addresses that it reports. */
   const demoted = new Map<string, readonly string[]>()
   const follower = { reports: [] as string[] }
   const dialled: string[] = []
@@ -126,7 +134,7 @@ t.test('a manager dials its join string only while it has no leader, and leaves 
   rediscovery.stop()
 })
 
-t.test('a manager that is known by a name is found at its address once, and its link left alone', async (t) => {
+t.test('an address that turns out to belong to an already linked manager is dialled only once', async (t) => {
   const { rediscovery, here, linked, dialled, pass } = setUp(['10.0.0.8'], { leaderNode: () => undefined })
   here.set('10.0.0.8:7946', { node: 'ma', role: 'manager' })
   linked.add('ma')

@@ -1,3 +1,7 @@
+/**
+ * Tests that `planPeer`, which derives a starting peer's identity and keys from its data directory, discards the cluster's
+ * bootstrap data (`founding` and `meeting`) once the peer has a Raft log.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import type { StoredIdentity } from '../../../lib/peer/directory/state-dir.js'
@@ -6,7 +10,7 @@ import type { StoredKeys } from '../../../lib/protocol/security/index.js'
 
 const deps = { dir: '/d', name: 'm', isNamed: true, joinString: undefined, nowMs: Date.now(), random: seededRandom(1) }
 
-t.test('founding data is used only until the first records are written, even if it is still on disk', async (t) => {
+t.test('bootstrap data is used only until the first records are written, even if it is still on disk', async (t) => {
   const founder = await planPeer({ ...deps, stored: undefined, keys: undefined })
   const keys: StoredKeys = { ...founder.keys, meeting: new Uint8Array(9) }
   const planned = async (more: Partial<StoredIdentity>): Promise<StoredKeys> => {

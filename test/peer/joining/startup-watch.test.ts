@@ -1,3 +1,7 @@
+/**
+ * Tests `StartupWatch`, which logs what a starting peer is waiting for, and decides which refusals by other peers are fatal.
+ * `missed` simulates a failed connection attempt, and `over` resolves with the error that must stop the peer.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests how `CertificateRenewer` renews a node's certificate when its own wall clock or the leader's is wrong. `clock.aheadMs`
+ * shifts the node's clock, and `state.leaderAheadMs` the leader's.
+ */
 import t from 'tap'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import { CertificateRenewer } from '../../../lib/peer/keys/certificate-renewal.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests when `ControlFile` rewrites `control.json`, the file in a peer's data directory that gives local clients an address and a
+ * certificate to connect with.
+ */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,3 +1,8 @@
+/**
+ * Tests how `KeyMaintenance` renews a manager's own certificate despite wrong clocks, unreachable managers or a full disk. While
+ * its certificate is invalid, the manager presents a temporary one that it issues itself (a stopgap). In the fixture, `lead`
+ * makes it the leader, and `clock.aheadMs` shifts its wall clock.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -77,7 +82,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
       { identity: { role: 'worker' }, dialledAt: 'there:1' },
       { identity: { role: 'manager' }, dialledAt: 'found:1' },
     ],
-    // Nobody answers.
+    // Every dial times out.
     dial: async (address: string, { deadlineMs, signal }: { deadlineMs: number; signal: AbortSignal }) => {
       state.dials++
       dialled.add(address)
@@ -196,7 +201,7 @@ t.test('a manager that is elected during a renewal issues its own certificate at
   t.equal(clock.now(), atMs, 'no time has passed')
 })
 
-t.test('while the disk is full the new certificate is not shown, and no further one is asked for', async (t) => {
+t.test('while the disk is full, the new certificate is not presented and no further one is requested', async (t) => {
   const disk = { isFull: true, written: 0 }
   const write = async (): Promise<void> => {
     if (disk.isFull) throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', 'no space left', { dir: 'here' })

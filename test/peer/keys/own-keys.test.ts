@@ -1,3 +1,7 @@
+/**
+ * Tests `OwnKeys`, which holds a peer's key pair, certificate and trusted roots, and saves them in its data directory.
+ * `certified` installs a renewed certificate, which is held back from other peers until it is on disk.
+ */
 import { mkdirSync, rmdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -14,7 +18,7 @@ function responseOf(certificate: Uint8Array, version: number): RenewResponse {
   return { certificate, trust, role: 'worker', raftId: undefined, dataKey: undefined, was: 'worker', version }
 }
 
-/** The keys of a worker whose directory refuses writes until `clear`. */
+/** The keys of a worker whose new certificate could not be saved. Writes fail until `clear` is called. */
 async function blocked(t: Test) {
   const dir = t.testdir()
   const clock = new SetClock({ wallStartMs: Date.now() })

@@ -1,3 +1,7 @@
+/**
+ * Tests failure detection with real peers, sockets and signals. Three peers run in this process, and `openFleet` runs a fourth as
+ * a child process, so that it can be paused and killed.
+ */
 import t from 'tap'
 import type { Peer } from '../../../lib/index.js'
 import { eventually, startPeer } from '../../cluster/support.js'

@@ -1,5 +1,6 @@
 /**
- * Measures how long a lost machine's endpoints stay visible, with the real membership protocol on a simulated network and clock.
+ * Measures how long a lost machine's endpoints stay visible in service discovery. `MembershipSim` runs the real failure detector,
+ * and `NetworkGossipSim` the real endpoint gossip, on one virtual clock. A resolver is a node that holds the service's endpoints.
  */
 import t from 'tap'
 import type { PeerMembership } from '../../../lib/peer/membership/peer-membership.js'
@@ -12,7 +13,7 @@ const cleanWithinMs = 500
 /** Time limit for all of up to 100 members to detect a lost host. */
 const knownWithinMs = 6_500
 
-/** Adapts membership to the node names that rows use. */
+/** Translates between the failure detector's node ids and the names, such as `w1`, that the gossip simulation uses. */
 function named(
   { membership }: Resident,
   residents: ReadonlyMap<string, Resident>,

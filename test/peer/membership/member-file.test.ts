@@ -1,3 +1,7 @@
+/**
+ * Tests `MemberFile`, which saves the failure detector's member list so that a restarted peer can find the others. Its writes are
+ * rate-limited, never overlap, and are retried after a failure.
+ */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -92,7 +96,7 @@ t.test('a change is saved within a second; under constant change, larger groups 
   t.ok(middle < small && large < middle && large <= 9 && large > 4, counts.join())
 })
 
-t.test('a suspicion, or a member that is slow for a while, writes nothing', async (t) => {
+t.test('suspect and degraded events cause no write, but other membership events do', async (t) => {
   const { clock, file, writes } = setUp()
   for (const type of ['suspect', 'degraded'] as const) file.onEvent(type)
   t.equal(clock.pending, 0)

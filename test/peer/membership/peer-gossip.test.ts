@@ -1,4 +1,7 @@
-/** How a manager treats workers' rows, depending on their node state in the store. */
+/**
+ * Tests how a manager treats the load report that a worker gossips, depending on its age and on the worker's state in the store.
+ * `submit` applies operations to a real store, and `found` is the operation that bootstraps the cluster.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { encode } from '../../../lib/base/wire/index.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests `PeerMembership`, a peer's SWIM failure detector, which probes other peers by UDP datagram or over links (connections).
+ * `MembershipSim` runs several peers (its `residents`) in memory and in virtual time. `form` adds peers and waits for `isOne`,
+ * which means that all see each other as alive. `filtered` holds the hosts whose UDP is blocked.
+ */
 import { existsSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -9,7 +14,7 @@ import { firstRing, type Resident, secret, Town } from '../town.js'
 
 const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 }
 
-/** The decisions that a leader at `observer` would reach, given how long each session has been silent. */
+/** The node state changes that `observer` would make as leader, given the last heartbeat time of each unresponsive node. */
 function decisions(town: Town, observer: Resident, silentSinceMs: ReadonlyMap<string, number>): ReadonlyMap<string, string> {
   const nowMs = town.clock.now()
   const { changes } = evaluateNodes({
@@ -82,7 +87,7 @@ for (const datagrams of ['on', 'off'] as const) {
   )
 }
 
-t.test('links grow with the members, not with their square', async (t) => {
+t.test('the number of links grows linearly with the number of members', async (t) => {
   const town = new Town(t)
   const managers = 3
   for (let number = 0; number < managers; number++) await town.add({ role: 'manager' })

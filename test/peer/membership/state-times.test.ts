@@ -1,3 +1,7 @@
+/**
+ * Tests `StateTimes`, which remembers since when each cluster member has been in its current state. Its constructor takes a
+ * function that tells whether a member is still known.
+ */
 import t from 'tap'
 import { StateTimes } from '../../../lib/peer/membership/state-times.js'
 

@@ -1,3 +1,7 @@
+/**
+ * Tests the validation of the envelope around a control API call, which carries its parameters, its request id, its timeout and
+ * whether it was forwarded.
+ */
 import t from 'tap'
 import { readParameters } from '../../../lib/peer/rpc/read-parameters.js'
 import { callEnvelopeSchema } from '../../../lib/protocol/contract/envelope.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests how a manager fetches a task's logs from a worker, when the link (connection) to that worker is up, comes up late or
+ * never does. `up` simulates a link coming up.
+ */
 import t from 'tap'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { LinkEvent } from '../../../lib/overlay/transport/index.js'

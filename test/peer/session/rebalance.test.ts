@@ -1,3 +1,8 @@
+/**
+ * Tests `planRebalance`, which decides when a worker moves its session (its registration with the leader) back to its preferred,
+ * or home, manager. `through` is the manager in use, `draw` is the worker's random jitter from 0 to 1, and `trial` is its attempt
+ * to connect to the preferred manager.
+ */
 import t from 'tap'
 import { planRebalance, type SessionRebalanceView, settleMs, spreadMs } from '../../../lib/peer/session/rebalance.js'
 

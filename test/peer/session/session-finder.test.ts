@@ -1,3 +1,8 @@
+/**
+ * Tests `SessionFinder`, which chooses the manager that carries a node's session: its registration with the leader, over which it
+ * sends heartbeats and receives tasks. Each worker prefers one home manager, and holds a standby link (connection) to another for
+ * failover.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { hashText } from '../../../lib/base/hash.js'
@@ -11,7 +16,10 @@ import type { ManagerAddress, SessionHello } from '../../../lib/protocol/contrac
 const hello = {} as SessionHello
 const managers: readonly ManagerAddress[] = ['ma', 'mb', 'mc'].map((node) => ({ node, address: `${node}:1` }))
 
-/** A `SessionFinder` over a fake pool. Links come up as soon as they are requested, and go down through `lose`. */
+/**
+ * A `SessionFinder` over a fake pool, whose links come up as soon as they are requested. `lose` and `back` take a manager down
+ * and up, `leads` sets the leader, and `hang` leaves calls without a response until `respond`.
+ */
 function worker(node: string, known = managers, clock = new ManualClock(), manager?: ReturnType<SessionFinderDeps['manager']>) {
   const kept = new Map<string, Set<string>>()
   const dead = new Set<string>()
@@ -155,7 +163,7 @@ t.test('a worker that loses its manager fails over without dialling, then opens 
   }
 })
 
-t.test('a new leader moves no session: only the second link follows it', async (t) => {
+t.test('a leader change moves only the standby link, not the session', async (t) => {
   const { open, links, leads } = worker('worker1')
   const { manager } = await open()
   const other = managers.find(({ node }) => node !== manager && node !== 'ma')?.node ?? 'mb'
@@ -260,7 +268,7 @@ t.test('a worker returns to its home manager over a stable link, keeping its ses
   t.ok(finder)
 })
 
-t.test('after managers restarted one by one workers are even again within two minutes, a few at a time', async (t) => {
+t.test('after a rolling restart of the managers, workers rebalance within two minutes, a few at a time', async (t) => {
   const count = 300
   const clock = new ManualClock()
   const workers = Array.from({ length: count }, (_, at) => worker(`worker${at}`, managers, clock))

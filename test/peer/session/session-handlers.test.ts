@@ -1,3 +1,7 @@
+/**
+ * Tests a manager's RPC handlers for sessions. A session is a worker's registration with the leader, and carries its heartbeats
+ * (`session.beat`), task reports and assignments. A follower forwards these calls to the leader, and batches the heartbeats.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { type ErrorCode, SkeinError } from '../../../lib/base/errors.js'
@@ -23,6 +27,7 @@ function managers() {
   const ended = deferred<unknown>()
   const deps = {
     leader: 'ma' as string | undefined,
+    // Overrides which node a manager considers the leader.
     thinks: new Map<string, string>(),
     fails: undefined as ErrorCode | undefined,
   }
@@ -98,7 +103,7 @@ function managers() {
     /** Calls sent on the priority channel. */
     ahead,
     send,
-    /** Advances the clock past the batching delay of forwarded heartbeats. */
+    /** Sends a call, advances the clock past the batching delay of forwarded heartbeats, and returns the response. */
     tell: async (to: string, method: string, params: unknown) => {
       const response = send(to, method, params) as Promise<unknown>
       response.catch(() => undefined) // it is awaited a moment later
@@ -201,7 +206,7 @@ t.test('a full batch of 1,000 heartbeats is sent at once', async (t) => {
   t.equal(clock.pending, 0)
 })
 
-t.test('when the links end, a beat that waits is answered and leaves no timer behind', async (t) => {
+t.test('when the link pool stops, a batched heartbeat is rejected and leaves no timer behind', async (t) => {
   const { deps, clock, send, end } = managers()
   const beat = send('mb', 'session.beat', { session: 's1' }) as Promise<unknown>
   deps.fails = 'ERR_SKEIN_STOPPED'

@@ -1,3 +1,7 @@
+/**
+ * Tests how a stopping peer detects that too many managers have already shut down for a quorum to remain. Only managers that
+ * announced their departure count, not those that are merely unresponsive. `voters` is undefined on a worker.
+ */
 import t from 'tap'
 import { isQuorumGone, whenQuorumGone } from '../../../lib/peer/stopping/cluster-stop.js'
 
@@ -20,7 +24,7 @@ function cluster(left: readonly string[], voters: readonly string[] | undefined,
   return { deps: { membership, voters: () => voters, managers: () => managers }, leave }
 }
 
-t.test('a cluster is deserted once half of the voters have left, or, for a worker, all managers', (t) => {
+t.test('the quorum is gone once half of the voters have left or, for a worker, all managers', (t) => {
   const rows: [left: string[], voters: string[] | undefined, managers: string[] | undefined, is: boolean][] = [
     [[], ['a', 'b', 'c'], undefined, false],
     [['a'], ['a', 'b', 'c'], undefined, false],

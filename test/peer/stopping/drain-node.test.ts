@@ -1,10 +1,18 @@
+/**
+ * Tests `drainNode`, which moves a stopping node's tasks elsewhere. It saves a drain marker on disk, so that the node can undo
+ * its own drain after a restart.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { drainNode } from '../../../lib/peer/stopping/drain-node.js'
 import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
 
-/** @param fails how often saving the drain marker fails */
+/**
+ * Drains a node whose tasks take 2 s to move. Returns when the drain ended, and its actions in order, where `keep` is the saving
+ * of the marker. `before` is the node's initial availability.
+ * @param fails how often saving the drain marker fails
+ */
 async function drain(fails: number, { before = 'active', timeoutMs = 10_000, isAnswerLost = false } = {}) {
   const clock = new ManualClock({ wallStartMs: 0 })
   const goneMs = 2_000

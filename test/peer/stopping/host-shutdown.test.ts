@@ -1,8 +1,10 @@
+/** Tests how much time a node gets to move its tasks elsewhere while its host shuts down. */
 import t from 'tap'
 import { readStopTimeoutMs } from '../../../lib/base/systemd.js'
 import { moveBudgetMs } from '../../../lib/peer/stopping/host-shutdown.js'
 
 t.test("moves get the part of systemd's stop timeout that the other tasks do not need", async (t) => {
+  // Columns: systemd's stop timeout, the tasks' stop grace period in ms, and the expected time for moves in ms.
   const cases = [
     ['1min 30s', 10_000, 65_000],
     ['1min 30s', 600_000, 22_500],

@@ -1,7 +1,14 @@
+/**
+ * Tests `mustStay`, which keeps a stopping manager in Raft while other stopping processes still need a quorum to finish their
+ * queue jobs or cron jobs.
+ */
 import t from 'tap'
 import { mustStay, type StopQuorumView } from '../../../lib/peer/stopping/keep-quorum.js'
 
-/** Each other voter is `up`, `stopping` or `gone`. The first is named b. A busy process ends with `!` if it has announced its stop. */
+/**
+ * Builds the view of the stopping voter `a`. `others` lists the states of voters b, c and so on: `up`, `stopping` or `gone`.
+ * `busy` lists the processes that are running a job, with `!` after those that have announced their stop.
+ */
 function viewOf(others: string, busy: string, more: Partial<StopQuorumView> = {}): StopQuorumView {
   const states = ['stopping', ...others.split(' ').filter(Boolean)]
   return {
@@ -18,7 +25,7 @@ function viewOf(others: string, busy: string, more: Partial<StopQuorumView> = {}
   }
 }
 
-t.test('a voter stays only if its exit would end a quorum that an announced stop needs', async (t) => {
+t.test('a voter stays only if its exit would break a quorum that another stopping process needs', async (t) => {
   const cases: readonly (readonly [string, StopQuorumView, boolean])[] = [
     ['two voters remain', viewOf('up up', 'client!'), false],
     ['the others stop too', viewOf('stopping stopping', 'c!'), true],

@@ -1,3 +1,8 @@
+/**
+ * Tests `NodeReactivator`, with which a restarted node undoes the drain that it started when it stopped. It activates the node,
+ * and then calls `done` to record that on disk. `refusedAs` is the caller's role in a refusal, and `returning` means that its
+ * certificate must be renewed first.
+ */
 import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests the boundary between an app and a peer that runs in a worker thread: how values, errors, events and streams cross the
+ * message port, and what happens while the app's event loop is blocked.
+ */
 import { deepStrictEqual } from 'node:assert'
 import { MessageChannel } from 'node:worker_threads'
 import fc from 'fast-check'
@@ -48,7 +52,7 @@ t.test('an error keeps its class, code, detail, cause and stack', async (t) => {
   t.has(unpackThreadValue(packError(error)), { message: 'above' })
 })
 
-t.test('what waits for a blocked app is bounded, and the newest event arrives', async (t) => {
+t.test('the queue of notices for a blocked app is bounded, and keeps the newest event', async (t) => {
   const [woken, got] = [deferred(), [] as ThreadNotice[]]
   const outbox = new ThreadOutbox((notices) => woken.promise.then(() => void got.push(...notices)))
   for (let value = 1; value <= 30_000; value++) {
@@ -61,7 +65,7 @@ t.test('what waits for a blocked app is bounded, and the newest event arrives', 
   t.has(got.slice(-2), [{ value: 30_000 }, { level: 'warn', fields: { dropped: 49_999 } }])
 })
 
-t.test('an app hangs once a ping is unanswered for hangMs, and runs again with the answer', async (t) => {
+t.test('an app is reported as hanging when a ping gets no response for hangMs, and as running once it responds', async (t) => {
   const states: string[] = []
   let [tick, response, ticks] = [(): void => undefined, deferred(), 0]
   const clock = { ...systemClock, every: (_: number, action: () => void) => (tick = action) }
@@ -91,7 +95,7 @@ t.test('an app hangs once a ping is unanswered for hangMs, and runs again with t
   t.same(states, [], 'two blocks in a row do not add up')
 })
 
-t.test('a peer that is elected while its app hangs hands over again', async (t) => {
+t.test('a peer that is elected while its app hangs transfers the leadership again', async (t) => {
   for (const hangReason of [undefined, 'it hangs']) {
     let handOvers = 0
     const [clock, ignore] = [new ManualClock(), () => undefined]
@@ -103,7 +107,7 @@ t.test('a peer that is elected while its app hangs hands over again', async (t) 
   }
 })
 
-t.test('the time limit of a call leaves out blocks, and still ends', async (t) => {
+t.test('a call’s timeout excludes the time that the event loop was blocked, but still expires', async (t) => {
   const [timers, ended, firedAt] = [new ManualClock(), new AbortController(), [] as number[]]
   let tick = (): void => undefined
   const every = (_: number, action: () => void) => (tick = action)
@@ -126,7 +130,7 @@ t.test('the time limit of a call leaves out blocks, and still ends', async (t) =
   t.equal(clock.now() - beganMs, 3_600)
 })
 
-t.test('the event loop turns between messages, also if the next is always there', async (t) => {
+t.test('a continuous flow of messages does not starve the event loop', async (t) => {
   const { port1, port2 } = new MessageChannel()
   t.teardown(() => port1.close())
   const [done, order] = [deferred(), [] as string[]]
@@ -143,7 +147,7 @@ t.test('the event loop turns between messages, also if the next is always there'
   t.same(order, ['work', 'turn', 'work', 'turn', 'work'])
 })
 
-t.test('a stream runs only so far ahead of its reader, keeps its order, and ends with the reader', async (t) => {
+t.test('a stream has a bounded read-ahead, keeps its order, and ends when its reader stops', async (t) => {
   const { port1, port2 } = new MessageChannel()
   t.teardown(() => port1.close())
   let lastId = 0

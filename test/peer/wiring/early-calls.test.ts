@@ -1,3 +1,8 @@
+/**
+ * Tests `repeatEarlyCalls`, which handles API calls that reach a manager before it has loaded its state. A client's calls are
+ * relayed to other managers, and those still pending are repeated locally once the manager is ready. Aborting `opened` signals
+ * that it is ready.
+ */
 import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
@@ -29,7 +34,7 @@ t.test("a starting manager relays a client's calls, holds those of a manager, an
   t.equal(await call('join.credential', 'newcomer'), 'answered')
 })
 
-t.test('a write whose relay was cut short is not reported as refused', async (t) => {
+t.test('a write whose relay was interrupted reports an unknown outcome, not a refusal', async (t) => {
   const opened = new AbortController()
   const put: RpcHandler = async (_value, { signal }) => {
     if (!opened.signal.aborted) await once(signal, 'abort')

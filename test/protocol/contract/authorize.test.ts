@@ -1,3 +1,8 @@
+/**
+ * Tests which RPC methods each role may call. An `operator` is a client with a manager's credentials, and an `app` is one with a
+ * worker's. A `newcomer` has no certificate yet, a `returning` node has one from a retired root, and a `demoted` node still has a
+ * manager's. `authorizeOutgoing` checks a call against the role of its receiver.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { installHandlers } from '../../../lib/peer/rpc/peer-handlers.js'
@@ -21,7 +26,7 @@ t.test('an unlisted method is denied to every role', async (t) => {
     for (const role of roles) t.match(authorize(role, method), { code: 'ERR_SKEIN_FORBIDDEN', detail: { role, verb: method } })
 })
 
-t.test('a worker’s key reads, uses keys and acts on its own node; it operates nothing', async (t) => {
+t.test('a worker may read, use the key-value store and act on its own node, but not administer the cluster', async (t) => {
   const may = [
     'control.status',
     'control.services.list',

@@ -1,3 +1,7 @@
+/**
+ * Tests the declarations of the control API's methods. `defineMethod` must refuse an incomplete declaration at compile time, and
+ * errors must not reveal secret parameters.
+ */
 import t from 'tap'
 import * as v from 'valibot'
 import { errorFromWire } from '../../../lib/overlay/transport/remote-errors.js'
@@ -5,7 +9,7 @@ import { methodNames, traitsOf } from '../../../lib/protocol/contract/control.js
 import { defineMethod, returns } from '../../../lib/protocol/contract/define.js'
 import { readParams } from '../../../lib/protocol/contract/read-params.js'
 
-/** The build fails if one of these compiles. */
+/** A compile-time test. The first declaration is complete, and the build fails if any of the others type-checks. */
 export function incompleteDeclarations(): unknown[] {
   const [params, result] = [v.strictObject({ name: v.string() }), returns<boolean>()]
   return [
@@ -41,7 +45,7 @@ t.test('a method that only lists or gets is a read, so it is linearizable', asyn
   for (const name of reads) t.equal(traitsOf(name).effect, 'read', name)
 })
 
-t.test('an older peer’s refusal of a method names the release that knows it', async (t) => {
+t.test('an unknown-method error from an older peer names the skein version that the method needs', async (t) => {
   const rejection = errorFromWire('ERR_SKEIN_UNKNOWN_METHOD', 'no method control.volumes.bind', {}, 'control.volumes.bind')
   t.match(rejection.message, /^no method control.volumes.bind, which needs 0.5.0; that peer runs an older release/)
   const passedOn = errorFromWire(rejection.code, rejection.message, {}, 'control.volumes.bind')

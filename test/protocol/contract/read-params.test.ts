@@ -1,3 +1,7 @@
+/**
+ * Tests that `readParams`, which validates the parameters of a control API call, limits their total number of object properties
+ * and array elements (entries).
+ */
 import t from 'tap'
 import { entriesMax, readParams } from '../../../lib/protocol/contract/read-params.js'
 

@@ -1,3 +1,7 @@
+/**
+ * Tests access keys, the revocable credentials with which clients connect: their text format with its checksum, and how a manager
+ * identifies a client that presents one.
+ */
 import t from 'tap'
 import { randomBelow, seededRandom } from '../../../lib/base/random.js'
 import {
@@ -16,7 +20,7 @@ const bytes = () =>
   Buffer.from(Array.from({ length: 32 }, (_, at) => (at < randomBelow(random, 3) ? 0 : randomBelow(random, 256))))
 const sample = () => ({ anchor: bytes().toString('hex'), secret: bytes(), addresses: ['10.0.0.1:7470', '[::1]:7470'] })
 
-t.test('a key reads back as it was written, also in quotes or in another case', async (t) => {
+t.test('a key survives formatting and parsing, also when quoted or in lower case', async (t) => {
   for (let round = 0; round < 50; round++) {
     const key = sample()
     const text = formatAccessString(key)

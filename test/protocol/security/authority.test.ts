@@ -1,3 +1,8 @@
+/**
+ * Tests the cluster's certificate authority and join tokens. The access record, which `foundAccess` creates for a new cluster,
+ * holds the root certificates with the signing key and the token secrets. Its secrets are encrypted (sealed) with the cluster's
+ * data key.
+ */
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -76,7 +81,7 @@ t.test('the right token secret is accepted, and any other is refused with the re
   t.match(checkSecret(many, context, 'worker', secret), { detail: { part: 'secret' } })
 })
 
-t.test('a rotation of the root: one at a time, the new one issues, the old key is gone from the record', async (t) => {
+t.test('a root rotation switches to the new root, drops the old key, and blocks a second rotation until it ends', async (t) => {
   const rotating = await addRoot(access, context, random)
   const old = tokenSecret(access, context, 'manager')
   t.match(checkSecret(rotating, context, 'manager', old), { detail: { part: 'revoked' }, message: /skein invite manager/ })
@@ -112,7 +117,7 @@ t.test('a rotation waits for live nodes, but not for nodes that are down', async
   t.strictSame(rotationStep(retireRoots(rotating), nodes), { type: 'idle' })
 })
 
-t.test('sealed data opens only if intact, with the right key and purpose', async (t) => {
+t.test('encrypted data can be decrypted only if intact, with the right key and purpose', async (t) => {
   const key = makeSealKey()
   const sealed = seal(key, 'this', Buffer.from('plain'))
   t.equal(Buffer.from(unseal(key, 'this', sealed)).toString(), 'plain')
@@ -127,7 +132,7 @@ t.test('sealed data opens only if intact, with the right key and purpose', async
   }
 })
 
-t.test('possession is proved for one purpose, id, key and connection', async (t) => {
+t.test('a proof of key possession is valid for only one purpose, id, key and connection', async (t) => {
   const binding = randomBytes(bindingBytes)
   const claim = { purpose: 'join', id: 'node00000001', publicKey: keys.publicKey, binding } as const
   const proof = provePossession(keys, claim)
@@ -141,7 +146,7 @@ t.test('possession is proved for one purpose, id, key and connection', async (t)
   t.notOk(checkPossession({ ...claim, publicKey: (await makeKeyPair()).publicKey }, proof))
 })
 
-t.test('a key string comes back as it was, and its errors never show the key', async (t) => {
+t.test('a key string survives formatting and parsing, and its errors never reveal the key', async (t) => {
   const certificate = issueFrom(access, context, { ...node, role: 'operator' }, keys.publicKey, dayMs)
   const trust = trustOf(context.cluster, access)
   const text = formatKeyString({ own: { certificate, keys }, trust, addresses: ['a:1', '[::1]:2'] })

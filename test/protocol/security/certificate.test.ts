@@ -1,3 +1,7 @@
+/**
+ * Tests skein's own X.509 and DER encoding against Node's parser and OpenSSL. A certificate's subject holds the cluster id (O),
+ * the role (OU) and the node id (CN).
+ */
 import { execFileSync } from 'node:child_process'
 import { createHash, randomBytes, X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
@@ -31,7 +35,7 @@ const subject = { cluster, role: 'worker', id: 'node00000001' } as const
 const validity = { notBeforeMs: nowMs - 3_600_000, notAfterMs: nowMs + 90 * dayMs }
 const nodeDer = issueCertificate(issuer, subject, nodeKeys.publicKey, validity, serial())
 
-t.test('what is written reads back: cluster, role, node, validity, key', async (t) => {
+t.test('an issued certificate reads back with its cluster, role, node, validity and key', async (t) => {
   const read = readCertificate(nodeDer)
   t.strictSame(read.subject, { cluster, unit: 'worker', name: 'node00000001' })
   t.equal(roleOf(read), 'worker')
@@ -70,7 +74,7 @@ t.test('a different root with the same name is not accepted as issuer', async (t
   t.notOk(isIssuedBy(readCertificate(nodeDer), readCertificate(other)))
 })
 
-t.test('openssl verifies what we write, also through a root certified by the root before', async (t) => {
+t.test('openssl verifies our certificates, also through a root that the previous root cross-signed', async (t) => {
   const dir = t.testdir()
   const openssl = (...args: string[]): string => execFileSync('openssl', args, { cwd: dir, encoding: 'utf8' })
   try {
@@ -124,7 +128,7 @@ t.test('any serial, time and id round-trips through a certificate', async (t) =>
   )
 })
 
-t.test('junk is refused as malformed, never thrown as something else', async (t) => {
+t.test('a corrupted certificate never verifies, and throws only as malformed', async (t) => {
   const rejected = { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'malformed' } }
   t.throws(() => readCertificate(new Uint8Array()), rejected)
   t.throws(() => readCertificate(new Uint8Array(5000)), rejected)
@@ -142,7 +146,7 @@ t.test('junk is refused as malformed, never thrown as something else', async (t)
   )
 })
 
-t.test('a signature of 64 bytes proves a key; a foreign form of key proves nothing', async (t) => {
+t.test('a 64-byte signature verifies only with the right key and data, and malformed keys are refused', async (t) => {
   const bytes = Buffer.from('claim')
   const proof = signBytes(nodeKeys, bytes)
   t.equal(proof.length, 64)

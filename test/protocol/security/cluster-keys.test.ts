@@ -1,3 +1,8 @@
+/**
+ * Tests how the keyring that encrypts UDP datagrams between peers is stored and rotated. It has a previous, a primary and a next
+ * key, whose secrets are stored encrypted with the cluster's data key. `authority.world(nowMs)` returns a context with that data
+ * key and the time.
+ */
 import t from 'tap'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
 import { rotationPeriodMs } from '../../../lib/model/nodes/keyring.js'
@@ -24,7 +29,7 @@ t.test('without the data key, the record reveals only the ids of datagram keys',
   t.throws(() => openKeyring(swapped, context), { code: 'ERR_SKEIN_CORRUPT' }, 'nor does a key stand in for another')
 })
 
-t.test('a rotation keeps what all nodes hold already: the next key becomes the primary', async (t) => {
+t.test('a rotation makes the next key the primary, and the primary the previous', async (t) => {
   const context = authority.world(1_000)
   const first = withNextKeyring(authority.access, context, 0)
   const later = authority.world(1_000 + rotationPeriodMs)

@@ -1,3 +1,7 @@
+/**
+ * Tests that the TLS contexts for connections between peers do not load Node's bundled root certificates, by counting calls to
+ * the native `addRootCerts`.
+ */
 import { createSecureContext } from 'node:tls'
 import tap from 'tap'
 

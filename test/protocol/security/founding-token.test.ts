@@ -1,3 +1,7 @@
+/**
+ * Tests the founding token, with which managers bootstrap a cluster. It holds a seed from which the cluster id, the root
+ * certificate and the managers' join secret are derived, so the root's signature must be deterministic too.
+ */
 import { createPublicKey, randomBytes, verify } from 'node:crypto'
 import fc from 'fast-check'
 import t from 'tap'
@@ -65,7 +69,7 @@ t.test('root, cluster and secret are deterministic for a founding token, and dif
   t.notMatch(token, one.secret)
 })
 
-t.test('its root is a proper certificate, signed by itself', async (t) => {
+t.test('the derived root is a self-signed CA certificate', async (t) => {
   const { x509 } = readCertificate(foundingRoot(seed).certificate)
   t.ok(x509.ca)
   t.ok(x509.verify(x509.publicKey))

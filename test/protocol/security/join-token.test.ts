@@ -1,3 +1,7 @@
+/**
+ * Tests the format of join tokens, and of join strings (`skein://TOKEN@host:port`), with which a peer joins a cluster. A parse
+ * error names the invalid part and never reveals the secret.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError, messageOf } from '../../../lib/base/errors.js'
@@ -90,7 +94,7 @@ t.test('a join string is accepted in upper or lower case', async (t) => {
   }
 })
 
-t.test('two characters that changed places are found in their part', async (t) => {
+t.test('two swapped characters are detected, and the error names their part', async (t) => {
   const at = text.indexOf(secret) + [...secret].findIndex((character, index) => character !== secret[index + 1])
   const swapped = text.slice(0, at) + text[at + 1] + text[at] + text.slice(at + 2)
   t.throws(() => parseToken(swapped), { code: 'ERR_SKEIN_BAD_JOIN_STRING', detail: { part: 'secret' } })

@@ -1,3 +1,7 @@
+/**
+ * Tests `keys.json`, in which a peer stores its private key, its certificate and the roots that it trusts. The file is locked
+ * when it is encrypted with a passphrase.
+ */
 import { KeyObject } from 'node:crypto'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import t from 'tap'
@@ -21,7 +25,7 @@ const stored: StoredKeys = {
   founding,
 }
 
-/** Everything that can be compared; bytes as hex, whichever class holds them. */
+/** Converts a value for deep comparison: bytes become hex, whichever class holds them, and a key object becomes its type. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('hex')
   if (value instanceof KeyObject) return value.type

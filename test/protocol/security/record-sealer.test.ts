@@ -1,3 +1,7 @@
+/**
+ * Tests the encryption (sealing) of stored records, such as Raft log entries, with the cluster's data key. `open` decrypts a
+ * record. Its second argument names the record in errors, and its third must equal the location that was passed to `seal`.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { encode } from '../../../lib/base/wire/codec.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests when a node renews its certificate. The arguments of `renewalDelayMs` are the validity period, a random fraction that
+ * picks a point in the renewal window, the current time, and the number of failed attempts.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import {

@@ -1,3 +1,7 @@
+/**
+ * Tests decryption into a buffer that the caller supplies as the last argument of `unseal`. To seal means to encrypt and
+ * authenticate.
+ */
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import { makeSealKey, seal, unseal } from '../../../lib/protocol/security/seal.js'

@@ -1,3 +1,4 @@
+/** Tests the encryption (sealing) of secret values with the cluster's data key. `openSecret` decrypts them. */
 import t from 'tap'
 import { makeSealKey, openSecret, sealSecret } from '../../../lib/protocol/security/index.js'
 

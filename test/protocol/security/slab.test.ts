@@ -1,3 +1,4 @@
+/** Tests `Slab`, an allocator that cuts small buffers out of larger shared ones. */
 import t from 'tap'
 import { Slab } from '../../../lib/protocol/security/slab.js'
 

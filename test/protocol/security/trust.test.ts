@@ -1,3 +1,11 @@
+/**
+ * Tests how a peer verifies the certificate at the other end of a connection, and which role it grants. The side is that of the
+ * other end: a dialler opened the connection, and an acceptor accepted it. The role `returning` means that the certificate's root
+ * was superseded, so its holder may only renew it.
+ *
+ * `TestAuthority` is a cluster's CA. Its `trust` is what members trust, and its `pin` is the root digest that a join token
+ * carries.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
@@ -100,7 +108,7 @@ t.test('expired, not yet valid and foreign certificates each get their own error
   })
 })
 
-t.test('a recorded key excuses a worker’s certificate that has not begun, and never one that has expired', async (t) => {
+t.test('a worker whose key is on record may use a certificate that is not yet valid, but never an expired one', async (t) => {
   const recorded = (who: Credentials) => identifyPeer(trust, presented(who), 'dialler', nowMs, () => true)
   t.match(recorded(make('worker', 'node00000001', -30 * dayMs)), { role: 'worker' })
   t.throws(() => recorded(make('worker', 'node00000001', 91 * dayMs)), {

@@ -1,3 +1,7 @@
+/**
+ * Tests how the replicated store promotes, demotes and renames nodes. A role change takes two operations: `node.desire` records
+ * the requested role in `becoming`, and `node.become` completes the change.
+ */
 import t from 'tap'
 import type { CommandOutcome } from '../../../lib/model/command.js'
 import type { NodeRole } from '../../../lib/model/nodes/node.js'

@@ -1,3 +1,10 @@
+/**
+ * Tests `applyCommand`, with which every manager applies a Raft log entry to its tables. A command is an atomic list of
+ * operations, and `commands` generates random sequences of them.
+ *
+ * A task's id is `service.slot.generation`: the slot is the replica number, and the generation counts the attempts in that slot.
+ * Operations refer to tasks by a numeric handle.
+ */
 import { deepStrictEqual } from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
@@ -159,7 +166,7 @@ t.test('a repeated request id returns its first outcome and changes nothing', as
   t.match(applyCommand(tables, command('no', [put(3)]), 4).outcome, { ok: false, code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
-t.test('exactly the last requestsKept requests are remembered', async (t) => {
+t.test('exactly the last requestsRetained requests are remembered', async (t) => {
   const tables = new Tables()
   const put: Op = { op: 'kv.put', key: 'k', value: new Uint8Array() }
   for (let index = 1; index <= requestsRetained; index++) applyCommand(tables, command(`r${index}`, [put]), index)
@@ -216,7 +223,7 @@ t.test('an assignment is checked again when it commits', async (t) => {
   t.match(fixture.apply({ op: 'tasks.assign', tasks: [1], nodes: [] }), { ok: false, code: 'ERR_SKEIN_INVALID_OPTION' })
 })
 
-t.test('a lower observation is skipped and keeps message and exit code', async (t) => {
+t.test('a report of an earlier task state is ignored, and the message and exit code are kept', async (t) => {
   const fixture = founded()
   fixture.apply(makeTasks(1, 2), { op: 'tasks.assign', tasks: [1], nodes: ['node00000001'] })
   fixture.apply({ op: 'tasks.observe', updates: [{ task: 1, state: 'failed', message: 'exit 3', exitCode: 3 }] })

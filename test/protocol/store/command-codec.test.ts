@@ -1,3 +1,7 @@
+/**
+ * Tests how commands are encoded for the Raft log. A command with one unconditional `kv.put` has a compact array form. That form
+ * needs a request fingerprint, which commands carry only from feature level 7.
+ */
 import t from 'tap'
 import { decode, encode } from '../../../lib/base/wire/codec.js'
 import type { StoreCommand } from '../../../lib/protocol/store/command.js'

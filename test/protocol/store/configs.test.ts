@@ -1,3 +1,7 @@
+/**
+ * Tests how the replicated store keeps configs, and the services' references to them. `openHarness` opens a store whose commands
+ * commit at once, and `found` is the operation that bootstraps the cluster.
+ */
 import t from 'tap'
 import { payloadBytesMax } from '../../../lib/model/data/payload.js'
 import type { Op } from '../../../lib/protocol/store/command.js'

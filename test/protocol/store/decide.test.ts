@@ -1,3 +1,8 @@
+/**
+ * Tests where a service spec is resolved, which means validated and completed with defaults. At feature level 1 each manager does
+ * so while it applies the command. From level 2 the leader does so first, in `resolveServiceOps`, and the log carries the result.
+ * `op` generates random operations, and `found` bootstraps the cluster.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import t from 'tap'

@@ -1,4 +1,5 @@
-// The compiler checks this file: each line marked as an error stops the build if it ever compiles.
+// Tests that declarations of the store's row kinds, resources and operations must be complete. Each line marked as an error stops
+// the build if it ever compiles.
 import t from 'tap'
 import { natural, optional, string } from '../../../lib/base/wire/decode.js'
 import { text } from '../../../lib/protocol/store/forms.js'

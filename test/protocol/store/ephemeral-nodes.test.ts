@@ -1,3 +1,8 @@
+/**
+ * Tests how the store replaces and deletes ephemeral workers, which have no data directory, and its checks on node names and
+ * sizes. `openHarness` opens a store whose commands commit at once. `found` is the operation that bootstraps the cluster, and
+ * `node`, `service` and `put` build operations.
+ */
 import t from 'tap'
 import type { NodeState } from '../../../lib/model/nodes/node.js'
 import type { Op } from '../../../lib/protocol/store/command.js'

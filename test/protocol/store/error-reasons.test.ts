@@ -1,3 +1,7 @@
+/**
+ * Tests `detail.reason`, which tells apart the causes that share one error code, and its compatibility with older feature levels
+ * and releases. `openHarness` opens a store whose commands commit at once, and `found` bootstraps the cluster.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import t from 'tap'
 import { adviceOf, reasonsByCode } from '../../../lib/base/error-advice.js'
@@ -14,7 +18,7 @@ function argumentsAt(source: string, from: number): string {
   return source.slice(from, end)
 }
 
-// The type cannot require it, because users construct these errors too.
+// Scans the source. The error's type cannot require a reason, because users construct these errors too.
 t.test('every error with an overloaded code is constructed with a reason', async (t) => {
   const construction = new RegExp(`new SkeinError\\(\\s*'(?:${Object.keys(reasonsByCode).join('|')})'`, 'g')
   const files = readdirSync(lib, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.ts'))
@@ -50,6 +54,7 @@ t.test('a reason is stored only from level 7, and callers get it at every level'
 })
 
 t.test('errors of release 0.6.0 get a reason where it can be derived', async (t) => {
+  // Columns: the error code, the message, the detail that release 0.6.0 sends, and the fields that decoding adds.
   const cases = [
     ['PRECONDITION', '4 builds are running already; try again later', { what: 'build' }, { reason: 'build-limit' }],
     ['PRECONDITION', 'building a on m1: try again later', { what: 'build' }, { reason: 'build-failed' }],

@@ -1,4 +1,5 @@
-// Managers of different releases read the same log, snapshots and backups. A digest that changes here breaks a mixed cluster.
+// Applies `history`, a fixed list of every operation of feature level 5, and hashes the encoded output. Managers of different
+// releases read the same log, snapshots and backups, so a digest that changes here breaks a mixed cluster.
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { encode } from '../../../lib/base/wire/codec.js'

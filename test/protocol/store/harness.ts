@@ -1,4 +1,4 @@
-// A store whose proposals commit at once, as with a single manager.
+// Opens the cluster state store without Raft, so that commands commit at once, and builds the operations that tests often submit.
 import { seededRandom } from '../../../lib/base/random.js'
 import type { Storage } from '../../../lib/base/storage/index.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
@@ -55,6 +55,7 @@ export function clusterWrites({ store }: Pick<Harness, 'store'>): () => number {
 
 export const put = (key: string, text = 'v'): Op => ({ op: 'kv.put', key, value: Uint8Array.from(Buffer.from(text)) })
 
+/** The operation that bootstraps a cluster. */
 export const found: Op = {
   op: 'cluster.found',
   id: 'cluster00001',
@@ -72,6 +73,7 @@ export const description = {
   drivers: ['process'],
 }
 
+/** The operations that add a ready worker. */
 export function node(id: string, name = id): Op[] {
   return [
     { op: 'node.create', id, name, role: 'worker', availability: 'active', labels: {}, address: `${id}:1`, raftId: undefined },
@@ -79,6 +81,7 @@ export function node(id: string, name = id): Op[] {
   ]
 }
 
+/** The operations that create a service and its pending tasks. */
 export function service(id: string, name: string, replicas: number): Op[] {
   return [
     { op: 'service.create', id, spec: { name, task: { command: ['node', 'server.js'] }, mode: { replicas } } },

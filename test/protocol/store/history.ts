@@ -1,4 +1,5 @@
-// One history with every operation and every kind of row of level 5. Golden digests depend on it: do not change it.
+// A fixed log that covers every store operation and every kind of row of feature level 5. The digests in golden.test.ts depend on
+// it: do not change it.
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { someAccess as access } from './access.js'
@@ -112,6 +113,7 @@ const beforeLeases: readonly Op[] = [
   { op: 'events.add', events: [{ kind: 'task', action: 'failed', name: 'web.2', detail: 'no', lines: ['a'] }] },
 ]
 
+/** A lease's id consists of its nonce and the log index of its `lease.open`. */
 const lease = `n.${beforeLeases.length + 3}`
 const opened = beforeLeases.length + 20
 

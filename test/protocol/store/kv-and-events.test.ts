@@ -1,3 +1,8 @@
+/**
+ * Tests key lifetimes, counters and the event history in the replicated store. A key expires after a TTL or, if it is ephemeral,
+ * with its writer's lease. `openHarness` opens a store with a manual clock whose commands commit at once. `found` bootstraps the
+ * cluster, and `put`, `node` and `service` build operations.
+ */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -69,7 +74,7 @@ t.test('keys expire at their time, unless a later write replaced the lifetime', 
   await controller.stop()
 })
 
-t.test('reads skip a key that ended while no leader could delete it', async (t) => {
+t.test('reads skip a key that expired while no leader could delete it', async (t) => {
   const { store, submit, pass } = await open()
   const handlers = kvHandlers(store, writerOf(store))
   const context = { requestId: 'id', deadlineMs: 1_000, namespace: 'default', principal: { role: 'app' } } as const
@@ -116,7 +121,7 @@ t.test('a refused command, or a cluster below level 3, records no event', async 
   t.strictSame(eventsOf(now.store), ['cluster00001 created'])
 })
 
-t.test('a flapping node cannot push out the changes', async (t) => {
+t.test('the events of a flapping node do not evict other kinds of event', async (t) => {
   const { store, submit } = await open()
   await submit(...node('node00000001', 'n1'))
   for (let n = 0; n < 600; n++)

@@ -1,3 +1,8 @@
+/**
+ * Tests the leader's time, with which commands are stamped. It follows the wall clock forwards but never goes back, even when the
+ * leader changes. `openHarness` opens a store with a manual clock whose commands commit at once, and `found` bootstraps the
+ * cluster.
+ */
 import t from 'tap'
 import { rejectedNodes } from '../../../lib/model/cluster.js'
 import type { Op } from '../../../lib/protocol/store/command.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests how the store keeps users' replicated state machines. Each has a checkpoint (a snapshot) and a tail of later commands. A
+ * new checkpoint is written in pieces, and `machine.switch` makes it current. `openHarness` opens a store whose commands commit
+ * at once, and `found` bootstraps the cluster.
+ */
 import t from 'tap'
 import { type MachineRecord, machinesMax, tailBytesMax } from '../../../lib/model/apps/machine.js'
 import { brokenInvariants, type Tables } from '../../../lib/protocol/store/index.js'

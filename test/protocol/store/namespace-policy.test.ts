@@ -1,3 +1,10 @@
+/**
+ * Tests what a namespace may use: quotas, host names, ports, and permission groups such as `privileged`.
+ *
+ * `TenantCluster` simulates a cluster with the given namespaces. `write` creates or updates the service `NAMESPACE/NAME`, and
+ * `change` updates a namespace's settings. `obey` moves tasks to their desired states, and `settleWithin` plans and obeys until
+ * nothing changes. `reserving(replicas, cpus, gibibytes)` builds part of a spec.
+ */
 import t from 'tap'
 import { requestedRollback } from '../../../lib/control/orchestrator/index.js'
 import type { Service } from '../../../lib/model/spec/service.js'
@@ -19,7 +26,7 @@ function failRollout(cluster: TenantCluster, id: string): void {
   cluster.settleWithin()
 }
 
-t.test('a group closes only when nothing uses it, and stays closed for a rollback', async (t) => {
+t.test('a permission group can be revoked only when unused, and a rollback cannot bypass the revocation', async (t) => {
   const cluster = new TenantCluster({ shop: {} })
   cluster.node('n')
   t.throws(() => cluster.write('shop/web', privileged), /task.container.privileged: needs privileged.*--allow-add privileged/)
@@ -35,7 +42,7 @@ t.test('a group closes only when nothing uses it, and stays closed for a rollbac
   t.throws(() => requestedRollback(cluster.tables, cluster.tables.service(id) as Service, 1), /cannot be restored.*privileged/)
 })
 
-t.test('apply refuses a write that the leader decided before the namespace changed', async (t) => {
+t.test('apply refuses a write that the leader validated before the namespace changed', async (t) => {
   const cluster = new TenantCluster({ shop: { allow: ['privileged'], quota: { tasks: 3 } } })
   const decided = (name: string, more: object) =>
     resolveServiceOps(cluster.tables, [
@@ -75,6 +82,7 @@ t.test('each host and port belongs to one namespace', async (t) => {
 
 t.test('a quota counts what every mode asks for', async (t) => {
   const { task } = reserving(1, 0.5, 1)
+  // Columns: spec fields, and the tasks and CPUs that they count as on three nodes.
   const cases = [
     [{ mode: { replicas: 4 } }, 4, 2],
     [{ mode: 'global' }, 3, 1.5],

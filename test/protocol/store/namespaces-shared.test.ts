@@ -1,3 +1,9 @@
+/**
+ * Tests that namespaces are isolated and limited in the tables that they share: keys, leases, locks, state machines, watches and
+ * events. A claim is a request, under a lease, for a lock or a duty (work that one process runs at a time). A ticket is its id.
+ *
+ * `openHarness` opens a store whose commands commit at once, and `found` bootstraps the cluster.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { fairCap } from '../../../lib/base/fair-cap.js'
@@ -180,7 +186,7 @@ t.test('a removal waits for keys, locks and machines, ends watches, and leaves n
   }
 })
 
-t.test('floods of changes cost quiet namespaces none of theirs, and all windows are bounded', async (t) => {
+t.test('a flood of changes evicts none from the watch history of quiet namespaces, and the total history is bounded', async (t) => {
   const windows = new ChangeWindows(0)
   let version = 0
   const add = (namespace: string, value: Uint8Array): void => {
@@ -207,7 +213,7 @@ t.test('floods of changes cost quiet namespaces none of theirs, and all windows 
   t.ok(full.length * 10 * large.length <= 2 * tenantWindowsBytesMax)
 })
 
-t.test('floods of events cost quiet namespaces none of theirs, and a restored table drops the same ones', async (t) => {
+t.test('a flood of events evicts none from quiet namespaces, and a restored table evicts the same ones', async (t) => {
   const [table, copy] = [new EventTable(), new EventTable()]
   const lines = Array.from({ length: 10 }, () => 'x')
   const add = (into: EventTable, namespace: string, kind: 'task' | 'service'): void => {

@@ -1,3 +1,7 @@
+/**
+ * Tests the limits on the number and total size of node records. At a limit, the store deletes ephemeral workers (those without a
+ * data directory) that are down. `openHarness` opens a store whose commands commit at once, and `found` bootstraps the cluster.
+ */
 import t from 'tap'
 import { nodesBytesMax, nodesMax } from '../../../lib/model/nodes/node.js'
 import type { Op } from '../../../lib/protocol/store/command.js'

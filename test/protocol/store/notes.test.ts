@@ -1,3 +1,7 @@
+/**
+ * Tests `note`, an optional text on services, secrets, configs and networks, which needs feature level 5. `openHarness` opens a
+ * store whose commands commit at once, and `found` bootstraps the cluster.
+ */
 import { Readable } from 'node:stream'
 import t from 'tap'
 import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'

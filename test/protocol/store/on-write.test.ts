@@ -1,7 +1,11 @@
+/**
+ * Tests `store.onWrite`, which subscribes to writes to some of the store's tables. `openHarness` opens a store whose commands
+ * commit at once.
+ */
 import t from 'tap'
 import { openHarness, put } from './harness.js'
 
-t.test('a listener hears of writes to its kinds of row and of a restore, until it unsubscribes', async (t) => {
+t.test('a listener is called for writes to its kinds of row and for a restore, until it unsubscribes', async (t) => {
   const { store, submit } = await openHarness()
   await submit(put('earlier'))
   const heard: string[] = []

@@ -1,3 +1,7 @@
+/**
+ * Tests who may change a node's availability (active, pause or drain). `isOwnAvailability` records that the node set it, rather
+ * than an operator. `openHarness` opens a store whose commands commit at once, and `found` bootstraps the cluster.
+ */
 import t from 'tap'
 import type { Availability } from '../../../lib/model/nodes/node.js'
 import type { Op } from '../../../lib/protocol/store/command.js'

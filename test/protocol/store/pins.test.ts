@@ -1,3 +1,8 @@
+/**
+ * A pinned volume snapshot is exempt from retention, so the snapshot that would have replaced it adds to the namespace's count.
+ * The `spare` row is a finished snapshot, and the `transfer` row is one that is being taken. `BenchCluster` simulates a cluster
+ * with real tables.
+ */
 import t from 'tap'
 import { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
 

@@ -1,3 +1,7 @@
+/**
+ * Tests how the store allocates published ports and detects conflicts. `create` and `update` write a service and return its
+ * published ports. `openHarness` opens a store whose commands commit at once, and `found` bootstraps the cluster.
+ */
 import t from 'tap'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { found, openHarness } from './harness.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests which nodes a purge waits for. A purge removes a namespace together with its data. The `spare` operations act on a volume
+ * snapshot, and a volume is unbound if no record assigns it to a node. `TenantCluster` simulates a cluster, here at feature level
+ * 6.
+ */
 import t from 'tap'
 import type { ProblemContext } from '../../../lib/control/manager/problem-context.js'
 import { findPurges } from '../../../lib/features/namespaces/problems.js'
@@ -5,7 +10,7 @@ import { awaitedNodes, nextPurgeOps } from '../../../lib/features/namespaces/pur
 import { scopedData } from '../../../lib/model/data/volume.js'
 import { TenantCluster } from './tenant-cluster.js'
 
-t.test('a purge awaits the deletion of copies, and unbound volumes on a node that is down', async (t) => {
+t.test('a purge waits for snapshots to be deleted, and for a down node that has unbound volumes', async (t) => {
   const [cluster, namespace, namespaceId] = [new TenantCluster({}, 6), 'shop', 'abcdefghijkl']
   const [{ tables }, node, name] = [cluster, cluster.node('w1'), scopedData({ namespace, namespaceId }, 'data')]
   const awaited = (afterMs = 0) => awaitedNodes(tables, namespace, cluster.nowMs + afterMs).map(({ name }) => name)

@@ -1,3 +1,8 @@
+/**
+ * Tests how a reference (an id, a name or an id prefix) resolves to a node, service or task. A task's id is
+ * `service.slot.generation`. `openHarness` opens a store whose commands commit at once. `found` bootstraps the cluster, and
+ * `service(id, name, replicas)` also creates the tasks.
+ */
 import t from 'tap'
 import { taskId } from '../../../lib/model/tasks/task.js'
 import { findNode, findService, findTask, managersOf, newestTask, taskName } from '../../../lib/protocol/store/queries.js'

@@ -1,3 +1,10 @@
+/**
+ * Tests that, from feature level 6, the store deletes history before it refuses a write at a quota or cluster limit. History
+ * means old releases (past deploys of a stack), their blobs (image layers or files), image tags and completed queue jobs.
+ *
+ * `TenantCluster(namespaces, level)` simulates a cluster, and its `write` creates or updates the service `NAMESPACE/NAME`. Each
+ * test blob is identified by one digit.
+ */
 import t from 'tap'
 import { rejectEndState } from '../../../lib/control/manager/api/present/end-state.js'
 import { planBlobs } from '../../../lib/features/blobs/leader/placement.js'
@@ -21,6 +28,7 @@ function upload(cluster: TenantCluster, namespace: string, digit: number, sizeBy
   )
 }
 
+/** Deploys a release that uses the blob `digit`, and records the outcome of the previous release. */
 function release(cluster: TenantCluster, digit: number, before: 'succeeded' | 'failed'): void {
   const of = { namespace: 'shop', stack: 'app', id: `r${digit}` }
   upload(cluster, 'shop', digit)
@@ -37,7 +45,7 @@ function release(cluster: TenantCluster, digit: number, before: 'succeeded' | 'f
   cluster.apply({ op: 'release.report', ...of, stage: 'written' })
 }
 
-t.test('old releases give their layers up, but never the last good release', async (t) => {
+t.test('the layers of old releases are evicted, but never those of the last successful release', async (t) => {
   const [older, cluster] = [5, 6].map((level) => new TenantCluster({ shop: { quota: { blobBytes: 3 } } }, level)) as [
     TenantCluster,
     TenantCluster,
@@ -50,7 +58,7 @@ t.test('old releases give their layers up, but never the last good release', asy
   t.strictSame([digitsIn(cluster, 'shop'), Array.from(cluster.tables.releases(), ({ number }) => number)], ['134', [1, 3, 4]])
 })
 
-t.test("a blob that is missing since a restore pauses only its own namespace's collecting", async (t) => {
+t.test('a blob that is missing after a restore pauses garbage collection only in its own namespace', async (t) => {
   const cluster = new TenantCluster({ shop: {}, blog: {} }, 6)
   const { tables } = cluster
   release(cluster, 1, 'succeeded')
@@ -62,7 +70,7 @@ t.test("a blob that is missing since a restore pauses only its own namespace's c
   t.strictSame([digitsIn(cluster, 'shop'), digitsIn(cluster, 'blog'), planBlobs(tables, cluster.nowMs).ops], ['12', '', []])
 })
 
-t.test("completed jobs give way: a namespace's own at its quota, and the largest history at the shared limit", async (t) => {
+t.test('completed jobs are evicted: a namespace’s own at its quota, and from the largest history at the shared limit', async (t) => {
   const mebibyte = 2 ** 20
   const ample = { quota: { queueBytes: 200 * mebibyte } }
   const cluster = new TenantCluster({ large: ample, small: ample, tight: { quota: { queues: 1, queueJobs: 1 } }, late: {} }, 6)
@@ -113,7 +121,7 @@ function tag(cluster: TenantCluster, name: string, digit: number): void {
   cluster.apply({ op: 'image.tag', ...image, name })
 }
 
-t.test('the quota of images takes an old name, and no release', async (t) => {
+t.test('the image quota evicts an old tag, but no release', async (t) => {
   const cluster = new TenantCluster({ shop: { quota: { images: 2 } } }, 6)
   for (const digit of [1, 2, 3, 4, 5]) {
     release(cluster, digit, digit === 2 ? 'succeeded' : 'failed')
@@ -125,7 +133,7 @@ t.test('the quota of images takes an old name, and no release', async (t) => {
   )
 })
 
-t.test("a dead client's upload gives way, but not while a deploy may still use it", async (t) => {
+t.test('an abandoned upload is evicted, but not while a deploy may still use it', async (t) => {
   const cluster = new TenantCluster({ shop: { quota: { blobs: 2 } } }, 6)
   release(cluster, 1, 'succeeded')
   upload(cluster, 'shop', 2)
@@ -135,7 +143,7 @@ t.test("a dead client's upload gives way, but not while a deploy may still use i
   t.equal(digitsIn(cluster, 'shop'), '13')
 })
 
-t.test("at the cluster's limit of blobs the largest history gives way, and live work never does", async (t) => {
+t.test('at the cluster’s blob limit the largest history is evicted first, and blobs in use never are', async (t) => {
   const cluster = new TenantCluster({ shop: {}, blog: {}, late: {} }, 6)
   const { tables } = cluster
   upload(cluster, 'blog', 1)

@@ -1,4 +1,7 @@
-/** Compares this build with the digests that `scripts/record-replay.mjs` has recorded from an earlier release. */
+/**
+ * Defines tests that replay recorded Raft logs and hash the resulting cluster state. The digests must equal those that
+ * `scripts/record-replay.mjs` recorded with an earlier release.
+ */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,3 +1,8 @@
+/**
+ * Tests request ids, which make retries idempotent. From feature level 7 the store also keeps a fingerprint of the request's
+ * method and target, so it can refuse an id that is reused for another object. `openHarness` opens a store whose commands commit
+ * at once, and `found` bootstraps the cluster.
+ */
 import t from 'tap'
 import { methodNames, traitsOf } from '../../../lib/protocol/contract/control.js'
 import { fingerprintsOf } from '../../../lib/protocol/contract/fingerprint.js'

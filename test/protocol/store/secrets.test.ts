@@ -1,3 +1,7 @@
+/**
+ * Tests how the replicated store keeps secrets, and the services' references to them. `sealed` is a secret's encrypted value.
+ * `openHarness` opens a store whose commands commit at once, and `found` bootstraps the cluster.
+ */
 import t from 'tap'
 import { checkPayload, payloadBytesMax } from '../../../lib/model/data/payload.js'
 import { sealingBytesMax } from '../../../lib/model/data/secret.js'

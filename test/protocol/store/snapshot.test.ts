@@ -1,3 +1,7 @@
+/**
+ * Tests the encoding of the cluster state as a Raft snapshot, and of commands as log entries. `commands` generates random
+ * sequences of commands, and `command(requestId, ops)` builds one.
+ */
 import { deepStrictEqual } from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
@@ -97,6 +101,7 @@ t.test('a snapshot with missing or extra data, a wrong row count or another form
   for (const [name, bytes, message] of cases) await t.rejects(restore(bytes), { code: 'ERR_SKEIN_BAD_MESSAGE', message }, name)
 })
 
+/** A task record in its stored form. */
 const task = [1, 'service00001', 1, 1, 1, null, 'running', 'pending', '', null, null, 0, 0, 1]
 
 t.test('a command reads back as it was, and a malformed one is refused with its path', async (t) => {

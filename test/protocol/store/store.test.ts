@@ -1,3 +1,10 @@
+/**
+ * Tests `Store`, the Raft state machine that holds the cluster state on each manager. Its tables are in memory. It writes only
+ * its applied index to storage, and reads that back as `reachedIndex`.
+ *
+ * `openHarness` opens a store with a manual clock whose commands commit at once. `found` bootstraps the cluster, and `put` and
+ * `service` build operations.
+ */
 import { join } from 'node:path'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -99,7 +106,7 @@ t.test('the applied index is written after a short delay, once for several entri
   t.equal(storage.batches.length, 2)
 })
 
-t.test('the note lags lasting writes by 50 ms, as it lags a single write', async (t) => {
+t.test('under continuous writes the applied index is stored every 50 ms', async (t) => {
   const storage = new RecordingStorage()
   const { store, clock, submit } = await openHarness({ storage })
   for (let count = 0; count < 200; count++) {
@@ -226,7 +233,7 @@ class RecordingStorage extends MemoryStorage implements Storage {
     await super.batch(...args)
     this.batches.push(args[0])
   }
-  /** Every write begun so far is done. */
+  /** Lets the writes that have begun finish. */
   async settled(): Promise<void> {
     for (let tick = 0; tick < 20; tick++) await new Promise(setImmediate)
   }

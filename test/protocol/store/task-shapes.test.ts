@@ -1,3 +1,7 @@
+/**
+ * Checks with V8 intrinsics that task records keep a compact layout through their life cycle. `openHarness` opens a store whose
+ * commands commit at once. `found` bootstraps the cluster, and `node` and `service` build operations.
+ */
 import { setFlagsFromString } from 'node:v8'
 import { runInThisContext } from 'node:vm'
 import t from 'tap'

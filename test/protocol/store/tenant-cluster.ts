@@ -1,4 +1,7 @@
-/** A simulated cluster with namespaces. Its writes pass the leader's decision, as real ones do. */
+/**
+ * A simulated cluster with namespaces. `BenchCluster` supplies real tables and planners, with nodes and time under the test's
+ * control. Service specs are validated and resolved before they are applied, as on a real leader.
+ */
 
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { SettingsChange } from '../../../lib/model/tenants/namespace-settings.js'
@@ -44,6 +47,7 @@ export class TenantCluster extends BenchCluster {
   }
 }
 
+/** The spec fields for `replicas` tasks that each reserve this much CPU and memory. */
 export function reserving(replicas: number, cpus: number, gibibytes = 0): Pick<ServiceSpec, 'mode' | 'task'> {
   return { mode: { replicas }, task: { image: 'app', resources: { reserve: { cpus, memoryBytes: gibibytes * gib } } } }
 }

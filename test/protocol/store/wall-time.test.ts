@@ -1,7 +1,11 @@
+/**
+ * `LeaderTime` never goes back, so it stays ahead after the wall clock is set back. Tests `onWallClock`, which converts such a
+ * time to wall-clock time.
+ */
 import t from 'tap'
 import { LeaderTime } from '../../../lib/protocol/store/leader-time.js'
 
-t.test('after a wall clock was corrected, the end of a key is given by the corrected clock', async (t) => {
+t.test('a key’s expiry time is reported by the corrected wall clock', async (t) => {
   const dayMs = 86_400_000
   let wallMs = 1_000_000
   const time = new LeaderTime({ now: () => 0, wallMs: () => wallMs })

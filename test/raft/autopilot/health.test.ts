@@ -1,3 +1,7 @@
+/**
+ * Tests the member health that the autopilot acts on: when the leader last received a message from each member (`heardAtMs`), and
+ * since when that member's log has been up to date. The autopilot runs on the Raft leader and replaces dead voters with learners.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import {
@@ -58,7 +62,7 @@ t.test('after a stall, silence is measured from the end of the stall', async (t)
   t.equal(of(health.update(observation({ heard: { 2: 100 } }), 60_000), 2)?.heardAtMs, 60_000)
 })
 
-t.test('a member that was just added has had no chance to speak', async (t) => {
+t.test('the silence of a new member is measured from when it was added', async (t) => {
   const health = fresh()
   for (let nowMs = 0; nowMs <= 100_000; nowMs += 1_000) health.update(observation({ conf: conf([1]) }), nowMs)
   t.equal(of(health.update(observation({ conf: conf([1, 4]) }), 101_000), 4)?.heardAtMs, 101_000)
@@ -96,7 +100,7 @@ t.test('no step loses the quorum, and dead voters are replaced while learners re
   let replaced = 0
   fc.assert(
     fc.property(fc.array(behaviour, { minLength: 4, maxLength: 6 }), (behaviours) => {
-      // Peer 1 leads and lives; 2 and 3 vote; the others learn.
+      // Peer 1 is the leader and never fails. Peers 2 and 3 are voters, and the others are learners.
       const behaviourOf = (id: RaftId): Behaviour | undefined => behaviours[id - 2]
       const isUp = (id: RaftId, nowMs: number): boolean => {
         const own = behaviourOf(id)

@@ -1,4 +1,7 @@
-/** One peer with an autopilot as a process of its own, for a test that kills it: frames and requests travel over the channel to the parent. */
+/**
+ * A Raft peer that runs as a child process, so that a test can kill it. Its autopilot replaces dead voters with learners. Raft
+ * frames and the test's requests pass over the IPC channel to the parent.
+ */
 import { Raft } from '../../../lib/raft/index.js'
 import { SumMachine } from '../raft-group.js'
 

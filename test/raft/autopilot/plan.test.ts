@@ -1,3 +1,8 @@
+/**
+ * Tests the autopilot's planner, which picks the Raft leader's next membership change (promote, demote or remove) to keep the
+ * wanted number of voters. A learner is stable once it has been caught up for `stableMs`. A member is dead once it has been
+ * unresponsive for `deadMs`.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import {
@@ -192,7 +197,7 @@ t.test('no step leaves the healthy voters without a majority, adds anybody, or t
   t.ok(steps > 200, 'steps were planned')
 })
 
-t.test('following the plan comes to rest, with as many living voters as wanted if there are that many', async (t) => {
+t.test('following the plan converges on the wanted number of live voters, if enough members are alive', async (t) => {
   const comesToRest = () =>
     fc.assert(
       fc.property(situation, ({ wanted, members }) => {

@@ -1,3 +1,7 @@
+/**
+ * Tests with real processes that the Raft autopilot replaces a killed voter with a learner. Each child runs one peer that wants
+ * three voters, and whose state machine sums the numbers of `add` requests.
+ */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -35,7 +39,7 @@ class Processes {
     if (message.type === 'members' && from === this.leader) ({ voters: this.voters, learners: this.learners } = message)
   }
 
-  /** What the leader answers. */
+  /** Sends a request to the leader and resolves with its response. */
   request(request: Exclude<MemberRequest, { type: 'frame' }>): Promise<number> {
     this.#response = deferred()
     this.#send(this.leader, request)

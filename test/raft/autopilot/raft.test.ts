@@ -1,3 +1,7 @@
+/**
+ * Tests the autopilot, with which a Raft leader promotes learners and removes dead voters. `Group` runs peers in this process,
+ * with a state machine that sums the numbers of `add` commands.
+ */
 import t from 'tap'
 import { Group } from '../raft-group.js'
 

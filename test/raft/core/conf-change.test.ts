@@ -1,3 +1,7 @@
+/**
+ * Tests how Raft membership changes are encoded in log entries. Each change is a letter and a node id: `v` for voter, `l` for
+ * learner, `r` for remove and `u` for update. The flag `v1` selects etcd's older entry type, which holds exactly one change.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { decodeConfChange, encodeConfChange } from '../../../lib/raft/core/index.js'
@@ -59,7 +63,7 @@ t.test('malformed change data is refused, naming the entry', (t) => {
   t.end()
 })
 
-t.test('a change without meaning is not encoded', (t) => {
+t.test('an invalid change cannot be encoded', (t) => {
   t.throws(() => encodeConfChange({ v1: true, changes: [] }), { code: 'ERR_SKEIN_CONF_CHANGE' })
   t.throws(() => encodeConfChange({ changes: [{ type: 'v', nodeId: 0 }] }), { code: 'ERR_SKEIN_CONF_CHANGE' })
   t.throws(() => encodeConfChange({ changes: [{ type: 'v', nodeId: 1.5 }] }), { code: 'ERR_SKEIN_CONF_CHANGE' })

@@ -1,3 +1,10 @@
+/**
+ * Tests elections in the Raft core. Titles cite sections (§) of the Raft thesis and, in brackets, etcd's tests.
+ *
+ * A `Peer` is one core, by default one of three voters with an election timeout of 10 ticks. Its `log` option lists the entries'
+ * terms. `step(type, from, term)` delivers a message to it, and `take()` performs its writes and returns what it sends.
+ * `group(n)` connects n peers, whose `settle()` delivers all messages and whose `elect(id)` lets one campaign.
+ */
 import t from 'tap'
 import { votesAlone } from '../../../lib/raft/core/campaign.js'
 import { encodeConfChange, makeMessage } from '../../../lib/raft/core/index.js'
@@ -83,7 +90,7 @@ t.test('no vote is given in a term whose leader is known', (t) => {
   t.end()
 })
 
-t.test('the own vote counts only once it is durable', (t) => {
+t.test('a candidate’s vote for itself counts only once it is durable', (t) => {
   const alone = new Peer(1, { voters: [1] })
   alone.node.campaign()
   const ready = alone.node.ready()

@@ -1,3 +1,7 @@
+/**
+ * Tests `EntryPages`, which holds Raft log entries in memory. It copies (packs) older entries into pages, and keeps the newest as
+ * they arrived (loose).
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { EntryPages } from '../../../lib/raft/core/entry-pages.js'
@@ -77,7 +81,7 @@ t.test('packed entries read back unchanged after appends, truncation and compact
   t.ok(packed > 100, `${packed} states with pages`)
 })
 
-t.test('a slice holds as many entries as its bytes allow, and never none', async (t) => {
+t.test('a slice respects its byte limit, but holds at least one entry of a non-empty range', async (t) => {
   const pages = new EntryPages(1)
   const data = new Uint8Array(84) // 100 bytes with its overhead
   pages.append(Array.from({ length: 3000 }, (_, i) => ({ type: 'EntryNormal', term: 1, index: i + 1, data })))

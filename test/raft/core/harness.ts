@@ -1,4 +1,7 @@
-/** Peers in one thread for the tests of raft/core: synchronous storage, no delays, and a wire that can be cut. */
+/**
+ * Runs Raft cores for tests, with synchronous in-memory storage and an instant network that can drop messages. A core does no
+ * I/O: it returns a Ready, which lists what to write, send and apply.
+ */
 import { seededRandom } from '../../../lib/base/random.js'
 import {
   type ConfState,
@@ -22,7 +25,7 @@ import {
   type Snapshot,
 } from '../../../lib/raft/core/index.js'
 
-/** A node that checks its invariants after whatever is done to it. */
+/** A Raft core that checks its invariants after each of these calls. */
 export class CheckedNode extends RawNode {
   override tick(): void {
     super.tick()
@@ -157,7 +160,7 @@ export class Peer {
     }
   }
 
-  /** Carries out every Ready and gives the messages that leave. */
+  /** Writes and applies every pending Ready, and returns the outgoing messages. */
   take(): Message[] {
     const messages: Message[] = []
     while (this.node.hasReady()) {
@@ -211,7 +214,7 @@ export class Peer {
   }
 }
 
-/** Several peers and the wires between them. */
+/** Several peers and the network between them. */
 export class Group {
   readonly peers: readonly Peer[]
   /** Messages for which this is true are lost. */
@@ -256,6 +259,7 @@ export class Group {
     }
   }
 
+  /** Lets a peer campaign and delivers all messages. The peer does not necessarily win. */
   elect(id: RaftId): void {
     this.peer(id).node.campaign()
     this.settle()

@@ -1,3 +1,11 @@
+/**
+ * Tests leader leases, which let a Raft leader serve reads without contacting a quorum (Raft thesis §6.4.1). In its heartbeat
+ * response, a follower promises not to vote for `votePromise` ms. `leaseIndex` returns the index to read at, or undefined without
+ * a lease.
+ *
+ * A `Peer` is one core with an election timeout of 10 ticks. `step(type, from, term)` delivers a message to it, and `take()`
+ * returns what it sends. A `Group` connects peers, and its `settle()` delivers all messages.
+ */
 import t from 'tap'
 import type { Moment } from '../../../lib/raft/core/index.js'
 import { type Group, group, Peer } from './harness.js'
@@ -17,7 +25,7 @@ function led(start: ConstructorParameters<typeof Peer>[1] = bound): Group {
   return peers
 }
 
-/** One heartbeat round that leaves at `leftAtMs`. */
+/** Runs one round of heartbeats, sent at `leftAtMs`. */
 function beat(peers: Group, leftAtMs: number): void {
   peers.peer(1).tick()
   peers.peer(1).node.heartbeatsLeave(at(leftAtMs))
@@ -36,7 +44,10 @@ t.test('§6.4.1: a lease lasts nine tenths of what a quorum promised, counted fr
   t.end()
 })
 
-/** A leader to whom a majority has acknowledged its first entry, and the contexts of heartbeats that left at those times. */
+/**
+ * Returns a leader that has committed its first entry and has sent a heartbeat at each of these times. `respond(n)` delivers peer
+ * 2's response to heartbeat n.
+ */
 function beaten(leftAtMs: readonly number[]): { leader: Peer; respond: (at: number) => void } {
   const leader = new Peer(1, bound)
   leader.tick(10)
@@ -84,7 +95,7 @@ t.test('a lease uses the clock that shows more elapsed time', (t) => {
   t.end()
 })
 
-t.test('followers that promise nothing do not count, whatever their leader believes', (t) => {
+t.test('followers that make no vote promise give no lease, even if the leader has leases enabled', (t) => {
   const voters = [1, 2, 3]
   const mixed = (id: number, votePromise: number) => new Peer(id, { ...bound, voters, votePromise })
   const peers = group(3)

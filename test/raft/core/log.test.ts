@@ -1,3 +1,8 @@
+/**
+ * Tests `RaftLog`, the core's view of the log. Stable entries are in storage, and unstable ones are still only in memory. Logs
+ * are written as lists of terms: `entriesOf(terms, firstIndex)` builds the entries, and `snapshotAt(index, term, conf)` a
+ * snapshot.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { entrySizeBytes, limitSize } from '../../../lib/raft/core/entries.js'
@@ -54,7 +59,7 @@ t.test('appending takes what is new, replaces what conflicts, and leaves what is
     [3, 3, [4], 4, 4, 4, [1, 2, 3, 4]],
     [3, 3, [4], 3, 4, 3, [1, 2, 3, 4]],
     [3, 3, [4, 4], 5, 5, 5, [1, 2, 3, 4, 4]],
-    // no commit past the last NEW entry: what lies behind it may differ from the leader's log
+    // no commit past the last NEW entry: later entries may differ from the leader's log
     [2, 2, [], 3, 2, 2, [1, 2, 3]],
     [1, 1, [2], 3, 2, 2, [1, 2, 3]],
     [0, 0, [], 3, 0, 1, [1, 2, 3]],
@@ -164,7 +169,7 @@ t.test('with asynchronous storage only entries that are stable are applied', (t)
   t.end()
 })
 
-t.test('entries are handed out to be applied once, within the bound of what is under way', (t) => {
+t.test('each entry is handed out once for applying, within the limit on bytes being applied', (t) => {
   const size = entrySizeBytes(entry(1, 1))
   const log = logOf({ stable: [1, 1, 1, 1, 1], maxApplyingBytes: 2 * size })
   log.commitTo(5)

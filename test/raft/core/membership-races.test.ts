@@ -1,7 +1,11 @@
 /**
- * Races of membership known from the field, at the layer of the core. Elsewhere: joint configurations left twice, by another leader or
- * during a transfer, and removed leaders in reconfigure.test.ts; learners that must vote and changes that are not applied in
- * election.test.ts; snapshots older than a newcomer in raft-runner.test.ts; lost logs in lost-state.test.ts.
+ * Tests known races of membership changes in the Raft core. A change makes a voter (`v`) or a learner (`l`), or removes a member
+ * (`r`). `group(n)` connects n cores: `settle()` delivers all messages except those that `lost` selects, and `elect(id)` lets a
+ * peer campaign. A peer's `step(type, from, term)` delivers one message, and `take()` returns what it sends.
+ *
+ * See reconfigure.test.ts for removed leaders, and for joint configurations that are left twice, by another leader or during a
+ * transfer. See election.test.ts for learners that must vote and for unapplied changes, raft-runner.test.ts for snapshots older
+ * than a new member, and lost-state.test.ts for lost logs.
  */
 import t from 'tap'
 import { type ConfChange, isRaftError } from '../../../lib/raft/core/index.js'
@@ -38,7 +42,7 @@ t.test('the single-server change bug of 2015: a change of a lost leader and one 
   t.end()
 })
 
-t.test('a change that another leader overwrites takes no effect, whoever had it in the log', (t) => {
+t.test('an uncommitted change takes effect once a peer that has it in its log becomes leader', (t) => {
   const cluster = elected(3)
   cluster.lost = ({ from, to }) => from === 3 || to === 3 || (from === 2 && to === 1)
   cluster.peer(1).node.proposeConfChange(one('r', 3)) // reaches 2, whose answer is lost

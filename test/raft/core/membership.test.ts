@@ -1,3 +1,8 @@
+/**
+ * Tests how Raft membership changes produce the next configuration, and how `Tracker` follows the members. In a joint
+ * configuration, decisions need a majority of both the old (outgoing) and the new voters. `conf(voters, learners)` builds a
+ * configuration.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import {
@@ -13,7 +18,7 @@ import { JointConfig } from '../../../lib/raft/core/quorum.js'
 import type { ConfChange, ConfChangeSingle, ConfState } from '../../../lib/raft/core/state.js'
 import { conf } from './harness.js'
 
-/** `v1 l2 r3` as changes. */
+/** Parses membership changes. `v1 l2 r3` makes 1 a voter, makes 2 a learner and removes 3. */
 function changes(text: string): ConfChangeSingle[] {
   return text === ''
     ? []

@@ -1,3 +1,7 @@
+/**
+ * Tests the in-memory log storage that the Raft core reads from. `entriesOf(terms, firstIndex)` builds entries, and
+ * `snapshotAt(index, term, conf)` a snapshot.
+ */
 import t from 'tap'
 import { MemoryStorage } from '../../../lib/raft/core/index.js'
 import { conf, entriesOf, snapshotAt } from './harness.js'
@@ -10,7 +14,7 @@ function terms(from: MemoryStorage): number[] {
   return from.entries(from.firstIndex(), from.lastIndex() + 1, Number.POSITIVE_INFINITY).map(({ term }) => term)
 }
 
-t.test('terms and entries outside the window are refused with the side they are on', (t) => {
+t.test('an index outside the stored range is refused as compacted or unavailable', (t) => {
   const retained = storage()
   t.throws(() => retained.term(2), { code: 'ERR_COMPACTED' })
   t.equal(retained.term(3), 3)
@@ -57,7 +61,7 @@ t.test('a received snapshot replaces the log, unless it is old', (t) => {
   t.end()
 })
 
-t.test('compaction keeps the entries behind it, and never outruns the snapshot', (t) => {
+t.test('compaction keeps later entries, and never passes the snapshot', (t) => {
   const retained = storage()
   t.throws(() => retained.compact(4), { name: 'SkeinBug' }, 'no snapshot has entry 4')
   retained.setSnapshot(snapshotAt(5, 5, conf([1, 2])))

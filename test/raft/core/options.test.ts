@@ -1,3 +1,7 @@
+/**
+ * Tests the Raft core's options, and its checks of the stored state at startup. `entriesOf(terms, firstIndex)` builds entries,
+ * and `snapshotAt(index, term, conf)` a snapshot.
+ */
 import t from 'tap'
 import { MemoryStorage, type RaftOptions, RawNode, resolveRaftOptions } from '../../../lib/raft/core/index.js'
 import { conf, entriesOf, snapshotAt } from './harness.js'
@@ -54,7 +58,7 @@ t.test('an option left out has its documented default', (t) => {
   t.end()
 })
 
-t.test('a state machine that the log cannot continue is refused at the start', (t) => {
+t.test('an applied index outside the log is refused at startup', (t) => {
   const hardState = { term: 2, vote: 0, commit: 12 }
   const storage = new MemoryStorage({ snapshot: snapshotAt(10, 1, conf([1])), entries: entriesOf([1, 1, 2], 11), hardState })
   for (const applied of [9, 14]) {

@@ -1,3 +1,8 @@
+/**
+ * Tests `Progress`, a Raft leader's replication state for one follower, and `Inflights`, its window of unacknowledged appends.
+ * `match` is the highest index that the follower is known to have, and `next` is the next to send. The leader probes with one
+ * append at a time until the logs match, and then streams. Names in brackets are etcd's tests.
+ */
 import t from 'tap'
 import { Inflights, Progress } from '../../../lib/raft/core/progress.js'
 

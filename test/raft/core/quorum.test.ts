@@ -1,3 +1,7 @@
+/**
+ * Tests Raft's quorum arithmetic for commits and elections. A joint configuration, used during a membership change, has two
+ * halves: the incoming and the outgoing voters.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { JointConfig, Majority } from '../../../lib/raft/core/quorum.js'

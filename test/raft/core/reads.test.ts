@@ -1,3 +1,10 @@
+/**
+ * Tests linearizable reads (ReadIndex) in the Raft core. The leader confirms its leadership with a round of heartbeats, then
+ * reports the commit index at which the read is safe. Titles cite sections (§) of the Raft thesis and, in brackets, etcd's tests.
+ *
+ * A `Peer` is one core, by default one of three voters. `step(type, from, term)` delivers a message to it, and `take()` performs
+ * its writes and returns what it sends. `group(n)` connects n peers.
+ */
 import t from 'tap'
 import { conf, group, Peer, snapshotAt } from './harness.js'
 
@@ -133,7 +140,7 @@ t.test('§6.4: a new leader answers reads only after the first commit of its ter
   t.end()
 })
 
-t.test('a single peer needs nobody’s confirmation, but its first commit', (t) => {
+t.test('a single voter needs no confirmation, but waits for its first commit', (t) => {
   const alone = new Peer(1, { voters: [1], log: [1, 1], hardState: { term: 1, vote: 1, commit: 0 } })
   alone.node.campaign()
   alone.node.ready()
@@ -219,7 +226,7 @@ t.test('a leader that steps down drops its pending reads', (t) => {
   t.end()
 })
 
-t.test('a position that was never given out confirms nothing', (t) => {
+t.test('a heartbeat response with a context that was never sent confirms no read', (t) => {
   const leader = readyLeader()
   const forged = Buffer.alloc(8, 0x7f)
   leader.step('MsgHeartbeatResp', 2, 1, { context: forged })

@@ -1,3 +1,10 @@
+/**
+ * Tests the Ready, in which the Raft core returns what to write, send and apply. With asynchronous storage, a write is a message
+ * to `APPEND_THREAD`, whose `responses` may be delivered only once it is durable.
+ *
+ * A `Peer` is one core, by default one of three voters, and `step(type, from, term)` delivers a message to it.
+ * `entry(term, index)` builds an entry. Names in brackets are etcd's tests.
+ */
 import t from 'tap'
 import { APPEND_THREAD, APPLY_THREAD, type Message, type RawNode, type Ready } from '../../../lib/raft/core/index.js'
 import { conf, entriesOf, entry, Peer, type PeerStart, snapshotAt } from './harness.js'
@@ -7,7 +14,7 @@ function asyncPeer(id: number, start: PeerStart = {}): Peer {
   return new Peer(id, { asyncStorageWrites: true, ...start })
 }
 
-/** The messages of the next Ready, local writes apart from what goes to others. */
+/** Takes the next Ready, and splits its messages into the local append, the local apply and those for other peers. */
 function next(peer: Peer): { ready: Ready; append: Message | undefined; apply: Message | undefined; others: Message[] } {
   const ready = peer.node.ready()
   return {
@@ -18,7 +25,7 @@ function next(peer: Peer): { ready: Ready; append: Message | undefined; apply: M
   }
 }
 
-/** Carries out a write and delivers what it answers to this peer. */
+/** Performs a write, and delivers those of its responses that are addressed to this peer. */
 function write(peer: Peer, append: Message): void {
   if (append.snapshot !== null) peer.storage.applySnapshot(append.snapshot)
   peer.storage.append(append.entries)
@@ -69,7 +76,7 @@ t.test('with asynchronous storage advance is a mistake', (t) => {
   t.end()
 })
 
-t.test('promises travel with the write they wait for; other messages leave at once', (t) => {
+t.test('an append is acknowledged only after its write; other messages are sent at once', (t) => {
   const follower = asyncPeer(2)
   follower.step('MsgApp', 1, 1, { entries: [entry(1, 1)] })
   follower.step('MsgHeartbeat', 1, 1)
@@ -79,7 +86,7 @@ t.test('promises travel with the write they wait for; other messages leave at on
   t.end()
 })
 
-t.test('a vote, given or refused, travels with the write of term and vote', (t) => {
+t.test('a vote response, granted or refused, waits for the write of term and vote', (t) => {
   const voter = asyncPeer(2, { log: [1], hardState: { term: 1, vote: 0, commit: 0 } })
   voter.step('MsgVote', 1, 2, { logTerm: 1, index: 1 })
   voter.step('MsgVote', 3, 2, { logTerm: 1, index: 1 })
@@ -145,7 +152,7 @@ t.test('a confirmation of an earlier term does not make entries stable', (t) => 
   t.end()
 })
 
-t.test('a confirmation within the term covers what was under way before it', (t) => {
+t.test('a write confirmation in the current term also covers earlier writes', (t) => {
   const follower = asyncPeer(2)
   follower.step('MsgApp', 1, 1, { entries: [entry(1, 1)] })
   const first = next(follower).append!

@@ -1,7 +1,16 @@
+/**
+ * Tests how the Raft core proposes and applies membership changes. Titles cite sections (§) of the Raft thesis and, in brackets,
+ * etcd's tests.
+ *
+ * A `Peer` is one core, by default one of three voters with an election timeout of 10 ticks. `step(type, from, term)` delivers a
+ * message to it, and `take()` writes, applies and returns what it sends. `group(n)` connects n peers, and
+ * `conf(voters, learners)` builds a configuration.
+ */
 import t from 'tap'
 import type { ConfChange, ConfChangeSingle, Entry } from '../../../lib/raft/core/index.js'
 import { conf, entry, type Group, group, Peer, snapshotAt } from './harness.js'
 
+/** Parses a change. `v1 l2 r3` makes 1 a voter, makes 2 a learner and removes 3. An empty text leaves a joint configuration. */
 function change(text: string, transition: ConfChange['transition'] = 'auto'): ConfChange {
   const changes =
     text === ''
@@ -39,7 +48,7 @@ t.test('§4.1: while a change is not applied another one is committed as an empt
   t.end()
 })
 
-t.test('§4.1: a new leader takes no change before all it found is applied [NewLeaderPendingConfig]', (t) => {
+t.test('§4.1: a new leader accepts no change until it has applied its inherited log [NewLeaderPendingConfig]', (t) => {
   const leader = new Peer(1, { log: [1], hardState: { term: 1, vote: 0, commit: 0 } }).becomeLeader().settle()
   leader.node.proposeConfChange(change('v4'))
   t.equal(lastEntry(leader).type, 'EntryNormal', 'entry 1 may be a change; so much for the single-server bug of 2015')

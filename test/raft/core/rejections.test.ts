@@ -1,3 +1,8 @@
+/**
+ * Tests three safeguards of the Raft core: a refused vote carries the voter's commit index, vote requests wait until the term is
+ * durable, and an append that contradicts committed entries throws. `electionsAsInEtcd` disables the first two. The arguments of
+ * `makeMessage` are type, from, to and term.
+ */
 import t from 'tap'
 import {
   type Entry,
@@ -43,7 +48,7 @@ t.test('a candidate learns from a refusal what is committed, if it has that entr
   t.end()
 })
 
-t.test('a candidate that learns of a committed change of voters stands back, and does not win by votes that come later', (t) => {
+t.test('a candidate that learns of a committed change of voters steps down, and later votes do not elect it', (t) => {
   const candidate = node(1, {}, 3)
   candidate.campaign()
   candidate.step(makeMessage('MsgVoteResp', 2, 1, 3, { reject: true, commit: 3, logTerm: 1 }))

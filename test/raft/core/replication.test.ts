@@ -1,8 +1,15 @@
+/**
+ * Tests log replication and flow control in the Raft core. The leader probes a follower with one append at a time until their
+ * logs match, then streams within a window of unacknowledged appends. Names in brackets are etcd's tests.
+ *
+ * A `Peer` is one core, by default one of three voters. Its `log` option lists the entries' terms. `step(type, from, term)`
+ * delivers a message to it, and `take()` performs its writes and returns what it sends. `group(n)` connects n peers.
+ */
 import t from 'tap'
 import { entrySizeBytes, type Message } from '../../../lib/raft/core/index.js'
 import { entry, Group, group, Peer } from './harness.js'
 
-/** A leader of three whose follower 2 streams and has everything; follower 3 is silent. */
+/** The leader of three peers. Follower 2 is up to date and in streaming mode, and follower 3 never responds. */
 function leaderOfTwo(start: ConstructorParameters<typeof Peer>[1] = {}): Peer {
   const leader = new Peer(1, start).becomeLeader()
   leader.take()
@@ -282,8 +289,8 @@ t.test('lost or reordered acknowledgements lose no entries [LogReplicationWithRe
   t.end()
 })
 
-t.test('an acknowledgement from an earlier leadership says nothing about the present one', (t) => {
-  // Between the two another leader may have replaced, at the follower, the very entries that it acknowledges.
+t.test('an acknowledgement from an earlier term of the same leader is ignored', (t) => {
+  // Between the two terms, another leader may have overwritten the acknowledged entries on the follower.
   const leader = new Peer(1).becomeLeader().settle()
   leader.propose('x')
   leader.settle()

@@ -1,3 +1,11 @@
+/**
+ * Tests when the Raft core sends and restores snapshots. Titles cite sections (§) of the Raft thesis and, in brackets, etcd's
+ * tests.
+ *
+ * A `Peer` is one core, by default one of three voters. `step(type, from, term)` delivers a message to it, and `take()` performs
+ * its writes and returns what it sends. `replicate(text, ids)` appends an entry that those peers acknowledge.
+ * `snapshotAt(index, term, conf)` builds a snapshot.
+ */
 import t from 'tap'
 import { ErrSnapshotTemporarilyUnavailable, type Message } from '../../../lib/raft/core/index.js'
 import { conf, group, Peer, snapshotAt } from './harness.js'
@@ -15,7 +23,7 @@ function toThree(messages: readonly Message[]): string[] {
   return messages.filter((m) => m.to === 3 && m.type !== 'MsgHeartbeat').map((m) => m.type)
 }
 
-/** Follower 3 says that it has nothing. */
+/** Delivers follower 3's rejection of the last append, with the hint that its log is empty. */
 function reject(leader: Peer): void {
   leader.step('MsgAppResp', 3, 1, { index: leader.node.status().progress.get(3)!.next - 1, reject: true })
 }

@@ -1,3 +1,10 @@
+/**
+ * Tests `Succession`, which replaces a Raft leader that is reported dead without waiting for the election timeout. The voters
+ * take turns to campaign. `dead(id)` returns this peer's position in that order, or undefined if it gets no new turn. `turn()`
+ * campaigns if that is still needed.
+ *
+ * `group(n)` connects n cores, and `settle()` delivers all messages. A peer's `take()` returns what it sends.
+ */
 import t from 'tap'
 import { Succession } from '../../../lib/raft/core/index.js'
 import { type Group, group } from './harness.js'
@@ -12,7 +19,7 @@ function led(start = {}): Group {
   return peers
 }
 
-t.test('the voters that are left ask one after the other, and the first one wins without a tick', (t) => {
+t.test('the remaining voters campaign in turn, and the first wins without a tick', (t) => {
   const peers = led()
   const [second, third] = [2, 3].map((id) => new Succession(peers.peer(id).node)) as [Succession, Succession]
   t.equal(third.dead(1), 1)
@@ -63,7 +70,7 @@ t.test('a peer with a vote promise ignores reports that its leader is dead', (t)
   t.end()
 })
 
-t.test('a candidate lets its votes be counted once, and asks again at its next turn', (t) => {
+t.test('a candidate skips one turn to wait for votes, and campaigns again at the next', (t) => {
   const peers = led()
   const { node } = peers.peer(2)
   const succession = new Succession(node)

@@ -1,3 +1,9 @@
+/**
+ * Tests leadership transfer in the Raft core (Raft thesis §3.10). Names in brackets are etcd's tests.
+ *
+ * `group(n)` connects n cores with an election timeout of 10 ticks. `settle()` delivers all messages, and `isolate(id)` drops
+ * those of one peer until `heal()`. `proposalRejected()` proposes an entry, and returns the reason if it is dropped.
+ */
 import t from 'tap'
 import { type Group, group, type Peer } from './harness.js'
 

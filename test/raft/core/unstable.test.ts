@@ -1,3 +1,8 @@
+/**
+ * Tests `Unstable`, which holds the Raft entries and snapshot that are not yet in storage. Entries are handed out to be written,
+ * and become stable when the write finishes. `offset` is the first unstable index. The tables show logs as lists of terms, and
+ * names in brackets are etcd's tests.
+ */
 import t from 'tap'
 import { Unstable } from '../../../lib/raft/core/unstable.js'
 import { conf, entriesOf, snapshotAt } from './harness.js'
@@ -89,7 +94,7 @@ t.test('a snapshot is handed out once, and forgotten only when that very snapsho
   t.end()
 })
 
-t.test('entries of a message stay as they were when the log behind them is cut', (t) => {
+t.test('truncating the log does not modify the array of entries that a message supplied', (t) => {
   const unstable = new Unstable(5)
   const message = entriesOf([1, 1, 1], 5)
   unstable.truncateAndAppend(message)

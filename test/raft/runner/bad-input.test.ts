@@ -1,4 +1,8 @@
-// Invalid options, messages and membership changes. Undecodable input is covered in test/fuzz.
+// Tests how the runner, which drives the Raft core with a disk, a network and timers, handles invalid options, messages and
+// membership changes. Undecodable input is covered in test/fuzz.
+//
+// `Cluster` runs peers in this process, and `found(ids)` bootstraps them and returns the leader. The arguments of `makeMessage`
+// are type, from, to and term.
 import t, { type Test } from 'tap'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { encodeConfChange, MemoryStorage, type Message, makeMessage, RawNode } from '../../../lib/raft/core/index.js'
@@ -80,7 +84,7 @@ t.test('every flag among the options is refused when it is neither true nor fals
   t.end()
 })
 
-t.test('everything else among the options is refused when it is not what it must be', (t) => {
+t.test('every other option is refused when its value is invalid', (t) => {
   const rows: readonly [keyof RaftRunnerOptions, readonly unknown[]][] = [
     ['clusterId', ['', 'x'.repeat(20), 'a/b', 'ä', 7, null]],
     ['dir', ['', 7, null, {}]],
@@ -139,7 +143,7 @@ t.test('Raft.open refuses an invalid id, bootstrap list or state machine by name
   }
 })
 
-/** Peer 1 of three, a follower in term 2 whose log ends at 4, and the way messages come in. */
+/** Peer 1 of three, a follower in term 2 whose log ends at 4, and the inbox that validates its incoming messages. */
 function peer(): { readonly node: RawNode; readonly inbox: Inbox } {
   const storage = new MemoryStorage({
     hardState: { term: 2, vote: 0, commit: 3 },

@@ -1,3 +1,8 @@
+/**
+ * Checks under random faults that Raft loses no acknowledged write and applies none twice. `Cluster` runs peers in this process,
+ * each with a state machine that lists the proposed texts, and `found` bootstraps them. SKEIN_CHAOS_SEEDS sets the number of
+ * runs.
+ */
 import t from 'tap'
 import { pick, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { FaultyDisk } from '../wal/faulty-disk.js'

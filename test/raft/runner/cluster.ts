@@ -1,3 +1,7 @@
+/**
+ * The harness for tests of `RaftRunner`, which drives the Raft core with a disk, a network and timers. It runs several peers in
+ * one process, and can partition them or kill them without a shutdown.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -23,7 +27,7 @@ export function voters(...ids: RaftId[]): ConfState {
   return { voters: ids, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 }
 
-/** A list of texts; `apply` answers with the text's position in it. */
+/** A state machine that appends each entry to a list of texts. `apply` returns the text's position, counted from 1. */
 export class ListMachine implements StateMachine {
   texts: string[] = []
   appliedIndex = 0
@@ -60,7 +64,7 @@ export class ListMachine implements StateMachine {
   }
 }
 
-/** The disk of a process that can be killed: from then on nothing it asks for happens. */
+/** Wraps a disk to simulate a killed process: after `kill`, new file operations neither run nor resolve. */
 export class MortalFiles implements WalFiles {
   readonly #disk: WalFiles
   #dead = false
@@ -134,7 +138,7 @@ export class MortalFiles implements WalFiles {
   }
 }
 
-/** Real time that can be stopped. */
+/** A real clock whose timers can all be cancelled at once. */
 class MortalClock implements Clock {
   readonly #timers = new Set<NodeJS.Timeout>()
 
@@ -188,7 +192,7 @@ export class Cluster {
   readonly #waiting = new Set<() => void>()
   #starts = 0
   piecesCarried = 0
-  /** Sees every piece of a snapshot on its way, may change it, and loses it by throwing. */
+  /** Intercepts each snapshot piece in transit. It may change the piece, or throw to drop it. */
   onPiece: ((piece: Buffer, to: RaftId) => Buffer) | undefined
 
   private constructor(root: string, diskOf: (id: RaftId) => WalFiles) {
@@ -214,7 +218,7 @@ export class Cluster {
     return join(this.#root, String(id))
   }
 
-  /** Starts a peer on its directory, also one that lived before. */
+  /** Starts or restarts a peer on its directory. */
   async start(id: RaftId, options: Partial<RaftRunnerOptions> = {}): Promise<Peer> {
     const changed = () => this.#notify()
     const machine = new ListMachine(changed)
@@ -243,7 +247,7 @@ export class Cluster {
     return peer
   }
 
-  /** Starts voters that found the cluster together. */
+  /** Bootstraps a cluster with these voters, and resolves with its leader. */
   async found(ids: readonly RaftId[], options: Partial<RaftRunnerOptions> = {}): Promise<Peer> {
     for (const id of ids) await this.start(id, { bootstrap: voters(...ids), ...options })
     return this.leader()
@@ -287,7 +291,7 @@ export class Cluster {
     return found as Peer
   }
 
-  /** Resolves once `claim` holds. Checks whenever a peer receives a frame, applies an entry or emits an event. */
+  /** Resolves once `condition` holds. Checks whenever a peer receives a frame, applies an entry or emits an event. */
   until(claim: () => boolean): Promise<void> {
     const { promise, resolve } = deferred()
     const check = () => {

@@ -1,10 +1,11 @@
+/** Tests `CycleScheduler`, which decides when the Raft runner next processes the core's output. One such pass is a cycle. */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { CycleScheduler } from '../../../lib/raft/runner/cycle-scheduler.js'
 
 const tickEnd = () => new Promise((resolve) => process.nextTick(resolve))
 
-t.test('requests share one turn, after the poll phase', async (t) => {
+t.test('several requests share one cycle, which runs after the event loop’s poll phase', async (t) => {
   let taken = 0
   const cycles = new CycleScheduler(() => taken++)
   cycles.afterPoll()
@@ -15,7 +16,7 @@ t.test('requests share one turn, after the poll phase', async (t) => {
   t.equal(taken, 1)
 })
 
-t.test('a cancelled turn is not taken', async (t) => {
+t.test('a cancelled cycle does not run', async (t) => {
   let taken = 0
   const cycles = new CycleScheduler(() => taken++)
   cycles.afterPoll()

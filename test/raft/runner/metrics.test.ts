@@ -1,3 +1,7 @@
+/**
+ * Tests the metrics of a Raft peer. `Cluster` runs peers in this process, and `found(ids)` bootstraps them and returns the
+ * leader. A Ready is one batch of the Raft core's output: what to write, send and apply.
+ */
 import t, { type Test } from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Clock } from '../../../lib/base/clock.js'
@@ -17,7 +21,7 @@ async function clusterFor(t: Test): Promise<Cluster> {
   return cluster
 }
 
-t.test('a summary holds how many, their sum and the largest, and nothing before the first', (t) => {
+t.test('a summary holds the count, sum and maximum, which start at zero', (t) => {
   const collector = new SummaryCollector()
   t.same(collector.summary, { count: 0, sum: 0, max: 0 })
   for (const value of [2, 7, 1]) collector.add(value)
@@ -25,7 +29,7 @@ t.test('a summary holds how many, their sum and the largest, and nothing before 
   t.end()
 })
 
-t.test('a run counts as its entries, also towards the limit', async (t) => {
+t.test('each entry of proposeRun counts as a proposal, also towards the limit', async (t) => {
   const { runner } = await (await clusterFor(t)).found([1, 2, 3], { maxPendingProposals: 5, ...slowTicks })
   const [before, more] = [runner.metrics(), [bytes('b'), bytes('c')]]
   const accepted = runner.proposeRun(bytes('a'), more, {})
@@ -82,7 +86,7 @@ t.test('a proposal that waits when its peer stops is counted as unknown', async 
   t.match(runner.metrics(), { pendingProposals: 0, proposalsUnknown: 1, proposals: 1 })
 })
 
-t.test('a Ready is counted with its entries and their bytes, a write with its sync by the time it takes', async (t) => {
+t.test('the entries and bytes of each Ready and the duration of each fsync are measured', async (t) => {
   const cluster = await clusterFor(t)
   const { runner } = await cluster.found([1])
   const before = runner.metrics()
@@ -97,7 +101,7 @@ t.test('a Ready is counted with its entries and their bytes, a write with its sy
   t.ok(after.applySeconds.count > before.applySeconds.count)
 })
 
-t.test('a leader knows how far each of the others is and how long its answers take', async (t) => {
+t.test('a leader reports each follower’s progress and round-trip time', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3], slowTicks)
   const others = [1, 2, 3].filter((id) => id !== leader.id).map(String)
@@ -105,7 +109,7 @@ t.test('a leader knows how far each of the others is and how long its answers ta
   do await runner.read()
   while (Object.keys(runner.metrics().peerRoundTripSeconds).length < 2)
   await runner.propose(bytes('one'))
-  // A majority is enough for that: the other may have answered heartbeats alone.
+  // A commit needs only a majority, so one follower may so far have responded only to heartbeats.
   await cluster.until(() => Object.values(runner.metrics().peerState).every((state) => state === 1))
   const { lastIndex, ...metrics } = runner.metrics()
   for (const id of others) {

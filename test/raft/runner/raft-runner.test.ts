@@ -1,3 +1,8 @@
+/**
+ * Tests `RaftRunner`, which drives the Raft core with a disk, a network and timers. `Cluster` runs peers in this process on real
+ * files, each with a state machine that lists the proposed texts. `found(ids)` bootstraps them and returns the leader, `kill`
+ * simulates kill -9, and `isolate` disconnects a peer until `heal`.
+ */
 import { readdir, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -13,7 +18,7 @@ async function clusterFor(t: Test): Promise<Cluster> {
   return cluster
 }
 
-/** Peer 1 leads three voters whose election timeout is half an hour. So no timer begins or ends an election. */
+/** Bootstraps three voters, led by peer 1. Their election timeout is half an hour, so no timer starts or ends an election. */
 async function foundPatient(cluster: Cluster): Promise<Peer> {
   for (const id of [1, 2, 3]) await cluster.start(id, { bootstrap: voters(1, 2, 3), tickMs: 60_000, electionTicks: 30 })
   cluster.peer(1).runner.campaign()
@@ -78,7 +83,7 @@ t.test('every acknowledged write is there after all peers are killed and started
   for (const { machine } of cluster.peers) t.strictSame(machine.texts, next.machine.texts)
 })
 
-t.test('a leader that is cut off says that the outcome is unknown, and the others go on', async (t) => {
+t.test('a write on an isolated leader has an unknown outcome, and the other peers continue', async (t) => {
   const cluster = await clusterFor(t)
   const old = await cluster.found([1, 2, 3])
   await old.runner.propose(bytes('first'))
@@ -146,7 +151,7 @@ t.test('a follower that lags behind compaction gets a snapshot, and keeps up aft
   t.strictSame(again.machine.texts, leader.machine.texts, 'also after a restart from the installed snapshot')
 })
 
-t.test('a snapshot file that rotted is taken again before a follower needs it twice', async (t) => {
+t.test('a damaged snapshot file is replaced when a follower needs it', async (t) => {
   const cluster = await clusterFor(t)
   const options = { snapshotEveryEntries: 20, trailingEntries: 2, segmentBytes: 1000 }
   const leader = await cluster.found([1, 2, 3], options)
@@ -258,7 +263,7 @@ t.test('a single peer acknowledges nothing before its disk has it', async (t) =>
     done = true
   })
   await requested.promise
-  // Were anything acknowledged before the sync, these turns would be time enough.
+  // A write that was acknowledged before the sync would resolve within these event loop iterations.
   for (let tick = 0; tick < 50; tick++) await new Promise((resolve) => setImmediate(resolve))
   t.notOk(done)
   t.strictSame(leader.machine.texts, ['first'], 'nor is it applied')
@@ -277,7 +282,7 @@ t.test('proposals that come while the disk is busy share one sync', async (t) =>
   t.ok(after.fsyncs - before.fsyncs <= 50, `${after.fsyncs - before.fsyncs} syncs`)
 })
 
-t.test('a disk that fails ends the peer: it says so, refuses everything, and never campaigns', async (t) => {
+t.test('a disk failure stops the peer, which reports the error, refuses all calls and never campaigns', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3])
   leader.files.beforeSync = async () => {
@@ -294,7 +299,7 @@ t.test('a disk that fails ends the peer: it says so, refuses everything, and nev
   await next.runner.propose(bytes('goes on'))
 })
 
-t.test('a command that the state machine cannot take ends the peer', async (t) => {
+t.test('an exception in the state machine stops the peer', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1])
   leader.machine.apply = () => {
@@ -425,7 +430,7 @@ t.test('peers that know of the death of their leader elect another without waiti
   const [second, third] = [cluster.peer(2), cluster.peer(3)]
   await first.runner.propose(bytes('before'))
   await cluster.kill(1)
-  // A transport reports every refused dial. The later reports end a split vote, which a slow sync can cause.
+  // A transport reports every refused connection. The later reports end a split vote, which a slow sync can cause.
   const dials = setInterval(() => {
     for (const { runner } of [third, second]) runner.reportUnreachable(1, 'dead')
   }, 200)
@@ -435,7 +440,7 @@ t.test('peers that know of the death of their leader elect another without waiti
   t.strictSame(next.machine.texts, ['before', 'after'])
 })
 
-t.test('a peer that believes its leader dead deposes nobody while the others hear it', async (t) => {
+t.test('a false report that the leader is dead does not depose it while the others receive its heartbeats', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3])
   const { term } = leader.runner.status()

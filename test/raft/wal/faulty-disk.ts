@@ -1,3 +1,4 @@
+/** An in-memory file system for tests of Raft's write-ahead log. It injects I/O errors and simulates power cuts. */
 import { dirname } from 'node:path'
 import { type Random, randomBelow } from '../../../lib/base/random.js'
 import type { WalFile, WalFiles } from '../../../lib/raft/wal/files.js'
@@ -31,15 +32,18 @@ export interface Operation {
 /** Read-only operations, which `operations` does not count. */
 const readOperations: ReadonlySet<Operation['method']> = new Set(['makeDir', 'list', 'open', 'read'])
 
-/** A disk with a page cache: what was not synced may or may not survive a power cut, sector by sector, name by name. */
+/**
+ * Models a page cache. Each unsynced sector may or may not survive a power cut, and a random prefix of the unsynced directory
+ * changes survives.
+ */
 export class FaultyDisk implements WalFiles {
   #names = new Map<string, Inode>()
   #durableNames = new Map<string, Inode>()
   /** Name changes that are not durable yet, in order. */
   #pendingNames: { dir: string; apply: (names: Map<string, Inode>) => void }[] = []
-  /** Operations that change something, so far. */
+  /** The number of modifying operations so far. */
   operations = 0
-  /** Asked before each operation; an error it returns is thrown instead. */
+  /** Called before each operation. If it returns an error, the operation throws that error. */
   fault: Fault = () => undefined
   readonly #hasDurableWrites: boolean
 
@@ -63,7 +67,7 @@ export class FaultyDisk implements WalFiles {
     return disk
   }
 
-  /** Everything as it is, as if synced: a process that was killed, not a machine. */
+  /** Copies the disk with all cached data, as a restart finds it when only the process was killed. */
   copy(): FaultyDisk {
     const disk = new FaultyDisk({ durableWrites: this.#hasDurableWrites })
     for (const [path, inode] of this.#names) disk.put(path, inode.cached)

@@ -1,4 +1,8 @@
-// Injects disk faults into the log. Opening must return all acknowledged data or fail with file, offset and remedy.
+// Injects disk faults into Raft's write-ahead log. Opening it must return all acknowledged data, or fail with file, offset and
+// remedy. The log consists of segment files, and `release` deletes those that a snapshot covers.
+//
+// `FaultyDisk` is an in-memory file system. Its `fault` hook injects errors, `copy()` keeps all data, and `afterPowerCut()` loses
+// a random part of the unsynced data.
 import t from 'tap'
 import { isSkeinError, type SkeinError } from '../../../lib/base/errors.js'
 import { randomBelow, seededRandom } from '../../../lib/base/random.js'
@@ -32,7 +36,7 @@ async function written(count: number, sizeBytes?: number, segmentBytes = sizes.s
   return files
 }
 
-/** Bytes of the file that are not the zeros written ahead. */
+/** The file's length without the preallocated zeros at its end. */
 function usedBytes(bytes: Buffer): number {
   return bytes.findLastIndex((byte) => byte !== 0) + 1
 }
@@ -65,7 +69,7 @@ async function openAndCheck(files: FaultyDisk): Promise<Outcome> {
   return { kind: 'opened', entries: contents.entries.length, repaired: repaired !== undefined }
 }
 
-/** Counts outcomes. Both must occur `atLeast` times, or the injected fault is not working as intended. */
+/** Counts outcomes, so that a test can check that its faults produced each expected one. */
 class OutcomeCounter {
   readonly counts: Record<string, number> = {}
   add(what: string): void {
@@ -86,7 +90,7 @@ function segments(files: FaultyDisk): readonly string[] {
   return files.paths().filter((path) => path.endsWith('.wal'))
 }
 
-t.test('any file of the log cut at every byte: the last one loses what the cut took, an earlier one is refused', async (t) => {
+t.test('truncation at any byte loses only the end of the last segment, and is refused in an earlier segment', async (t) => {
   const files = await written(9)
   const paths = segments(files)
   t.ok(paths.length >= 3)
@@ -105,7 +109,7 @@ t.test('any file of the log cut at every byte: the last one loses what the cut t
   t.ok(outcomes.has('last opened', 'last refused', 'earlier refused'), JSON.stringify(outcomes.counts))
 })
 
-t.test('any bit of any file flipped: all is there, or a refusal; nothing acknowledged disappears', async (t) => {
+t.test('after any flipped bit the log is complete or refused; nothing acknowledged disappears', async (t) => {
   const count = 7
   const files = await written(count)
   const outcomes = new OutcomeCounter()
@@ -127,7 +131,7 @@ t.test('any bit of any file flipped: all is there, or a refusal; nothing acknowl
   t.ok((outcomes.counts.refused ?? 0) > 10 * (outcomes.counts.opened ?? 0), JSON.stringify(outcomes.counts))
 })
 
-t.test('sectors lost, doubled or swapped, anywhere: all is there, the last write is taken off, or a refusal', async (t) => {
+t.test('after lost, duplicated or swapped sectors the log is complete, lacks only its last write, or is refused', async (t) => {
   const count = 11
   const files = await written(count, 700, 3000)
   t.ok(segments(files).length >= 2, 'several records in each of several segments')
@@ -205,7 +209,7 @@ t.test(
   },
 )
 
-t.test('what a cut-short write left is gone for good: the next, shorter write is not taken for damage', async (t) => {
+t.test('the remains of a torn write are removed, so a later, shorter write is not mistaken for damage', async (t) => {
   const files = new FaultyDisk()
   const { disk } = await RaftDisk.open({ dir, ...owner, files, growBytes: 1024 })
   await disk.append([{ entries: [entry(1)], hardState: { term: 1, vote: 0, commit: 0 } }])
@@ -232,7 +236,10 @@ t.test('what a cut-short write left is gone for good: the next, shorter write is
   )
 })
 
-/** Appends one by one, with a rotation, a snapshot and a release on the way; how many entries were acknowledged. */
+/**
+ * Appends ten entries, with segment rotation, a snapshot and a release in between. Calls `done` with the number acknowledged so
+ * far.
+ */
 async function work(disk: RaftDisk, done: (acknowledged: number) => void): Promise<void> {
   for (let index = 1; index <= 10; index++) {
     await disk.append([{ entries: [entry(index)], hardState: { term: 1, vote: 2, commit: index - 1 } }])
@@ -329,7 +336,7 @@ for (const code of ['EACCES', 'EPERM', 'EROFS', 'ENOTDIR']) {
   })
 }
 
-t.test('segments that a crash in a release left behind are read over, and go with the next release', async (t) => {
+t.test('segments left by a crash during a release are harmless, and the next release deletes them', async (t) => {
   const files = await written(14)
   const { disk } = await open(files)
   await disk.saveSnapshot({ index: 12, term: 1, confState: conf }, [Buffer.from('state at 12')])

@@ -1,3 +1,7 @@
+/**
+ * Tests the read-only tools that examine a Raft directory: `inspectLog` reports its files and any damage, and `listLog` lists its
+ * records. The log consists of segment files. A seal is the record that ends a finished segment.
+ */
 import { cp, mkdtemp, readdir, readFile, rm, truncate, unlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -57,7 +61,7 @@ t.test('an intact log is reported file by file: records, entries, terms, votes, 
   t.equal(report.lastIndex, 21)
 })
 
-t.test('listed in the order of writing, an entry that was replaced later says so', async (t) => {
+t.test('the listing is in write order, and flags entries that were later replaced', async (t) => {
   const dir = await tempDir(t)
   await makeLog(dir)
   const items = await listLog(dir)

@@ -1,3 +1,7 @@
+/**
+ * Tests `Packer` and `Unpacker`, which implement the subset of MessagePack that Raft uses, against the general codec (`encode`
+ * and `decode`).
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
@@ -55,7 +59,7 @@ t.test('Packer and Unpacker agree with the general MessagePack codec', async () 
   )
 })
 
-t.test('lists and bytes of every size of head agree with the general decoder', async (t) => {
+t.test('lists and bytes agree with the general codec at every header size', async (t) => {
   for (const length of [15, 16, 255, 256, 65_535, 65_536]) {
     t.equal((decode(pack(new Packer(length + 9), new Uint8Array(length)).finish(), 1e6) as Uint8Array).length, length)
     t.equal(new Unpacker(encode(new Uint8Array(length)), 'test').bytes().length, length)
@@ -110,7 +114,7 @@ t.test('entries come out the same however much of them was packed or read before
         packEntries(packer, part)
         const found = unpackEntries(new Unpacker(new Uint8Array(packer.finish()), 'test'))
         if (print(found) !== print(part)) throw new Error(`found ${print(found)}, expected ${print(part)}`)
-        // A follower's log, made of what came.
+        // Continue with the decoded entries, as a follower would.
         if (!viaScratch) log = [...log.slice(0, Math.min(a, b)), ...found, ...log.slice(Math.max(a, b))]
       }
     }),

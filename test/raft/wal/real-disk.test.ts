@@ -1,4 +1,5 @@
-// Tests the log with real file systems and processes, for behaviour that a disk model cannot show.
+// Tests the locking and creation of a Raft log directory with real file systems and processes, which a simulated disk cannot
+// cover.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
@@ -17,7 +18,9 @@ async function tempDir(t: Test): Promise<string> {
   return dir
 }
 
-/** Another process that opens the directory, says what became of that, and keeps it until it is killed. */
+/**
+ * Spawns a process that opens the directory and prints `held` or the error code. On success it holds the lock until it is killed.
+ */
 function holder(t: Test, dir: string) {
   const code = `
     const { RaftDisk } = await import(${JSON.stringify(modulePath)})
@@ -83,7 +86,7 @@ t.test(
   },
 )
 
-t.test('each directory that is made is made durable in the one above it', async (t) => {
+t.test('the parent of each new directory is synced', async (t) => {
   const root = await tempDir(t)
   const synced: string[] = []
   const sync = async (dir: string): Promise<void> => void synced.push(dir)

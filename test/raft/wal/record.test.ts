@@ -1,3 +1,7 @@
+/**
+ * Tests the record format of Raft's write-ahead log. Each record's CRC continues from the previous one, forming a chain. A scan
+ * classifies what follows the last valid record as `clean` (only zeros), `torn` (a write that a crash interrupted) or `corrupt`.
+ */
 import t from 'tap'
 import { encodeRecord, scanRecords } from '../../../lib/raft/wal/record.js'
 

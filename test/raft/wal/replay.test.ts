@@ -1,3 +1,7 @@
+/**
+ * Tests the consistency checks of Raft's write-ahead log: `WalReplay` rebuilds the log from its records, and `WalHead` checks
+ * each batch before it is written. A mark records a snapshot that was `taken` locally or `installed` from the leader.
+ */
 import t from 'tap'
 import type { Entry } from '../../../lib/raft/core/state.js'
 import type { SnapshotMark, WalBatch } from '../../../lib/raft/wal/batch.js'
@@ -51,7 +55,7 @@ t.test('intact but inconsistent records are refused with an explanation', (t) =>
   t.end()
 })
 
-t.test('an installed snapshot ends what was there, a taken one keeps what follows it', (t) => {
+t.test('an installed snapshot discards the log, and a taken one keeps the later entries', (t) => {
   const hardState = { term: 1, vote: 0, commit: 5 }
   const indexes = (kind: SnapshotMark['kind']) =>
     contentsOf({ entries: run(1, 8), hardState }, { snapshot: mark(kind, 5) }).entries.map(({ index }) => index)

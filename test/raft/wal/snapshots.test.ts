@@ -1,3 +1,8 @@
+/**
+ * Tests how Raft snapshot files are stored, and how they survive damage and power cuts. A snapshot takes effect only once it is
+ * marked, which means recorded in the log. `FaultyDisk` is an in-memory file system whose `afterPowerCut()` loses a random part
+ * of the unsynced data, and `cutPowerAfter(files, n)` fails all operations after n more changes.
+ */
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -32,7 +37,7 @@ t.test('a snapshot is read back as it was saved, with its configuration', async 
   t.ok((await gather(again.read({ index: 7, term: 2 }))).equals(Buffer.concat(chunks)))
 })
 
-t.test('only the newest ones stay, and one that is not marked yet', async (t) => {
+t.test('pruning keeps the newest snapshots and one that is not marked yet', async (t) => {
   const snapshots = await SnapshotStore.open({ dir, files: new FaultyDisk(), keep: 2 })
   for (const index of [10, 20, 30, 40]) await snapshots.save(meta(index), chunks)
   await snapshots.prune(meta(30))

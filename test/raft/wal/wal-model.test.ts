@@ -1,3 +1,8 @@
+/**
+ * Compares Raft's log on disk with a simple model, under random writes, kills and power cuts. `take` and `install` add a local
+ * and a received snapshot, and `release` deletes the files that a snapshot covers. `FaultyDisk` is an in-memory file system, and
+ * `cutPowerAfter(files, n)` fails all operations after n more changes.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -115,7 +120,10 @@ function openDisk(files: FaultyDisk): ReturnType<typeof RaftDisk.open> {
   return RaftDisk.open({ dir: '/data', clusterId: 'c1u2s3t4e5r6', nodeId: 9, files, segmentBytes: 1500, growBytes: 1024 })
 }
 
-/** Plays the commands on a disk that forgets what was not synced, beside a model that forgets nothing. */
+/**
+ * Runs the commands on the disk and on the model. After each reopen, the disk must match the model with or without the
+ * interrupted write.
+ */
 async function play(sequence: readonly Command[], seed: number): Promise<void> {
   const random = seededRandom(seed)
   let files = new FaultyDisk({ durableWrites: seed % 2 === 0 })
@@ -140,7 +148,7 @@ async function play(sequence: readonly Command[], seed: number): Promise<void> {
       if (command.type !== 'reopen') continue
       await disk.close()
     } catch {
-      // The power went; the reopen below says what is left.
+      // The power cut or kill has happened. The reopen below checks what survived.
     }
     if (isKilled) files.fault = () => undefined
     else files = files.afterPowerCut(random)

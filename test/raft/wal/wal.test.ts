@@ -1,3 +1,9 @@
+/**
+ * Tests `Wal`, Raft's write-ahead log. It consists of segment files, and `release` deletes those that a snapshot covers.
+ *
+ * `FaultyDisk` is an in-memory file system. Its `fault` hook injects errors, and `afterPowerCut()` loses a random part of the
+ * unsynced data. `cutPowerAfter(disk, n)` fails all operations after n more changes.
+ */
 import t from 'tap'
 import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -29,7 +35,7 @@ function hard(term: number, vote: number, commit: number): HardState {
   return { term, vote, commit }
 }
 
-/** Data as Buffer or Uint8Array is the same data. */
+/** Formats entries as text, so that a Buffer and a Uint8Array with the same bytes compare equal. */
 function texts(entries: readonly Entry[]): string[] {
   return entries.map(({ index, term, data }) => `${index}/${term} ${Buffer.from(data).toString()}`)
 }
@@ -114,7 +120,7 @@ function lastRecordEnd(bytes: Buffer): number {
   return end
 }
 
-t.test('a torn write is taken off, and the file as it was is kept aside', async (t) => {
+t.test('a torn write is truncated, and a copy of the original file is kept', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk)
   await wal.append([{ entries: run(1, 2), hardState: hard(1, 0, 2) }])

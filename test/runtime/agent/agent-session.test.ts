@@ -1,3 +1,10 @@
+/**
+ * Tests the session over which a node's agent receives tasks from the leader and reports their states. The assignment stream
+ * starts with a `complete` list (`manager.first`). Each `incremental` message names the sequence number that it applies to.
+ *
+ * `bench` builds an agent with a fake leader, a fake driver and a manual clock. `manager.hellos` lists the attempts to open a
+ * session, and `settle()` lets pending callbacks run.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { bench } from './bench.js'
@@ -132,7 +139,7 @@ t.test('a redirect to the leader is followed at once; managers that name each ot
   t.equal(links.length, 6)
 })
 
-t.test('failures in a row wait longer and longer, up to two seconds, and a session resets it', async (t) => {
+t.test('reconnection backs off exponentially up to two seconds, and a session resets the delay', async (t) => {
   const test = bench(t)
   const { agent, manager, clock, links } = test
   test.connectError = new Error('nobody')

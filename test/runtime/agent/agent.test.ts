@@ -1,3 +1,11 @@
+/**
+ * Tests the agent, which runs a node's tasks through a driver and reports their states to the leader. A unit is the driver's
+ * handle for one task, and `web.1.2` is the second attempt in slot 1 of `web`.
+ *
+ * `bench` builds an agent with a fake leader, a fake driver and a manual clock, and `again()` builds its successor on the same
+ * storage. `manager.first` is the initial task list, and `push` sends changes. A gate blocks a fake's call until it is resolved,
+ * and `settle()` lets pending callbacks run.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -209,7 +217,7 @@ t.test('a restarted agent takes over what its driver still runs, without startin
   await manager.until(() => manager.stateOf('web.1.1') === 'complete')
 })
 
-t.test('a ready check stops no task, and a kept task has its readiness after a restart of the agent', async (t) => {
+t.test('a failing readiness check stops no task, and readiness survives a restart of the agent', async (t) => {
   let code = 1
   const driver = new FakeDriver()
   const prepare = driver.prepare.bind(driver)
@@ -467,7 +475,7 @@ t.test('stop gives up on a manager that does not listen, and on a unit that cann
   t.equal(clock.pending, 0, 'no timer is left behind')
 })
 
-t.test('stop waits for no answer once too few managers remain to give one', async (t) => {
+t.test('stop does not wait for a response once the quorum is gone', async (t) => {
   for (const gate of ['leaveGate', 'reportGate'] as const) {
     const { agent, manager, driver, clock } = bench(t)
     manager.first = complete([aTask('web.1.1')])
@@ -523,7 +531,7 @@ t.test('logs returns the lines of a known task and refuses an unknown task', asy
   t.throws(() => agent.logs('web.9.9'), { code: 'ERR_SKEIN_NOT_FOUND', detail: { kind: 'task', ref: 'web.9.9' } })
 })
 
-/** A driver that has lines of these tasks from before. */
+/** A driver that still has the logs of these tasks from before a restart. */
 function driverWithLogs(ids: readonly string[]): FakeDriver & { readonly kept: () => Promise<ReadonlyMap<string, KeptLog>> } {
   const driver = new FakeDriver()
   const keptLog = (id: string): [string, KeptLog] => [

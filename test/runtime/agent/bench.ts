@@ -1,3 +1,7 @@
+/**
+ * Builds a real agent, the part of a node that runs its tasks, with a fake leader, a fake driver, a manual clock and in-memory
+ * storage. The test must start the agent.
+ */
 import { seededRandom } from '../../../lib/base/random.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Agent, type AgentLink, type AgentOptions } from '../../../lib/runtime/agent/index.js'
@@ -10,7 +14,7 @@ export interface Bench {
   readonly driver: FakeDriver
   readonly clock: ManualClock
   readonly storage: ReturnType<typeof lastingStorage>
-  /** One per connect, newest last. */
+  /** One controller for each attempt to connect to the leader, newest last. Aborting it closes that link. */
   readonly links: AbortController[]
   connectError: Error | undefined
   /** Aborts the newest link, as when the leader died. */

@@ -1,3 +1,7 @@
+/**
+ * Fakes of what a node's agent depends on: the leader that assigns tasks, the driver that runs them, and storage. A test sets a
+ * `…Gate` field to block a call until its promise resolves, and an `…Error` field to make the call fail.
+ */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { MemoryStorage } from '../../../lib/base/storage/memory-storage.js'
@@ -27,10 +31,12 @@ export function aTask(id: string, desired: DesiredState = 'running', driver = 'f
   }
 }
 
+/** An assignment message that lists all of the node's tasks. `resultsIn` is its sequence number. */
 export function complete(set: readonly AssignedTask[], resultsIn = 1): Assignments {
   return { type: 'complete', appliesTo: 0, resultsIn, set, remove: [] }
 }
 
+/** An assignment message with the changes since the sequence number `appliesTo`. */
 export function incremental(
   appliesTo: number,
   change: { set?: readonly AssignedTask[]; remove?: readonly string[] },
@@ -38,7 +44,7 @@ export function incremental(
   return { type: 'incremental', appliesTo, resultsIn: appliesTo + 1, set: change.set ?? [], remove: change.remove ?? [] }
 }
 
-/** A unit whose end the test decides; counts how many of its task run at once. */
+/** The fake driver's handle for one task. It runs until it is stopped or the test calls `exit`. */
 export class FakeUnit implements Unit {
   readonly task: string
   readonly #end = deferred<UnitEnd>()
@@ -139,11 +145,11 @@ export class FakeManager implements SessionApi {
   readonly reports: TaskReport[][] = []
   readonly left: string[] = []
   leaveGate: { promise: Promise<void> } | undefined
-  /** Messages pushed to the newest assignment stream. */
+  /** The assignment streams opened so far, newest last. */
   #streams: { session: string; push(message: Assignments): void; end(): void }[] = []
   readonly #watchers = new Set<() => void>()
   heartbeatMs = 1_000
-  /** The `ledAgoMs` returned for each heartbeat. */
+  /** Returned with each heartbeat: how long ago a majority last confirmed this leader. */
   ledAgoMs: number | undefined
   openError: Error | undefined
   beatError: Error | undefined
@@ -237,7 +243,7 @@ export class FakeManager implements SessionApi {
   #changed(): void {
     const watchers = [...this.#watchers]
     this.#watchers.clear()
-    // After the call's own turn, so that what it pushed can be seen.
+    // Notify after the current call has run, so that its effects are visible.
     setImmediate(() => {
       for (const watcher of watchers) watcher()
     })
@@ -286,7 +292,7 @@ export function lastingStorage(): LastingStorage {
   return state
 }
 
-/** Lets everything that is ready run. */
+/** Lets pending callbacks run, by yielding to the event loop `ticks` times. */
 export async function settle(ticks = 20): Promise<void> {
   for (let tick = 0; tick < ticks; tick++) await new Promise((resolve) => setImmediate(resolve))
 }

@@ -1,4 +1,10 @@
-/** Self-fencing: when a node stops the tasks that must not run without a manager. */
+/**
+ * Tests self-fencing: a node stops a task once it has had no contact with a confirmed leader for the task's `selfFenceAfterMs`.
+ * In a heartbeat response, `ledAgoMs` is how long ago a majority confirmed that leader.
+ *
+ * `bench` builds an agent with a fake leader, a fake driver and a manual clock. `manager.first` is the initial task list, and
+ * `again()` builds a restarted agent.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'

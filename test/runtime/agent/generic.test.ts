@@ -1,3 +1,8 @@
+/**
+ * Tests generic resources, such as GPUs: a node declares their ids, and its agent allocates them to the tasks that reserve some.
+ * `bench` builds an agent with a fake leader, whose `first` is the initial task list. `again()` builds a restarted agent on the
+ * same storage.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { declaredIds } from '../../../lib/model/nodes/generic.js'
@@ -13,7 +18,7 @@ function needing(id: string, gpu: number | 'all', desired: AssignedTask['desired
   return { ...task, spec: { ...task.spec, reserve: { ...task.spec.reserve, generic: { gpu } } } }
 }
 
-t.test('an id is given once, also through a restart of the agent and while its task stops', async (t) => {
+t.test('a GPU id is never allocated twice, even after an agent restart or while its task stops', async (t) => {
   const [driver, prepared] = [new FakeDriver(), new Map<string, Assigned>()]
   const prepare = driver.prepare.bind(driver)
   driver.prepare = (task) => prepare(prepared.set(task.id, task).get(task.id) as Assigned)

@@ -1,9 +1,11 @@
+/** Tests the rules by which a node derives a task's health from the results of its health check. */
 import t from 'tap'
 import { effectiveHealth, healthTimes, startAllowanceMs } from '../../../lib/model/spec/health.js'
 import { healthAfter, type TaskHealth } from '../../../lib/runtime/agent/health-rules.js'
 
 await t.test('probes, one a second, decide the health of a task', async (t) => {
   const times = healthTimes({ tcp: {}, intervalMs: 1_000, retries: 2, startPeriodMs: 3_000 })
+  // Each character is one probe: `+` succeeds and `-` fails.
   const cases = {
     '----': 'starting',
     '-----': 'unhealthy',

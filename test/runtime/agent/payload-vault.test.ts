@@ -1,3 +1,7 @@
+/**
+ * Tests `PayloadVault`, in which a node holds the values of secrets or configs (payloads) in memory. `take` stores what the
+ * leader sends, and `gather` waits for all values that a task needs. An item without `data` means that the value is unavailable.
+ */
 import t from 'tap'
 import { PayloadVault } from '../../../lib/runtime/agent/payload-vault.js'
 

@@ -1,3 +1,8 @@
+/**
+ * Tests how a node's agent passes secrets and configs (payloads) to its tasks, and zeroes them when they are no longer needed.
+ * `bench` builds an agent with a fake leader and driver. `manager.first` is the initial assignment message, `push` sends later
+ * ones, and `settle()` lets pending callbacks run.
+ */
 import t from 'tap'
 import { keysUnder } from '../../../lib/base/storage/keyspace.js'
 import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.js'

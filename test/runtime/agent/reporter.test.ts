@@ -1,3 +1,7 @@
+/**
+ * Tests `StatusReporter`, which batches a node's task states and sends them to the leader over the node's session. Its optional
+ * argument also publishes states through gossip, which needs no leader.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
@@ -9,7 +13,7 @@ import { settle } from './fakes.js'
 const report = (id: string, state: TaskState): TaskReport => ({ id, state, message: state })
 const ignoreForget = (): void => {}
 
-/** Resolves when all that is known has been acknowledged. */
+/** Resolves when all reports have been acknowledged. */
 async function flushed(reporter: StatusReporter): Promise<void> {
   while (reporter.due(1).length > 0) await settle(1)
 }
@@ -135,7 +139,7 @@ t.test('due returns unacknowledged reports up to the limit, terminal states firs
   await ended
 })
 
-t.test('gossip carries ends at once, and other states only if no session has delivered them', async (t) => {
+t.test('gossip carries terminal states at once, and other states only if no session has delivered them', async (t) => {
   const rows: string[] = []
   const reporter = new StatusReporter({ set: ({ id, state }) => void rows.push(`${id} ${state}`), delete: () => {} })
   const stalled = deferred()

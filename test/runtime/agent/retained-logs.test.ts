@@ -1,3 +1,8 @@
+/**
+ * Tests how a node retains and searches the logs of its tasks. `LogCollector` copies lines from the drivers into a `LogArchive`,
+ * which stores them in segment files within size and age limits. A task's id is `service.slot.generation`, and a trace is a line
+ * with its indented continuation, such as a stack trace.
+ */
 import { once } from 'node:events'
 import { appendFileSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -94,7 +99,7 @@ t.test('a search finds lines by text, time, stream and task', async (t) => {
   t.same([...((await query({ grep: 'closed' }))[0]?.bytes ?? [])], [...latin])
 })
 
-t.test('a search finds the text that a person sees, and with traces the whole trace', async (t) => {
+t.test('a search also matches the displayed form of a line, and with traces returns the whole stack trace', async (t) => {
   const { write, texts } = nodeOn(segmentsInMemory())
   const [coloured, json] = ['\x1b[31mERROR\x1b[0m payment', '{"level": 50, "msg": "caf\\u00e9 \\"A\\"", "req": {"id": 7}}']
   const trace = ['Error: boom', '    at pay (a.js:1)', '    at main (a.js:2)']
@@ -143,7 +148,7 @@ t.test('a search that matches everything yields the newest lines, says so, and l
   t.match(await texts({ grep: 'x', tail: 1 }), { length: 1, 0: /^24999 / })
 })
 
-t.test('files stay within the size, outlive a torn write and a restart, and go at their age', async (t) => {
+t.test('log files respect the size limit, survive a torn write and a restart, and expire', async (t) => {
   const dir = t.testdir()
   const first = nodeOn(segmentsOnDisk(dir), { bytesMax: mib })
   await first.write(`${api}.1.1`, [lineOf('quiet')])
@@ -161,7 +166,7 @@ t.test('files stay within the size, outlive a torn write and a restart, and go a
   t.same(readdirSync(dir), [])
 })
 
-t.test('when the node runs out of space, the largest service gives way', async (t) => {
+t.test('when the node runs out of space, the logs of the largest service are evicted', async (t) => {
   const { write, texts } = nodeOn({ ...segmentsInMemory(), availableBytes: async (usedBytes) => 2 * mib - usedBytes })
   await write(`${api}.1.1`, [lineOf('quiet')])
   await write(`${web}.1.1`, flood(4_000))

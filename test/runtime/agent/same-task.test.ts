@@ -1,3 +1,10 @@
+/**
+ * A manager that was restored from older state reuses task ids. Tests how a node decides whether its existing task is the one
+ * that is now assigned under that id. `labelled` lists the fields that are filled in from labels, which may change while the task
+ * runs.
+ *
+ * `bench` builds an agent with a fake leader and driver. After `loseLeader()` it reconnects and receives `manager.first`.
+ */
 import t from 'tap'
 import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.js'
 import { canContinue, isAsAssigned } from '../../../lib/runtime/agent/same-task.js'

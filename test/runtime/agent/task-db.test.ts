@@ -1,3 +1,8 @@
+/**
+ * Tests `TaskDb`, in which a node's agent stores its tasks and their states across restarts. `hasForgotten` means that rows were
+ * lost or damaged, so a task may have started without a record. `filled()` clears it once the leader has sent the complete task
+ * list.
+ */
 import t from 'tap'
 import { LevelStorage, MemoryStorage } from '../../../lib/base/storage/index.js'
 import { makeKey } from '../../../lib/base/storage/keyspace.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests the state machine with which a node runs a task. `nextTaskAction(state, desired, hasUnit)` picks the next step, and
+ * `stateAfterStep` turns its result into a new state. A unit is the driver's handle for a prepared task.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { parseTaskText } from '../../../lib/model/legacy-text/tasks.js'

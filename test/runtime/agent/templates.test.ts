@@ -1,3 +1,7 @@
+/**
+ * Tests the expansion of Swarm-style templates in a task's environment. `assignedOf(task, nodeId)` converts an assignment into
+ * what the driver receives, and leaves unknown placeholders as they are.
+ */
 import { hostname } from 'node:os'
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'

@@ -1,7 +1,8 @@
+/** Tests `inTickBatches`, which spreads work over iterations of the event loop. All callers in one process share its limit. */
 import t from 'tap'
 import { inTickBatches } from '../../../lib/runtime/agent/tick-batches.js'
 
-t.test('the workers of one process together take at most 500 items in a turn, each in its own order', async (t) => {
+t.test('all callers together process at most 500 items per event loop iteration, each in its own order', async (t) => {
   let [inTick, most, isOver] = [0, 0, false]
   const nextTick = (): void => {
     inTick = 0

@@ -1,4 +1,7 @@
-/** A node's side of usage: the gauge's parser and reader, the meter of tasks, and what is written to gossip. */
+/**
+ * Tests how a node measures the load of its services. It reads a Prometheus gauge from a task, sums CPU and memory over tasks,
+ * and publishes one row per service through gossip. The node's `meter` row states how often it reports.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -79,7 +82,7 @@ t.test('a task that answers wrongly, endlessly or never has a fault that names t
   t.match(await faultAt('/moved', forwarded), 'only declared ports', 'a container cannot name a port of its node')
 })
 
-t.test('ready tasks are summed apart from the others, and what a driver cannot tell is absent', async (t) => {
+t.test('ready and unready tasks are summed separately, and figures that a driver cannot supply are absent', async (t) => {
   const clock = new ManualClock()
   const taskOf = (id: string, state: string, usage?: () => Promise<UnitUsage>): MeteredTask =>
     ({ task: { service: id[0] }, report: { id, state, message: '' }, unit: { usage }, isStopping: false }) as never
@@ -113,6 +116,7 @@ t.test('ready tasks are summed apart from the others, and what a driver cannot t
   t.strictSame(meter.tasks(new Set(['e'])), [{ id: 'e1' }], 'a driver that hangs loses its figures')
 })
 
+/** Returns a function that passes usage rows to a `UsageWriter` and lists what that publishes. A leading `-` marks a deletion. */
 function writer() {
   const writes: string[] = []
   const own = new UsageWriter({
@@ -128,7 +132,7 @@ function writer() {
 const using = (cpus: number, tasks = 1): UsageRow => ({ cpus: { total: cpus, tasks } })
 const rowWithRate = (requestsPerSecond: number): UsageRow => ({ traffic: { ...noTraffic, requestsPerSecond } })
 
-t.test('a row is written when it moves, and an idle node writes almost nothing', async (t) => {
+t.test('a row is written when its values change, and an idle node writes almost nothing', async (t) => {
   const write = writer()
   for (const [nowMs, rows, expected, title] of [
     [0, {}, ['meter undefined'], 'a node says once that it measures'],

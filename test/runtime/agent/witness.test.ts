@@ -1,3 +1,8 @@
+/**
+ * Tests the agent's `witness` option, a listener for state changes of the node's tasks. `bench` builds an agent with a fake
+ * leader and driver, and `again()` builds a restarted one. `manager.first` is the initial task list, and `stopGate` blocks a
+ * task's stop until it is resolved.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import type { TaskStateListener } from '../../../lib/runtime/agent/index.js'

@@ -1,8 +1,17 @@
+/**
+ * Tests how a node's load balancer picks a task from the catalog of reachable tasks. By default it takes the less busy of two
+ * random tasks. `count` adjusts a task's open connections, `avoid(id, ms)` penalises it until that time, and `near` names the
+ * preferred node.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { emptyCatalog } from '../../../lib/model/traffic/catalog.js'
 import { Balancer, type BalancerRequest, Catalog, findPort } from '../../../lib/runtime/discovery/index.js'
 
+/**
+ * Each letter of `ids` is one task, on a node of the same name. `picks` returns successive choices, and `used` the distinct tasks
+ * among 100 of them.
+ */
 function balancerOver(ids: string) {
   const catalog = new Catalog()
   catalog.apply({ ...emptyCatalog, tasks: [...ids].map((id) => ({ id, service: 'web', node: id, address: '', state: 'ready' })) })
@@ -15,7 +24,7 @@ function balancerOver(ids: string) {
   return { balancer, picks, used: (nowMs = 0) => [...new Set(picks(100, {}, nowMs))].sort().join('') }
 }
 
-t.test('the busiest task is never the less busy of two', async (t) => {
+t.test('by default the busiest task is never picked', async (t) => {
   const { balancer, used } = balancerOver('abc')
   balancer.count('b', 1)
   t.equal(used(), 'ac')
@@ -34,7 +43,7 @@ t.test('by source, all nodes agree, and losing a task moves only its own clients
   for (const id of 'abc') t.ok(picks('abc').split(id).length > 55)
 })
 
-t.test('failed tasks and silent nodes are the last resort, and a withdrawn task is none', async (t) => {
+t.test('failed tasks and unresponsive nodes are the last resort, and a withdrawn task is never picked', async (t) => {
   const { balancer, used } = balancerOver('abc')
   balancer.avoid('b', 10)
   balancer.silentNodes = new Set('c')
@@ -80,7 +89,7 @@ t.test('a near task comes first, unless another is named, or it has failed or dr
   t.match(picks(4, near, 10), /^(ac|ca)+$/)
 })
 
-t.test('a distant canary keeps its share', async (t) => {
+t.test('a canary on another node keeps its share of requests', async (t) => {
   const catalog = new Catalog()
   const task = (id: string) => ({ id, service: 'web', node: id, address: '', state: 'ready' as const })
   const services = [{ id: 'web', name: 'web', ports: [], canary: { percent: 25 } }]

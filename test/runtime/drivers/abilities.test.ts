@@ -1,3 +1,7 @@
+/**
+ * Tests driver abilities: the features, such as `images` or `mounts`, that a task driver declares. They decide which tasks it may
+ * run, and how a stack file is read for it. A driver that declares nothing has its abilities assumed.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { ReferencedFiles } from '../../../lib/features/stacks/compose/source/referenced-files.js'
@@ -26,7 +30,7 @@ t.test('the built-in drivers declare what is assumed of them, so their nodes rec
   t.strictSame(declarationsOf(drivers), {})
 })
 
-t.test('a driver keeps its abilities under another name, and the first store of a peer counts', async (t) => {
+t.test('a driver keeps its abilities under another name, but only a peer’s first driver with a store keeps that ability', async (t) => {
   const declared = declarationsOf([
     { ...dockerDriver(), name: 'first' },
     { ...dockerDriver(), name: 'second' },
@@ -35,12 +39,13 @@ t.test('a driver keeps its abilities under another name, and the first store of 
   t.strictSame(abilitiesOf('second', declared), { ...abilitiesOf('docker'), store: false })
 })
 
-t.test('words of a later release are ignored, and a driver may be named like a property of every object', async (t) => {
+t.test('unknown abilities of a later release are ignored, and a driver may be named like a property of every object', async (t) => {
   t.strictSame(abilityNamesOf(abilitiesOf('mine', { mine: ['gpus', 'exec'] })), ['exec'])
   t.ok(abilitiesOf('constructor', {}).isAssumed)
 })
 
 t.test('a task needs of its driver what its spec uses', async (t) => {
+  // Columns: the task, the abilities that the driver declares, and what it lacks for that task.
   const cases: readonly (readonly [TaskTemplate, readonly DriverAbility[] | undefined, string | undefined])[] = [
     [{ image: 'web' }, [], 'runs no image'],
     [{ image: 'web' }, ['images'], undefined],

@@ -1,3 +1,7 @@
+/**
+ * Tests `ContainerGuard`, whose helper process unpauses containers that a peer has paused if that peer hangs or exits.
+ * `removeGuarded` does the same for `skein fence`. The Docker engine is a mock on a Unix socket.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'

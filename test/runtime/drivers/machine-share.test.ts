@@ -1,3 +1,7 @@
+/**
+ * Tests how a node works out its share of the host's CPUs and memory from its cgroup limits. Each case has fake /proc and cgroup
+ * `files`, and `share` holds the expected figures that differ from the whole host's.
+ */
 import t from 'tap'
 import { freeMemoryGauge, hostShare, limitedShare } from '../../../lib/runtime/drivers/host-share.js'
 

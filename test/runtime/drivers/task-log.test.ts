@@ -1,3 +1,7 @@
+/**
+ * Tests `TaskLog`, the rotating log of one task's output, both in memory and in files, and `LineSplitter`, which splits that
+ * output into lines of bounded length.
+ */
 import { appendFileSync, mkdirSync, readdirSync, rmdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
@@ -52,7 +56,7 @@ t.test('only the unfinished end of a long line is buffered', async (t) => {
   t.ok((splitter.end()[0]?.length ?? 0) <= lineBytesMax + 1)
 })
 
-t.test('bytes that are not UTF-8 are kept as the task wrote them, beside a text for people', async (t) => {
+t.test('invalid UTF-8 is kept as raw bytes, together with readable text', async (t) => {
   const bad = Uint8Array.from([0x61, 0xff, 0xfe, 0x80])
   const many = new Uint8Array(50_000).fill(0x80)
   const splitter = new LineSplitter()
@@ -181,7 +185,7 @@ t.test('files: a line that cannot be written is counted, and the ones after it a
   await taskLog.close()
 })
 
-t.test('files: what a killed process wrote is read up to its last whole line, and goes on in another file', async (t) => {
+t.test("files: a killed process's log is read up to its last whole line, and continues in a new file", async (t) => {
   const dir = t.testdir()
   const first = new TaskLog({ dir, bytesMax, filesMax: 3 })
   await first.append('stdout', [lineOf('x'.repeat(bytesMax - 40))])

@@ -1,3 +1,8 @@
+/**
+ * Tests exporting a volume as a tar archive (`archiveOf`) and importing one. An import turns the archive into a stream of
+ * changes, in whose paths `0` is the volume's root. `top` describes the destination's existing root. Sent files are those that a
+ * deploy uploads: their volume holds them in `skein-content`, next to state files.
+ */
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import t from 'tap'
@@ -37,13 +42,13 @@ t.test('an archive without files replaces no files', async (t) => {
   await t.resolves(imported(`${dir}/to`, tar(`${dir}/empty`, '.'), { isSent: false, top: { ...top, holds: 'nothing' } }))
 })
 
-t.test('an archive without its top directory leaves the owner and the mode', async (t) => {
+t.test("an archive without a top directory keeps the destination's owner and mode", async (t) => {
   const dir = t.testdir({ from: { a: '' } })
   await imported(`${dir}/to`, tar(`${dir}/from`, 'a'), { isSent: false, top })
   t.match(stateOf(`${dir}/to`)[0], { mode: 0o710, uid: top.uid })
 })
 
-t.test('plain archives and exports of sent files arrive where the tasks look', async (t) => {
+t.test('plain archives and exports of uploaded files are both imported into the directory that tasks mount', async (t) => {
   const dir = t.testdir({ 'sent-0.json': '{}', 'skein-content': { a: '1' } })
   fs.linkSync(`${dir}/skein-content/a`, `${dir}/skein-content/b`)
   fs.chmodSync(`${dir}/sent-0.json`, 0o600)
@@ -61,7 +66,7 @@ t.test('plain archives and exports of sent files arrive where the tasks look', a
   await t.rejects(imported(`${dir}/to`, plain, { isSent: true, top: { ...top, holds: 'one-file' } }), /a single file/)
 })
 
-t.test("an archive's ACLs are named, and their mask does not become the group's rights", async (t) => {
+t.test("an archive's ACLs cause a warning, and their mask does not become the group's permissions", async (t) => {
   const binary = ['02000000', '01000600ffffffff', '0200060021000000', '04000400ffffffff', '10000600ffffffff'].join('')
   for (const [key, value, mode] of [
     ['acl.access', 'user::rw-\nuser:www:rw-\ngroup::---\nmask::rw-\nother::---\n', 0o600],

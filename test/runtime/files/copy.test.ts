@@ -1,3 +1,4 @@
+/** Tests the tar archives that copy files into and out of tasks: path traversal, truncated archives, and a round trip. */
 import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -58,7 +59,7 @@ t.test('an upload is refused before the entry that leads outside is passed on', 
   }
 })
 
-t.test('an archive that is cut anywhere is a failure, and leaves the old file whole', async (t) => {
+t.test('a truncated archive fails, and leaves the old file intact', async (t) => {
   const full = Buffer.concat([top, file('top/a'), archiveEnd])
   t.strictSame(await buffer(checkedTar(Readable.from([full.subarray(0, 700), full.subarray(700)]))), full)
   for (const length of [0, 100, 512, 1025, 1536])

@@ -1,3 +1,7 @@
+/**
+ * Tests the files that a deploy uploads: packing them as a tar archive, rejecting damaged or unsafe archives, and merging a new
+ * version into a node's copy that tasks may have changed.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { folderInMemory } from '../../../lib/runtime/files/folder.js'
@@ -64,7 +68,7 @@ t.test('an archive that leads outside its folder is refused by name', async (t) 
   t.match(await read(['/d', 'directory'], ['/d/up', 'link', '../f'], ['/f', 'file']), [{}, {}, {}, { mode: 0o755 }])
 })
 
-/** `a=1 d/ d/b=2` */
+/** Parses a listing such as `a=1 d/ d/b=2`, where `a=1` is a file with its content, and `d/` a directory. */
 function listing(text: string): FileListing {
   const shape = (content?: string): FileState => ({
     type: content ? 'file' : 'directory',
@@ -81,6 +85,8 @@ function listing(text: string): FileListing {
 }
 
 t.test('a merge leaves what a task has changed, and follows the new version elsewhere', async (t) => {
+  // `base` is the last deployed version, `now` the node's copy (`t` is content that a task wrote), and `next` the new version. In
+  // `outcome`, `+` is written, `-` removed and `!` kept as it is. `pending` is a path that an interrupted merge was writing.
   const table: readonly (readonly [base: string, now: string, next: string, outcome: string, pending?: string])[] = [
     ['a=1 b=1', 'a=1 b=1', 'a=2 c=1', '+a +c -b'],
     ['a=1 b=1', 'a=t', 'a=2 b=2', '!a !b'],

@@ -1,3 +1,4 @@
+/** Tests exporting a volume while its files are being changed (a live read). In entry paths, `0` is the volume's root. */
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import t, { type Test } from 'tap'
@@ -13,7 +14,7 @@ const live = (root: string) => sendChanges([root], new RemoteIndex(), { withExte
 const filesIn = (root: string) =>
   Object.fromEntries(stateOf(root).flatMap(({ path, content }) => (path === '0' ? [] : [[path.slice(2), content]])))
 
-/** Edits the files whenever the header of `a` has been sent. */
+/** Exports the files `a` and `b`, and calls `edit` each time the header of `a` has been sent. Returns the archive's files. */
 async function exportedDuring(t: Test, edit: (a: string, b: string) => void) {
   const dir = t.testdir({ from: { a: long, b: 'b' }, tar: {} })
   function* changes(): Generator<MirrorChange> {
@@ -30,7 +31,7 @@ async function exportedDuring(t: Test, edit: (a: string, b: string) => void) {
   return filesIn(`${dir}/to`)
 }
 
-t.test('a file that is removed, replaced or truncated during an export never returns as zeros', async (t) => {
+t.test('a file that is removed, replaced or truncated during an export is never restored as zeros', async (t) => {
   t.strictSame(await exportedDuring(t, (a) => fs.rmSync(a)), { a: long, b: 'b' })
   t.strictSame(await exportedDuring(t, (a, b) => fs.renameSync(b, a)), { a: long })
   t.strictSame(await exportedDuring(t, (a) => fs.writeFileSync(a, 'short')), { a: 'short', b: 'b' })
@@ -52,7 +53,7 @@ t.test('a file that vanishes before it is opened is left out, and its hard link 
   t.strictSame(read.flat(), ['0 directory', '0/b file', '0/c 0/b'])
 })
 
-t.test('a live read names a database before it sends any file', async (t) => {
+t.test('a live read warns of a database before it sends any file', async (t) => {
   const first = (name: string, content = '') => [...live(t.testdir({ a: '', deep: { [name]: content } }))][0]
   for (const name of ['PG_VERSION', 'ibdata1', 'app.db']) t.match(first(name), { isOfDatabase: true, text: name })
   t.match(first('store', 'SQLite format 3\0'.padEnd(4096)), { isOfDatabase: true })

@@ -1,3 +1,8 @@
+/**
+ * Tests mirroring, the rsync-like transfer of a volume's files. `RemoteIndex` tracks what the receiver has, `sendChanges` yields
+ * the differences, and `MirrorReceiver` writes them. A pass is one such transfer. In entry paths, `0` is the first root
+ * directory.
+ */
 import { execFileSync, spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import t from 'tap'
@@ -46,7 +51,7 @@ t.test('after any edits, a pass makes the trees equal, and so does an archive', 
   }
 })
 
-t.test('a change of the same size and time is found, and only its block is sent', async (t) => {
+t.test("a change that keeps the file's size and time is detected, and only its block is sent", async (t) => {
   const dir = t.testdir({ from: {} })
   const [receiver, remote, content] = [new MirrorReceiver([`${dir}/to`]), new RemoteIndex(), Buffer.alloc(1_000_000, 1)]
   for (const expected of [content.length, mirrorBlockBytes]) {
@@ -92,7 +97,7 @@ t.test("tar's sparse files keep their holes", { skip: !hasGnuTar && 'needs GNU t
   }
 })
 
-t.test('what leads outside its directory is refused by name', async (t) => {
+t.test('an entry that escapes its directory is rejected with an error that names it', async (t) => {
   const dir = t.testdir({ secret: 'kept' })
   const item = (path: string, type: TarEntry['type'], link = '') =>
     headerOf({ path, type, link, mode: 0o755, sizeBytes: 0, modifiedMs: 0, uid: process.getuid?.() ?? 0 })
@@ -127,7 +132,7 @@ t.test('a volume inside another is read and written as a part of it', async (t) 
   t.same([fs.readdirSync(`${dir}/to`), stateOf(`${dir}/toInner`)], [['a'], stateOf(`${dir}/inner`)])
 })
 
-t.test('nobody gains a right when an ACL is left out', async (t) => {
+t.test('nobody gains a permission when an ACL is dropped', async (t) => {
   const table = [
     ['user::rw-,user:33:rw-,group::---,mask::rw-,other::---', 0o660, 0o600],
     ['user::rw-,user:33:rw-,group::r--,mask::rw-,other::r--', 0o664, 0o644],
@@ -139,7 +144,7 @@ t.test('nobody gains a right when an ACL is left out', async (t) => {
   for (const [acl, mode, retained] of table) t.equal(mode & maskOf(acl), retained, acl)
 })
 
-t.test('a sealed copy is refused after a file has changed, vanished or got another name', async (t) => {
+t.test('a snapshot fails its checksum after a file is changed, deleted or renamed', async (t) => {
   const damages = [fs.rmSync, (at: string) => fs.writeFileSync(at, 'rowz'), (at: string) => fs.renameSync(at, `${at}2`)]
   for (const damage of damages) {
     const dir = t.testdir({ 0: { a: 'other' }, 1: { d: { a: 'rows' } }, unsealed: {} })

@@ -1,3 +1,4 @@
+/** Helpers for the tests that mirror, export and import directory trees. */
 import * as fs from 'node:fs'
 import { changesIn, framesOf, type ImportDestination, type MirrorChange } from '../../../lib/runtime/files/mirror/changes.js'
 import { MirrorReceiver } from '../../../lib/runtime/files/mirror/receiver.js'
@@ -7,6 +8,7 @@ import { walkTrees } from '../../../lib/runtime/files/mirror/walk.js'
 import { tarOf } from '../../../lib/runtime/files/mirror-to-tar.js'
 import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
 
+/** Lists a tree's entries with their contents, so that two trees can be compared. */
 export const stateOf = (root: string) =>
   Array.from(walkTrees([root]), ({ entry }) => ({
     ...entry,
@@ -14,7 +16,7 @@ export const stateOf = (root: string) =>
     content: entry.type === 'file' ? fs.readFileSync(root + entry.path.slice(1), 'latin1') : '',
   }))
 
-/** Resolves with the bytes that had changed. */
+/** Sends the changes to the receiver through the wire encoding. Resolves with the number of bytes that had changed. */
 export async function pass(
   receiver: MirrorReceiver,
   changes: Iterable<MirrorChange> | AsyncIterable<MirrorChange>,

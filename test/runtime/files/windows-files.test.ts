@@ -1,10 +1,13 @@
+/**
+ * Tests how a client on Windows reads the files that a deploy uploads. The platform is an argument, so the tests need no Windows.
+ */
 import { join } from 'node:path'
 import t from 'tap'
 import { folderOnDisk } from '../../../lib/runtime/files/folder.js'
 import { senderPath } from '../../../lib/runtime/files/sent-archive.js'
 import { portableLink } from '../../../lib/runtime/files/windows-files.js'
 
-t.test('on Windows the content decides the mode, and a mount belongs to the usual user', async (t) => {
+t.test("on Windows a file's content decides its mode, and mounted files belong to uid 1000", async (t) => {
   const dir = t.testdir({ bin: { empty: '', server: '\x7fELF…', start: '#!/bin/sh' }, 'my.cnf': '# text' })
   const folder = await folderOnDisk(dir, { name: '.', use: 'mount' }, 'win32')
   t.same(
@@ -13,7 +16,7 @@ t.test('on Windows the content decides the mode, and a mount belongs to the usua
   )
 })
 
-t.test('both systems omit the same files, however the file of a secret is named', async (t) => {
+t.test("Linux and Windows omit the same files, however the path of a secret's file is spelt", async (t) => {
   const dir = t.testdir({
     api: {
       '.skeinignore': Buffer.from('\uFEFF*.log\r\n', 'utf16le'),

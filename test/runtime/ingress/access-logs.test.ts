@@ -1,3 +1,7 @@
+/**
+ * Tests HTTP access logs. The proxy process buffers the lines (`RequestTrace`), and passes them to its peer, which stores them by
+ * service (`AccessLogs`).
+ */
 import { readdir } from 'node:fs/promises'
 import t from 'tap'
 import { Catalog } from '../../../lib/runtime/discovery/index.js'
@@ -23,7 +27,7 @@ async function pathsOf(logs: AccessLogs, service: string): Promise<readonly stri
   return paths
 }
 
-t.test("the newest lines wait for an absent peer, survive its restart, and push out no other service's", async (t) => {
+t.test("the newest lines are buffered while the peer is down, survive its restart, and evict no other service's lines", async (t) => {
   const dir = t.testdir()
   const [logs, counters] = [new AccessLogs(dir), new IngressCounters()]
   let isAway = true

@@ -1,3 +1,7 @@
+/**
+ * Tests `BodyCopy`, in which the proxy buffers a request body so that it can retry the request. `copyBytes` limits one copy, and
+ * `allCopiesBytes` is the budget that all copies share.
+ */
 import t from 'tap'
 import { BodyCopy } from '../../../lib/runtime/ingress/proxy/http/body-copy.js'
 import { httpLimits } from '../../../lib/runtime/ingress/proxy/http/limits.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests `ContinueFilter`, with which the proxy removes `100 Continue` responses from a task's byte stream before it is parsed.
+ * Cuts are the offsets at which the stream is split into chunks.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { httpLimits } from '../../../lib/runtime/ingress/proxy/http/limits.js'
@@ -39,7 +43,7 @@ t.test('the result for random text does not depend on the cuts', async (t) => {
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1_000 }))
 })
 
-t.test('a head without end goes to the parser, which refuses it', async (t) => {
+t.test('an oversized response head is passed on for the parser to reject', async (t) => {
   const endless = `HTTP/1.1 100 ${'x'.repeat(httpLimits.responseHeadBytes)}`
   t.same(filtered(new ContinueFilter(), endless, [20]), { text: endless, dropped: 0 })
 })

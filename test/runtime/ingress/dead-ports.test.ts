@@ -1,4 +1,7 @@
-/** A proxy without its peer closes the ports on which nothing works. */
+/**
+ * The proxy is a separate process that can outlive its peer. Tests that it then closes dead ports, the published ports with no
+ * reachable task, and reopens them when the peer returns. `aloneMs` is the time without the peer.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import t from 'tap'

@@ -1,3 +1,8 @@
+/**
+ * Tests direct connections, which iptables forwards from container to container without the proxy. That is possible when a
+ * service's only task is a healthy container on this node. The catalog is the node's list of services and tasks. Only the text of
+ * the rules is checked.
+ */
 import t from 'tap'
 import type { CatalogService, CatalogTask } from '../../../lib/model/traffic/catalog.js'
 import { Balancer, Catalog } from '../../../lib/runtime/discovery/index.js'

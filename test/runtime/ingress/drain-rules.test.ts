@@ -1,3 +1,7 @@
+/**
+ * Tests which connections a stopping task waits for (draining), when a node counts as not serving, and the peer's watchdog for
+ * its proxy process. `drainMs` is a service's own drain time, and an outage means that new clients are refused during the drain.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
@@ -6,7 +10,7 @@ import { closesStreams, waitsFor } from '../../../lib/runtime/ingress/proxy/drai
 import { notServingReasons } from '../../../lib/runtime/ingress/proxy/serving.js'
 import type { StartedProxy } from '../../../lib/runtime/ingress/start-proxy.js'
 
-t.test('a drain waits for a connection by its kind, its silence and the outage', async (t) => {
+t.test('whether a drain waits for a connection depends on its kind, its idle time and any outage', async (t) => {
   for (const [drainMs, isOutage, elapsedMs, carries, silentMs, waits, closes] of [
     [undefined, false, 29_999, 'tcp', 60_000, true, false],
     [undefined, false, 30_000, 'http', 0, false, false],
@@ -27,7 +31,9 @@ t.test('a drain waits for a connection by its kind, its silence and the outage',
   }
 })
 
-t.test('in an outage pools and subscriptions get 3 s, and a transfer on a published port its whole time', async (t) => {
+t.test('in an outage, pools and subscriptions get 3 s, and a transfer on a published port gets the full drain time', async (t) => {
+  // `exchangeMs` is short for queries and responses, and keeps growing during a one-way transfer. A `session` is TCP from a task
+  // or app that called the service by name.
   for (const [drainMs, isOutage, elapsedMs, carries, exchangeMs, waits] of [
     [undefined, true, 2_999, 'tcp', 10, true],
     [undefined, true, 3_000, 'tcp', 10, false],
@@ -56,7 +62,7 @@ t.test('a node serves unless an HTTP port or every port has failed', async (t) =
   t.same(notServingReasons([open, { owner: 'http', status: failed }], undefined), ['taken'])
 })
 
-t.test('the watchdog accuses a proxy that stays silent, but not after a stall of the peer', async (t) => {
+t.test('the watchdog reports an unresponsive proxy, but not after the peer itself has stalled', async (t) => {
   const [clock, ended] = [new ManualClock(), deferred<string>()]
   let [response, accusations] = [deferred<void>(), 0]
   const proxy = { call: (() => response.promise) as StartedProxy['call'], ended: ended.promise }

@@ -1,3 +1,4 @@
+/** Tests the choice of V8 heap flags for the proxy process, by the host's memory and by what its Node supports. */
 import { chmodSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,3 +1,4 @@
+/** Tests that the proxy's HTTP frontend drops slow or abusive clients, and counts them in its metrics. */
 import { once } from 'node:events'
 import { type AddressInfo, connect } from 'node:net'
 import t from 'tap'
@@ -36,7 +37,7 @@ for (const [client, scheme, bytes, limits, counter] of [
   })
 }
 
-t.test("a balancer's check is no failed handshake", async (t) => {
+t.test("a load balancer's health check does not count as a failed handshake", async (t) => {
   const [counters, none] = [new IngressCounters(), () => undefined]
   const front = new HttpFrontend({
     counters,

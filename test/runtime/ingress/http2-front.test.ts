@@ -1,4 +1,7 @@
-/** The limits of HTTP/2, on a front whose requests to `/open` get no answer. */
+/**
+ * Tests the HTTP/2 limits of the proxy's frontend. The handler never responds to `/open`, and sends 3 MB for `/large` without
+ * ending the response.
+ */
 import { once } from 'node:events'
 import { connect, constants, type OutgoingHttpHeaders } from 'node:http2'
 import { type AddressInfo, connect as connectTcp } from 'node:net'
@@ -40,7 +43,7 @@ async function start(t: Test, limits: Partial<typeof httpLimits> = {}) {
   return { counters, served, session, status, port }
 }
 
-t.test('a head past the limits is refused, and the connection goes on', async (t) => {
+t.test('oversized headers are refused, and the connection stays usable', async (t) => {
   const { status, served } = await start(t)
   t.equal(await status({ cookie: Array.from({ length: 400 }, (_, index) => `c${index}=1`) }), 200)
   t.equal(await status({ big: 'x'.repeat(17_000) }), 431)

@@ -1,3 +1,4 @@
+/** Tests the idle time by which a service scales to zero. A direct connection bypasses the proxy, but must still count as use. */
 import t from 'tap'
 import { idleMsOf } from '../../../lib/runtime/ingress/proxy/idle.js'
 

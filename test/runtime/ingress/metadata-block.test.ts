@@ -1,4 +1,8 @@
-/** From a namespace's `blockMetadata` to the text of the firewall's rules. No packet is sent. */
+/**
+ * Tests how a namespace's `blockMetadata` setting, which blocks the cloud metadata addresses, reaches the nodes and becomes
+ * firewall rules. Only the text of the rules is checked, and no packet is sent. The catalog is the list of services and tasks
+ * that the leader sends to every node.
+ */
 
 import t from 'tap'
 import { CatalogSource } from '../../../lib/control/dispatcher/catalog-source.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests service discovery on a node: DNS names, the virtual addresses that they resolve to, and the environment variables that
+ * give a task the addresses of other services. The catalog is the node's list of services and tasks. A name such as `shop_web` is
+ * the service `web` of the stack `shop`.
+ */
 import t from 'tap'
 import type { Clock } from '../../../lib/base/clock.js'
 import type { CatalogService, CatalogTask } from '../../../lib/model/traffic/catalog.js'
@@ -31,7 +36,7 @@ const services = [
   service('web-admin', ['edge']),
 ]
 
-await t.test('a name means a service of the networks of the container that asks', async (t) => {
+await t.test('a name resolves only to services on the networks of the querying container', async (t) => {
   const task = (id: string, state: CatalogTask['state']) => ({ id, state, service: 'shop_db', node: 'n', address: '' })
   const tasks = [task('near', 'ready'), task('far', 'ready'), task('old', 'draining'), task('new', 'starting')]
   const catalog = new Catalog()
@@ -67,7 +72,7 @@ await t.test('a name means a service of the networks of the container that asks'
   }
 })
 
-await t.test('a hostname with a slot means the task in that slot', async (t) => {
+await t.test('a hostname with a slot number resolves to the task in that slot', async (t) => {
   const [db, id] = [service('db', ['back'], { hostname: 's3-#' }), 'abcdefghijkl.2.1']
   const catalog = new Catalog()
   catalog.apply({

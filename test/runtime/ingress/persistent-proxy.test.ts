@@ -1,3 +1,7 @@
+/**
+ * Tests what lets the proxy process outlive its peer, for example during an upgrade: when it exits, which tasks it still uses,
+ * and how sockets are passed over its Unix control socket. `aloneMs` is the time without a peer.
+ */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync } from 'node:fs'
@@ -15,7 +19,7 @@ import { SocketPort } from '../../../lib/runtime/ingress/socket-port.js'
 
 const onLinux = { skip: process.platform !== 'linux' && 'proxies are kept only on Linux' }
 
-await t.test('a proxy without a peer ends with its last container, or after a minute if it had none', async (t) => {
+await t.test('a proxy without a peer exits with its last container, or after a minute if it had none', async (t) => {
   for (const [containers, hadContainers, servesOtherNodes, aloneMs, stays] of [
     [1, true, false, 1e9, true],
     [0, true, true, 1_000, false],
@@ -26,7 +30,7 @@ await t.test('a proxy without a peer ends with its last container, or after a mi
     t.equal(staysAlone({ containers, hadContainers, servesOtherNodes, aloneMs }), stays)
 })
 
-await t.test('a task whose peer is away is ready only behind an open tunnel', async (t) => {
+await t.test('a task whose peer is down counts as ready only while a tunnel to its node is open', async (t) => {
   const task = (node: string, isAway: boolean) => ({
     id: node,
     service: 's',
@@ -48,7 +52,7 @@ await t.test('the proxy loads no file after its start, because an upgrade may ha
   for (const file of files)
     for (const [, path = ''] of readFileSync(file, 'utf8').matchAll(/ from '(\.[^']*)'/g)) files.add(join(dirname(file), path))
   t.ok(files.size > 30)
-  // A kept proxy starts the thread that checks passwords in advance.
+  // Exempt, because a persistent proxy starts its password-checking thread in advance.
   t.ok(files.delete([...files].find((file) => file.endsWith('password-checks.js')) ?? ''))
   t.same(
     [...files].filter((file) => /\bimport\((?!'node:)/.test(readFileSync(file, 'utf8'))),

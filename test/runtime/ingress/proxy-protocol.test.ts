@@ -1,3 +1,7 @@
+/**
+ * Tests how the proxy learns a client's address behind a load balancer: from a PROXY protocol header (v1 or v2), or from
+ * forwarding headers such as X-Forwarded-For.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { addressMatcher, isAddressRange } from '../../../lib/model/traffic/address-ranges.js'
@@ -15,7 +19,7 @@ const ipV6 = fc
   .map((groups) => ['2001', ...groups].join(':'))
 const headers = fc.record({ version: fc.constantFrom('v1', 'v2'), ends: fc.oneof(endsOf(fc.ipV4()), endsOf(ipV6)) })
 
-t.test('a written header reads back, and no part of it gives a verdict', async (t) => {
+t.test('a written header parses back, and any prefix of it counts as incomplete', async (t) => {
   const spelled = ({ host = '', port = 0 } = {}) => `${host.includes(':') ? canonical(host) : host}:${port}`
   const check = fc.property(headers, fc.uint8Array(), ({ version, ends }, rest) => {
     const bytes = proxyHeader(version, ends)
@@ -27,7 +31,7 @@ t.test('a written header reads back, and no part of it gives a verdict', async (
   t.doesNotThrow(() => fc.assert(check, seeded))
 })
 
-t.test('a damaged header gets a verdict within 4096 bytes', async (t) => {
+t.test('a damaged header is accepted or rejected within 4096 bytes', async (t) => {
   const check = fc.property(
     headers,
     fc.array(fc.tuple(fc.nat(60), fc.nat(255)), { maxLength: 4 }),

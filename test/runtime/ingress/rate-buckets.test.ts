@@ -1,3 +1,7 @@
+/**
+ * Tests a route's per-client rate limit. `take(client, nowMs)` returns 0 if the request may pass, and otherwise the milliseconds
+ * to wait.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { clientOf, RateBuckets } from '../../../lib/runtime/ingress/proxy/http/options/rate-buckets.js'
@@ -37,7 +41,7 @@ t.test('each client is treated as by a token bucket of its own', async (t) => {
   t.doesNotThrow(() => fc.assert(holds, { seed: 1 }))
 })
 
-t.test('a crowd neither overfills the table, nor frees a refused client, nor shuts out a new client', async (t) => {
+t.test('a flood of clients does not overfill the table, reset a limited client or lock out a new one', async (t) => {
   const holds = fc.property(fc.array(fc.nat(2), { minLength: 100 }), (crowd) => {
     const buckets = new RateBuckets({ requests: 1, periodMs: 60_000, burst: 1 }, 16)
     for (const atMs of [0, 0]) buckets.take('refused', atMs)

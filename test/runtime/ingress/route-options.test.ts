@@ -1,3 +1,7 @@
+/**
+ * Tests the parts of the proxy's HTTP route options: access rules (guards), forward authentication, path normalisation,
+ * compression and password checks. The catalog is a node's list of services and tasks.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { withGuardsHidden } from '../../../lib/control/dispatcher/guarded-routes.js'
@@ -24,7 +28,7 @@ function catalogOf(services: readonly CatalogService[]): Catalog {
   return catalog
 }
 
-t.test('a node that knows no options finds a service without tasks behind a guarded host', async (t) => {
+t.test('an older node without route options sends requests for a protected host to a service without tasks', async (t) => {
   const routes = [
     { host: 'a.test', path: '/', portIndex: 0 },
     { host: 'a.test', path: '/admin', portIndex: 0, allow: ['::1'] },
@@ -62,7 +66,7 @@ t.test("forward auth finds its stack's service first, and none of another namesp
   for (const name of ['auth', 'gate', 'gate.sso']) t.throws(() => findService(catalog, tenant, name), /no service/)
 })
 
-t.test('every spelling of a path reads as that path, or as one that may lead anywhere', async (t) => {
+t.test('every spelling of a path is normalised to that path, or treated as ambiguous', async (t) => {
   const escaped = (text: string) => text.replace(/./g, (each) => `%${each.charCodeAt(0).toString(16)}`)
   const letter = (each: string) => fc.constantFrom(each, each.toUpperCase(), escaped(each), escaped(escaped(each)))
   const slash = fc.constantFrom('/', '//', '\\', '%2f', '%5C', ';a=b/', '/./', '/x/..%2f')
@@ -71,7 +75,7 @@ t.test('every spelling of a path reads as that path, or as one that may lead any
   t.doesNotThrow(() => fc.assert(holds, { seed: 1, numRuns: 500 }))
 })
 
-t.test('the coding follows the weights of the client', async (t) => {
+t.test('the content encoding follows the q-values in Accept-Encoding', async (t) => {
   const cases = {
     'gzip, br': 'br',
     'br;q=0.5, GZIP': 'gzip',
@@ -83,7 +87,7 @@ t.test('the coding follows the weights of the client', async (t) => {
   for (const [accepted, coding] of Object.entries(cases)) t.equal(chooseCoding(accepted), coding, accepted)
 })
 
-t.test('a list of users takes only hashes that can be checked, and no fault repeats a line', async (t) => {
+t.test('a user list accepts only supported hashes, and its errors never quote a line', async (t) => {
   const bcrypt = (cost: string) => `$2y$${cost}$${'a'.repeat(53)}`
   t.same(readUsers(`# team\r\nann:${bcrypt('05')}:comment\r\n\r\n`), {
     hashes: new Map([['ann', bcrypt('05')]]),
@@ -97,7 +101,7 @@ t.test('a list of users takes only hashes that can be checked, and no fault repe
   t.doesNotThrow(() => fc.assert(holds, { seed: 1, numRuns: 500 }))
 })
 
-t.test('guesses at one route are bounded, and another route waits for only one of them', async (t) => {
+t.test('pending password guesses are bounded, and delay another route by only one check', async (t) => {
   const order: string[] = []
   const check = (owner: string, client: string) =>
     passwordChecks

@@ -1,3 +1,7 @@
+/**
+ * Tests scale-to-zero in the proxy: clients of a sleeping service wait while the proxy asks the leader to wake it. `hold` makes
+ * new clients wait while the leader puts a service to sleep. The catalog is the node's list of services and tasks.
+ */
 import { PassThrough } from 'node:stream'
 import t from 'tap'
 import { Balancer, Catalog } from '../../../lib/runtime/discovery/index.js'
@@ -15,7 +19,7 @@ function asleep(wake: (service: string) => Promise<void>) {
   return { catalog, sleepers: new SleepingServices(catalog, wake) }
 }
 
-await t.test('many clients cause one call, one of them tries the task, and their number is bounded', async (t) => {
+await t.test('many waiting clients cause one wake call, one of them tries the task first, and their number is bounded', async (t) => {
   let [calls, resumed] = [0, 0]
   const { catalog, sleepers } = asleep(async () => void calls++)
   const waits = Array.from({ length: waitersMax }, () => sleepers.wait('web', never, undefined).then(() => resumed++))
@@ -29,7 +33,7 @@ await t.test('many clients cause one call, one of them tries the task, and their
   t.equal((await Promise.all(waits)).length, waitersMax)
 })
 
-await t.test('a refused call is repeated and explained, and a client that leaves stops waiting', async (t) => {
+await t.test('a failed wake call is retried and its reason kept, and a client that disconnects stops waiting', async (t) => {
   const client = { destroyed: false }
   let calls = 0
   const { sleepers } = asleep(async () => {
@@ -67,7 +71,7 @@ function awake() {
   return { sleepers, show, woken, dial: async () => (await dialer.dial({ service: 'web', port: { protocol: 'tcp' } })).task }
 }
 
-await t.test('the last task of a sleeping service gets no client, and no wake overtakes its stop', async (t) => {
+await t.test('the last task of a sleeping service gets no client, and no wake call is made before it stops', async (t) => {
   const { show, dial, woken } = awake()
   show('old', { isAsleep: true })
   const client = dial()
@@ -84,7 +88,7 @@ await t.test('a connection on its way to a task keeps the service busy', async (
   t.ok(sleepers.idleMs('web') > 0)
 })
 
-await t.test('a held client gets the old task only if the leader calls the sleep off', async (t) => {
+await t.test('a held client gets the old task only if the leader cancels the sleep', async (t) => {
   for (const task of ['old', 'next']) {
     const { sleepers, show, dial } = awake()
     sleepers.hold('web', never)

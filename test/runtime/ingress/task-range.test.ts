@@ -1,3 +1,7 @@
+/**
+ * Tests the task range: the subnet in which a node gives virtual addresses to individual tasks, for programs such as Prometheus
+ * that connect to each one.
+ */
 import t from 'tap'
 import type { CatalogService } from '../../../lib/model/traffic/catalog.js'
 import { formatSubnet } from '../../../lib/model/traffic/subnet.js'
@@ -37,7 +41,7 @@ t.test('the range of every node is a reserved /16 with a valid device', async (t
   )
 })
 
-t.test('tenants leave addresses to each other and to default, until the pool ends', async (t) => {
+t.test('each namespace gets a limited share of the addresses, and some are reserved for default', async (t) => {
   const shares = new AddressShares([])
   const takeAll = (namespace: string | undefined): number => {
     let count = 0

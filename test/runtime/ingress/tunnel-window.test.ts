@@ -1,3 +1,7 @@
+/**
+ * Tests flow control in the tunnels that carry many streams between two nodes' proxies. Each stream has a receive window that
+ * adapts to the network path. Growth beyond the initial size comes out of a budget that the tunnel's streams share.
+ */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'

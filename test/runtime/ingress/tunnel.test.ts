@@ -1,3 +1,7 @@
+/**
+ * Tests `Tunnel`, which multiplexes streams over one connection between two nodes' proxies. Each stream has a flow-control
+ * window, whose growth comes out of a shared budget.
+ */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { Duplex } from 'node:stream'
@@ -10,7 +14,10 @@ import { budgetBytes, initialWindowBytes, windowBytesMax } from '../../../lib/ru
 
 const requestFor = (task: string) => ({ task, port: { protocol: 'tcp' }, isLastResort: false }) as const
 
-/** Two ends over a wire that cuts the bytes anywhere. The task `echo` echoes, `deaf` never reads, and all others refuse. */
+/**
+ * Both ends of a tunnel, over an in-memory connection that splits chunks at random. The task `echo` echoes, `deaf` never reads,
+ * and all others refuse.
+ */
 function pair() {
   const random = seededRandom(1)
   const endOfWire = (other: () => Duplex): Duplex =>
@@ -63,7 +70,7 @@ t.test('a stream that nobody reads holds one window and delays no other stream',
   t.equal(seen.served[0]?.readableLength, initialWindowBytes)
 })
 
-t.test('a refusal and the loss of the tunnel are errors, not ends', async (t) => {
+t.test('a refused stream and a lost tunnel raise errors instead of ending normally', async (t) => {
   const { near, left } = pair()
   await t.rejects(open(near, 'other'), { message: 'no such task' })
   const stream = await open(near, 'echo')
@@ -94,7 +101,7 @@ t.test('a malformed frame closes the tunnel and is counted', async (t) => {
   }
 })
 
-t.test('only ticks without an answer count against the other end', async (t) => {
+t.test('only heartbeat ticks without a response count against the other end', async (t) => {
   const { near, right } = pair()
   await open(near, 'echo')
   const afterTicks = async (count: number): Promise<number> => {

@@ -1,3 +1,7 @@
+/**
+ * Tests how a node monitors and repairs its WireGuard tunnels to other nodes. `sample` records the state that `wg` reports, and
+ * `update` returns the arguments for `wg set`. A silent tunnel is one on which nothing has arrived for `silentMs`.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { readDump, silentMs, type WireGuardPeer, WireGuardPeers } from '../../../lib/runtime/routed/tunnels.js'
@@ -26,7 +30,7 @@ t.test('a tunnel is silent if a ready node sends nothing', async (t) => {
   t.ok(restarted.isSilent(peer), 'a restart of the peer does not clear the problem')
 })
 
-t.test('a working session is left alone, and a silent one is started again', async (t) => {
+t.test('a working session is left alone, and an unresponsive one is restarted', async (t) => {
   const tunnels = new WireGuardPeers()
   const update = (atMs: number, fields?: Partial<WireGuardPeer>, peers = [peer]) => {
     tunnels.sample(peers, stateOf(fields), atMs, [])
@@ -41,7 +45,7 @@ t.test('a working session is left alone, and a silent one is started again', asy
   t.equal(update(16_000, {}, []), 'peer K remove')
 })
 
-t.test("wg's output is read, whatever it holds", async (t) => {
+t.test("wg's dump output is parsed, and garbage causes no error", async (t) => {
   const word = fc.stringMatching(/^[\w+/:.]{1,44}$/)
   const row = fc.record({
     endpoint: fc.option(word, { nil: undefined }),

@@ -1,6 +1,7 @@
 /**
- * Plays the same calls on BullMQ, with a real Redis, and on skein. Seeded sequences must give the same observations. They avoid
- * the known differences, each of which is tested below and must be in the migration guide. `SKEIN_SIM_SEEDS` sets their number.
+ * A differential test of job queues: makes the same calls on BullMQ, with a real Redis, and on skein. Seeded random sequences
+ * must give the same observations. They avoid the known differences, each of which is tested below and must be in the migration
+ * guide. `SKEIN_SIM_SEEDS` sets the number of sequences.
  */
 import t from 'tap'
 import { hasRedis, startRedis } from '../../../bench/apps/redis.js'
@@ -103,7 +104,7 @@ async function threeTicks(queue: ComparedQueue, ran: readonly unknown[]): Promis
   return ran.filter((value) => value !== 'tick')
 }
 
-/** By their wording in the guide. */
+/** The known differences, keyed by their wording in the migration guide. */
 const differences: Record<string, Difference> = {
   'an old handle after id reuse': {
     bullMq: 'resolves',

@@ -1,4 +1,7 @@
-/** BullMQ and skein behind one interface, translated as the migration guide says. Both begin paused. */
+/**
+ * Puts a BullMQ queue and a skein queue behind one interface, for the differential test. Options are translated as in the
+ * migration guide. Both queues start paused.
+ */
 import { createRequire } from 'node:module'
 import { createQueue, FinalError } from '../../../lib/features/queues/index.js'
 import type { Peer } from '../../../lib/index.js'
@@ -7,6 +10,7 @@ export interface Data {
   readonly value: unknown
   /** The number of attempts in which the handler throws. */
   readonly failures?: number
+  /** The handler's error rules out any retry. */
   readonly isFinal?: boolean
 }
 
@@ -27,6 +31,7 @@ export interface Timing {
 }
 
 export interface Settings {
+  /** Completed jobs are removed at once, so that their ids can be reused. */
   readonly freesIds?: boolean
   readonly concurrency?: number
   readonly onAttempt: (data: Data, attempt: number) => unknown

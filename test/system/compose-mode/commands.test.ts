@@ -1,4 +1,7 @@
-/** `skein compose run`, `exec`, `cp` and `logs` on a real engine, by the commands that a user types. */
+/**
+ * Tests `skein compose run`, `exec`, `cp` and `logs` through the CLI, on a real Docker engine. `enterLab` reruns the file in a
+ * sandbox of Linux namespaces, and `upInLab` starts `skein up` there.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
@@ -21,8 +24,13 @@ t.teardown(() => peer.end('SIGTERM'))
 const peerDir = `${engine.dir}/h1`
 const shell = shellOf(engine.socket, peerDir)
 const idle = { image: 'busybox', command: 'sleep 9999', stop_grace_period: '0s', deploy: { update_config: { monitor: '0s' } } }
+/** Runs the CLI under another hostname, as if on a different machine from the node. */
 const onLaptop = `unshare --uts sh -c 'hostname laptop; exec "$@"' sh ${process.execPath} ${cliMain}`
 
+/**
+ * Creates a project directory. `out` runs a shell line there, and returns its stdout or rejects. `attempt` returns the outcome
+ * even if the line fails.
+ */
 function project(name: string, services: object, more = {}) {
   const dir = lab.dir()
   const write = (now: object) =>
@@ -78,7 +86,7 @@ t.test('run works before the first deploy, and passes bytes and exit codes exact
   t.match(await attempt('skein compose exec --index 2 app true'), { code: 1, stderr: /no running replica 2/ })
 })
 
-t.test('a prompt is answered on a terminal, and input that breaks off is not taken for the whole', { timeout }, async (t) => {
+t.test('a prompt works on a terminal, and interrupted input is not treated as complete', { timeout }, async (t) => {
   const { dir, out, start } = project('typed', { app: { ...idle, volumes: ['./out:/out'] } })
   writeFileSync(
     join(dir, 'ask'),

@@ -1,4 +1,8 @@
-/** Compose mode on a real engine, by the commands that a user types. */
+/**
+ * Tests Compose mode through the CLI, on a real Docker engine in a sandbox (the lab). In this mode a stack mounts its project's
+ * folders directly, as under Docker Compose, while Swarm mode uploads a copy. `run` rejects if its shell line fails, and
+ * `attempt` does not.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -20,6 +24,7 @@ const peerDir = `${engine.dir}/h1`
 const { run, attempt } = shellOf(engine.socket, peerDir)
 const timeout = 900_000
 const web = { image: 'busybox', init: true, command: 'httpd -f -h /etc' }
+/** Runs the CLI under another hostname, as if on a different machine from the node. */
 const onLaptop = `unshare --uts sh -c 'hostname laptop; exec "$@"' sh ${process.execPath} ${cliMain}`
 
 function project(name: string, services: object, { dir = lab.dir(), more = {} } = {}): string {
@@ -27,7 +32,7 @@ function project(name: string, services: object, { dir = lab.dir(), more = {} } 
   return dir
 }
 
-t.test('a copy blocks the change of mode until the printed commands have brought it back', { timeout }, async (t) => {
+t.test('data in an uploaded copy blocks the switch to Compose mode until the suggested commands have exported it', { timeout }, async (t) => {
   const command = ['sh', '-c', 'echo run >>/data/log; echo run >>/file; rm -f /data/journal; exec sleep 999']
   const dir = project('copy', { db: { ...web, command, volumes: ['./my data:/data', './file:/file'] } })
   await run(dir, 'mkdir "my data"; echo old | tee "my data/log" "my data/journal" file')
@@ -49,7 +54,7 @@ t.test('a copy blocks the change of mode until the printed commands have brought
   await run(dir, 'skein stack rm copy')
 })
 
-t.test('a port moves between the host and the proxy, and a laptop keeps the folders of the node', { timeout }, async (t) => {
+t.test("a port moves between the host and the proxy, and a deploy from another machine keeps the node's folders", { timeout }, async (t) => {
   const app = { ...web, command: 'httpd -f -h /www', ports: ['8080:80'], volumes: ['./www:/www:ro', './data:/data'] }
   const dir = project('site', { app })
   const page = async () => await (await fetch(`http://${labAddress}:8080/`, { headers: { connection: 'close' } })).text()
@@ -68,7 +73,7 @@ t.test('a port moves between the host and the proxy, and a laptop keeps the fold
   await run(dir, 'skein stack rm site')
 })
 
-t.test("a terminal is asked for the mode, and the engine's network is joined", { timeout }, async (t) => {
+t.test('an interactive deploy prompts for the mode, and joins an existing Docker network', { timeout }, async (t) => {
   await engine.docker.createNetwork({ Name: 'proxy' })
   const dir = project('asked', { web: { ...web, networks: ['proxy'] } }, { more: { networks: { proxy: { external: true } } } })
   const terminal = spawn('script', ['-qec', `${process.execPath} ${cliMain} --dir ${peerDir} deploy`, '/dev/null'], { cwd: dir })

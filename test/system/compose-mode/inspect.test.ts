@@ -1,4 +1,7 @@
-/** The read-only commands print what Docker Compose prints. */
+/**
+ * Tests that the read-only `skein compose` commands print what Docker Compose prints. `project.steps` runs each shell line under
+ * both tools, as `compose`, and compares the outcomes. A pair is a line with its expected stdout.
+ */
 import t from 'tap'
 import { timeout, twins } from './shop.js'
 

@@ -1,4 +1,4 @@
-/** A peer with its engine, and the outages of their host. */
+/** A test host: a `skein up` process and its Docker engine, with simulated crashes and reboots. */
 import { readdirSync, rmSync } from 'node:fs'
 import { digestOf } from '../../../lib/model/data/slot-volume.js'
 import type { TestEngine } from '../../support/engine.js'
@@ -13,7 +13,7 @@ export class LabHost {
     this.peer = peer
   }
 
-  /** @param program The command line of an earlier release. Every later start runs this build. */
+  /** @param program The path of an earlier release's CLI. Every later start runs this build. */
   static async start(engine: TestEngine, program?: string): Promise<LabHost> {
     return new LabHost(engine, await upInLab(engine, 'h1', [], program))
   }

@@ -1,4 +1,7 @@
-/** Copying 1 GB adds at most 100 MB to the command line, the manager that relays it, and the worker. */
+/**
+ * Tests that `skein task cp` streams. Copying 1 GB may add at most 100 MB to the memory of each process: the CLI, the manager
+ * that relays the data, and the worker. It uses real Docker engines in a sandbox (the lab).
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -33,7 +36,7 @@ function startCopy(...args: string[]) {
   return Promise.all([exited, text(child.stderr)]).then(([[code], stderr]) => ({ code, stderr, peak }))
 }
 
-t.test('1 GB is copied in and out in bounded memory, and a cut copy fails', { timeout }, async (t) => {
+t.test('1 GB is copied in and out in bounded memory, and an interrupted copy fails', { timeout }, async (t) => {
   await run(dir, 'skein service create --name box --constraint node.name==h2 --volume data:/data --image busybox -- sleep 9999')
   await run(dir, 'echo small >small; head -c 1000000 /dev/urandom >part; for n in $(seq 1000); do cat part; done >large')
   const small = await startCopy('small', 'box:/data')

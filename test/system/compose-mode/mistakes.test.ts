@@ -1,4 +1,7 @@
-/** What a deploy does about an image that would lose a database, and about an app that crashes. */
+/**
+ * Tests how `skein compose up` handles an app that crashes, and a new image that lacks the VOLUME in which a database has its
+ * data. It uses a real Docker engine in a sandbox (the lab). The `postgres` images are busybox with different VOLUME paths.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -61,7 +64,7 @@ t.test('--force-recreate repairs an app that leaves its PID file at every stop',
   t.match(await compose('up -d --force-recreate'), { code: 0 })
 })
 
-t.test('such an image is refused before the update if the node has pulled it', { timeout }, async (t) => {
+t.test('an image that drops the VOLUME is refused before the update if the node has pulled it', { timeout }, async (t) => {
   const [{ compose, up }, { address }] = [project('pulled'), await lab.startRegistry()]
   const image = `${address}/postgres:19`
   await engine.importBusybox(image, { changes: ['VOLUME /pg'] })

@@ -1,4 +1,7 @@
-/** Projects on one host, for the tests of container reuse. Each test file has one engine. */
+/**
+ * The fixture for the tests of container reuse, in which Compose mode starts a service's existing container again. Importing it
+ * starts one Docker engine for the test file, in a sandbox (the lab).
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -14,13 +17,17 @@ const shell = shellOf(engine.socket, `${engine.dir}/h1`)
 
 export const quick = { deploy: { update_config: { monitor: '100ms' }, restart_policy: { condition: 'any', delay: '100ms' } } }
 
-/** It counts its starts in its own file, and refuses to start after a crash. */
+/** A service that counts its starts in a file inside its container. After a crash, its stale /pid keeps it from starting. */
 export const withPidFile = {
   ...quick,
   image: 'busybox',
   command: ['sh', '-c', "mkdir /pid || exit 3; trap 'rmdir /pid; exit' TERM; echo >>/starts; wc -l </starts; sleep 9999 & wait"],
 }
 
+/**
+ * Creates a Compose project. `run` rejects if its shell line fails, and `attempt` does not. `key` is a service's name in the
+ * file.
+ */
 export function projectOf(name: string, services: object, more = {}) {
   const dir = lab.dir()
   const write = (now: object) =>

@@ -1,4 +1,7 @@
-/** Seeded sequences of commands, changes and outages, under `skein compose` and Docker Compose. */
+/**
+ * A differential test: runs seeded random sequences of commands, project changes and outages under both `skein compose` and
+ * Docker Compose (the twins). `project.steps` compares exit codes, containers and data after each step.
+ */
 import t from 'tap'
 import { pick, seededRandom } from '../../../lib/base/random.js'
 import { editSecrets, prune, pruneNetworks, shopWithSite, timeout, twins } from './shop.js'
@@ -18,7 +21,7 @@ function lineOf(command: string | undefined): string {
   return command === 'start web' ? '[ -z "$(compose ps -aq web)" ] || compose start web' : `compose ${command}`
 }
 
-/** SKEIN_TEST_SEQUENCES=101-120 plays those seeds instead. */
+/** Adds a test for each seed from the first argument to the second. SKEIN_TEST_SEQUENCES=101-120 overrides the range. */
 export function playRandomSequences(...usual: readonly [number, number]): void {
   const [firstSeed = 0, lastSeed = firstSeed] = process.env.SKEIN_TEST_SEQUENCES?.split('-').map(Number) ?? usual
   for (let seed = firstSeed; seed <= lastSeed; seed++)

@@ -1,4 +1,8 @@
-/** PostgreSQL, Redis and nginx run from a Compose file. Their only server is destroyed, and rebuilt under another name. */
+/**
+ * Tests disaster recovery in Compose mode, on real Docker engines in a sandbox (the lab). PostgreSQL, Redis and nginx run from a
+ * Compose file. Their only server is destroyed, and restored from a backup under another name. `upInLab` and `startUp` both run
+ * `skein up`.
+ */
 import '../../support/short-watch.js'
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -60,7 +64,7 @@ function contentsOf(cluster: Cluster, address: string) {
   return eventually('all services respond', () => read().catch(() => undefined), 120_000)
 }
 
-t.test('every row, key and file returns', { skip: imagesBlocker() ?? false, timeout }, async (t) => {
+t.test('every row, key and file is restored', { skip: imagesBlocker() ?? false, timeout }, async (t) => {
   const [old, fresh] = await Promise.all([lab.addMachine().startEngine(), lab.addMachine().startEngine()])
   for (const [name, image] of Object.entries({ 'postgres:17': postgres(), 'redis:7': redis, 'nginx:1': nginx }))
     await importImage([old, fresh], name, image)

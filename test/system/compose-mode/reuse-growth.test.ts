@@ -1,4 +1,7 @@
-/** Restarts and updates leave nothing behind. */
+/**
+ * In Compose mode, a restart reuses a service's container. Tests on a real Docker engine that restarts and updates leak no
+ * containers, volumes, files or records. `withPidFile` is a small busybox service.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import t from 'tap'
 import { createPeer, dockerDriver } from '../../../lib/index.js'

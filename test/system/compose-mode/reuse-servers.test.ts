@@ -1,4 +1,7 @@
-/** Real Redis and RabbitMQ keep their data, also in containers that release 0.8.0 has created. */
+/**
+ * In Compose mode, a restart reuses a service's container. Tests that real Redis and RabbitMQ therefore keep their data, also in
+ * containers that release 0.8.0 created. `withPidFile` is a service whose stale PID file keeps it from starting after a crash.
+ */
 import { existsSync, readdirSync, symlinkSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'

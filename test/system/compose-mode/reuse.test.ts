@@ -1,4 +1,8 @@
-/** Container reuse on a real engine, in the cases that have no counterpart under Docker Compose. */
+/**
+ * In Compose mode, a restart reuses a service's container. Tests the cases that have no counterpart under Docker Compose, on a
+ * real engine. `withPidFile` is a service that prints its number of starts, and cannot start after a crash. `running` waits for a
+ * service's container, and returns its id.
+ */
 import t from 'tap'
 import { eventually } from '../../support/engine.js'
 import { LabHost } from './lab-host.js'

@@ -1,4 +1,10 @@
-/** The same commands under `skein compose` and Docker Compose give the same exit codes, containers, images and data. */
+/**
+ * Tests that the same commands give the same exit codes, containers, images and data under `skein compose` and Docker Compose
+ * (the twins).
+ *
+ * A step is a shell line in which `compose` is either tool, such a line with its expected stdout, an outage, or a change to the
+ * project. `changes.db` and `changes.web` push a new image, whose file /edition identifies it.
+ */
 import t from 'tap'
 import { importImage, postgresImage, withoutPostgres } from '../../support/databases.js'
 import { editSecrets, prune, pruneNetworks, shopOf, shopWithSite, timeout, twins } from './shop.js'
@@ -120,7 +126,7 @@ t.test('data is reset by hand, and containers that have exited are started', { t
   ])
 })
 
-t.test("the other subcommands and flags of apps' instructions", { timeout }, async (t) => {
+t.test("the other subcommands and flags that apps' install instructions use", { timeout }, async (t) => {
   const { project, changes, files } = await shopOf(t, 'census')
   const { worker: _, ...fewer } = files.services
   project.write({ 'fewer.yaml': { ...files, services: fewer } })

@@ -1,4 +1,7 @@
-/** A project whose services record each start, for the tests that compare sequences of commands. Each test file has one. */
+/**
+ * The sample project for the tests that run the same commands under `skein compose` and Docker Compose (the twins, or sides). Its
+ * services record each start. Importing this starts the Docker engines, once for each test file.
+ */
 import t, { type Test } from 'tap'
 import { enterLab } from '../../support/engine.js'
 import { realCompose } from '../../support/real-compose.js'
@@ -38,8 +41,8 @@ const site = {
 }
 
 /**
- * Two differences are left out. Under Compose, only `up` brings a pruned container back, and without its anonymous volumes. skein
- * keeps those, so both sides empty them.
+ * A step that prunes the engine, and hides two known differences. Under Compose, only `up` brings a pruned container back, and
+ * without its anonymous volumes. skein keeps those, so both sides empty them.
  */
 export const prune = `docker system prune -f && compose up -d && for key in db web worker; do
   compose exec -T $key sh -c 'until [ -s /own-starts ]; do :; done; : >/cache/starts'; done`
@@ -56,6 +59,7 @@ export async function shopWithSite(t: Test, name: string) {
   return { project, changes }
 }
 
+/** Creates the project. Each of its `changes` pushes a new image, or edits `.env` or the build context. */
 export async function shopOf(t: Test, name: string) {
   const project = projectOf(t, name)
   let serial = 0

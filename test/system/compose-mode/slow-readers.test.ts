@@ -1,4 +1,7 @@
-/** The engine drops what a command's pipes still hold two seconds after its exit. A reader that pauses must lose nothing. */
+/**
+ * Docker drops what a command's pipes still hold two seconds after it exits. Tests on a real engine that a reader which pauses
+ * still gets all output of `exec` and `run`.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { createPeer, dockerDriver, type JobStreams } from '../../../lib/index.js'

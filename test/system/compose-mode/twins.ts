@@ -1,4 +1,7 @@
-/** One project twice: under Docker Compose on one engine, and under skein on another. Both get the same commands. */
+/**
+ * The harness for comparing `skein compose` with Docker Compose. It runs one project twice, on two sides that each have their own
+ * Docker engine. Both get the same commands, and must end up in the same state. A third engine pushes images to their registry.
+ */
 import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -21,7 +24,7 @@ interface Side {
   readonly known: Map<string, string>
 }
 
-/** What happens to both hosts. Compose has no peer. */
+/** A failure that is applied to both hosts. One that affects only the peer leaves Compose's side alone. */
 export interface Outage {
   readonly name: string
   play(): Promise<unknown>
@@ -114,6 +117,7 @@ export class Project {
     return this.#t.strictSame([displayed[0], seen()[0]], [displayed[1], seen()[1]], line, diagnostics)
   }
 
+  /** Runs the steps until the sides differ, then removes the project. A pair is a shell line with its expected stdout. */
   async steps(lines: readonly (string | readonly [string, string] | Outage | (() => unknown))[]): Promise<void> {
     for (const line of lines) {
       if (typeof line === 'function') await line()

@@ -1,4 +1,7 @@
-/** Builds on one engine, which reaches only the lab's private registry. */
+/**
+ * Tests image builds with BuildKit and the classic builder, on a real Docker engine. It runs in a sandbox (the lab), where it
+ * reaches only a private test registry.
+ */
 import { randomBytes } from 'node:crypto'
 import { chmodSync, mkdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import t from 'tap'
@@ -47,7 +50,7 @@ t.test("BuildKit's syntax builds, also when its frontend cannot be pulled", asyn
   t.equal(await runOn(engine, 'app', 'stat -c %a /v; cat /out'), `751\n${Arch} v`)
 })
 
-t.test('a heredoc has its text, or is refused', async (t) => {
+t.test('a heredoc is built correctly, or refused by a builder that lacks support', async (t) => {
   const text = 'FROM base:1\nRUN cat >/a <<EOF\nfirst\nEOF\nCOPY <<EOF /b\nsecond\nEOF'
   await t.rejects(build(text, { network: 'own' }), /heredoc in line 2 needs BuildKit/)
   if (ApiVersion === '1.41') return await t.rejects(build(text), /knows no heredocs; install Docker 23/)
@@ -94,7 +97,7 @@ t.test('stages of earlier builds do not pile up, with either builder', async (t)
   const large = (all: readonly { readonly Description: string }[] | null): number =>
     (all ?? []).filter(({ Description }) => Description.includes('urandom')).length
   for (const version of '123') await build(text, { image: 'kit', context: contextWith(version) })
-  // In containerd's store, so few remains are left alone.
+  // With containerd's image store, so few leftovers are not pruned.
   const retained = (await engine.hasContainerdStore()) ? 3 : 2
   t.ok(await eventually('the superseded stage is gone', async () => large((await docker.df()).BuildCache) === retained))
   const { Id } = await docker.getImage('kit').inspect()
@@ -105,7 +108,7 @@ t.test('stages of earlier builds do not pile up, with either builder', async (t)
   t.ok(await eventually('one stage is left', async () => (await stages()).length === 1))
 })
 
-t.test('a private base image builds, and builds again while its registry is away', async (t) => {
+t.test('a build on a private base image works, and works again while its registry is down', async (t) => {
   const [base, mounted, image] = ['base', 'mounted', 'app'].map((name) => `${registry.address}/${name}:1`) as [
     string,
     string,
@@ -115,7 +118,7 @@ t.test('a private base image builds, and builds again while its registry is away
     await engine.importBusybox(name, { files: { '/from': name } })
     await publish(engine, name, login)
   }
-  // Only BuildKit reads this name, so it asks the registry itself, with the login from the session.
+  // Only BuildKit can expand this name, so it queries the registry itself, with the credentials from the build session.
   await build(`ARG A=1\nFROM ${base}\nFROM ${registry.address}/\${A:+mounted}:1\nRUN --mount=type=tmpfs,target=/t true`)
   t.equal(await runOn(engine, 'app', 'cat /from'), mounted)
   const text = `FROM ${base}\nCOPY --chmod=644 v /v`
@@ -138,7 +141,7 @@ t.test('a stack that is given as text is built from the files that come with it'
   await peer.stacks.remove('text')
 })
 
-t.test('each deploy runs the image of its own build, and an overtaken deploy leaves the name alone', async (t) => {
+t.test('each deploy runs the image of its own build, and a superseded deploy does not move the tag', async (t) => {
   const text = 'services: { web: { image: shared, build: { context: ., network: host }, deploy: { replicas: 0 } } }'
   const deploy = (name: string, mark: string, o?: DeployOptions) =>
     peer.stacks.deploy({ name, text, files: { Dockerfile: `FROM scratch\nCOPY v /v\nLABEL mark=${mark}`, v: '' } }, o)

@@ -1,4 +1,7 @@
-/** The command line deploys Compose files to a real peer with a real engine. */
+/**
+ * Tests deploying Compose files to a real peer with a real Docker engine, in a sandbox (the lab). The CLI runs in the test's own
+ * process.
+ */
 import '../../support/short-watch.js'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -78,7 +81,7 @@ t.test('a Compose file is built, started in order, updated with a new secret, an
   await eventually('the engine is empty', async () => (await engine.leftovers()).length === 0)
 })
 
-t.test('skein run prints an address that answers', async (t) => {
+t.test('skein run prints a working URL', async (t) => {
   const output = await skein('/', 'run busybox --name hello --publish 80 --init --hostname hello -- httpd -f -h /etc')
   t.equal(await open(output, '/hostname'), 'hello\n')
 })

@@ -1,3 +1,7 @@
+/**
+ * Tests container tasks end to end: settings, exec, limits, health checks, networks and start failures. The manager `a` and the
+ * worker `b` share one real Docker engine, in a sandbox (the lab). Later tests use the services of earlier ones.
+ */
 import { spawn, spawnSync } from 'node:child_process'
 import { randomBytes, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
@@ -157,7 +161,7 @@ t.test('exec has a terminal whose size follows the caller', async (t) => {
   t.equal((await once(typed, 'exit'))[0], 5, 'the command line gives a terminal when it has one')
 })
 
-t.test('a command does not take a broken upload for a complete one', async (t) => {
+t.test('a command does not mistake interrupted input for complete input', async (t) => {
   const sh = (script: string, options = {}) => a.tasks.exec('full', ['sh', '-c', script], options)
   for (const cause of ['abort', 'error']) {
     const [caller, input] = [new AbortController(), new PassThrough()]
@@ -181,7 +185,7 @@ t.test('an idle shell exits when its terminal is abandoned', async (t) => {
   await eventually('the shell is gone', async () => (await a.tasks.exec('full', ['sh', '-c', 'ps | grep "[a]bandoned"'])) === 1)
 })
 
-t.test('limits on memory, processes and processor time hold, and stats show them', async (t) => {
+t.test('limits on memory, processes and CPU are enforced, and stats show them', async (t) => {
   const memoryBytes = 32 * 2 ** 20
   const hungry = await run(
     'hungry',
@@ -293,7 +297,7 @@ t.test('one peer serves names on the default bridge, to its own containers only'
   await foreign.remove()
 })
 
-t.test('a port that another program holds ends the wait, in both modes', async (t) => {
+t.test('waiting for a service fails if another program has its port, in host and ingress mode', async (t) => {
   const placement = { constraints: [`node.id == ${b.id}`] }
   for (const [mode, published] of [
     ['host', 8091],
@@ -323,7 +327,7 @@ t.test('a container that cannot run says why', async (t) => {
   await t.rejects(a.tasks.exec('bad0.1', ['true']), { code: 'ERR_SKEIN_PRECONDITION', message: /not running/ })
 })
 
-t.test('a foreign container with the name of a task is reported, and alone remains in the end', async (t) => {
+t.test("an unrelated container with a task's name is reported, and is all that remains after the peers stop", async (t) => {
   const { id } = await a.services.create({ name: 'taken', task: { image: 'busybox' }, mode: { replicas: 0 } })
   const name = `taken.1.${id}.1.1`
   await docker.createContainer({ name, Image: 'busybox' })

@@ -1,3 +1,7 @@
+/**
+ * Runs `testDriver`, the contract suite that every driver must pass, on the Docker driver with a real engine in a sandbox (the
+ * lab). The first word of each command is its image.
+ */
 import t from 'tap'
 import { createPeer } from '../../../lib/index.js'
 import { testDriver } from '../../../lib/lab/testing/index.js'

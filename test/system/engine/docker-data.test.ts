@@ -1,3 +1,10 @@
+/**
+ * Tests that a task waits rather than start on lost or replaced data, and that volumes survive crashes, updates and reboots. The
+ * manager `m` and the worker `w` each have a real Docker engine, in a sandbox (the lab).
+ *
+ * `volumes.bind` records which node has a volume's data. A retired volume is a replica's former anonymous or image volume, which
+ * skein keeps for a while.
+ */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { createPeer, dockerDriver, type Mount, type ServiceSpec, type Task } from '../../../lib/index.js'
@@ -60,7 +67,7 @@ async function stop(service: string): Promise<void> {
   await eventually(`${service} has stopped`, async () => (await tasksOf(service)).length === 0)
 }
 
-t.test('a volume that is lost or replaced is waited for, until a fresh start is accepted', async (t) => {
+t.test('a task waits if its volume is lost or replaced, until the user accepts an empty one', async (t) => {
   await services.create(specOf('db', { mounts: volume('rows') }, on('m')))
   await runs('db')
   await stop('db')
@@ -77,7 +84,7 @@ t.test('a volume that is lost or replaced is waited for, until a fresh start is 
   await services.remove('db')
 })
 
-t.test('a directory that is lost or emptied is waited for, and a restored one is taken', async (t) => {
+t.test('a task waits if its directory is lost or emptied, and starts once it is restored', async (t) => {
   const source = `${lab.dir()}/data`
   await services.create(specOf('files', { mounts: [{ type: 'bind', source, target: '/data', createSource: true }] }))
   const { nodeName } = await runs('files')
@@ -93,7 +100,7 @@ t.test('a directory that is lost or emptied is waited for, and a restored one is
   await services.remove('files')
 })
 
-t.test('of two copies the user chooses one, and its foreign writer is waited for', async (t) => {
+t.test('the user chooses between two volumes of one name, and the task waits while another container may write to it', async (t) => {
   await near.docker.createVolume({ Name: 'shop' })
   const old = await far.docker.createContainer({
     name: 'old-db',
@@ -113,7 +120,7 @@ t.test('of two copies the user chooses one, and its foreign writer is waited for
   t.equal(await sh(task, 'touch /data/rows'), 0)
 })
 
-t.test('an image’s VOLUME passes through crashes and stop-first updates, and goes with the slot if it is empty', async (t) => {
+t.test('an image’s VOLUME survives crashes and stop-first updates, and is deleted with the slot if it is empty', async (t) => {
   const { id } = await services.create(specOf('store', { image: 'store:1' }, on('m')))
   let task = await runs('store')
   await sh(task, 'echo row > /data/rows')
@@ -155,7 +162,7 @@ t.test('probes that time out are ended, and logs are bounded only where the engi
   await services.remove('probed')
 })
 
-t.test('an anonymous volume of an earlier release passes on after its container was taken over', async (t) => {
+t.test('the anonymous volume of a container from an earlier release is passed to the next task', async (t) => {
   await services.create(specOf('legacy', { image: 'store:1' }, on('w')))
   const task = await runs('legacy')
   await worker.end('SIGTERM')
@@ -197,7 +204,7 @@ t.test('a reboot completes no job, uses no attempt, and loses neither logs nor d
   await services.remove('job')
 })
 
-t.test('a volume that skein found is told from its replacement too', async (t) => {
+t.test('the replacement of a volume is detected even if skein did not create the original', async (t) => {
   await stop('shop')
   await far.docker.getVolume('shop').remove()
   await far.docker.createVolume({ Name: 'shop' })

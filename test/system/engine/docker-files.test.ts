@@ -1,3 +1,8 @@
+/**
+ * Tests relative bind mounts, whose files a deploy uploads (sends) to the nodes. A writable mount gets a copy on its node, and
+ * whatever a task changes there counts as data. The manager `m` and the worker `w` each have a real Docker engine, in a sandbox
+ * (the lab).
+ */
 import { chmodSync, chownSync, mkdirSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
@@ -85,7 +90,7 @@ t.test('read-only files arrive on every node with owners, modes and links, and c
   await eventually('the versions are removed', async () => (await filesVolumes()).length === 0)
 })
 
-t.test('what a task has changed in a writable mount stays, and everything else follows the version', async (t) => {
+t.test("a task's changes in a writable mount are kept, and everything else follows the deployed version", async (t) => {
   const files = ['edited', 'deleted', 'same', 'old/file'].map((name) => `conf/${name}`)
   write({
     'compose.yaml': textOf(['./conf:/conf', './conf/same:/same:ro']),
@@ -141,7 +146,7 @@ t.test('a task that has not changed its writable file leaves a drained node', as
   await stacks.remove('text')
 })
 
-t.test('a path that the cluster has from its node stays there until the file asks to send it', async (t) => {
+t.test('a path that is already mounted from its node is not uploaded until x-skein-send asks for it', async (t) => {
   write({ 'compose.yaml': textOf(['./data:/data']) })
   const source = { name: 'own', file: join(dir, 'compose.yaml') }
   await deploy(source)

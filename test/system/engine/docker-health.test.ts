@@ -1,3 +1,7 @@
+/**
+ * Tests container health checks and one-off jobs on a real Docker engine, in a sandbox (the lab). The image's own check passes
+ * only once, because its `mkdir` then fails.
+ */
 import t from 'tap'
 import { dockerDriver } from '../../../lib/index.js'
 import { oneOffSpec } from '../../../lib/model/spec/one-off.js'

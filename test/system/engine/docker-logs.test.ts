@@ -1,3 +1,4 @@
+/** Tests that skein's copy of a container's log loses and repeats no line, with a real Docker engine in a sandbox (the lab). */
 import t from 'tap'
 import { createPeer, dockerDriver } from '../../../lib/index.js'
 import { enterLab, eventually } from '../../support/engine.js'

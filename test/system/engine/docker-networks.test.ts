@@ -1,3 +1,7 @@
+/**
+ * Tests that skein gives its networks subnets of its own, so that many stacks do not exhaust Docker's default address pools. It
+ * uses a real engine in a sandbox (the lab).
+ */
 import t from 'tap'
 import { createPeer, dockerDriver } from '../../../lib/index.js'
 import { enterLab, eventually } from '../../support/engine.js'

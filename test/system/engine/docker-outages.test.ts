@@ -1,3 +1,8 @@
+/**
+ * Tests what happens to containers when their peer or their Docker engine stops, crashes or runs out of disk. The worker `w` is a
+ * `skein up` process on `engine`, and the manager `m`, paused at first, has a second engine. The tests build on each other, in a
+ * sandbox (the lab).
+ */
 import { spawnSync } from 'node:child_process'
 import { readdirSync, rmSync } from 'node:fs'
 import t from 'tap'
@@ -59,7 +64,7 @@ t.test('--keep-tasks leaves containers to the next start, and stops processes', 
   t.strictSame(lines, ['hello'])
 })
 
-t.test('a crashed peer takes its containers over, except a self-fencing one, which ends with the peer', async (t) => {
+t.test('a restarted peer adopts its containers after a crash, except a self-fencing one, which is removed when the peer dies', async (t) => {
   await manager.services.create({ name: 'single', task: { ...task, selfFenceAfterMs: 60_000 } })
   await runsOn('w', 'single')
   await worker.end('SIGKILL')
@@ -70,7 +75,7 @@ t.test('a crashed peer takes its containers over, except a self-fencing one, whi
   t.strictSame(await containers(), original)
 })
 
-t.test('a peer that returns after the replacement removes its containers', async (t) => {
+t.test('a peer that returns after its tasks were replaced removes their containers', async (t) => {
   await manager.nodes.activate('m')
   await worker.end('SIGKILL')
   const next = await runsOn('m')

@@ -1,4 +1,7 @@
-/** The packaged docker command deploys the shop through Docker's API, and Ansible manages a service beside it. */
+/**
+ * Tests skein's Docker-compatible API (`startApi`) with real clients. The `docker` CLI deploys examples/shop through it, and
+ * Ansible manages another service. The engine and the registry run in a sandbox (the lab).
+ */
 import { execFile, spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

@@ -1,4 +1,8 @@
-/** Traefik, Prometheus and the docker command, on a worker without an engine, reach the tasks of two other nodes. */
+/**
+ * Tests `skein docker-socket`, which serves a Docker-compatible API, with real Traefik, Prometheus and `docker`. They run on
+ * `edge`, a worker without a Docker engine, and reach the tasks of two other nodes. Each machine is a network namespace in a
+ * sandbox (the lab).
+ */
 import '../../support/short-watch.js'
 import { type ChildProcess, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -51,7 +55,7 @@ const up = (machine: Machine, name: string) =>
   skein(machine, 'up', '--name', name, '--dir', `${dir}/${name}`, '--listen', `${machine.address}:7470`, '--join', join)
 const [edgePeer] = await Promise.all([up(edge, 'edge'), up(far, 'far')])
 
-/** Each server answers `/metrics` with a metric that is named after its task. */
+/** A service whose tasks each serve, at `/metrics`, a metric that is named after the task. */
 function server(name: string, port: string, more: Partial<ServiceSpec>): ServiceSpec {
   const script = `cd $(mktemp -d); echo "$ME 1" > metrics; echo serving; exec busybox httpd -f -p ${port}`
   const task = { command: ['sh', '-c', script], env: { ME: `${name}{{.Task.Slot}}` }, stopGraceMs: 0, ...more.task }

@@ -1,4 +1,7 @@
-/** Killing a command must not crash PostgreSQL, and must work for a peer that cannot signal the container's processes. */
+/**
+ * Tests how skein kills an interrupted exec command or a hung health check, on a real Docker engine. Doing so must not crash
+ * PostgreSQL, and must work for a peer that cannot signal the container's processes.
+ */
 import { PassThrough } from 'node:stream'
 import t, { type Test } from 'tap'
 import { createPeer, dockerDriver } from '../../../lib/index.js'
@@ -11,7 +14,10 @@ const peer = await createPeer({ dir: lab.dir(), drivers: [dockerDriver({ socket:
 t.teardown(() => peer.stop())
 const update = { monitorMs: 0 }
 
-/** The script must print its input, and contain the word `uploaded`. */
+/**
+ * Aborts the script halfway through its input, and checks that it did not go on to create /dev/shm/uploaded. The script must
+ * print its input, and contain the word `uploaded`.
+ */
 async function interruptUpload(t: Test, service: string, script: string, options = {}): Promise<void> {
   const [caller, input] = [new AbortController(), new PassThrough()]
   input.write('half')

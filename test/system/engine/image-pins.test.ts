@@ -1,4 +1,8 @@
-/** Which image runs. A registry on loopback, with a private authority, stands for Docker Hub. */
+/**
+ * Tests image pinning: which exact image a tag resolves to at a deploy, and that it stays available for rollbacks. It uses real
+ * Docker engines in a sandbox (the lab), where a registry on loopback with a private CA stands in for Docker Hub. Each image's
+ * file /who identifies it.
+ */
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -29,6 +33,7 @@ const [engine, other, registry, locked] = await Promise.all([
 ])
 const { docker } = engine
 const requests: string[] = []
+/** While set, the fake Docker Hub responds to every request with this HTTP status. */
 let outage: number | undefined
 const front = createServer({ key: readFileSync(`${dir}/key`), cert: readFileSync(`${dir}/cert`) }, (incoming, response) => {
   const { method, url, headers } = incoming
@@ -74,7 +79,9 @@ function specOf(name: string, image: string, task: Partial<ServiceSpec['task']> 
   }
 }
 
-/** Resolves when the node has removed an image that lost its last service now, and so has looked at all others. */
+/**
+ * Waits for a round of image pruning, by removing the only service of a throwaway image and waiting until that image is deleted.
+ */
 async function untilPruned(): Promise<void> {
   const image = `${registry.address}/bait`
   const digest = await release(image, 'bait')
@@ -103,7 +110,7 @@ t.test(
   },
 )
 
-t.test("an app that moves from Compose keeps the engine's image, and a way back to an older one is announced", async (t) => {
+t.test("an app migrated from Compose keeps the engine's image, and its removal warns if Compose would run an older one", async (t) => {
   const image = `${registry.address}/adopted`
   await release(image, 'installed')
   await once((await docker.pull(`${image}:latest`)).resume(), 'end')
@@ -136,7 +143,7 @@ t.test("a user's image that a kept version needs outlasts a rebuild and `docker 
   await eventually('the hold ends', async () => (await docker.getImage('shop/api').inspect()).RepoTags.length === 1)
 })
 
-t.test('a registry that is away stops no deploy and no rollback whose image the cluster has', async (t) => {
+t.test('a registry outage blocks no deploy or rollback whose image the cluster has', async (t) => {
   const deploy = (stack: string, image: string, A: number) => {
     const app = {
       image,
@@ -235,7 +242,7 @@ t.test('two platforms of one image run side by side', { skip: process.arch !== '
   t.equal(await who('second'), '386')
 })
 
-t.test('a wrong password is refused by a registry with a private authority', async (t) => {
+t.test('a wrong password is refused by a registry with a private CA', async (t) => {
   const login = (password: string) => peer.registries.login({ registry: 'private.test', username: 'ci', password })
   const certs = '/etc/docker/certs.d/private.test'
   delete process.env.SSL_CERT_FILE

@@ -1,4 +1,7 @@
-/** A manager without an engine, two workers with engines, and a private registry. */
+/**
+ * Tests registry credentials, image pulls, builds, pruning and mounts. The cluster has a manager without Docker, two workers with
+ * real engines, and a private registry, all in a sandbox (the lab). The tests build on each other.
+ */
 import '../../support/short-watch.js'
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -109,7 +112,7 @@ const has = ({ docker }: TestEngine, image: string): Promise<boolean> =>
     .inspect()
     .then(Boolean, () => false)
 
-t.test('without a login, a pull and a push name the registry and the remedy', async (t) => {
+t.test('without credentials, a failed pull or push names the registry and the login command', async (t) => {
   const hint = new RegExp(`access denied.*skein registry login ${registry.address}`)
   t.match(await rejection(specOf('denied', { image: app })), hint)
   await t.rejects(build(app, 'v1'), hint)
@@ -176,7 +179,7 @@ t.test('a slow pull reports its progress', async (t) => {
   await services.remove('large')
 })
 
-t.test('bad input ends with its reason', async (t) => {
+t.test('invalid input fails with the reason', async (t) => {
   await t.rejects(services.create(specOf('missing', { image: `${app}x` }), { wait: true }), /on (one|two).*not found in 10\.99/)
   await services.remove('missing')
   await t.rejects(services.create(specOf('upper', { image: 'Upper' })), { code: 'ERR_SKEIN_INVALID_SPEC' })
@@ -191,7 +194,7 @@ t.test('bad input ends with its reason', async (t) => {
   t.same((await volumes.list()).items, [])
 })
 
-t.test('a built image runs on every node without any registry, and a rebuild takes a deploy', async (t) => {
+t.test('a built image runs on every node without a registry, and a rebuild takes effect only with a deploy', async (t) => {
   await registry.stop()
   t.match(await build('homemade', 'a'), { isPushed: false, stored: /^sha256:/ })
   const spec = specOf('local', { image: 'homemade' }, 'cat /version /.dockerfile* 2>/dev/null')

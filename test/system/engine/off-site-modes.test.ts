@@ -1,4 +1,7 @@
-/** The backup modes on a real engine. */
+/**
+ * Tests the per-mount modes of off-site backups, on a real Docker engine in a sandbox (the lab). `pause` pauses the tasks for a
+ * snapshot, `live` reads the files while they run, `command` stores a command's output, and `skip` leaves the mount out.
+ */
 import { buffer } from 'node:stream/consumers'
 import t from 'tap'
 import { createPeer, dockerDriver, listBackups, type MountBackup } from '../../../lib/index.js'
@@ -31,7 +34,7 @@ const sh = (lines: string) => shellIn(peer, 'app', lines)
 const printing = (lines: string, more = {}) => ({ mode: 'command', command: ['sh', '-c', lines], ...more }) as const
 const restore = (name: string) => peer.rebuild.restoreVolume(name, target, { force: true })
 
-/** The other mounts are skipped. */
+/** Runs a backup with these modes, by mount target. The other mounts are skipped. */
 async function backUp(modes: Readonly<Record<string, Omit<MountBackup, 'target'>>>) {
   const backupModes = mounts.map(({ target }): MountBackup => ({ target, mode: 'skip', ...modes[target] }))
   await peer.services.update('app', (spec) => ({ ...spec, backupModes }))
@@ -46,7 +49,7 @@ t.test('one service mixes modes, and its hook runs for the paused and the live v
   t.equal(await sh('cat /two/a'), 'upload')
 })
 
-t.test('a file and a subdirectory return with the owners of their directories', async (t) => {
+t.test('a file and a subdirectory are restored with the owners of their directories', async (t) => {
   await sh('mkdir -m 750 /host/sub; echo rows > /host/sub/a; chown 70 /host/sub; chown 71 /one')
   await backUp({ '/one': printing('echo dump', { file: 'dump.sql' }), '/host': printing('tar -cC /host/sub a', { path: 'sub' }) })
   await sh('rm -r /host/sub')

@@ -1,4 +1,7 @@
-/** A backup's whole lifecycle on SeaweedFS: written, verified, pruned, and restored on another machine. */
+/**
+ * Tests an off-site backup's whole lifecycle on SeaweedFS, a real S3 server: it is written, verified, pruned, and restored on
+ * another machine. Everything runs in a sandbox (the lab).
+ */
 import t from 'tap'
 import { createPeer, dockerDriver, listBackups, restoreRun, verifyBackup } from '../../../lib/index.js'
 import { shellIn } from '../../support/databases.js'

@@ -1,4 +1,7 @@
-/** Runs with the volumes of a real engine, written to a real S3 server. */
+/**
+ * Tests off-site backups of a real Docker engine's volumes to a real S3 server (rclone), in a sandbox (the lab). In the API, a
+ * run is one backup, and a copy is a volume snapshot.
+ */
 import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
@@ -60,7 +63,7 @@ const hasNoCopies = () =>
     return !Volumes.some(({ Name }) => Name.startsWith('skein-copy-')) && (await peer.volumes.transfers()).items.length === 0
   })
 
-t.test('a run holds every bound volume, and those of a service from one moment', async (t) => {
+t.test('a backup holds every volume that is bound to a node, and those of one service are from the same moment', async (t) => {
   const counting =
     'head -c 20000000 /dev/urandom > /a/big; while :; do n=$((n+1)); echo $n >> /a/n; echo $n >> /b/n; usleep 2000; done'
   const backup = { cron: '0 0 1 1 *', before: ['sh', '-c', 'test ! -e /b/refuse && echo dumped > /b/dump'] }
@@ -110,7 +113,7 @@ t.test('a run holds every bound volume, and those of a service from one moment',
   await hasNoCopies()
 })
 
-t.test('a run whose hook fails names the volumes that it lacks, and is not the last good run', async (t) => {
+t.test('a backup whose hook fails names the missing volumes, and does not become the last good backup', async (t) => {
   const { lastGood } = await peer.backups.status()
   await peer.services.run('db', ['touch', '/b/refuse'])
   await t.rejects(peer.backups.run(target), /is incomplete: it lacks rows \(.*backup\.before exited with code 1\), wal /)
@@ -123,7 +126,7 @@ t.test('a run whose hook fails names the volumes that it lacks, and is not the l
   await hasNoCopies()
 })
 
-t.test('the copy of a command that is killed is discarded', async (t) => {
+t.test('the temporary snapshot of a killed backup command is discarded', async (t) => {
   const standIn = await S3StandIn.start(t)
   const child = spawn(process.execPath, [cliMain, 'backup', '--to', 's3://vault'], { env: envOf(standIn.env), stdio: 'ignore' })
   await eventually('it copies', async () => (await peer.volumes.transfers()).items.length > 0)
@@ -133,7 +136,7 @@ t.test('the copy of a command that is killed is discarded', async (t) => {
   t.match(await listBackups({ url: 's3://vault', s3: standIn.s3 }), [{ state: 'unfinished' }])
 })
 
-t.test('the leader writes, verifies and removes runs on the real server', async (t) => {
+t.test('the leader writes, verifies and removes scheduled backups on the real server', async (t) => {
   for (const name of ['files', 'agent']) await peer.services.remove(name)
   await peer.backups.schedule({ ...target, cron: '* * * * * *', keep: { last: 1, daily: 0, weekly: 0 } })
   const first = (await listBackups(target)).map(({ name }) => name)
@@ -146,7 +149,7 @@ t.test('the leader writes, verifies and removes runs on the real server', async 
   t.match(readFileSync(`${rclone.dir}/shop's (new) a+b&c/ü/skein-marker`, 'utf8'), /^[-0-9a-f]{36}\n$/)
 })
 
-t.test("the real server's refusals are named", async (t) => {
+t.test('errors from the real server are explained', async (t) => {
   const wrong = await skein(['backup', '--to', target.url], { AWS_SECRET_ACCESS_KEY: 'another' })
   t.match(wrong, { code: 1, text: /the key is wrong; check AWS_ACCESS_KEY_ID/ })
   await t.rejects(listBackups({ url: 's3://absent/shop', s3: rclone.s3 }), /the bucket does not exist/)

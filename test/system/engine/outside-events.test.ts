@@ -1,4 +1,7 @@
-/** What happens to a host behind the peer's back: prunes, logouts, crashes, and layers that the engine skips or compresses. */
+/**
+ * Tests how a peer copes with events outside its control: Docker prunes, user logouts, crashes, and image layers that the engine
+ * skips or compresses. It uses a real Docker engine in a sandbox (the lab), which has its own /dev/shm.
+ */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -24,11 +27,12 @@ const payloads = () => ({ secrets: new Map([['key', Buffer.from('hush')]]), conf
 const update = { monitorMs: 0 }
 const idle = { command: ['sleep', '1000'], stopGraceMs: 0 }
 
+/** Empties /dev/shm, as systemd-logind does with a user's files at logout. */
 function logOut(): void {
   for (const name of readdirSync('/dev/shm')) rmSync(join('/dev/shm', name), { recursive: true })
 }
 
-t.test('the secrets of a process return after each logout', async (t) => {
+t.test('the secret files of a process task are recreated after each logout', async (t) => {
   const files = new TaskFiles('mark', undefined)
   files.write('a', payloads())
   const file = join(files.dirOf('a', 'secrets'), 'key')
@@ -40,7 +44,7 @@ t.test('the secrets of a process return after each logout', async (t) => {
   await files.close()
 })
 
-t.test('the control file of a peer with a passphrase returns after a logout', async (t) => {
+t.test('the control file of a peer with a passphrase is recreated after a logout', async (t) => {
   const dir = lab.dir()
   await using _ = await createPeer({ dir, passphrase: 'correct horse', drivers: [] })
   logOut()
@@ -129,7 +133,7 @@ t.test('a drain does not say that a completed job waits', async (t) => {
   t.match(text, 'a later run of the job would need that node')
 })
 
-t.test("a renamed service cannot write PostgreSQL 18's data beside its predecessor", async (t) => {
+t.test("a renamed service cannot write PostgreSQL 18's data while its predecessor runs", async (t) => {
   const file = join(lab.dir(), 'compose.yaml')
   const deploy = (name: string) => {
     const command = ['sh', '-c', `mkdir -p /pg/18/main; touch /pg/18/main/PG_VERSION /${name}; sleep 1000`]

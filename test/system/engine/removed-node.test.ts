@@ -1,4 +1,7 @@
-/** A node that was removed while it was away stops its containers, also with --keep-tasks. */
+/**
+ * Tests that a node which was removed while it was offline stops its containers when it returns, even with --keep-tasks.
+ * `upInLab` runs `skein up` on a simulated host in a sandbox (the lab).
+ */
 import t from 'tap'
 import { connect } from '../../../lib/index.js'
 import { enterLab, eventually } from '../../support/engine.js'

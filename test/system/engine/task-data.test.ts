@@ -1,4 +1,10 @@
-/** A sample of `test/task-data` on real engines: one task has every kind of location, each with a token. */
+/**
+ * Repeats a sample of `test/task-data` on real Docker engines: what a stop, a move, an update or a removal does to each kind of
+ * storage. Files named `token` show what survives, and `fateOf` gives the expected outcome.
+ *
+ * A retired volume is a replica's former anonymous or image volume, which skein keeps for a while. A holder is a container that
+ * never starts, and protects a stopped service's volume from `docker volume prune`.
+ */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
@@ -53,7 +59,7 @@ async function createOn(node: 'm' | 'w', spec: ServiceSpec): Promise<void> {
   await nodes.activate(other)
 }
 
-t.test('each operation does to each place what the table says', async (t) => {
+t.test('each operation keeps or loses each kind of storage as fateOf predicts', async (t) => {
   const mounts: Mount[] = [
     { type: 'volume', source: 'rows', target: '/named' },
     { type: 'volume', target: '/anonymous' },
@@ -117,7 +123,7 @@ t.test('a database waits for its node, and is not hidden under an empty volume',
   await services.remove('db')
 })
 
-t.test('a full disk costs the retired volumes, and an event names them', async (t) => {
+t.test('retired volumes are deleted when the disk fills up, and an event names them', async (t) => {
   await createOn('w', specOf('cache'))
   await sh('cache', 'head -c 10000000 /dev/urandom > /image/token')
   await services.remove('cache')

@@ -1,4 +1,7 @@
-/** Images reach three hosts without a registry, and outlive the host that built them. */
+/**
+ * Tests how the cluster distributes images itself: they reach three hosts without a registry, and outlive the host that built
+ * them. Also tests credential helpers. Each host runs `skein up` with a real Docker engine, in a sandbox (the lab).
+ */
 import '../../support/short-watch.js'
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'

@@ -1,4 +1,7 @@
-/** A new version breaks while its real engine is away for longer than the monitor period. */
+/**
+ * Tests that a rollout does not count a task as healthy while it cannot be observed. The new version breaks while its real Docker
+ * engine is down or frozen for longer than the monitor period. Creating the file `break` triggers the failure.
+ */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

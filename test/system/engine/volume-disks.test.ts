@@ -1,4 +1,7 @@
-/** A manager and its engine share a small disk, as they do under /var/lib. */
+/**
+ * Tests volume quotas and full disks. A manager and its real Docker engine share a small disk, as they do under /var/lib. The
+ * tests build on each other, in a sandbox (the lab).
+ */
 import { spawnSync } from 'node:child_process'
 import { existsSync, rmSync } from 'node:fs'
 import t from 'tap'
@@ -45,9 +48,10 @@ const listed = (text: string) =>
 const team = peer.namespace('team')
 const waits = (task: string, reason: RegExp) =>
   eventually(`${task} waits`, async () => reason.test((await team.tasks.why(task).catch(() => undefined))?.text ?? ''))
+/** The container of a well-behaved service, which none of the tests may disturb. */
 let quiet: string | undefined
 
-t.test('the data of an earlier namespace is named, and is given back only on request', async (t) => {
+t.test('the volumes of an earlier namespace of the same name are reported, and adopted only on request', async (t) => {
   await engine.docker.createVolume({ Name: 'skein-ns.team.earlier00000.quiet' })
   t.same((await peer.namespaces.create({ name: 'team' })).earlier, [{ id: 'earlier00000', volumes: ['quiet'], nodeNames: ['m'] }])
   t.same((await team.volumes.list()).items, [])
@@ -95,7 +99,7 @@ t.test('a task that fills the disk is killed, and its successor waits for space'
   t.same([await containerOf('quiet'), await containerOf('reader')], [quiet, reader])
 })
 
-t.test('a copy gets a note, and leaves the list with its volume', async (t) => {
+t.test('a snapshot gets a metadata volume, and is no longer listed once its own volume is deleted', async (t) => {
   const { id } = await team.volumes.copy('quiet', { ...wait, to: 'm' })
   t.type((await team.volumes.get('quiet')).copiedAt, Date)
   await eventually('the metrics have its series', async () => {
@@ -111,7 +115,7 @@ t.test('a copy gets a note, and leaves the list with its volume', async (t) => {
   await eventually('the copy is not listed', async () => (await team.volumes.copies()).items.length === 0)
 })
 
-t.test('a peer that cannot write leaves its ports and containers, except those that fence themselves', async (t) => {
+t.test('a peer that cannot write stops, but leaves its ports and containers running, except self-fencing ones', async (t) => {
   const web = service('web', 'echo open > /data/index.html; httpd -h /data')
   await peer.services.create({ ...web, ports: ['8080:80'] }, wait)
   const page = async () => (await fetch('http://127.0.0.1:8080')).text()

@@ -1,3 +1,7 @@
+/**
+ * Tests moving, exporting, importing and restoring volumes between two real Docker engines, in a sandbox (the lab). The manager
+ * is `m`, and the worker `w` has a small disk. In the API, a copy is a volume snapshot. The tests build on each other.
+ */
 import { execFile, execFileSync, spawn } from 'node:child_process'
 import { createReadStream, existsSync, mkdirSync, readFileSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
@@ -70,7 +74,7 @@ t.test('a move keeps every line and every property of the files, and leaves noth
   t.notOk(existsSync(pathOf(near, 'rows')))
 })
 
-t.test('an export of a running task comes back by an import, and a bad archive changes nothing', async (t) => {
+t.test('a volume exported from a running task can be imported, and a bad archive changes nothing', async (t) => {
   const file = `${lab.dir()}/rows.tar`
   await volumes.exportFile('rows', file)
   const unpacked = lab.dir()
@@ -98,7 +102,7 @@ t.test('an import takes the output of a program that ends at once, and reports a
   for (const { id } of (await volumes.copies()).items) await volumes.discard(id)
 })
 
-t.test('a copy that was damaged on its node is not restored', async (t) => {
+t.test('a snapshot that was damaged on its node is not restored', async (t) => {
   const { id } = await volumes.copy('small', wait)
   sh('printf smell > 0/f', pathOf(far, `skein-copy-${id}`))
   await t.rejects(volumes.restore('small', { force: true, wait: true }), new RegExp(`the snapshot ${id} on w .* damaged`))
@@ -165,7 +169,7 @@ t.test('on a small disk an archive that is too large is refused, and a forced im
   t.same([sh('ls; cat f', pathOf(far, 'tight')), undo], ['f\nsecond\n', undefined])
 })
 
-t.test('after its host is lost a task is offered the newest copy, and starts on it only when told to', async (t) => {
+t.test('after its host is lost, a task suggests the newest snapshot, which is restored only on request', async (t) => {
   const backup = { cron: '* * * * * *', keep: 1, before: ['sh', '-c', 'echo dumped > /data/dump'] }
   await services.update('db', (spec) => ({ ...spec, backup }))
   await eventually('a copy is kept', async () => (await volumes.copies()).items.some(({ kind }) => kind === 'copy'))

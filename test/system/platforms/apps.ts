@@ -1,9 +1,13 @@
-/** The apps that run on each platform. */
+/**
+ * Test scenarios for emulated platforms, such as Windows under Wine. A `Platform` runs Node in a project that has skein
+ * installed, and a `Run` is one such process.
+ */
 import type { Test } from 'tap'
 import { blocks, page } from '../../documents.js'
 import { eventually } from '../../support/engine.js'
 import type { Platform, Run } from './platforms.js'
 
+/** Runs three instances of the app in docs/start/queue.md, kills one, and restarts it. */
 export async function testQueueApp(t: Test, platform: Platform): Promise<void> {
   platform.write({ 'app.mjs': blocks(page('start/queue'), 'js')[0] ?? '' })
   const { output: token } = await platform.skein('token', 'new')
@@ -32,7 +36,11 @@ export async function testQueueApp(t: Test, platform: Platform): Promise<void> {
   await t.resolves(sendNewMails(start(7001), second, third), 'the killed instance restarts from its directory')
 }
 
-/** Starts a peer, in the main thread and then in its own. */
+/**
+ * Starts a peer twice on one directory, in the main thread and then in a worker thread. Checks that the directory is locked and
+ * that its data persists.
+ * @param system The expected `platform/arch`.
+ */
 export async function testRestart(t: Test, platform: Platform, system: string, dir = '.skein/single'): Promise<void> {
   platform.write({
     'single.mjs': `import { createPeer } from 'skein'

@@ -1,3 +1,7 @@
+/**
+ * Tests the npm package on unusual Linux systems: a read-only root as in a distroless image, and arm64 under QEMU. `testQueueApp`
+ * runs three instances of the app in docs/start/queue.md, and `testRestart` starts a peer twice on one directory.
+ */
 import t from 'tap'
 import { enterLab } from '../../support/engine.js'
 import { testQueueApp, testRestart } from './apps.js'

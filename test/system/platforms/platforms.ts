@@ -1,4 +1,7 @@
-/** Runs Node as on other platforms, in a project that has the packed package. The lab ends all processes and mounts. */
+/**
+ * Runs Node on emulated platforms, in a project that has skein's npm archive installed: Windows under Wine, arm64 under QEMU, and
+ * a distroless root. All processes and mounts vanish with the lab, the tests' sandbox.
+ */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chownSync, closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'

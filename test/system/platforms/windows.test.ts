@@ -1,4 +1,7 @@
-/** Node for Windows under Wine. This shows nothing about NTFS, virus scanners, the console or ssh.exe. */
+/**
+ * Tests the library and the CLI with Node for Windows, under Wine. This shows nothing about NTFS, virus scanners, the console or
+ * ssh.exe. `enterLab` enters the tests' sandbox, and is unrelated to `skein lab`, the Raft teaching tool.
+ */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -61,7 +64,7 @@ t.test('a peer locks its directory and keeps its keys, with and without a drive 
   for (const dir of ['C:\\José Ω\\state', '/data/skein']) await testRestart(t, windows, 'win32/x64', dir)
 })
 
-t.test('the lab is written, and the grader tells a right Raft from the starter', { timeout, skip }, async (t) => {
+t.test('skein lab writes its page, and its grader passes a correct Raft and fails the starter code', { timeout, skip }, async (t) => {
   await skein('lab', '--out', 'lab.html')
   t.match(readFileSync(join(windows.project, 'lab.html'), 'utf8'), /^<!doctype html>/i)
   await skein('lab', 'new')
@@ -70,7 +73,7 @@ t.test('the lab is written, and the grader tells a right Raft from the starter',
   t.match(await windows.skein('lab', 'check', 'course\\right.mjs', '--seeds', '1'), { code: 0 })
 })
 
-t.test('what cannot work names WSL', { timeout, skip }, async (t) => {
+t.test('commands that do not work on Windows suggest WSL', { timeout, skip }, async (t) => {
   for (const command of ['demo --script', 'server add root@127.0.0.1', 'server install', 'up --docker engine.sock'])
     t.match(await windows.skein(...command.split(' ')), { output: /^✖.* does not work on Windows.*WSL/m }, command)
 })

@@ -1,4 +1,8 @@
-/** The manual's recipes back up real databases under writes. Then each is restored over its data, and all servers are lost. */
+/**
+ * Tests the backup guide's stack files (recipes) with real databases, which are backed up while they take writes. Each is then
+ * restored over its existing data, and again into a new cluster after all servers are lost. `upInLab` and `startUp` run
+ * `skein up` in a sandbox (the lab).
+ */
 import '../../support/short-watch.js'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -31,6 +35,10 @@ const postgres = {
   check: 'pg_amcheck -U postgres --install-missing --heapallindexed --parent-check postgres; echo ok',
   intact: 'ok',
 }
+/**
+ * Shell commands for each database: `prepare` fills it, `churn` adds load during the backup, and `check` must print `intact`
+ * after a restore.
+ */
 const databases = {
   postgres,
   // The layout of PostgreSQL 18, set up as the guide says.

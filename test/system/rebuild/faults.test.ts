@@ -1,4 +1,8 @@
-/** Rebuilds that are killed, or that meet damaged objects, existing data and unfit nodes. */
+/**
+ * Tests disaster recovery with `skein up --restore` when it is killed midway, or meets damaged backup objects, existing data or
+ * unsuitable nodes. All tests restore one backup of three volumes, on real Docker engines in a sandbox (the lab). `startUp` runs
+ * `skein up`, and `prints` waits for its output.
+ */
 import '../../support/short-watch.js'
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -70,7 +74,7 @@ for (const [moment, hasCome] of Object.entries(moments))
     t.match((await skeinAt(here, 'new')('volume copies --quiet')).text, /^\s*$/, 'nothing is left over')
   })
 
-t.test('data waits for a fitting node, and existing data is not replaced', async (t) => {
+t.test('a volume waits for a node that meets its constraints, and existing data is not replaced', async (t) => {
   await here.docker.createVolume({ Name: 'small' })
   writeFileSync(join(volumeDir('small'), 'mine'), 'kept')
   const up = startUp(t, here, 'new', restore)
@@ -104,6 +108,7 @@ const flip = (): void =>
     readFileSync(one).map((byte, at) => (at === 100_000 ? byte ^ 1 : byte)),
   )
 
+// Each of these undoes its own damage when it is called again.
 for (const [fault, spoil] of Object.entries({ swapped: swap, changed: flip }))
   t.test(`a ${fault} object is named, and its half restored volume is not used`, async (t) => {
     spoil()
@@ -118,7 +123,7 @@ for (const [fault, spoil] of Object.entries({ swapped: swap, changed: flip }))
     t.ok(await isIntact('big'), 'a sound run brings it back')
   })
 
-t.test('a missing object is named before anything is founded', async (t) => {
+t.test('a missing object is reported before the cluster is bootstrapped', async (t) => {
   renameSync(one, `${target}/aside`)
   const up = startUp(t, here, 'new', restore)
   t.not(await up.exited.finally(() => renameSync(`${target}/aside`, one)), 0)

@@ -1,4 +1,8 @@
-/** `skein server add --restore`, from a directory of the laptop onto servers with real systemd. */
+/**
+ * Tests disaster recovery with `skein server add --restore`. The backup is in a directory on the operator's machine (the
+ * "laptop"), where `sh` runs its scripts. `bootServers` starts Debian servers with real systemd. `servers.on(n, script)` runs as
+ * root on server hN, and `servers.down(n)` destroys that server and its disk.
+ */
 import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +12,7 @@ import { passphrase } from './support.js'
 
 t.setTimeout(850_000)
 
-t.test('a laptop rebuilds a lost server on two, and goes on after a kill', { skip: serversBlocker() ?? false }, async (t) => {
+t.test('a lost server is restored onto two servers, and the restore resumes after it is killed', { skip: serversBlocker() ?? false }, async (t) => {
   const servers = await bootServers(2)
   t.teardown(() => servers.stop())
   const env = { SKEIN_PASSPHRASE: passphrase }

@@ -1,4 +1,8 @@
-/** A shop is backed up from three hosts to a real S3 server. All hosts are lost, and two others take over. */
+/**
+ * Tests disaster recovery with `skein up --restore`. A shop is backed up from three hosts to a real S3 server. All three hosts
+ * are lost, and two new ones take over. Each host is a network namespace with its own Docker engine, on an isolated test network
+ * (the "lab"). `upInLab` and `startUp` run `skein up` on a host, and `skeinAt` runs other commands against that peer.
+ */
 import '../../support/short-watch.js'
 import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,7 @@
-/** Runs the command line against an off-site target, on machines of the lab. */
+/**
+ * Helpers for the disaster recovery tests. They run the skein CLI for test hosts, each of which is a network namespace with its
+ * own Docker engine.
+ */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -9,7 +12,10 @@ export const passphrase = 'a long passphrase'
 
 type Env = Readonly<Record<string, string>>
 
-/** The passphrase goes to stdin, so that it does not seal the peer's keys. */
+/**
+ * Returns a function that runs a skein command against the named peer. The backup passphrase goes to stdin, because in the
+ * environment it would also encrypt the peer's keys.
+ */
 export function skeinAt(engine: TestEngine, name: string, env: Env = {}) {
   return (line: string, input = passphrase): Promise<{ readonly code: unknown; readonly text: string }> =>
     new Promise((resolve) => {
@@ -56,7 +62,7 @@ export function startUp(
   }
 }
 
-/** As a power cut does. */
+/** Kills and removes all running containers, to imitate a power cut. */
 export async function killContainers({ docker }: TestEngine): Promise<void> {
   await Promise.allSettled((await docker.listContainers()).map(({ Id }) => docker.getContainer(Id).remove({ force: true })))
 }

@@ -1,4 +1,7 @@
-/** A real PostgreSQL in a volume of one engine, and a client that writes numbered rows. */
+/**
+ * A fixture for the tests that kill a node during a volume restore: a real PostgreSQL container with a volume, and a client that
+ * inserts numbered rows so that lost data can be detected.
+ */
 import { execFile, execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import type { ServiceSpec } from '../../../lib/index.js'
@@ -24,7 +27,10 @@ export const databaseSpec: ServiceSpec = {
 export class Database {
   readonly #engine: TestEngine
   readonly #host: readonly string[]
-  /** A pass writes this file before all others. */
+  /**
+   * The path of a file in the volume. A restore writes it before all other files, so its content shows when overwriting has
+   * begun.
+   */
   readonly #marker: string
 
   constructor(engine: TestEngine) {
@@ -53,7 +59,7 @@ export class Database {
     writeFileSync(this.#marker, text)
   }
 
-  /** Waits until the server answers. */
+  /** Retries the query until it succeeds. */
   async query(sql: string): Promise<string> {
     const query = async () => run('docker', await this.#inContainer(`${psql} -c "${sql}"`)).catch(() => undefined)
     return (await eventually(`the database answers "${sql}"`, query)).stdout.trim()
@@ -68,7 +74,10 @@ export class Database {
     return distinct.size === 1 ? Number([...distinct][0]) : Number.NaN
   }
 
-  /** Writes until the server stops. The result ends the writes, and resolves with the last row that was acknowledged. */
+  /**
+   * Keeps inserting rows until the server stops. The returned function stops the inserts, and resolves with the last acknowledged
+   * id.
+   */
   async write(): Promise<() => Promise<number>> {
     const insert = 'insert into orders select max(id) + 1, md5((max(id) + 1)::text) from orders returning id;\n'
     const child = execFile('docker', await this.#inContainer(psql, '--interactive'))

@@ -1,4 +1,8 @@
-/** Kills one node at one moment of a restore. The database then has exactly the copy's rows, or exactly the old rows. */
+/**
+ * Tests that a volume restore survives the crash of a node. Afterwards, PostgreSQL must have exactly the snapshot's rows, or
+ * exactly its previous rows. There are three real peers: `source` stores the snapshot, `target` runs the database, and `leader`
+ * is the only manager.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { type Cluster, connect, type VolumeTransfer } from '../../../lib/index.js'
@@ -7,7 +11,11 @@ import { enterLab, eventually, type Lab } from '../../support/engine.js'
 import { upInLab } from '../../support/lab-peer.js'
 import { Database, databaseSpec } from './database.js'
 
-/** In their order. A restore reaches `syncing revert` by a cancellation in `syncing write`. */
+/**
+ * The stages of a restore in order, each written as its phase and its leg (step). `fetch` brings the snapshot to the target,
+ * `save` takes an undo snapshot, `write` overwrites the volume, and `revert` writes the undo snapshot back. The test reaches
+ * `syncing revert` by cancelling during `syncing write`.
+ */
 export const moments = [
   'preparing fetch',
   'copying fetch',
@@ -49,7 +57,7 @@ async function playKill(t: Test, site: Site, victim: Victim, moment: Moment): Pr
   const seen = await reach(site, begun, moment)
   await site.kill(victim)
   t.comment(`last seen before the kill: ${momentOf(seen)}`)
-  // Once its copy is fetched, a restore ends without the source.
+  // Once the snapshot has been fetched, the restore can finish without the source.
   const staysAway = victim === 'source' && seen.leg !== 'fetch'
   if (!staysAway) await site.start(victim)
   const { phase, undo } = await endOf(site.cluster, begun)
@@ -76,7 +84,7 @@ async function reach({ cluster, database }: Site, begun: VolumeTransfer, moment:
   await waitWhile(() => isBefore(moment === 'syncing revert' ? 'syncing write' : moment))
   await waitWhile(() => now.leg === 'write' && database.marker !== 'copy')
   if (moment !== 'syncing revert') return now
-  // The kill ends this call, and after the switch it is refused.
+  // This call may fail: the kill interrupts it, and it is refused once the volume has switched to the restored data.
   cluster.volumes.cancel('rows').catch(() => undefined)
   await waitWhile(() => now.leg === 'write' || (now.leg === 'revert' && database.marker === 'copy'))
   return now
@@ -86,7 +94,7 @@ function momentOf({ phase, leg }: VolumeTransfer): string {
   return leg === undefined ? phase : `${phase} ${leg}`
 }
 
-/** Undefined while the leader is away. */
+/** Returns the transfer's current state, or undefined while the leader is down. */
 async function find({ volumes }: Cluster, { id }: VolumeTransfer): Promise<VolumeTransfer | undefined> {
   return (await volumes.transfers().catch(() => undefined))?.items.find((each) => each.id === id)
 }

@@ -1,4 +1,10 @@
-/** What routed networks promise while firewalls, peers, engines and nodes fail. The tests build on each other. */
+/**
+ * Tests routed networks, which connect containers on different hosts through WireGuard, while firewalls, peers, Docker engines
+ * and nodes fail. The tests build on each other.
+ *
+ * h1 (the manager) and h2 are network namespaces with a real engine each. `host.sh` runs a script on the host, and `host.run` in
+ * a service's container. `server()` is the spec of a web server on every node.
+ */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
@@ -67,7 +73,7 @@ t.test('a subnet that a host uses is refused', async (t) => {
   t.match(await skein('network create x --routed --subnet 10.99.0.0/24'), { code: 1, text: /used by the node h/ })
 })
 
-t.test('blocked UDP is named everywhere, and keeps a deploy from succeeding or failing', async (t) => {
+t.test('blocked UDP is reported by deploy, status and doctor, and the rollout waits until it is unblocked', async (t) => {
   const rule = 'INPUT -p udp --dport 7947 -j DROP'
   for (const host of hosts) await host.sh(`iptables -I ${rule}`)
   const named = /h1 and h2 cannot reach each other.*UDP port 7947/s
@@ -136,7 +142,7 @@ t.test('a clone is refused, and takes no traffic', async (t) => {
   t.ok(await reaches(h1, h2))
 })
 
-t.test('a later node with a clash gets no task, and says why', async (t) => {
+t.test('a new node whose Docker bridge overlaps the subnet runs no task, and the task shows the reason', async (t) => {
   await cluster.services.remove('vault')
   await team.services.remove('guest')
   const h3 = await startHost('h3', worker, { flags: [`--bip=${subnet?.replace('0/20', '1/24')}`] })

@@ -1,4 +1,7 @@
-/** Hosts with a real engine, peer and WireGuard each. The first is the manager. */
+/**
+ * Fixtures for testing routed networks, which connect containers on different hosts through WireGuard. Each host is a network
+ * namespace with a real Docker engine and a skein peer. The first host is the manager.
+ */
 import { spawnSync } from 'node:child_process'
 import { text } from 'node:stream/consumers'
 import { type Cluster, connect, type ServiceSpec } from '../../../lib/index.js'
@@ -18,7 +21,7 @@ export interface Host {
   run(service: string, script: string): Promise<string>
 }
 
-/** Names the programs that are missing, of WireGuard's and these. */
+/** Returns a reason to skip if WireGuard's tools or any of the given programs are not installed. */
 export function missingPrograms(...more: readonly string[]): string | undefined {
   const missing = ['wg', 'wireguard-go', ...more].filter((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0)
   return missing.length === 0 ? undefined : `not installed: ${missing.join(', ')}`
@@ -73,6 +76,10 @@ export async function deploy(cluster: Cluster, ...specs: readonly ServiceSpec[])
   await Promise.all(specs.map((spec) => cluster.services.ensure(spec, { wait: true, deadlineMs: 120_000 })))
 }
 
+/**
+ * A shell command that calls the web server at `target`. It prints the server's host name and the caller's address, or
+ * `unreachable`.
+ */
 export function who(target: string): string {
   return `timeout 3 wget -qO- http://${target}/cgi-bin/who 2>/dev/null || echo unreachable`
 }
@@ -81,7 +88,7 @@ export async function addressOf(host: Host, service: string): Promise<string> {
   return (await host.run(service, 'hostname -i')).split(' ')[0]!
 }
 
-/** The devices, routes and rules of routed networks. */
+/** Lists the devices, routes and firewall rules that routed networks have created on the host. */
 export function tracesOn(host: Host): Promise<string> {
   return host.sh("{ ip -o link; ip rule; ip route show table all; iptables-save; } | grep -E 'skeinwg|SKEIN_NET|br-s'")
 }

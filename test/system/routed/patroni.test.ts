@@ -1,4 +1,8 @@
-/** examples/patroni on three managers. The primary's host loses its power, and later returns. */
+/**
+ * Tests PostgreSQL failover in examples/patroni, on a routed (WireGuard) network across three managers. The primary's host loses
+ * power, and later returns. Each host is a network namespace with a real Docker engine, and `host.run` runs a script in a
+ * service's container there.
+ */
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import t from 'tap'
@@ -47,7 +51,7 @@ t.test('the app writes again, no acknowledged row is lost, and the old primary r
   const written = async () => (await Promise.all(survivors.map(acknowledgedOn))).flat()
   await eventually('the app writes', async () => (await written()).length > 5)
 
-  // The cable goes first, so that no connection is closed in order.
+  // Disconnect the network first, so that no connection is closed gracefully.
   primary.engine.machine.cutOff()
   const cutAtMs = performance.now()
   const onLostHost = await acknowledgedOn(primary)

@@ -1,4 +1,9 @@
-/** A routed network from its creation to its removal. `faults.test.ts` has the rest of its promises. */
+/**
+ * Tests a routed network, which connects containers on different hosts through WireGuard, from its creation to its removal.
+ * `faults.test.ts` covers failures. h1 and h2 are network namespaces with a real Docker engine each. `host.sh` runs a script on
+ * the host, and `host.run` in a service's container. `server()` is the spec of a web server that responds with its host name and
+ * the caller's address.
+ */
 import t from 'tap'
 import { eventually } from '../../support/engine.js'
 import { addressOf, deploy, enterRoutedLab, server, startPair, tracesOn, who } from './hosts.js'
@@ -19,7 +24,7 @@ function members(name: string, network: string) {
   return { ...spec, mode: { replicas: 2 }, placement: { maxPerNode: 1 } }
 }
 
-t.test('on an ordinary network, replicas meet before they are healthy, and the hosts get no WireGuard', async (t) => {
+t.test('on an ordinary network, replicas reach each other before they are healthy, and WireGuard is not set up', async (t) => {
   await cluster.networks.create({ name: 'plain' })
   await deploy(cluster, members('near', 'plain'))
   t.same([await tracesOn(h1), await tracesOn(h2)], ['', ''])
@@ -42,7 +47,7 @@ t.test("an address, a host name and a reverse lookup work on the other host, whi
   t.match((await cluster.networks.get('net')).routing, { mtu: 1420, nodes: [{ name: 'h1', tasks: 2, port: 7947 }, { tasks: 2 }] })
 })
 
-t.test("the last network leaves nothing, and another cluster's rules stay", async (t) => {
+t.test("removing the last routed network cleans up the hosts, but keeps another cluster's firewall rules", async (t) => {
   await h1.sh('iptables -t raw -N SKEIN_NET_00000000; iptables -t raw -A PREROUTING -j SKEIN_NET_00000000')
   for (const name of ['web', 'far']) await cluster.services.remove(name, { wait: true })
   await cluster.networks.remove('net')

@@ -1,4 +1,10 @@
-/** Three servers that were installed by the manual of 0.5.0 are upgraded under requests, through failures and kills. */
+/**
+ * Tests `skein server upgrade` under HTTP traffic, on three systemd servers that were installed by hand as the 0.5.0 manual
+ * describes. `servers.on(n, script)` runs as root on server hN. `useBuild` injects startup code into the build to be installed,
+ * and `killUpgradeAt` kills an upgrade once its output matches.
+ *
+ * A "hold" keeps the cluster's feature level from rising. An upgrade sets one while it runs.
+ */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -83,7 +89,7 @@ t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, as
     t.same(await onAll('ls /opt/skein | grep -c ^0'), ['1', '1', '1'])
   })
 
-  await t.test('managers that cannot dial each other close the gate, although doctor of 0.5.0 exits 0', async (t) => {
+  await t.test('the upgrade waits while managers cannot connect to each other, although doctor of 0.5.0 exits 0', async (t) => {
     const rule = 'INPUT -i eth0 -p tcp --syn --dport 7470 -j REJECT'
     await onAll(`iptables -I ${rule}`)
     t.match(await skein('doctor'), { code: 0 })
@@ -103,7 +109,7 @@ t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, as
   })
 
   const switching = (output: string) => servers.on(Number(/h(\d): switching/.exec(output)?.[1]), untilSwitched)
-  await t.test('a run that was killed while a broken release started is undone by the next', async (t) => {
+  await t.test('if an upgrade is killed while a broken release starts, the next upgrade switches back', async (t) => {
     useBuild(servers, 'process.exit(1)')
     await killUpgradeAt(servers, /switching/, async (output) => {
       const n = Number(/h(\d): switching/.exec(output)?.[1])
@@ -114,7 +120,7 @@ t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, as
     t.equal(await versions(), '0.5.0,0.5.0,0.5.0')
   })
 
-  await t.test('a run goes on after a kill at each step, and releases the hold of the first', async (t) => {
+  await t.test('an upgrade resumes after a kill at each step, and releases the feature level hold of the first attempt', async (t) => {
     for (const pattern of [/plan:/, /the backup is in/, /every server has/, /level 5 is held/])
       await killUpgradeAt(servers, pattern)
     await killUpgradeAt(servers, /switching/, switching)
@@ -127,7 +133,7 @@ t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, as
     t.match(await skein('server upgrade'), { code: 0, text: /nothing changes/ })
   })
 
-  await t.test("the user's hold stays, and so does a folder that a process uses", async (t) => {
+  await t.test("an upgrade keeps the user's own feature level hold, and an old version's folder that is still in use", async (t) => {
     const old = await servers.on(1, 'readlink /opt/skein/current')
     await servers.on(1, `systemd-run -u user /opt/skein/${old}/bin/node -e 'setInterval(() => {}, 1e6)'`)
     await skein('level hold')
@@ -143,7 +149,7 @@ t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, as
   t.same(await containers(), before, 'no container has restarted')
 
   // A peer that crashes does not ask the cluster to wait, so its containers may be replaced.
-  await t.test('a release that ends after its start is switched back', async (t) => {
+  await t.test('a release that exits soon after it starts is switched back', async (t) => {
     useBuild(servers, 'process.stdout.write = () => setTimeout(() => process.exit(1), 2000)')
     t.match(await skein('server upgrade --yes'), {
       code: 1,

@@ -1,4 +1,7 @@
-/** A stack in Compose mode on h1. PostgreSQL keeps its data in the image's VOLUME, and a client records the outcome of each insert. */
+/**
+ * The "ledger" is a workload that detects failed or lost writes during a server upgrade. It is a stack in Compose mode on server
+ * h1. PostgreSQL keeps its data in the image's VOLUME, and a client records the outcome of each insert.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { packImage, postgresImage } from '../../support/databases.js'
@@ -36,7 +39,7 @@ export async function startLedger(servers: Servers, deployLedger: string): Promi
   await eventually('the client writes', () => servers.on(1, 'grep -m1 ok ledger/notes/outcomes').catch(() => undefined))
 }
 
-/** Ends the inserts. */
+/** Stops the inserts. Returns the numbers of stored and confirmed rows, and the error output of failed inserts. */
 export async function auditLedger(servers: Servers) {
   await servers.on(1, 'touch ledger/notes/end')
   const stored = Number(

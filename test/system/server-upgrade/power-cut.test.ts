@@ -1,4 +1,8 @@
-/** An emulated server loses what it has not synced. It is the only manager, so its cluster pauses. */
+/**
+ * Tests a power cut during `skein server upgrade`. The server is a QEMU machine, so `servers.cut` loses whatever it has not
+ * synced to disk. It is the only manager, so the cluster pauses during the upgrade. `useBuild` makes a new build to install, and
+ * `killUpgradeAt` kills the upgrade after its output matches and the callback has run.
+ */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { bootServers, serversBlocker } from '../../support/servers.js'
@@ -7,12 +11,12 @@ import { killUpgradeAt, untilSwitched, useBuild } from './support.js'
 const lacksQemu = ['qemu-system-x86_64', 'qemu-img'].some((program) => spawnSync(program, ['--version']).error !== undefined)
 const skip = serversBlocker() ?? (lacksQemu && 'needs the Debian packages qemu-system-x86 and qemu-utils')
 
-t.test('a version that was switched to survives a power cut, and the next run finishes', { skip }, async (t) => {
+t.test('the switch to a new version survives a power cut, and a second upgrade command finishes the upgrade', { skip }, async (t) => {
   const servers = await bootServers(1, 'qemu')
   t.teardown(() => servers.stop())
   const skein = (line: string) => servers.skein(line.split(' '))
   t.match(await skein(`server add admin@h1 --yes --ssh-config ${servers.sshConfig}`), { code: 0 })
-  // An emulated engine answers the probes of `doctor` very slowly, and the gate waits for its result.
+  // Under emulation, Docker responds very slowly to the probes of `doctor`, and the upgrade's health check waits for them.
   const withoutEngine = "sed -i '/^ExecStart=./s/$/ --no-docker/' /etc/systemd/system/skein.service"
   await servers.on(1, `${withoutEngine} && sync && systemctl daemon-reload && systemctl restart skein`)
   t.match(await skein('kv put colour blue'), { code: 0 })

@@ -1,4 +1,7 @@
-/** A site on three servers, and its traffic. */
+/**
+ * Scripts for the server upgrade tests. `deploy` starts a website with three replicas and a process service, and `visitor` sends
+ * HTTP traffic to the three servers.
+ */
 
 export const deployShop = 'SKEIN_DIR=/var/lib/skein skein stack deploy -c compose.yaml shop'
 
@@ -7,7 +10,10 @@ export const deploy = `set -e; mkdir shop; cd shop; cp /bin/busybox .; echo hell
   echo 'services: { web: { build: ., x-skein-driver: docker, command: /busybox httpd -f -p 8080, init: true, deploy: { replicas: 3 }, x-skein-routes: [{ host: shop.test, port: 8080 }] } }' >compose.yaml
   ${deployShop}; SKEIN_DIR=/var/lib/skein skein service create --name clock -- sleep 9999`
 
-/** Asks each server in turn on a new connection, until stdin ends. */
+/**
+ * A Node program that keeps requesting the site from every server, each time on a new connection. When stdin closes, it prints
+ * the number of successes and the failures as JSON.
+ */
 export const visitor = `const counts = { served: 0, failed: [] }; let isOver = false; process.stdin.on('end', () => (isOver = true)).resume()
   const get = (host) => new Promise((resolve) => require('node:http')
     .get({ host, headers: { host: 'shop.test' }, agent: false, signal: AbortSignal.timeout(20000) }, (answer) => resolve(answer.resume().statusCode))

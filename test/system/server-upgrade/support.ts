@@ -1,11 +1,13 @@
-/** Other builds of skein for the laptop, and upgrades that can be interrupted. */
+/**
+ * Helpers for testing `skein server upgrade`, which installs the build from the operator's machine (the "laptop") on the servers.
+ */
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { cliMain } from '../../support/engine-cli.js'
 import type { Servers } from '../../support/servers.js'
 
-/** Makes the laptop's skein another build, whose peer first runs this code. */
+/** Patches the laptop's skein so that it counts as a different build. `skein up` then runs `code` first. */
 export function useBuild({ home }: Servers, code: string): void {
   const text = readFileSync(cliMain, 'utf8').replace('\n', `\nif (process.argv[2] === 'up') {\n${code}\n}\n`)
   writeFileSync(join(home, 'skein/dist/npm/cli.js'), text)
@@ -34,6 +36,6 @@ export async function killUpgradeAt(
   return output
 }
 
-/** Returns once the server's link leads to another version than before the switch. */
+/** A shell script that waits until the server's `current` symlink points to a different version than `previous`. */
 export const untilSwitched =
   'cd /opt/skein; until [ -L previous ] && [ "$(readlink previous)" != "$(readlink current)" ]; do sleep 0.05; done'

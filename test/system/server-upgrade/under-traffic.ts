@@ -1,4 +1,8 @@
-/** Three servers that `skein server add` of an earlier release has set up are upgraded under traffic. */
+/**
+ * Sets up three systemd servers with `skein server add` of an earlier release, and upgrades them to this build under traffic.
+ * `visitor` sends HTTP requests, and the "ledger" stack keeps inserting rows into PostgreSQL. `skein` runs on the operator's
+ * machine (the "laptop"), and `servers.on(n, script)` runs as root on server hN.
+ */
 import { realpathSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -42,7 +46,7 @@ async function upgrade(t: Test, earlier: EarlierRelease): Promise<void> {
   t.same(await versions(), Array(3).fill(earlier))
   await eventually('the route works', () => onAll('curl -fsH Host:shop.test 127.0.0.1').catch(() => undefined))
 
-  // A helper container that reads a volume comes and goes.
+  // Ignore the short-lived helper containers that read volumes.
   const containers = () => onAll(`docker ps --format '{{.ID}} {{.Names}}' | grep -v ' ${moverService}-' | sort`)
   const before = await containers()
   const visits = servers.start(['node', '-e', visitor])

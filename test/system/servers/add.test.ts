@@ -1,4 +1,7 @@
-/** `server add`, `ls`, `install` and `rm` on real servers. The shop's tutorial covers the first run on three. */
+/**
+ * Tests `skein server add`, `ls`, `install` and `rm` against two Debian servers with real systemd and sshd. `on(n, script)` runs
+ * as root on server hN. `shop-tutorial.test.ts` covers a first installation on three servers.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -17,7 +20,7 @@ t.test('two servers', { skip, timeout }, async (t) => {
   const server = (commandLine: string, ...more: string[]) =>
     servers.skein(['server', ...commandLine.split(' '), '--ssh-config', sshConfig, ...more])
 
-  await t.test('each obstacle is named before anything changes', async (t) => {
+  await t.test('each failed precondition is reported before anything changes', async (t) => {
     const rejects = async (commandLine: string, text: RegExp, code = 1) =>
       t.match(await server(`add ${commandLine}`), { code, stderr: text }, commandLine)
     await rejects('admin@h1 admin@h2:23 -y', /admin@h2:23 cannot be reached: .*refused\n.*nothing was changed/, 5)
@@ -49,7 +52,7 @@ t.test('two servers', { skip, timeout }, async (t) => {
 
   const hook = `/bin/echo "a b" $HOME %H \\" ; \`id\``
   const secret = `top "secret" $x \\n '`
-  await t.test('settings stay text, and reach a server that is added later', async (t) => {
+  await t.test('settings are passed on literally, without shell or systemd expansion, also to a server that is added later', async (t) => {
     const settings = ['--acme-directory', 'https://127.0.0.1:1/dir', '--acme-dns-command', hook, '--env', 'DNS_TOKEN']
     const first = await servers.skein(['server', 'add', 'admin@h1', '--ssh-config', sshConfig, '-y', ...settings], {
       DNS_TOKEN: secret,
@@ -82,7 +85,7 @@ t.test('two servers', { skip, timeout }, async (t) => {
     t.strictSame(await all(), before)
   })
 
-  await t.test('removal keeps the data, and server install founds only on request', async (t) => {
+  await t.test('removal keeps the data, and server install bootstraps a cluster only with --found', async (t) => {
     t.match(await server('rm h2 -y'), { code: 0 })
     t.equal(await on(2, written), '/etc/skein.env\n/var/lib/skein')
     t.match((await server('ls')).stdout, /WHY\nadmin@h1 +h1 +manager +ready +running .*\n$/)
@@ -98,7 +101,7 @@ t.test('two servers', { skip, timeout }, async (t) => {
     t.match(await server('rm root@h2 -y --purge'), { code: 1, stderr: /use that cluster's context/ })
   })
 
-  await t.test('a server that has lost its directory founds no cluster', async (t) => {
+  await t.test('a server that has lost its data directory does not bootstrap a new cluster', async (t) => {
     await t.rejects(on(2, 'systemctl stop skein; rm -r /var/lib/skein; systemctl start skein'), /skein.service failed/)
     t.equal(await on(2, 'ls /var/lib/skein'), '')
   })

@@ -1,4 +1,7 @@
-/** Kills `server add` after each of its steps, on real servers. */
+/**
+ * Tests that `skein server add` can resume from any point. The command is killed after each new remote script and each new
+ * progress line, and is rerun until it succeeds. The three servers run real systemd and sshd.
+ */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,7 +14,10 @@ t.setTimeout(timeout)
 /** Far more than the command has steps. */
 const killsMax = 100
 
-/** Ends the whole command after each script that it runs for the first time. The claim's process id differs in every run. */
+/**
+ * A wrapper for ssh that kills the whole command after each remote script that it has not seen before. The checksum leaves out
+ * the process id with which the command claims a server, because that differs on every attempt.
+ */
 const killingSsh = `#!/bin/sh
 PATH=\${PATH#*:}
 case "$*" in *base64*) ;; *) exec ssh "$@" ;; esac
@@ -21,7 +27,7 @@ mkdir "$HOME/seen.$sum.$(echo "$*" | grep -o ' -- h.' | tail -c 3)" 2>/dev/null 
 exit $code
 `
 
-t.test('server add goes on after a kill at each step', { skip, timeout }, async (t) => {
+t.test('server add resumes after a kill at each step', { skip, timeout }, async (t) => {
   const servers = await open(t, 3)
   writeFileSync(join(servers.home, 'bin/ssh'), killingSsh, { mode: 0o755 })
   const add = ['skein', 'server', 'add', 'admin@h1', 'admin@h2', 'admin@h3', '-y', '--ssh-config', servers.sshConfig]

@@ -1,4 +1,8 @@
-/** Servers that lack Docker and Node, and servers that the manual of 0.5.0 has installed. */
+/**
+ * Tests `skein server add` on servers that lack Docker and Node, and on servers that were installed by hand as the 0.5.0 manual
+ * describes. The servers run real systemd. `server(line)` runs `skein server` on the operator's machine (the "laptop"), and
+ * `on(n, script)` runs as root on server hN.
+ */
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { pinnedNode } from '../../../lib/frontends/servers/node-source.js'
@@ -12,7 +16,10 @@ const modules = fileURLToPath(new URL('../../../../node_modules', import.meta.ur
 const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
-/** Packs Docker and Node again, serves them on loopback, and removes them. Prints the sum of Node's archive. */
+/**
+ * Repackages the server's Docker and Node, serves the packages on loopback, and uninstalls both. Prints the SHA-256 of the Node
+ * archive.
+ */
 const strip = `set -e; exec 3>&1 >&2; mkdir -p /srv/www/v${pinnedNode.version} /srv/deb/DEBIAN /srv/node/bin; cd /srv
   dpkg -L docker.io | grep -vxE '/(lib|bin|sbin)' | tar -c --no-recursion --ignore-failed-read -T - 2>/dev/null | tar -x -C deb
   for part in postinst conffiles; do cp /var/lib/dpkg/info/docker.io.$part deb/DEBIAN/$part; done
@@ -24,7 +31,7 @@ const strip = `set -e; exec 3>&1 >&2; mkdir -p /srv/www/v${pinnedNode.version} /
   mv /usr/bin/node node/bin; archive=www/v${pinnedNode.version}/node-v${pinnedNode.version}-linux-x64.tar.gz; tar -c node | gzip -1 >$archive
   systemd-run busybox httpd -fp 127.0.0.1:8000 -h /srv/www; sha256sum <$archive | cut -c -64 >&3`
 
-t.test('Docker comes from the distribution, and Node from an archive with the right sum', { skip, timeout }, async (t) => {
+t.test('Docker is installed from the distribution, and Node from an archive with the right checksum', { skip, timeout }, async (t) => {
   const { server, on } = await open(t, 2)
   const sum = await on(1, strip)
   const add = 'add admin@h1 -y --node-mirror http://127.0.0.1:8000'
@@ -48,7 +55,7 @@ t.test('Docker comes from the distribution, and Node from an archive with the ri
   t.match((await server('ls')).stdout, /h1 +manager +ready.*\n.*h2 +worker +ready/)
 })
 
-/** The steps of that release's tutorial. The laptop's packages stand in for those that npm would fetch. */
+/** The installation steps from the 0.5.0 tutorial. The laptop's packages replace those that npm would fetch. */
 const byTheManual = (unit: string) => `set -e; root=/usr/local/lib/node_modules; mkdir -p $root/skein
   tar -xzf /root/old.tgz -C $root/skein --strip-components=1; mv /root/node_modules/acme-client $root; mv /root/node_modules $root/skein
   chmod +x $root/skein/dist/npm/cli.js; ln -s $root/skein/dist/npm/cli.js /usr/local/bin/skein

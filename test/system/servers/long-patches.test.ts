@@ -1,4 +1,7 @@
-/** Upgrades that change only Node or the unit, on a real server. */
+/**
+ * Tests `skein server upgrade` when only the Node binary or the systemd unit changes. `server(line)` runs `skein server` against
+ * a Debian test server, and `on(1, script)` runs as root on it.
+ */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,8 @@
-/** Three servers with real systemd are patched and rebooted under load. */
+/**
+ * Tests routine maintenance of three servers with real systemd: Docker restarts, a Node upgrade and reboots. They run a website
+ * and PostgreSQL, and `underLoad` sends requests and inserts meanwhile. `server(line)` runs `skein server`, and `on(n, script)`
+ * runs as root on server hN.
+ */
 import { appendFileSync, copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -49,7 +53,10 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
     t.same({ stdout, stderr }, { stdout: 'kept\n', stderr: '' }, "an image's VOLUME is kept")
     t.equal(await roles(servers), 'h1 manager ready, h2 manager ready, h3 manager ready')
   }
-  /** A server that reboots may be unreachable, but it must not respond with an error either. */
+  /**
+   * Runs `work` under load, and checks for failed requests and inserts. The server numbered `rebooted` may be unreachable, but
+   * must not respond with an HTTP error.
+   */
   const step = async (t: Test, name: string, work: () => Promise<unknown>, rebooted = 0): Promise<void> => {
     const { visits, rows, failedInserts } = await underLoad(servers, (rebooted % 3) + 1, () => work().then(full))
     acknowledged.push(...rows)
@@ -72,7 +79,7 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
   await t.test('they are patched in turn', { timeout }, async (t) => {
     const ids = async () => (await running()).map(({ id }) => id)
     const before = await ids()
-    // The engine is away for as long as a package upgrade takes.
+    // Docker is down for as long as a package upgrade takes.
     const restart = 'systemctl stop docker.socket docker containerd && sleep 8 && systemctl start docker'
     for (const n of all) await step(t, `restart Docker on h${n}`, () => on(n, restart))
     const node = join(servers.home, 'patched-node')
@@ -83,7 +90,7 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
     t.strictSame(await ids(), before, 'restarts of Docker and skein keep every task')
 
     for (const due = new Set(all); due.size > 0; ) {
-      // Follow the site, so that it moves as often as possible.
+      // Prefer the server that runs the website, so that its task moves as often as possible.
       const site = await hostOf('site_web')
       const n = due.has(site) ? site : Math.min(...due)
       due.delete(n)
@@ -100,7 +107,7 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
     await checkData(t)
   })
 
-  await t.test('a host that shuts down after the quorum is gone also boots last', { timeout }, async (t) => {
+  await t.test('data survives when a host shuts down after the quorum is lost, and boots last', { timeout }, async (t) => {
     const last = await hostOf('site_notes')
     const others = all.filter((n) => n !== last)
     await Promise.all(others.map((n) => servers.shutDown(n)))

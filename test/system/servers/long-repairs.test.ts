@@ -1,4 +1,8 @@
-/** Firewall repairs and refused removals, on real servers. */
+/**
+ * Tests that `skein server add` repairs firewall rules, and that `skein server rm` refuses unsafe removals, on three servers with
+ * real systemd and ufw. `server(line)` runs `skein server`, `on(n, script)` runs as root on server hN, and `servers.cut(n)` cuts
+ * its power.
+ */
 import { appendFileSync } from 'node:fs'
 import t from 'tap'
 import { serversBlocker } from '../../support/servers.js'

@@ -1,4 +1,7 @@
-/** Routed networks on real servers, with ufw on and the peer as its system user. */
+/**
+ * Tests routed networks, which connect containers on different hosts through WireGuard, on systemd servers where ufw is enabled
+ * and the peer runs as the `skein` user. `server(line)` runs `skein server`, and `on(n, script)` runs as root on server hN.
+ */
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,13 +16,13 @@ t.setTimeout(timeout)
 
 const onBoth = ({ on }: Servers, script: string) => Promise.all([1, 2].map((n) => on(n, script)))
 
-/** The image serves the caller's address. */
+/** Enables ufw, and builds an image whose web server responds with the caller's address. */
 const prepareHost = `set -e; ufw allow 22/tcp; ufw --force enable
   mkdir -p /srv/box/bin /srv/box/www/cgi-bin; cd /srv/box; cp /bin/busybox bin; chroot . /bin/busybox --install -s /bin
   printf '#!/bin/sh\\necho; echo $REMOTE_ADDR\\n' >www/cgi-bin/caller; chmod +x www/cgi-bin/caller
   tar -c . | docker import - box:1`
 
-/** Replaces the package with a local repository that has a copy of it. */
+/** Uninstalls wireguard-tools, and sets up a local apt repository from which it can be installed again. */
 const removeTools = `set -e; mkdir -p /srv/apt /srv/deb/DEBIAN /srv/deb/usr/bin; cp /usr/bin/wg /srv/deb/usr/bin; cd /srv/apt
   printf 'Package: wireguard-tools\\nVersion: 2\\nArchitecture: all\\nMaintainer: test\\nDescription: wg\\n' >/srv/deb/DEBIAN/control
   dpkg-deb -b /srv/deb wg.deb; dpkg -P --force-depends wireguard-tools
@@ -40,6 +43,7 @@ function deploy({ home, skein }: Servers, flags: readonly string[], { s1, ...mor
   return skein(['deploy', '--yes', '--timeout', '15m', ...flags])
 }
 
+/** Moves a stack from an ordinary network to a routed one, and checks that its volumes keep their data. */
 async function convertWithData(t: Test, servers: Servers): Promise<void> {
   const inTask = (script: string) => servers.on(1, `docker exec "$(docker ps -qf name=pair.s1)" sh -c '${script}'`)
   await servers.on(1, "tar -cC /srv/box . | docker import -c 'VOLUME /notes' - notes:1")

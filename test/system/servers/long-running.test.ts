@@ -1,4 +1,8 @@
-/** Servers that come and go, on real servers. */
+/**
+ * Grows a cluster to four systemd servers with `skein server add`, and shrinks it to one with `skein server rm`, checking roles,
+ * settings and data on the way. `server(line)` runs `skein server`, `on(n, script)` runs as root on server hN, and
+ * `servers.cut(n)` cuts its power.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -8,7 +12,7 @@ import { open, roles } from './support.js'
 const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
-t.test('servers come one at a time, and go', { skip, timeout }, async (t) => {
+t.test('servers are added one at a time, and then removed', { skip, timeout }, async (t) => {
   const servers = await open(t, 4)
   const { server, skein, on } = servers
   for (const target of ['h1', 'h2']) t.match(await server(`add ${target} -y`), { code: 0 })

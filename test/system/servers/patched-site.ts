@@ -1,4 +1,7 @@
-/** A stateless site and PostgreSQL on three real servers, with their clients on the laptop. */
+/**
+ * The workload for `long-patching.test.ts`: a stateless website, PostgreSQL and a service with an image VOLUME, on three test
+ * servers. The HTTP and SQL clients run outside the servers.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -43,7 +46,7 @@ export function sql({ start }: Servers, n: number, statement: string) {
   return outcomeOf(start(psql, { PGPASSWORD: 'secret', PGCONNECT_TIMEOUT: '20' }))
 }
 
-/** Visits all servers, and inserts numbered rows through one, for as long as `work` runs. */
+/** While `work` runs, sends HTTP requests to all servers, and inserts rows through the server numbered `through`. */
 export async function underLoad(servers: Servers, through: number, work: () => Promise<void>) {
   const visitor = servers.start(['node', fileURLToPath(new URL('visitor.js', import.meta.url))])
   const [rows, failedInserts, over] = [[] as string[], [] as string[], new AbortController()]

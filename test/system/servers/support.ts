@@ -1,7 +1,10 @@
 import type { Test } from 'tap'
 import { bootServers, type Servers } from '../../support/servers.js'
 
-/** Servers that end with the test. `server` runs `skein server` on the laptop. */
+/**
+ * Boots Debian test servers h1 to hN, and stops them when the test ends. The returned `server` function runs `skein server`
+ * against them through ssh.
+ */
 export async function open(t: Test, count: number, mode?: 'qemu') {
   const servers = await bootServers(count, mode)
   t.teardown(servers.stop)

@@ -1,4 +1,7 @@
-/** A program for the laptop. It requests site.test from three servers until its stdin ends, and then prints all visits as JSON. */
+/**
+ * A load generator that the server tests run as a process. It requests site.test from three servers in turn until its stdin
+ * closes, and then prints all results as JSON.
+ */
 import { get } from 'node:http'
 import { text } from 'node:stream/consumers'
 

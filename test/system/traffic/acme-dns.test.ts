@@ -1,3 +1,7 @@
+/**
+ * Tests wildcard certificates through the ACME dns-01 challenge, including interrupted and failed orders. A real peer orders them
+ * from Pebble, the ACME test server of Let's Encrypt.
+ */
 import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,7 +13,10 @@ import { hasPebble, startPebble } from '../../support/pebble.js'
 import { freePort } from '../../support/ports.js'
 import { get } from '../../support/web.js'
 
-/** Keeps each record as a file, as a script for lego's exec provider would keep it in a zone. */
+/**
+ * The DNS hook. It takes the same arguments as a script for lego's exec provider, but stores each TXT record in a file. The files
+ * `hang` and `fail` make it misbehave.
+ */
 const hook = `
 dir=$(dirname "$0")
 echo "$1 $2" >> "$dir/calls"

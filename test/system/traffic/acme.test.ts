@@ -1,3 +1,8 @@
+/**
+ * Tests certificate orders against Pebble, the ACME test server of Let's Encrypt. The imported fixture runs two peers, at the
+ * addresses `near` (the manager `a`) and `far`. `addRoutes` sets the extra routes of their web service, `serves` waits for a 200
+ * response, and `broken` returns the first failing step that `skein why` finds for a URL.
+ */
 import t from 'tap'
 import type { Route } from '../../../lib/index.js'
 import { acmeSecretName } from '../../../lib/model/traffic/http-route.js'
@@ -10,7 +15,7 @@ t.test('ACME orders each name once for all nodes', { skip: !hasPebble && 'needs 
   t.teardown(pebble.stop)
   // An unusable certificate is replaced in the same way as one that is due.
   await a.secrets.create({ name: acmeSecretName('auto.test'), data: 'outdated' })
-  // Neither a guard nor a redirect keeps the challenge from the authority.
+  // Neither an access rule nor a redirect may block the certificate authority's challenge request.
   const closed: Route = { host: 'auto.test', path: '/.well-known', allow: ['::2'], redirectTo: 'web.test' }
   const ordered: Route[] = [closed, ...['/', '/two'].map((path): Route => ({ host: 'auto.test', path, tls: 'acme' }))]
   await addRoutes(...ordered)

@@ -1,4 +1,7 @@
-/** Ten replicas get five times their load, on three peers with real processes. The leader is killed while they grow. */
+/**
+ * Tests autoscaling under a traffic spike. The load on ten replicas rises fivefold, and the leader is killed while the service
+ * scales up. The `fleet` is three managers, each in its own process.
+ */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { clientUrl } from '../../../lib/frontends/cli/demo/observe.js'
@@ -8,7 +11,7 @@ import { openFleet } from '../../support/fleet.js'
 import { freePort } from '../../support/ports.js'
 import { get } from '../../support/web.js'
 
-/** Fifty copies of Node would take gigabytes. */
+/** The replicas run Perl, because fifty Node processes would take gigabytes of memory. */
 const server = `use Socket;
 socket(S, AF_INET, SOCK_STREAM, 0); bind(S, sockaddr_in($ENV{PORT}, INADDR_ANY)) or die $!; listen(S, 64); $SIG{PIPE} = 'IGNORE';
 while (accept(C, S)) { syswrite(C, "HTTP/1.1 200 OK\\r\\nContent-Length: 2\\r\\nConnection: close\\r\\n\\r\\nok") if sysread(C, $_, 4096); close(C) }`
@@ -17,7 +20,7 @@ const hasPerl = process.platform === 'linux' && spawnSync('perl', ['-MSocket', '
 /** The tasks of a killed peer end a moment after it, and may accept a request until then. */
 const dyingMs = 1_000
 
-t.test('Black Friday', { skip: hasPerl ? false : 'needs Linux and perl', timeout: 300_000 }, async (t) => {
+t.test('a service scales from 10 to 50 replicas and back, although the leader is killed', { skip: hasPerl ? false : 'needs Linux and perl', timeout: 300_000 }, async (t) => {
   const fleet = await openFleet()
   t.teardown(() => fleet.stop())
   const port = await freePort()

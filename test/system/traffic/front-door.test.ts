@@ -1,4 +1,7 @@
-/** Routes with their real neighbours: Chromium as the client, and HAProxy in front. */
+/**
+ * Tests skein's proxy with real third-party software: Chromium as an HTTP/2 client, and HAProxy as a load balancer in front of
+ * it.
+ */
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'

@@ -1,4 +1,4 @@
-/** The installed git pushes through an HTTPS route. */
+/** Tests large uploads to a backend that reads them late: the real git client pushes through an HTTPS route of skein's proxy. */
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
@@ -13,7 +13,7 @@ import { selfSigned } from '../../support/self-signed.js'
 
 t.setTimeout(300_000)
 
-/** It reads a body late, as a forge does that first checks a password. */
+/** A minimal git server. It delays reading the request body, as a server does that first checks a password. */
 const forge = `
 require('http').createServer((request, response) => {
   const isList = request.method === 'GET'
@@ -25,7 +25,7 @@ require('http').createServer((request, response) => {
   git.stdout.pipe(response)
 }).listen(process.env.PORT, '127.0.0.1')`
 
-t.test('pushes arrive whose last bytes meet a closed window', async (t) => {
+t.test('a push completes even if the flow-control window is full when its last bytes are sent', async (t) => {
   const [dir, httpsPort] = [freshDir(t), await freePort()]
   const settings = ['user.name=a', 'user.email=a@example.com', 'http.sslVerify=false'].flatMap((each) => ['-c', each])
   const o = { cwd: dir, env: { PATH: process.env.PATH, HOME: dir }, timeout: 60_000 }

@@ -1,3 +1,7 @@
+/**
+ * Tests HTTP routing to a container on a real Docker engine. Also tests `skein why`, which finds the step at which a request for
+ * a URL fails. `enterLab` moves the test into an isolated network.
+ */
 import '../../support/short-watch.js'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -23,7 +27,7 @@ services:
         - traefik.http.services.web.loadbalancer.server.port=8080
 `
 
-t.test('a stack with Traefik labels answers on port 80, and why looks into its container', async (t) => {
+t.test('a stack with Traefik labels is served on port 80, and skein why diagnoses the ports inside its container', async (t) => {
   const engine = await lab.sharedEngine()
   const root = t.testdir({ 'stack.yml': stack })
   const dir = join(root, 'peer')

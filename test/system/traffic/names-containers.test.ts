@@ -1,4 +1,8 @@
-/** Names for containers on three machines with an engine each. NAMES_CUTS=10,30,90 sets the lengths of the cuts, in seconds. */
+/**
+ * Tests DNS service discovery between containers on three hosts. Each host has its own Docker engine and network namespace, in an
+ * isolated test network (the "lab"). Host a is the manager. NAMES_CUTS=10,30,90 sets the durations of the network partitions, in
+ * seconds.
+ */
 import { execFile, execFileSync, spawn } from 'node:child_process'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
@@ -166,7 +170,7 @@ t.test("a container's very first query finds a service on its second network", l
   await manager.services.remove(id)
 })
 
-t.test('an address that a container holds outlasts the proxy, the peer and a reload of the firewall', long, async (t) => {
+t.test('an address that a container has resolved still works after restarts of the peer and the proxy, and a firewall reload', long, async (t) => {
   const { id } = await containerOf(b, 'shop_web')
   const held = await inside(b, 'shop_web', lookUp('api'))
   // After a kill, a slow restart would get new containers.
@@ -208,7 +212,7 @@ for (const seconds of (process.env.NAMES_CUTS ?? '0').split(',').map(Number))
     )
   })
 
-t.test('no rule outlasts its network', long, async (t) => {
+t.test('firewall rules are removed with their network', long, async (t) => {
   t.match(await rulesOf(b), 'SKEIN')
   await skein('stack rm shop')
   for (const engine of engines) {
@@ -236,7 +240,7 @@ t.test('the voting app works through each node, with every call crossing to anot
   await skein('stack rm voting')
 })
 
-t.test('a peer without the rights says so, and keeps names within its node', long, async (t) => {
+t.test('a peer without CAP_NET_ADMIN causes a warning, and its containers resolve only services on their own node', long, async (t) => {
   peerC.kill('SIGKILL')
   await up('c', c, ['--bounding-set', '-net_admin'])
   const file = {

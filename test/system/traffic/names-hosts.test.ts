@@ -1,4 +1,8 @@
-/** Names on a host as distributions set it up: with systemd-resolved, `ndots`, and a firewall of its own. */
+/**
+ * Tests DNS service discovery in containers, and `skein doctor --host`, on a host that is set up like a typical distribution:
+ * with systemd-resolved's stub address, `ndots` and its own firewall. `enterLab` isolates the test's network and mounts from the
+ * real host. `runIn` runs a script in a service's container.
+ */
 import '../../support/short-watch.js'
 import { execFileSync, execSync } from 'node:child_process'
 import { createSocket } from 'node:dgram'
@@ -42,7 +46,7 @@ const service = { image: 'busybox', command: 'httpd -f -h /etc', stop_signal: 'S
 writeFileSync(`${dir}/stack.json`, JSON.stringify({ services: { db: service, tuned: { ...service, dns_opt: ['ndots:1'] } } }))
 const fetchDb = () => runIn(engine, 'a_tuned', 'wget -qO- http://db/group')
 
-t.test('a fit host passes the check, which needs no registry and leaves nothing', async (t) => {
+t.test('a correctly configured host passes the check, which needs no registry and leaves nothing behind', async (t) => {
   const before = await engine.docker.listImages()
   t.match(await skein('doctor --host'), { code: 0, text: /^✔ rights .*\n✔ firewall .*\n✔ names .* on one\n\? ports .*\n$/ })
   t.match(await cliOf(lab.dir())('doctor --host'), { code: 0, text: /✔ names .* on localhost\n.*\n.*no peer runs here/ })
@@ -50,7 +54,7 @@ t.test('a fit host passes the check, which needs no registry and leaves nothing'
   t.equal((await engine.docker.listImages()).length, before.length)
 })
 
-t.test('deploy, node ls and doctor name the rule that a firewall lacks, and that rule mends it', async (t) => {
+t.test('deploy, node ls and doctor print the missing firewall rule, and adding it fixes name resolution', async (t) => {
   const rules =
     'type filter hook input priority 0; policy drop; iif lo accept; ct state established,related accept; udp dport 53 accept;'
   execFileSync('nft', [`table inet host { chain input { ${rules} }; }`])
@@ -84,7 +88,7 @@ t.test("services are found with the machine's ndots, and with their own", async 
   t.equal(await runIn(engine, 'a_db', 'wget -qO- http://tuned/group'), 'root:x:0:')
 })
 
-t.test('outside names outlast the peer where the machine asks systemd-resolved', async (t) => {
+t.test('external names still resolve after the peer stops, on a host that uses systemd-resolved', async (t) => {
   t.match(await runIn(engine, 'a_db', 'nslookup -type=a outside.test.'), '192.0.2.7')
   await peer.stop({ tasks: 'keep' })
   t.match(await runIn(engine, 'a_db', 'nslookup -type=a outside.test.'), '192.0.2.7')

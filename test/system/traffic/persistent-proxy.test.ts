@@ -1,4 +1,8 @@
-/** Two hosts with `--keep-tasks`: traffic outlives their peers, and containers of one host talk without the proxy. */
+/**
+ * With `--keep-tasks`, a node's proxy process and containers keep running when its peer stops. Tests that traffic continues on
+ * two such hosts, and that containers on the same host connect directly, bypassing the proxy. Each host has a real Docker engine.
+ * `upInLab` runs `skein up` on one, and `runIn` runs a script in a service's container.
+ */
 import '../../support/short-watch.js'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -89,7 +93,7 @@ t.test('a connection to the only task bypasses the proxy, with and without br_ne
   process.kill(proxy, 'SIGCONT')
 })
 
-t.test('restarts, crashes and an upgrade cut nothing', long, async (t) => {
+t.test('restarts, crashes and an upgrade break no connection', long, async (t) => {
   const held = await Promise.all([open(a.machine.address, 81), open(b.machine.address, 5432), open(a.machine.address, 5432)])
   const over = new AbortController()
   const visits = visit(over.signal)
@@ -121,7 +125,7 @@ t.test('restarts, crashes and an upgrade cut nothing', long, async (t) => {
   t.notSame(proxiesIn(dirA), [first])
 })
 
-t.test('a direct connection counts for a drain, and new ones take the proxy', long, async (t) => {
+t.test('a draining task waits for a direct connection, and new connections go through the proxy', long, async (t) => {
   t.match(await skein('service update s_db --drain-time 2m'), { code: 0 })
   const [db] = await containersOf(a, 's_db')
   await runIn(a, 's_app', 'echo "while [ ! -e /tmp/done ]; do echo x; sleep .1; done | nc db 5432 >/tmp/held" >/tmp/hold')

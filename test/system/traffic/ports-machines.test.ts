@@ -1,4 +1,5 @@
-// Published ports between real networks: to containers, across a cut, and from a bundled app.
+// Tests published ports between two network namespaces: to containers, during a network partition, and from a bundled app. `near`
+// runs the manager and a real Docker engine, and `far` runs a worker without one.
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -42,7 +43,7 @@ await t.test('two containers share a port that the cluster chose, also through a
   }
 })
 
-await t.test('a cut fails only the connections across it, and the node catches up afterwards', async (t) => {
+await t.test('a partition breaks only the connections that cross it, and the node catches up afterwards', async (t) => {
   await deploy(peer, { name: 'web', mode: { replicas: 2 }, ports: [{ published: 8080 }] })
   const farTask = (await peer.tasks.list({ service: 'web' })).items.find(({ nodeName }) => nodeName === 'far')?.id
   const across = await eventually('a connection crosses', async () => {

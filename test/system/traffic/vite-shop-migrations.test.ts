@@ -1,4 +1,8 @@
-/** Knex migrations on PostgreSQL, in a cluster of three processes: a failure, a second push, and a killed leader. */
+/**
+ * Tests deploys that run Knex migrations on PostgreSQL, under traffic: a migration fails, a second deploy overtakes a slow one,
+ * and the leader is killed during one. The three managers are processes. `yard` provides both this build ('this') and the
+ * previous release of skein. `buildShop` builds one version of the app, and returns its stack file.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import t from 'tap'

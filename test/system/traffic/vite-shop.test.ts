@@ -1,4 +1,8 @@
-/** A real app under real browsers, through an update, a split, a killed client and a rollback. It installs packages with npm. */
+/**
+ * Tests zero-downtime deploys of a real app (Vite, Node and PostgreSQL) while browsers keep loading it. It goes through an
+ * update, a split into two services, a buggy version whose deploy command is killed, and a rollback. `buildShop` builds one
+ * version, and returns its stack file. The test installs packages with npm.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'

@@ -1,4 +1,7 @@
-/** A shop in a temporary project: pages built by Vite, a Node server, PostgreSQL and Knex migrations. */
+/**
+ * The sample app for the vite-shop deploy tests, generated in a temporary directory: pages built by Vite, a Node server,
+ * PostgreSQL and Knex migrations. All its services run as processes.
+ */
 import { execFile } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'

@@ -33,7 +33,10 @@ async function startRegistry(): Promise<void> {
   await addNpmToNode()
 }
 
-/** The drill's image of Node has no npm, and the shop's Dockerfile runs `npm install`. This npm copies the shop's packages. */
+/**
+ * The stand-in Node image from test/drill has no npm, but the shop's Dockerfile runs `npm install`. This adds a fake npm that
+ * copies the shop's packages.
+ */
 async function addNpmToNode(): Promise<void> {
   const [name, tag = ''] = publicNames().node.split(':')
   const repository = `library/${name}`

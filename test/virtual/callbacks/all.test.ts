@@ -1,4 +1,7 @@
-/** Every public callback with every mistake. */
+/**
+ * Tests how skein handles bugs in an app's callbacks. Each public callback (a row) is run with each common mistake, such as
+ * throwing, hanging or returning the wrong type. `table.ts` defines the mistakes and the possible outcomes.
+ */
 import t from 'tap'
 import { rows } from './rows.js'
 import { allMistakes, play } from './table.js'

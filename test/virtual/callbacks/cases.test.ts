@@ -1,4 +1,8 @@
-/** Mistakes that only one callback can make, or that depend on timing. */
+/**
+ * Tests bugs in an app's callbacks that do not fit the matrix in `table.ts`, because they are specific to one callback or depend
+ * on timing. `toyDriver` is a minimal task driver whose methods a test can override, and a "unit" is its handle for one task.
+ * `counter()` is a state machine that counts commands. `pass(ms)` advances virtual time.
+ */
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { logLine } from '../../../lib/base/loggers.js'
@@ -155,7 +159,7 @@ t.test("a failed job's stack has only the app's frames", async (t) => {
   t.notMatch(output(), /features.queues/)
 })
 
-t.test('a generator is no handler', async (t) => {
+t.test('a generator function is rejected as a handler', async (t) => {
   const [peer, rejected] = [await startPeer(t, {}), /is a generator/]
   async function* body() {}
   const queue = createQueue(peer, 'mail')

@@ -1,3 +1,11 @@
+/**
+ * The rows for driver callbacks in the matrix that tests how skein handles bugs in an app's callbacks (see `table.ts`). A "unit"
+ * is a driver's handle for one task.
+ *
+ * In each row, `faulty` wraps a correct callback with the mistake under test, such as throwing or never resolving. `outcomes`
+ * gives the expected result for each mistake: works (the default), warns, fails, waits, or stalls (waits with a warning). `named`
+ * matches a message that identifies the callback.
+ */
 import assert from 'node:assert/strict'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { inlineDriver, type Peer, type RuntimeDriver } from '../../../lib/index.js'
@@ -8,7 +16,10 @@ import { all, awaited, badResult, type Cell, cancelling, failing, type Outcomes,
 type Methods = Record<string, (...args: never[]) => unknown>
 type Change = (correct: Methods) => object
 
-/** A driver of plain functions. Its programs run while they are in `running`. */
+/**
+ * A minimal driver that runs nothing, and only tracks started task ids in `running`. `ofUnit` and `ofDriver` receive the correct
+ * methods, and return overrides.
+ */
 export function toyDriver(ofUnit: Change = () => ({}), ofDriver: Change = () => ({})) {
   const running = new Set<string>()
   function prepare({ id }: { id: string }) {
@@ -136,7 +147,7 @@ export const driverRows: readonly Row[] = [
         drivers: [toyDriver(undefined, ({ describe }) => ({ describe: faulty(describe), abilities: ['remote'] })).driver],
       }),
   },
-  // A failed ping says that the engine is away. The rollout waits, and shows the reason.
+  // A failed ping means that the engine is unavailable. The rollout waits, and shows the reason.
   driverRow('ping', { ...failing('waits'), never: 'waits' }),
   driverRow('close', { ...failing('warns'), never: 'warns' }),
   {

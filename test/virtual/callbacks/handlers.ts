@@ -1,3 +1,11 @@
+/**
+ * The rows for job handlers, singletons, cron jobs, listeners and function options in the matrix that tests how skein handles
+ * bugs in an app's callbacks (see `table.ts`).
+ *
+ * `faulty(correct, stop)` wraps a callback with the mistake under test. The mistake `stops` awaits `stop` from inside the
+ * callback. `outcomes` gives the expected result for each mistake: works (the default), warns, fails, waits, or stalls (waits
+ * with a warning). `named` matches a message that identifies the callback.
+ */
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -147,7 +155,7 @@ export const handlerRows: readonly Row[] = [
   {
     covers: ['ClientOptions.reread'],
     named: /reread/,
-    // A failure says that the source is away, so the client keeps its URL.
+    // A failure means that the URL's source is unavailable, so the client keeps its current URL.
     outcomes: { wrongType: 'warns', never: 'waits' },
     async run({ faulty, startPeer, atEnd }) {
       const [url, stopping] = [await (await startPeer()).invite('manager'), new AbortController()]

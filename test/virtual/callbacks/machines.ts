@@ -1,3 +1,11 @@
+/**
+ * The rows for replicated state machines and Raft in the matrix that tests how skein handles bugs in an app's callbacks (see
+ * `table.ts`).
+ *
+ * In each row, `faulty` wraps a correct callback with the mistake under test, such as throwing or never resolving. `outcomes`
+ * gives the expected result for each mistake: works (the default), warns, fails, waits, or stalls (waits with a warning). `named`
+ * matches a message that identifies the callback.
+ */
 import assert from 'node:assert/strict'
 import { Raft, RaftRunner, type RaftTransport } from '../../../lib/raft/index.js'
 import { MemoryFiles } from '../../../lib/raft/wal/index.js'
@@ -17,7 +25,7 @@ import {
 
 type Method = (...args: never[]) => unknown
 
-/** Counts its commands. `change` may replace each method. */
+/** A state machine that counts its commands. `change` may replace each method. */
 export function counter(change: (name: string, correct: Method) => Method = (_name, correct) => correct) {
   const state = { count: 0 }
   const method = (name: string, correct: Method) => change(name, correct) as never

@@ -1,4 +1,11 @@
-/** The callbacks of deploys, uploads, volumes, backups, stack files and servers. */
+/**
+ * The rows for deploys, uploads, volumes, backups, stack files and servers in the matrix that tests how skein handles bugs in an
+ * app's callbacks (see `table.ts`).
+ *
+ * In each row, `faulty` wraps a correct callback with the mistake under test, such as throwing or never resolving. `outcomes`
+ * gives the expected result for each mistake: works (the default), warns, fails, waits, or stalls (waits with a warning). `named`
+ * matches a message that identifies the callback.
+ */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
@@ -28,7 +35,7 @@ function onPeer(covers: string[], named: RegExp, outcomes: Outcomes, use: (peer:
   return { covers, named, outcomes, run: async (cell) => await use(await cell.startPeer(), cell) }
 }
 
-/** The peer has the volume `data`. */
+/** A row that runs on a peer with a volume named `data`. */
 function onVolume(covers: string[], named: RegExp, use: (peer: Peer, cell: Cell) => Promise<unknown>): Row {
   async function run(cell: Cell): Promise<void> {
     const host = new FileHost(cell.t)

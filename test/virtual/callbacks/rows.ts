@@ -1,3 +1,7 @@
+/**
+ * Collects the rows of the matrix that tests how skein handles bugs in an app's callbacks. A row exercises one callback.
+ * `sample.test.ts` checks that every callback in the public API has a row or an exemption.
+ */
 import { driverRows } from './drivers.js'
 import { handlerRows } from './handlers.js'
 import { machineRows } from './machines.js'

@@ -1,4 +1,7 @@
-/** Every public callback has a row. This file plays two columns, and `all.test.ts` plays the whole table. */
+/**
+ * A quick subset of the matrix that tests how skein handles bugs in an app's callbacks. It checks that every public callback has
+ * a row, and runs two mistakes: rejecting, and awaiting a stop from inside the callback. `all.test.ts` runs all mistakes.
+ */
 import t from 'tap'
 import { exemptions, rows } from './rows.js'
 import { play } from './table.js'

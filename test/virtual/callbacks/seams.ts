@@ -1,4 +1,8 @@
-/** Clocks, disks and hooks that tests and simulations supply. skein passes their exceptions on, and trusts their results. */
+/**
+ * The rows for injected clocks, disks and simulator hooks in the matrix that tests how skein handles bugs in callbacks (see
+ * `table.ts`). skein passes their exceptions on, and trusts their results. `faulty` wraps a correct method with the mistake under
+ * test, `only` limits the mistakes, and `outcomes` gives the expected result of each.
+ */
 import assert from 'node:assert/strict'
 import { simulate } from '../../../lib/lab/sim/index.js'
 import { MemoryStorage, type RaftOptions, RawNode } from '../../../lib/raft/index.js'
@@ -13,7 +17,7 @@ function withFaulty<T extends object>(target: T, method: string, faulty: Faulty)
   return Object.assign(target, { [method]: faulty((Reflect.get(target, method) as () => unknown).bind(target)) })
 }
 
-/** An async function is refused before any call. */
+/** A row for a method that must be synchronous. skein refuses an async function before calling it. */
 function syncRow(name: string, run: (method: string, cell: Cell) => unknown, ...more: string[]): Row {
   const method = name.split('.').at(-1) ?? ''
   return {
@@ -25,7 +29,7 @@ function syncRow(name: string, run: (method: string, cell: Cell) => unknown, ...
   }
 }
 
-/** For a method that every run calls. */
+/** Also tests the correct and the throwing version. This suits only methods that the row is certain to call. */
 const alsoThrowing = (row: Row): Row => ({ ...row, only: ['correct', 'async', 'throws', 'rejects'] })
 
 const coreWith = (options: Partial<RaftOptions>) =>

@@ -1,4 +1,8 @@
-/** Plays a public callback, which is a row, with an ordinary JavaScript mistake, which is a column. */
+/**
+ * The harness that tests how skein handles bugs in an app's callbacks. It runs a matrix in virtual time: a row is one public
+ * callback, a column is a common JavaScript mistake, and a cell is the subtest that combines them. Each cell classifies what
+ * happened, and compares that with the row's expected outcome.
+ */
 import type { Test } from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { messageOf } from '../../../lib/base/errors.js'
@@ -19,7 +23,7 @@ const returning = (value: unknown) => (call: () => unknown) => {
   return result instanceof Promise ? result.then(() => value) : value
 }
 
-/** Each gets a call of the correct callback, which is a plain function wherever it can be. */
+/** The columns. `call` invokes the correct callback, which is synchronous wherever possible. */
 const mistakes = {
   correct: (call) => call(),
   async: async (call) => await call(),
@@ -55,12 +59,15 @@ export const allMistakes = Object.keys(mistakes) as Mistake[]
 type Outcome = 'works' | 'warns' | 'fails' | 'waits' | 'stalls'
 export type Outcomes = Partial<Record<Mistake, Outcome>>
 
+/** Expects `outcome` for every mistake that throws or rejects. */
 export const failing = (outcome: Outcome): Outcomes => ({ throws: outcome, rejects: outcome, nonError: outcome })
 export const promising = (outcome: Outcome): Outcomes => ({ async: outcome, rejects: outcome, late: outcome, never: outcome })
 export const badResult = (outcome: Outcome): Outcomes => ({ nothing: outcome, wrongType: outcome })
-/** A listener whose throw cancels its call. */
+/** The outcomes for a listener that is not awaited: a throw fails the operation, and a rejection only causes a warning. */
 export const cancelling: Outcomes = { ...failing('fails'), rejects: 'warns' }
+/** The outcomes for a callback that skein awaits. */
 export const awaited: Outcomes = { ...failing('fails'), never: 'waits' }
+/** The outcomes for a callback that must not return a promise. */
 export const synchronous: Outcomes = { ...failing('fails'), ...promising('fails') }
 
 export interface Cell {
@@ -78,14 +85,16 @@ export interface Cell {
 }
 
 export interface Row {
-  /** Names from scripts/api/callbacks.mjs. The first is played, and any other reaches the same line of skein. */
+  /**
+   * Callback names as scripts/api/callbacks.mjs lists them. Only the first is tested. skein calls the others from the same line.
+   */
   readonly covers: readonly string[]
   readonly variant?: string
   /** Matches a message that names the callback. */
   readonly named: RegExp
-  /** The default is `works`. `stops` is played only if it is listed. */
+  /** The expected outcome of each mistake. The default is `works`. The mistake `stops` is tested only if it is listed. */
   readonly outcomes: Outcomes
-  /** Default: all. */
+  /** The mistakes to test. Default: all. */
   readonly only?: readonly Mistake[]
   /** Installs and triggers the callback. Rejects if skein reports a failure, and fails a `node:assert` after a false success. */
   run(cell: Cell): unknown
@@ -106,7 +115,7 @@ let warningWindows = 0
 async function playCell(t: Test, row: Row, mistake: Mistake): Promise<void> {
   const messages: string[] = []
   t.capture(process, 'emitWarning', (warning: unknown) => void messages.push(messageOf(warning)))
-  // The rate limit of warnings counts real time.
+  // Warnings are rate-limited in real time, so each cell moves `performance.now` on by another minute.
   const nowMs = performance.now() + ++warningWindows * 60_000
   t.capture(performance, 'now', () => nowMs)
   const log = (o: object, message: string): void => void messages.push(logLine(o, message))
@@ -125,7 +134,8 @@ async function playCell(t: Test, row: Row, mistake: Mistake): Promise<void> {
         called.resolve()
         return mistakes[mistake](() => correct(...args), { args, hang, stop })
       }
-      // The other promises come from a plain function, which no check of the keyword finds.
+      // Only these two mistakes use the `async` keyword. Other promises come from a plain function, which skein cannot detect
+      // before calling it.
       return (['async', 'rejects'].includes(mistake) ? async (...args: never[]) => await callback(...args) : callback) as never
     },
     startPeer(options) {
@@ -170,7 +180,7 @@ async function playCell(t: Test, row: Row, mistake: Mistake): Promise<void> {
   if (t.ok(await settlesWithin(stopped, clock, 90_000), 'the stop is bounded')) await stopped
 }
 
-/** Empties plain data, silently as in CommonJS. */
+/** Recursively deletes the data in plain objects and arrays. A frozen object causes no error, as in sloppy-mode CommonJS. */
 function erase(value: unknown): void {
   if (typeof value !== 'object' || value === null) return
   if (![Object.prototype, Array.prototype].includes(Object.getPrototypeOf(value))) return

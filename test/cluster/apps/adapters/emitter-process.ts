@@ -1,4 +1,7 @@
-/** Emits one event and stops. With `close`, it closes its server first. */
+/**
+ * A script that emits one socket.io event through skein's adapter, and must then exit. Arguments: a join string, and `close` to
+ * close the socket.io server before stopping the client.
+ */
 import { createServer } from 'node:http'
 import { Server } from 'socket.io'
 import { createAdapter } from '../../../../lib/frontends/adapters/socket-io/index.js'

@@ -1,3 +1,7 @@
+/**
+ * Tests that the express-session store delays a response until the session write has committed, and responds with 503 if the
+ * write fails. The test blocks each key-value write: `reached` resolves when one begins, and `allowed` lets it continue.
+ */
 import type { ServerResponse } from 'node:http'
 import express, { type Request, type Response } from 'express'
 import expressSession from 'express-session'

@@ -1,4 +1,7 @@
-/** A module hook that swaps each package of an adapter for the oldest version that the adapter claims. */
+/**
+ * A module resolution hook that replaces each package for which skein has an adapter with its oldest supported version, installed
+ * as `oldest-NAME`.
+ */
 import type { ResolveHook } from 'node:module'
 
 const packages = ['socket.io', 'socket.io-adapter', 'express-session', '@fastify/session', 'express-rate-limit']

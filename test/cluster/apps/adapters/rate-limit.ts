@@ -1,3 +1,7 @@
+/**
+ * Test cases for skein's express-rate-limit store, run by adapters.test.ts. `members` are three peers of one cluster, which stand
+ * for three processes of an app.
+ */
 import express from 'express'
 import { type Options, rateLimit } from 'express-rate-limit'
 import { slowDown } from 'express-slow-down'
@@ -7,7 +11,7 @@ import type { Cluster } from '../../../../lib/index.js'
 import { eventually } from '../../support.js'
 import { type Members, oddTexts, serve, WriteCount, warnings } from './support.js'
 
-/** Answers 400 to `/bad`, and 200 to any other path. */
+/** Starts a rate-limited Express app that responds with 400 to `/bad`, and with 200 to any other path. */
 export async function limitedApp(t: Test, cluster: Pick<Cluster, 'kv'>, input: Partial<Options>, own?: RateLimitStoreOptions) {
   const store = rateLimitStore(cluster, own)
   const limiter = rateLimit({

@@ -1,3 +1,7 @@
+/**
+ * Test cases for skein's express-session and @fastify/session stores, run by adapters.test.ts. `members` are three peers of one
+ * cluster, which stand for three processes of an app.
+ */
 import { promisify } from 'node:util'
 import fastifyCookie from '@fastify/cookie'
 import fastifySession from '@fastify/session'
@@ -50,7 +54,7 @@ export const sessionApps = {
   '@fastify/session': fastifyApp,
 }
 
-/** Each step of the path acts on the session. The answer is its user. */
+/** Treats each path segment as an action on the session, such as `/as-ada/destroy`. Responds with the session's user. */
 export function handlerOf(pause: () => Promise<void> = async () => {}): Handler {
   return async (session, path) => {
     for (const step of path.split('/')) {

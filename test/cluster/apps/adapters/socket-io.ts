@@ -1,3 +1,4 @@
+/** Test cases for skein's socket.io adapter, run by adapters.test.ts: servers on three peers must behave as one server. */
 import { randomBytes } from 'node:crypto'
 import { Server } from 'socket.io'
 import { io as connect, type Socket } from 'socket.io-client'
@@ -24,7 +25,7 @@ interface Client {
   readonly notes: unknown[]
 }
 
-/** A server with one client in `/` and one in `/admin`. The clients record `note` events and acknowledge `collectAcks`. */
+/** A server with one client in `/` and one in `/admin`. The clients record `note` events and acknowledge `ask`. */
 export async function socketServer(t: Test, cluster: Topics, name: string, options: AdapterOptions = {}) {
   const { server, url } = await serve(t)
   const errors: Error[] = []

@@ -1,3 +1,4 @@
+/** Helpers shared by the tests of the session, rate limit and socket.io adapters. */
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -7,6 +8,7 @@ import type { Teardown } from '../../support.js'
 /** Three members of one cluster. */
 export type Members = readonly [Peer, Peer, Peer]
 
+/** Edge cases for session ids and rate limit keys. */
 export const oddTexts = ['', 'a/b', 'x'.repeat(100_000), `${'x'.repeat(99_999)}y`, '\ud800', '\ud801', '\0\n', '__proto__', 'é']
 
 export async function serve(t: Teardown, listener?: RequestListener) {
@@ -32,6 +34,7 @@ export class WriteCount {
   }
 }
 
+/** Whether the tests are running against the oldest supported versions of the packages. */
 export const isOldest = import.meta.resolve('@fastify/session').includes('/oldest-fastify-session/')
 
 export const warnings: string[] = []

@@ -1,3 +1,4 @@
+/** Tests `CallAdmission`, which spreads a burst of API calls over several turns of the event loop, in order of arrival. */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { CallAdmission } from '../../../../lib/control/manager/api/admission.js'
@@ -23,7 +24,7 @@ t.test('cheap calls never wait', async (t) => {
   t.equal(served.length, 2_000)
 })
 
-t.test('a burst is spread over turns, and no later call overtakes it', async (t) => {
+t.test('a burst is spread over turns of the event loop, and no later call overtakes it', async (t) => {
   const { call, served } = server(1)
   let count = 0
   while (count < 500) void call(count++)

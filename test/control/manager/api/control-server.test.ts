@@ -1,3 +1,7 @@
+/**
+ * Tests how the control server of a follower forwards calls to the leader, and what calls and watches report when the leader
+ * changes or the quorum is lost. A "mark" is a watch event that carries only the store's version.
+ */
 import t from 'tap'
 import { type ErrorCode, type ErrorDetail, SkeinError } from '../../../../lib/base/errors.js'
 import { ControlServer } from '../../../../lib/control/manager/api/control-server.js'
@@ -22,7 +26,12 @@ const fail =
 const lost = fail('ERR_SKEIN_LINK_LOST', { node: 'm2' })
 const noQuorum = fail('ERR_SKEIN_NO_QUORUM', { voters: 3, reachable: 1 })
 
-/** A follower with a stale local value and a scripted leader. Every wait completes at once and advances the clock. */
+/**
+ * A follower with a stale local value and a scripted leader. Every wait completes at once and advances the clock.
+ * @param responses The result of each forwarded attempt. The last one repeats.
+ * @param deadlinesMs Collects the timeout of each attempt.
+ * @param stopsAfter The number of attempts after which the follower stops.
+ */
 function follower(
   responses: readonly ((spend: (durationMs: number) => void) => unknown)[],
   leads: 'm2' | 'nobody' = 'm2',
@@ -159,7 +168,7 @@ t.test('a leaderless manager that reaches a majority does not report missing man
   })
 })
 
-t.test('over a link a watch ends once there was no leader for a few elections, and not sooner', async (t) => {
+t.test('a remote client’s watch fails once there has been no leader for leaderWaitMs, and not sooner', async (t) => {
   const clock = new ManualClock()
   let leader: string | undefined = 'm2'
   const watchers = new Watchers(clock, 5)

@@ -1,3 +1,7 @@
+/**
+ * Tests `ApiGate`, which authorises and validates every control API call and then routes it. A call's origin is the peer's own
+ * process, a network link, or another manager that forwarded it. The principal is the caller's identity.
+ */
 import t from 'tap'
 import { CallAdmission } from '../../../../lib/control/manager/api/admission.js'
 import type { ControlServer } from '../../../../lib/control/manager/api/control-server.js'
@@ -24,7 +28,7 @@ interface Arrival {
   readonly principal: Principal | undefined
 }
 
-/** A gate whose routes answer with what reached them. */
+/** A gate whose fake destinations return their own name, and the parameters and principal that they received. */
 function gateOf(role: 'manager' | 'worker' = 'manager'): ApiGate {
   const call =
     (at: string) =>
@@ -73,7 +77,7 @@ t.test('from every origin, every method and stream refuses the roles that it doe
   t.same(wrong, [])
 })
 
-t.test('calls and streams take the route of their origin, with their caller', async (t) => {
+t.test('calls and streams are routed by their origin, and keep their principal', async (t) => {
   const principal: Principal = { role: 'app', name: 'app at 127.0.0.1' }
   const routes = { manager: ['own', 'server', 'leader'], worker: ['own', 'relay', 'relay'] }
   for (const role of ['manager', 'worker'] as const)
@@ -99,7 +103,7 @@ t.test('a manager’s process is an operator, unless it asks to act as its node'
   t.same(await principalFor({ ...head, by: 'm1' }), { role: 'manager', node: 'm1', name: 'm1' })
 })
 
-t.test('a restricted method learns the role of a worker’s key, and keeps what an earlier peer named', async (t) => {
+t.test('restrictedTo is set from a restricted caller’s role, and a value that is already set is kept', async (t) => {
   const restriction = async (role: Principal['role'], claimed?: string) => {
     const params = { after: 0, sinceMs: 0, ...(claimed && { restrictedTo: claimed }) }
     return ((await pass(gateOf(), 'link', 'events.list', params, { role })).params as { restrictedTo?: string }).restrictedTo
@@ -115,7 +119,7 @@ t.test('a restricted method learns the role of a worker’s key, and keeps what 
   )
 })
 
-t.test('only a manager vouches for another caller', async (t) => {
+t.test('only a manager may forward a call on behalf of another principal', async (t) => {
   const principal: Principal = { role: 'operator', node: 'w9', name: 'operator at 10.0.0.9', from: '10.0.0.9' }
   const envelopes = [
     readParameters(callEnvelopeSchema, callEnvelope({}, { ...head, principal }, 'forwarded')),

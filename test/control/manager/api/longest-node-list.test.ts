@@ -1,3 +1,7 @@
+/**
+ * Tests that the response to `nodes.list` fits in one RPC message when the store has the maximum number of nodes (`nodesMax`) and
+ * their records use nearly all the bytes allowed (`nodesBytesMax`).
+ */
 import t from 'tap'
 import { channels } from '../../../../lib/base/wire/channels.js'
 import { encode } from '../../../../lib/base/wire/codec.js'

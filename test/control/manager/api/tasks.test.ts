@@ -1,9 +1,14 @@
+/**
+ * Tests the pagination of the task list. `service(id, name, replicas)` returns the operations that create a service and its
+ * tasks. A task's id is `service.slot.generation`.
+ */
 import t from 'tap'
 import { pageOfTasks } from '../../../../lib/control/manager/api/tasks.js'
 import { taskId } from '../../../../lib/model/tasks/task.js'
 import type { StoreView } from '../../../../lib/protocol/store/view.js'
 import { found, node, openHarness, service } from '../../../protocol/store/harness.js'
 
+/** The ids sort in a different order from the names. */
 const [zebra, apple, mango] = ['aaa000000001', 'bbb000000002', 'ccc000000003']
 
 async function setUp() {
@@ -31,7 +36,7 @@ function pages(view: StoreView, filter: Parameters<typeof pageOfTasks>[1], size:
   return ids
 }
 
-t.test('pages of any size give every task once, by the names of services, newest attempt first', async (t) => {
+t.test('pages of any size list every task once, ordered by service name and slot, newest attempt first', async (t) => {
   const { view } = await setUp()
   for (const size of [1, 2, 3, 7, 100]) {
     t.same(pages(view, {}, size), inOrder)

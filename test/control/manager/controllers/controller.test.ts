@@ -1,3 +1,8 @@
+/**
+ * Tests the reconcile loop shared by the leader's controllers. A round is one reconcile pass. `wakeOn` selects the store changes
+ * that trigger one, after a delay of `gatherMs`. A round may schedule the next with `againMs` or `restMs`, and may `spawn`
+ * background jobs.
+ */
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
@@ -8,6 +13,10 @@ import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { ChangeListener } from '../../../../lib/protocol/store/store.js'
 import type { RecordChange } from '../../../../lib/protocol/store/watch/changes.js'
 
+/**
+ * `rounds` collects the start of each round, in seconds. `change(...kinds)` signals a store change, or an installed Raft snapshot
+ * if there are no kinds. `pass(seconds)` advances the clock.
+ */
 function setUp() {
   const [clock, listeners] = [new ManualClock(), new Set<ChangeListener>()]
   const onChange = (listener: ChangeListener) => listeners.add(listener) && (() => listeners.delete(listener))
@@ -85,7 +94,7 @@ t.test('changes during a round cause one more, after its end', async (t) => {
   t.same(rounds, [0, 2])
 })
 
-t.test('a key has one job, and a stop waits for it and leaves nothing', async (t) => {
+t.test('only one job runs per key, and stop waits for it and leaves no timer or listener', async (t) => {
   const [{ start, pass, clock, listeners }, end] = [setUp(), deferred()]
   const log: string[] = []
   const loop = start({
@@ -121,7 +130,7 @@ for (const [name, fault] of Object.entries(faults))
     t.same([health.isWell, health.lastingError], [true, undefined])
   })
 
-t.test('a lost quorum or a silent node is retried at a steady pace, and never reported', async (t) => {
+t.test('a lost quorum or an unresponsive node is retried without backoff, and never reported', async (t) => {
   for (const code of ['ERR_SKEIN_NO_QUORUM', 'ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_TIMEOUT'] as const) {
     const { start, pass, rounds } = setUp()
     const { health } = start({ round: () => Promise.reject(new SkeinError(code, 'away', {} as never)) })
@@ -130,7 +139,7 @@ t.test('a lost quorum or a silent node is retried at a steady pace, and never re
   }
 })
 
-t.test('a wakeOn that throws does not reach the store, and costs no round', async (t) => {
+t.test('an error from wakeOn does not reach the store, and the round still runs', async (t) => {
   const { start, change, pass, rounds } = setUp()
   start({ wakeOn: fail })
   await change('kv')

@@ -1,3 +1,7 @@
+/**
+ * Tests the leader's controller that removes the records of ephemeral workers (those without a data directory) once they have
+ * been down for `downListedMs`, a day. `silence` is how long this leader has had no contact with a node.
+ */
 import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { downListedMs, ephemeralController } from '../../../../lib/control/manager/controllers/ephemeral-controller.js'
@@ -6,6 +10,7 @@ import { found, openHarness } from '../../../protocol/store/harness.js'
 
 const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
+/** The operations that create a worker, record its certificate and mark it down. */
 const worker = (id: string, isEphemeral: boolean): Op[] => [
   {
     op: 'node.create',

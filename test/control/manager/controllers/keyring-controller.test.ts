@@ -1,3 +1,4 @@
+/** Tests when the leader rotates the keyring, the shared keys that protect datagrams between nodes. */
 import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { keyringController } from '../../../../lib/control/manager/controllers/keyring-controller.js'
@@ -7,7 +8,7 @@ import type { Store } from '../../../../lib/protocol/store/index.js'
 
 type Follow = Parameters<Store['onChange']>[0]
 
-/** A controller with a fake record of when rotation is due. `fail` makes the next rotations fail. */
+/** A controller with a fake record of when rotation is due. `state.failures` makes that many rotations fail. */
 function setUp() {
   const clock = new ManualClock()
   const rotations: number[] = []
@@ -88,7 +89,7 @@ t.test('a new leader keeps the existing keys, and waits if there is no cluster r
   await controller.stop()
 })
 
-t.test('a failed rotation is retried once', async (t) => {
+t.test('a failed rotation is retried until it succeeds, and is not repeated after that', async (t) => {
   const { controller, rotations, state, pass, changed, tick } = setUp()
   state.failures = 2
   controller.start()

@@ -1,3 +1,7 @@
+/**
+ * Tests `LeadershipRunner`, which starts a manager's controllers (background loops) when it becomes the leader, and stops them
+ * when it loses leadership. In `log`, `+a4` and `-a4` are the start and stop of controller `a` in Raft term 4.
+ */
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { type Controller, LeadershipRunner } from '../../../../lib/control/manager/controllers/leadership.js'
@@ -18,7 +22,7 @@ const noError = (error: unknown): void => {
   throw error
 }
 
-t.test('controllers begin in order with the term and end in reverse with it', async (t) => {
+t.test('controllers start in order when a term begins, and stop in reverse order', async (t) => {
   const log: string[] = []
   const leadership = new LeadershipRunner(recorded(log), noError)
   leadership.gained(4)
@@ -28,7 +32,7 @@ t.test('controllers begin in order with the term and end in reverse with it', as
   t.same(log, ['+a4', '+b4', '-b4', '-a4'])
 })
 
-t.test('the controllers of one term have ended before those of the next begin', async (t) => {
+t.test('the controllers of one term have stopped before those of the next start', async (t) => {
   const log: string[] = []
   const release = deferred()
   const leadership = new LeadershipRunner(recorded(log, release.promise), noError)
@@ -43,7 +47,7 @@ t.test('the controllers of one term have ended before those of the next begin', 
   await leadership.stop()
 })
 
-t.test('a term that was lost before its controllers began never begins them', async (t) => {
+t.test('no controller starts if leadership is lost before they could start', async (t) => {
   const log: string[] = []
   const leadership = new LeadershipRunner(recorded(log), noError)
   leadership.gained(4)

@@ -1,3 +1,7 @@
+/**
+ * Tests how the leader raises the cluster's feature level, the set of features that all managers support. The node label
+ * `holdLabel` keeps the level from rising.
+ */
 import t from 'tap'
 import { silentLogger } from '../../../../lib/base/logger.js'
 import { releaseLevel } from '../../../../lib/base/version.js'
@@ -5,6 +9,7 @@ import { levelController } from '../../../../lib/control/manager/controllers/lev
 import { holdLabel, levelOf, ownSoftware } from '../../../../lib/model/level.js'
 import { description, found, node, openHarness } from '../../../protocol/store/harness.js'
 
+/** The operation that records that a node runs this release. */
 const seen = (id: string) =>
   ({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software: ownSoftware } }) as const
 

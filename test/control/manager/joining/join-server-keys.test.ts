@@ -1,3 +1,8 @@
+/**
+ * Tests how a manager's `JoinServer` handles keys: join tokens, each node's key pair, and the keyring that protects datagrams
+ * between members. A request proves possession of its private key by signing `binding`, a value unique to its connection.
+ * `server.trust(...)` is the security data that is sent to a member or to a stranger.
+ */
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
@@ -13,6 +18,7 @@ import { openHarness } from '../../../protocol/store/harness.js'
 
 const authority = await TestAuthority.make()
 
+/** A join server over a newly bootstrapped store, or over `input`. `at(ms)` sets its wall clock. */
 async function desk(confirm: () => Promise<void> = async () => undefined, input?: Store) {
   const harness = await openHarness()
   const { cluster, access, dataKey } = authority

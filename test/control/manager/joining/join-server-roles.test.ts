@@ -1,3 +1,7 @@
+/**
+ * Tests how promotion and demotion take effect when a node renews its certificate. `node.desire` requests a role, and
+ * `node.become` records that a manager has left Raft. `called` lists the nodes that should be managers.
+ */
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -10,6 +14,7 @@ import { openHarness } from '../../../protocol/store/harness.js'
 const authority = await TestAuthority.make()
 const [manager, worker] = ['node00000001', 'node00000002']
 
+/** A join server whose cluster has one manager and one worker. `unit` reads the role from a certificate. */
 async function desk() {
   const harness = await openHarness()
   const { cluster, access, dataKey } = authority

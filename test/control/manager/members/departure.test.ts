@@ -1,3 +1,4 @@
+/** Tests `handOver`, with which a leader that is shutting down transfers its leadership to another manager. */
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
@@ -5,7 +6,10 @@ import { type DepartureDeps, handOver } from '../../../../lib/control/manager/me
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-/** Three managers with the leader `a`. No leadership transfer ever completes. */
+/**
+ * Three managers with the leader `a`. No leadership transfer ever completes. `tried` collects the Raft id of each transfer's
+ * target, and `leave` makes membership report that a manager has left.
+ */
 function leader() {
   const left = new Set<string>()
   const tried: number[] = []

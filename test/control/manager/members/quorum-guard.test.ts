@@ -1,9 +1,11 @@
+/** Tests the checks that refuse to promote, demote or remove a node when that cannot work or would lose the quorum. */
 import t from 'tap'
 import { checkDemotable, checkPromotable, checkRemovable } from '../../../../lib/control/manager/members/quorum-guard.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'
 
 const node = (more: Partial<Node>): Node =>
   ({ id: 'x', name: 'x', role: 'manager', state: 'ready', address: 'a:1', ...more }) as Node
+/** Takes the voters' Raft ids, followed by the ids of those that are reachable. The leader's node id is `leads`. */
 const view = (voters: readonly number[], ...reachable: number[]) => ({
   leader: 'leads',
   conf: { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
@@ -53,7 +55,7 @@ t.test('a refused demotion reports the remaining, reachable and required voters'
   )
 })
 
-t.test('neither a node that is down nor one that only dials out can be promoted', async (t) => {
+t.test('a node that is down or outbound-only cannot be promoted', async (t) => {
   const worker = node({ role: 'worker' })
   t.equal(
     rejection(() => checkPromotable(worker, 4)),

@@ -1,3 +1,7 @@
+/**
+ * Tests `lostBefore`, which finds the records that a joining manager replaces. An ephemeral manager has no data directory, so it
+ * joins as a new node after a restart. In the table, `isLinked` means that the old manager is still connected.
+ */
 import t from 'tap'
 import { lostBefore } from '../../../../lib/control/manager/members/replace-lost.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'

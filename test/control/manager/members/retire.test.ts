@@ -1,3 +1,7 @@
+/**
+ * Tests `retireManager`, with which the leader requests a manager's demotion and waits until it has left Raft. The operation
+ * `node.become` records that it has.
+ */
 import t from 'tap'
 import { retireManager } from '../../../../lib/control/manager/members/retire.js'
 import { found, openHarness } from '../../../protocol/store/harness.js'

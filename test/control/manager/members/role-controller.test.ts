@@ -1,3 +1,7 @@
+/**
+ * Tests the leader's controller that changes Raft's membership to match the managers in the store. A change is written as its
+ * type and a Raft id: `r3` removes member 3.
+ */
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
@@ -12,6 +16,7 @@ import { fakeClock } from '../../../frontends/cli/fake-deps.js'
 /** A fake Raft configuration and manager records, shared by successive leaders. */
 class SharedCluster {
   conf: ConfState
+  /** The Raft ids of the managers that have a record. */
   readonly wanted: number[]
   /** The outcome of the next change: it commits, or the leader dies before or after the commit. */
   outcome: 'done' | 'lost before' | 'lost after' = 'done'

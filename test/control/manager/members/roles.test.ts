@@ -1,3 +1,8 @@
+/**
+ * Tests `planRoles`, which picks the leader's next step towards a Raft membership that matches the managers in the store.
+ * `wanted` managers should be members, and `leaving` ones are being demoted. The step `release` records a demoted manager as a
+ * worker.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { mayRemoveVoter, planRoles, type RolesStep, type RolesView } from '../../../../lib/control/manager/members/roles.js'
@@ -22,15 +27,17 @@ const view = (part: Partial<RolesView>): RolesView => ({
   responsive: new Set(part.conf?.voters),
   ...part,
 })
+/** A membership change: `v` makes the node a voter, `l` makes it a learner, and `r` removes it. */
 const change = (type: 'v' | 'l' | 'r', nodeId: number): RolesStep => ({ type: 'change', change: { type, nodeId } })
 const wanted = (...ids: number[]) => ids.map((raftId) => ({ raftId, node: `n${raftId}` }))
+/** A member's replication progress: the last log index that it has acknowledged, and whether it responded recently. */
 const seen = (match: number, recentActive = true) => ({ match, recentActive })
 
 t.test('a new manager is a learner before it votes', async (t) => {
   t.same(planRoles(view({ wanted: wanted(1, 2) })), change('l', 2))
 })
 
-t.test('a learner votes only once it has caught up and answers', async (t) => {
+t.test('a learner becomes a voter only once it has caught up and is responsive', async (t) => {
   const learning = { conf: conf([1], [2]), wanted: wanted(1, 2) }
   t.equal(planRoles(view({ ...learning, progress: new Map([[2, seen(100)]]) })), undefined, 'far behind')
   t.equal(planRoles(view({ ...learning, progress: new Map([[2, seen(1_000, false)]]) })), undefined, 'silent')
@@ -61,13 +68,13 @@ t.test('the leader never plans its own removal', async (t) => {
   t.equal(planRoles(view({ conf: conf([1, 2]), wanted: wanted(2) })), undefined)
 })
 
-t.test('a voter may go only while the rest keeps a majority that answers', async (t) => {
+t.test('a voter may be removed only if a majority of the remaining voters is responsive', async (t) => {
   t.ok(mayRemoveVoter(conf([1, 2, 3]), new Set([1, 2]), 3), 'the dead third of three')
   t.notOk(mayRemoveVoter(conf([1, 2, 3]), new Set([1, 2]), 2), 'a live voter while another voter is dead')
   t.notOk(mayRemoveVoter(conf([1]), new Set([1]), 1), 'the last one')
 })
 
-t.test('while too few voters answer, no member is removed but a new manager is still added', async (t) => {
+t.test('while too few voters respond, no member is removed but a new manager is still added', async (t) => {
   const losing = { conf: conf([1, 2, 3]), wanted: wanted(1, 2), responsive: new Set([1, 3]) }
   t.equal(planRoles(view(losing)), undefined, 'of the two that stay only the leader answers')
   t.same(planRoles(view({ ...losing, wanted: wanted(1, 2, 4) })), change('l', 4))

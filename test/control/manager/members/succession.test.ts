@@ -1,3 +1,7 @@
+/**
+ * Tests `planSuccession`, which picks the next step for a leader that is leaving permanently. `staying` lists the managers that
+ * remain, and `match` is the last log index that a member has acknowledged. A change of type `v` adds a voter, and `l` a learner.
+ */
 import t from 'tap'
 import { planSuccession, type SuccessionView } from '../../../../lib/control/manager/members/succession.js'
 
@@ -25,7 +29,7 @@ const view = (input: Partial<SuccessionView>): SuccessionView => ({
   ...input,
 })
 
-t.test('a leader that leaves for good hands over to a voter that stays, or makes one first', (t) => {
+t.test('a departing leader hands over to a remaining voter, promoting a manager first if necessary', (t) => {
   const [two, three] = view({}).staying as [SuccessionView['staying'][0], SuccessionView['staying'][0]]
   const rows: [name: string, input: Partial<SuccessionView>, step: unknown][] = [
     ['the one with most of the log', {}, { type: 'hand-over', to: 3 }],

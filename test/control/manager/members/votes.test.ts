@@ -1,7 +1,16 @@
+/**
+ * Tests `planVotes`, with which the leader decides which absent or stopping managers lose their Raft vote, and which are removed.
+ * The floor is the number of voters above which absent managers lose their vote.
+ */
 import t from 'tap'
 import { pick, randomBelow, seededRandom } from '../../../../lib/base/random.js'
 import { type ObservedManager, planVotes, type VotesView, voterFloor } from '../../../../lib/control/manager/members/votes.js'
 
+/**
+ * The words that describe a manager in the tables below. One that `died` refuses connections, and `long` means unresponsive for
+ * long enough to count as lost. `missed` has not acknowledged the latest promotion, `memory` has no data directory, and
+ * `replaced` means that another manager has joined since its last message.
+ */
 const traits = {
   up: {},
   stopping: { isStopping: true },
@@ -49,7 +58,7 @@ function planned(view: VotesView): string {
   return step?.type === 'remove' ? `remove ${step.member.raftId}` : 'nothing'
 }
 
-t.test('the floor is expect or three, unless managers is set', async (t) => {
+t.test('the floor is the greater of `expect` and three, unless `managers` is set', async (t) => {
   const floors = [
     voterFloor(1, undefined),
     voterFloor(5, undefined),
@@ -61,6 +70,7 @@ t.test('the floor is expect or three, unless managers is set', async (t) => {
 })
 
 t.test('who loses a vote, and who is removed', async (t) => {
+  // Columns: the expected step, the voters, the learners, the floor, and whether surplus managers are standbys.
   const table: readonly (readonly [string, ...Parameters<typeof viewOf>])[] = [
     ['demote 5', 'up up up up stopping', '', 3],
     ['nothing', 'up up up', 'stopping+quiet+memory+replaced', 3],
@@ -109,7 +119,7 @@ t.test('a stopping leader hands over only if it can then lose its vote', async (
   t.equal(plan('stopping stopping', true), undefined)
 })
 
-t.test('no step costs the majority, removes a node that can return, or undercuts the floor for one', async (t) => {
+t.test('no step loses the majority, and a manager that can return is never removed, nor demoted below the floor', async (t) => {
   const random = seededRandom(5)
   const states = ['up', 'up', 'up', 'stopping', 'stopped', 'quiet', 'died', 'long', 'day', 'behind', 'missed']
   const some = (count: number): string[] =>

@@ -1,3 +1,7 @@
+/**
+ * Tests `EncryptedMachine`, which sits between Raft and a manager's store. It decrypts log entries, and encrypts and decrypts
+ * snapshots. To "seal" is to encrypt with the cluster's data key.
+ */
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -58,7 +62,7 @@ async function* streamed(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Arr
   yield* chunks
 }
 
-t.test('two managers that apply the same sealed log, one of them from a snapshot on, hold the same tables', async (t) => {
+t.test('managers that apply the same encrypted log have the same tables, even if one starts from a snapshot', async (t) => {
   const entries = await history()
   const [one, two] = [await replica(), await replica()]
   const outcomes = applyAll(one, entries)
@@ -86,7 +90,7 @@ t.test('log entries and snapshot chunks contain no plaintext', async (t) => {
   )
 })
 
-t.test('a retry is sealed anew and still applied once', async (t) => {
+t.test('a retried command is encrypted differently, and still applied once', async (t) => {
   const { log, ...one } = await replica()
   const command = encodeCommand({ requestId: 'once', atMs: 1, by: 'leader', ops: [put('k')] })
   const [first, again] = [log.seal(command), log.seal(command)]
@@ -96,7 +100,7 @@ t.test('a retry is sealed anew and still applied once', async (t) => {
   t.equal(one.store.view().key('k')?.version, 1)
 })
 
-t.test('another data key, or chunks out of their order, stop the replica before anything is changed', async (t) => {
+t.test('a wrong data key or reordered chunks stop the replica before anything is changed', async (t) => {
   const one = await replica()
   const [sealed = new Uint8Array()] = await history()
   const other = await replica({ ...sealing, dataKey: makeSealKey() })

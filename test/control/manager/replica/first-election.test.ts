@@ -1,7 +1,15 @@
+/**
+ * Tests `FirstElection`, which makes a starting manager campaign for leadership soon after it has connected to enough voters. The
+ * managers take turns in the order of their Raft ids.
+ */
 import t from 'tap'
 import { FirstElection } from '../../../../lib/control/manager/replica/first-election.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 
+/**
+ * A manager with this Raft id and a fake Raft. `link(...ids)` connects it to others, and `requests` collects the times at which
+ * it campaigns.
+ */
 function started(id: number, voters = [1, 2, 3]) {
   const clock = new ManualClock({ wallStartMs: 0 })
   const state = { id, leader: 0, term: 7, role: 'follower' as string, conf: { voters } }

@@ -1,4 +1,7 @@
-/** Commands that are sealed together behave as if each had been sealed alone. */
+/**
+ * Tests that commands which are encrypted (sealed) as one batch behave as if each had been encrypted alone. Each command still
+ * has its own Raft entry, and the entries after the first are continuations that cannot be decrypted (opened) without it.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -13,7 +16,7 @@ import { Cluster, voters } from '../../../raft/runner/cluster.js'
 const sealing = { cluster: 'cluster00001', dataKey: makeSealKey() }
 const corrupt = { code: 'ERR_SKEIN_CORRUPT' }
 
-t.test('each entry opens to its own command, wherever new leaders cut the batches', async (t) => {
+t.test('each entry decrypts to its own command, wherever new leaders truncate the batches', async (t) => {
   const batches = fc.array(fc.tuple(fc.array(fc.jsonValue().map(encode), { minLength: 1 }), fc.nat(12)))
   const property = fc.property(batches, (all) => {
     const [leader, follower] = [new LogSealing(sealing), new LogSealing(sealing)]

@@ -1,3 +1,7 @@
+/**
+ * Compares skein's autoscaler with a model of Kubernetes' HorizontalPodAutoscaler (HPA). `replay` feeds request arrival times to
+ * a scaler, and returns the seconds in which the ready replicas were overloaded and the replica-seconds used.
+ */
 import t from 'tap'
 import { hpaScaler, lacksTrace, readArrivals, replay, skeinScaler } from './arrivals.js'
 

@@ -1,4 +1,7 @@
-/** Replays an hour of real arrivals against skein's decisions, and against a model of Kubernetes' HorizontalPodAutoscaler. */
+/**
+ * Replays an hour of real request arrival times against skein's autoscaler, and against a model of Kubernetes'
+ * HorizontalPodAutoscaler (HPA).
+ */
 
 import { existsSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -10,12 +13,14 @@ const traceName = '../shared/data/traces/azure-llm-2023/AzureLLMInferenceTrace_c
 const traceFile = fileURLToPath(new URL(`../../../../../${traceName}`, import.meta.url))
 export const lacksTrace = existsSync(traceFile) ? false : `needs ${traceName}`
 
+/** The requests a second that both autoscalers aim for on each replica. */
 const target = 5
 /** A second is overloaded if it has more arrivals than this for each ready replica. */
 const capacity = 7
+/** How long a new replica takes to become ready. */
 const startMs = 10_000
 const bounds = { min: 1, max: 100 }
-/** The default of both. */
+/** The scale-down delay, which is the default of both autoscalers. */
 const downAfterMs = 300_000
 const stepMs = 500
 /** The proxies report this often, on their last two periods. */
@@ -23,11 +28,14 @@ const reportMs = 1_000
 
 export interface Outcome {
   readonly overloadedSeconds: number
-  /** Replicas that start count too. */
+  /** Includes replicas that are still starting. */
   readonly replicaSeconds: number
 }
 
-/** Called at every step. Returns the count. @param rate The arrivals a second between two times. */
+/**
+ * Called at every step. Returns the desired replica count.
+ * @param rate The arrivals a second between two times.
+ */
 type Scaler = (nowMs: number, replicas: number, ready: number, rate: (fromMs: number, toMs: number) => number) => number
 
 /** Milliseconds since the first arrival, in order. */
@@ -39,6 +47,7 @@ export function readArrivals(): readonly number[] {
 
 export function replay(arrivals: readonly number[], scaler: Scaler): Outcome {
   const steps = Math.ceil(((arrivals.at(-1) ?? 0) + 1) / 1_000) * (1_000 / stepMs)
+  // The cumulative number of arrivals before each step.
   const before = new Array<number>(steps + 1).fill(0)
   for (const atMs of arrivals) (before[Math.floor(atMs / stepMs) + 1] as number)++
   for (let step = 1; step <= steps; step++) (before[step] as number) += before[step - 1] as number

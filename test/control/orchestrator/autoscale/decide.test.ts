@@ -1,3 +1,8 @@
+/**
+ * Tests the autoscaler's decisions. `ScalingCluster(autoscale, spec, taskQuota)` simulates a cluster with one service. Its
+ * `run(seconds, load)` makes one decision a second and returns the final replica count, and `presented` is the service as the API
+ * shows it. To "sleep" is to scale to zero.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import {
@@ -14,6 +19,7 @@ const reserve = { cpuNanos: 1e9, memoryBytes: 1_000 }
 t.test('a target asks for as many replicas as its load needs', async (t) => {
   const autoscale = { min: 1, max: 100, cpu: 50, memory: 50, requestsPerSecond: 10, metric: { name: 'jobs', target: 5 } }
   const sum = (total: number, tasks = 10) => ({ total, tasks })
+  // Columns: the case, the autoscaling target, the load on 10 replicas, the expected recommendation, and overrides of the input.
   const cases: readonly (readonly [string, string, Partial<ServiceLoad>, number, Partial<ScalingInput>?])[] = [
     ['five times the requests', 'requestsPerSecond', { requestsPerSecond: 500 }, 50],
     ['a tenth above', 'requestsPerSecond', { requestsPerSecond: 110 }, 10],
@@ -69,7 +75,7 @@ t.test('a new leader grows at once, and shrinks only after one downAfterMs', asy
   t.equal(cluster.run(1, requests(80)), 8)
 })
 
-t.test('a gauge that is not reported is named, and nothing shrinks', async (t) => {
+t.test('a missing metric is named in an event, and prevents scaling down', async (t) => {
   const cluster = new ScalingCluster({ ...byRequests, metric: { name: 'jobs', target: 5 } })
   cluster.run(1, requests(50))
   t.equal(
@@ -86,7 +92,7 @@ t.test('a gauge that is not reported is named, and nothing shrinks', async (t) =
   t.equal(cluster.presented.scaling?.obstacle, undefined)
 })
 
-t.test('max and a quota stop growth, and say so once', async (t) => {
+t.test('max and a quota limit growth, and each records one event', async (t) => {
   const free = new ScalingCluster(byRequests)
   t.equal(free.run(15, requests(1_000)), 20)
   t.match(free.events('limited'), { length: 1, 0: /more than the 20 replicas of max/ })
@@ -98,7 +104,7 @@ t.test('max and a quota stop growth, and say so once', async (t) => {
   t.match(tenant.events('limited'), { length: 1, 0: /^web cannot grow beyond 3 replicas: .*quota/ })
 })
 
-t.test('the start of a program is not taken for load', async (t) => {
+t.test('CPU use during start-up does not count as load', async (t) => {
   const cluster = new ScalingCluster({ min: 1, max: 20, cpu: 50 })
   const busy = (total: number) => (tasks: number) => ({ cpus: { total, tasks } })
   t.equal(cluster.run(1, busy(0.1)), 2)
@@ -107,7 +113,7 @@ t.test('the start of a program is not taken for load', async (t) => {
   t.equal(cluster.run(7, busy(0.2)), 4)
 })
 
-t.test('the budget is kept, and a stop-first update gets the replica that it needs', async (t) => {
+t.test('minRunning is respected, and a stop-first update gets the extra replica that it needs', async (t) => {
   const cluster = new ScalingCluster(byRequests, { availability: { minRunning: 3 }, update: { order: 'stop-first' } })
   t.equal(cluster.run(40, requests(0)), 3)
   cluster.edit({ task: { image: 'next' } })
@@ -128,7 +134,7 @@ t.test('a service grows during a rollout, and while its canary waits', async (t)
   }
 })
 
-t.test('only a quiet service with a proven version may sleep', async (t) => {
+t.test('only an idle service whose version has passed its trial period may sleep', async (t) => {
   const cluster = new ScalingCluster({ ...byRequests, min: 0, metric: { name: 'jobs', target: 5 } })
   const jobs = (total: number) => (tasks: number) => ({ metric: { total, tasks } })
   const after = (seconds: number, total: number) => [cluster.run(seconds, jobs(total)), cluster.maySleep]

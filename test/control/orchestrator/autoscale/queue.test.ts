@@ -1,4 +1,9 @@
-/** What the cluster does around a queue: autoscaling, quotas, backups and problems. */
+/**
+ * Tests how job queues interact with autoscaling, quotas, backups and problems (built-in alerts).
+ *
+ * `ScalingCluster` simulates a cluster with one service. Its `run(seconds, load)` makes one scaling decision a second and returns
+ * the final replica count. To "sleep" is to scale to zero.
+ */
 import t from 'tap'
 import type { ProblemContext } from '../../../../lib/control/manager/problem-context.js'
 import { countOp } from '../../../../lib/control/orchestrator/index.js'
@@ -11,7 +16,10 @@ import { ScalingCluster } from './scaling-cluster.js'
 const where = { queue: 'mail', namespace: 'team' }
 const idle = () => ({})
 
-/** A service without a port in the namespace `team`, and one worker of its queue. */
+/**
+ * A service without a port in the namespace `team`, and one worker of its queue. `add` enqueues jobs, `take` starts some under
+ * the worker's lease, and `end` finishes all that it has taken.
+ */
 function open() {
   const cluster = new ScalingCluster({ min: 0, max: 8, queue: { name: 'mail', target: 5 }, downAfterMs: 10_000 }, {}, 20)
   cluster.apply({ op: 'lease.open', wallMs: 0, nonce: 'n', node: 'c', epoch: 0, address: '', ttlMs: 1_000, namespace: 'team' })
@@ -34,7 +42,7 @@ function open() {
   return { cluster, lease, add, take, end, configure }
 }
 
-t.test('a service follows the jobs of its queue, and stays awake while one is active', async (t) => {
+t.test('a service scales with the jobs in its queue, and stays awake while one is active', async (t) => {
   const { cluster, add, take, end } = open()
   add(21)
   t.equal(cluster.run(1, idle), 5)
@@ -77,7 +85,7 @@ t.test('a job wakes a service when it can start, and not in another namespace', 
   )
 })
 
-t.test('quotas refuse jobs and queues, and completed jobs make room', async (t) => {
+t.test('quotas refuse jobs and queues, and completed jobs are evicted for new ones', async (t) => {
   const { cluster, add, take, end } = open()
   cluster.change('team', { quota: { queues: 1, queueJobs: 3, queueBytes: 100 } })
   add(3)
@@ -93,7 +101,7 @@ t.test('quotas refuse jobs and queues, and completed jobs make room', async (t) 
   )
 })
 
-t.test('jobs block the removal of their namespace, and settings go with it', async (t) => {
+t.test('jobs block the removal of their namespace, and queue settings are removed with it', async (t) => {
   const { cluster } = open()
   const shop = { queue: 'mail', namespace: 'shop' }
   cluster.apply({ op: 'namespace.create', id: 'ns-shop', name: 'shop', labels: {}, settings: {} })
@@ -105,7 +113,7 @@ t.test('jobs block the removal of their namespace, and settings go with it', asy
   t.same([...cluster.tables.queues.all()], [])
 })
 
-t.test('in a backup an active job waits again', async (t) => {
+t.test('a backup stores an active job as waiting', async (t) => {
   const { cluster, add, take } = open()
   add(2)
   take(1)
@@ -139,7 +147,7 @@ t.test('dead jobs are a problem, and so are waiting jobs without a worker', asyn
   t.same(found(0), [['Queue team/mail has 1 dead job', undefined]])
 })
 
-t.test('idle workers go first, and a worker with a long job stays until it ends', async (t) => {
+t.test('scaling down removes idle workers first, and keeps a worker until its long job ends', async (t) => {
   const { cluster, lease, add, take, end } = open()
   const slots = () => cluster.running(cluster.id).map(({ slot }) => slot)
   cluster.apply({ op: 'cluster.level', level: 6 })
@@ -169,7 +177,7 @@ t.test("a lease cannot name another namespace's task", async (t) => {
   t.same([...cluster.tables.leases.ofService(cluster.id)], [])
 })
 
-t.test('a backlog that waits for its rate gets no idle replicas', async (t) => {
+t.test('a rate-limited backlog gets no idle replicas', async (t) => {
   const { cluster, add, take, end, configure } = open()
   configure(false, { rateMax: 3, rateWindowMs: 3_600_000 })
   add(100)

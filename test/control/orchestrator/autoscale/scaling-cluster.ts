@@ -1,4 +1,7 @@
-/** The simulated cluster with a leader that scales `web` once a second. */
+/**
+ * The harness for autoscaling tests: a simulated cluster with two nodes and the service `web`, for which the real autoscaler
+ * decides once a second. The inherited `settle` runs the planners and moves tasks to their desired states.
+ */
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import {
   countOp,
@@ -16,7 +19,9 @@ const task = { image: 'app', resources: { reserve: { cpus: 0.1, memoryBytes: 1_0
 
 export class ScalingCluster extends TenantCluster {
   readonly id: string
+  /** What the leader keeps in memory between decisions. Clear it to simulate a new leader. */
   history: ScalingHistory | undefined
+  /** Whether the last decision allowed scaling to zero. */
   maySleep = false
   readonly #path: string
 
@@ -39,6 +44,7 @@ export class ScalingCluster extends TenantCluster {
     return this.tables.service(this.id) as Service
   }
 
+  /** The service as the API shows it. */
   get presented() {
     return presentService(this.tables, this.record)
   }
@@ -52,7 +58,10 @@ export class ScalingCluster extends TenantCluster {
     this.write(this.#path, { ...this.record.spec, ...more })
   }
 
-  /** Returns the count after that time. @param load It gets the number of running tasks. */
+  /**
+   * Makes and applies one scaling decision a second. Returns the final replica count.
+   * @param load Returns the measured load, given the number of running tasks.
+   */
   run(seconds: number, load: (tasks: number) => Partial<ServiceLoad>): number {
     for (let second = 0; second < seconds; second++) {
       const scalable = scalableOf(this.tables, this.record, this.nowMs, wakeBlockerOf(this.tables))
@@ -68,6 +77,7 @@ export class ScalingCluster extends TenantCluster {
     return this.presented.desired
   }
 
+  /** Scales the service to zero. */
   sleep(): void {
     this.apply(countOp(this.record, 0, 'idle'))
     this.settle()

@@ -1,4 +1,9 @@
-/** What other writes do to the count of a service with `autoscale`, and the specs that are refused. */
+/**
+ * Tests how other writes affect the replica count of an autoscaled service, and which `autoscale` specs are refused.
+ *
+ * `ScalingCluster` simulates a cluster with one service. `run(seconds, load)` autoscales it and returns the count, `sleep` scales
+ * it to zero, and `presented` is the service as the API shows it. `countOp` is the operation that stores a scaling decision.
+ */
 import t from 'tap'
 import { decode, encode } from '../../../../lib/base/wire/codec.js'
 import { countOp, dryRun, requestedRollback, startGateOf } from '../../../../lib/control/orchestrator/index.js'
@@ -20,7 +25,7 @@ function grownTo(replicas: number): ScalingCluster {
   return cluster
 }
 
-t.test('bad input is refused by name', async (t) => {
+t.test('an invalid spec is refused with an error that names the field', async (t) => {
   const mounting = (mount: object) => ({ task: { image: 'app', mounts: [{ type: 'volume', target: '/data', ...mount }] } })
   const rejected: readonly (readonly [object, RegExp])[] = [
     [{ autoscale: { ...autoscale, min: 21 } }, /^autoscale\.min: is 21, above autoscale\.max/],
@@ -128,7 +133,7 @@ t.test('a sleeping service satisfies dependsOn', async (t) => {
   t.equal(startGateOf(cluster.tables, cluster.tables.service(id)!, cluster.resolved(id)).state, 'open')
 })
 
-t.test('a sleeping service keeps the capacity for its replica in the quota', async (t) => {
+t.test('a sleeping service still reserves one replica in its quota', async (t) => {
   const cluster = new ScalingCluster({ min: 0, max: 1 }, {}, 1)
   cluster.sleep()
   t.throws(() => cluster.write('team/other'), /ERR_SKEIN_OVER_QUOTA/)

@@ -1,3 +1,10 @@
+/**
+ * Tests canary deploys: their share of the traffic, how errors are judged, and promotion, abort and rollback.
+ *
+ * `RolloutSimulation` runs one service with the command `v1`. `deploy(command)` updates it, `run(ms)` advances time, and
+ * `serving` lists the running tasks' commands. `crashes` fails after 3 s, `hangs` never gets healthy, `unready` never gets ready,
+ * and `wavers` is ready for 1 s only.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { CatalogSource } from '../../../../lib/control/dispatcher/catalog-source.js'
@@ -47,6 +54,7 @@ function sharesOf(sim: RolloutSimulation, balance?: 'source' | 'round-robin'): R
   return shares
 }
 
+/** Plans once with these request counts for the canary, and 5 errors in 500 requests for the old version. */
 function evaluate(sim: RolloutSimulation, requests: number, errors: number, requestedAtMs = sim.nowMs): RolloutSimulation {
   const traffic = { period: periodOf(sim.web), requestedAtMs, canary: { requests, errors }, old: { requests: 500, errors: 5 } }
   const { ops } = runPlanner((view, nowMs) => planServices(view, nowMs, undefined, () => traffic), sim.tables, sim.nowMs)
@@ -79,7 +87,7 @@ t.test('a canary fails on errors that are unlikely by chance, or on its rate fro
   }
 })
 
-t.test('one error of the old version excuses no canary', async (t) => {
+t.test('a single error of the old version does not excuse a failing canary', async (t) => {
   t.ok(trafficFault({ canary: { requests: 100, errors: 90 }, old: { requests: 1, errors: 1 } }, 0.05))
 })
 
@@ -92,7 +100,7 @@ t.test('requests that hang hold a promotion back until they are answered', async
   t.equal(promotionBlocker(counter.reports()[0]!, 0.05), undefined)
 })
 
-t.test('few canaries at their limit fail by chance, although each of their first 49 requests is judged', async (t) => {
+t.test('canaries whose error rate equals the limit rarely fail by chance, although they are judged after each of 49 requests', async (t) => {
   const random = seededRandom(7)
   const fails = (): boolean => {
     for (let requests = 1, errors = 0; requests < 50; requests++) {
@@ -104,7 +112,7 @@ t.test('few canaries at their limit fail by chance, although each of their first
   t.ok(Array.from({ length: 5_000 }, fails).filter(Boolean).length < 50)
 })
 
-t.test('a manual canary gets its share for any time, and its promotion completes the rollout', async (t) => {
+t.test('a manual canary keeps its share of the traffic indefinitely, and its promotion completes the rollout', async (t) => {
   for (const [order, mode, during] of [
     ['start-first', { replicas: 3 }, 'v1 v1 v1 v2'],
     ['stop-first', { replicas: 3 }, 'v1 v1 v2'],
@@ -121,7 +129,7 @@ t.test('a manual canary gets its share for any time, and its promotion completes
   }
 })
 
-t.test('blue/green gives the new version nothing, also when an old task crashes and after an abort', async (t) => {
+t.test('blue/green sends the new version no traffic, even when old tasks crash or after an abort', async (t) => {
   const sim = simWith({ percent: 0, replicas: 'all' }).deploy('v2').run()
   const updates = sim.running(sim.id).filter(({ specVersion }) => specVersion === 1)
   sim.apply({
@@ -164,7 +172,7 @@ t.test('failed requests roll a canary back, with the numbers', async (t) => {
   t.equal(versions(sim), 'v1 v1 v1')
 })
 
-t.test('a timed canary is promoted only on counts from after its time, and says if they are too few', async (t) => {
+t.test('a timed canary is promoted only on counts fetched after its period, and reports if there were too few requests', async (t) => {
   const sim = simWith({ promote: 30_000 }).deploy('v2').run(20_000)
   const earlyMs = sim.nowMs
   t.equal(stateOf(evaluate(sim, 10, 0)), 'watching')
@@ -176,7 +184,7 @@ t.test('a timed canary is promoted only on counts from after its time, and says 
   })
 })
 
-t.test('errors that leave doubt hold a promotion back until more requests decide, or the deadline does', async (t) => {
+t.test('inconclusive errors delay a promotion until more requests decide it or the deadline passes', async (t) => {
   const doubted = () => evaluate(simWith({ promote: 10_000 }).deploy('v2').run(20_000), 2, 2)
   t.match(doubted().rollout.reason, 'failed 2 of 2 requests (100%), and needs more requests')
   t.equal(stateOf(evaluate(doubted(), 40, 2)), 'promoted')

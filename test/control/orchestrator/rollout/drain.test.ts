@@ -1,3 +1,10 @@
+/**
+ * Tests how a node drain moves tasks while respecting the budget, `availability.minRunning`.
+ *
+ * `RolloutSimulation` runs the service `web` on the nodes n1 to n3. `run(ms)` advances time, and `drain(node, holdMs)` keeps
+ * tasks that cannot move for `holdMs`. `leastServing` and `mostStarted` are the fewest replicas and the most processes seen.
+ * `served` adds a port, which makes start-first the default. The command `missing n2` cannot start on n2.
+ */
 import t from 'tap'
 import { rejectDrainOverBudget, rejectUpdateOverBudget } from '../../../../lib/control/orchestrator/index.js'
 import { RolloutSimulation, served } from './simulation.js'
@@ -12,7 +19,7 @@ t.test('a drain moves one task at a time, replacement first where the order allo
   t.strictSame(plain.run().named('n1').drain?.stopped, [])
 })
 
-t.test('a task that no other node can take runs until the time is over, and is named', async (t) => {
+t.test('a task that no other node can take runs until the hold expires, and is then listed as stopped', async (t) => {
   const sim = new RolloutSimulation({ replicas: 2 }, { nodes: 1 }).drain('n1', 20_000)
   t.equal(on(sim.run(19_999), 'n1'), 2)
   t.strictSame([on(sim.run(1), 'n1'), sim.named('n1').drain?.stopped], [0, ['web.1', 'web.2']])
@@ -20,7 +27,7 @@ t.test('a task that no other node can take runs until the time is over, and is n
   t.strictSame([on(unheld, 'n1'), unheld.named('n1').drain?.stopped], [0, ['web.1', 'web.2']], 'at once, unless it is held')
 })
 
-t.test('a held task moves when capacity appears, and stays when the drain is called off', async (t) => {
+t.test('a held task moves when capacity appears, and stays if the drain is cancelled', async (t) => {
   const sim = new RolloutSimulation({}, { nodes: 1 }).drain('n1', 60_000).run(1_000)
   sim.node('n2')
   t.strictSame([on(sim.run(1_000), 'n2'), sim.run().named('n1').drain?.stopped], [1, []])

@@ -1,3 +1,11 @@
+/**
+ * Tests rolling updates while old tasks are still draining their connections. Tasks with the command `streams` take ten minutes
+ * to stop.
+ *
+ * `RolloutSimulation` runs one service: `deploy(command)` updates it, and `run(ms)` advances time. `serving` lists the running
+ * tasks' commands; `leastServing` and `mostStarted` are the fewest replicas and the most processes seen. `served` adds a port,
+ * which makes start-first the default.
+ */
 import t from 'tap'
 import type { Task } from '../../../../lib/model/tasks/task.js'
 import { resolveServiceOps } from '../../../../lib/protocol/store/resources/service/decide.js'
@@ -30,7 +38,7 @@ t.test('a rollout waits for the capacity of a draining task, and stops no servin
   t.strictSame([sim.rollout.phase, sim.leastServing, sim.mostStarted], ['completed', 3, 4])
 })
 
-t.test("a tenant's draining tasks keep their slots beyond twice its quota", async (t) => {
+t.test('draining tasks block further replacements once a namespace runs over twice its task quota', async (t) => {
   const sim = new RolloutSimulation({ replicas: 0 }, options)
   const id = 'app000000000'
   const specAt = (version: number) => specOf('app', running('streams', { ...shape, task: { env: { VERSION: String(version) } } }))

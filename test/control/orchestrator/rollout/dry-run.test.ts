@@ -1,3 +1,10 @@
+/**
+ * Tests plans: the dry runs that preview what a deploy or a drain would do.
+ *
+ * `RolloutSimulation` runs the service `web` with the command `v1` on n1 to n3, which have 8 CPUs each.
+ * `specFor(command, changes)` builds a new spec, `deploy` applies one, and `run` advances time. `served` adds a port, which makes
+ * start-first the default.
+ */
 import t from 'tap'
 import { dryRun, dryRunDrain } from '../../../../lib/control/orchestrator/index.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
@@ -14,7 +21,7 @@ const plan = (sim: RolloutSimulation, ...change: Parameters<RolloutSimulation['s
 const lines = ({ steps }: ServicePlan) =>
   steps.map(({ wave, action, task, from, to, order }) => [wave, action, task, from, to, order].filter(Boolean).join(' '))
 
-t.test('a plan changes nothing, and says what the rollout then does', async (t) => {
+t.test('a plan changes nothing, and predicts what the rollout then does', async (t) => {
   const sim = new RolloutSimulation({ replicas: 3, ...served })
   const before = [...sim.tables.rows()]
   const change = { replicas: 4, task: { env: { TOKEN: 'hidden' } }, placement: { constraints: ['node.hostname != host-n3'] } }
@@ -45,7 +52,7 @@ t.test('a plan changes nothing, and says what the rollout then does', async (t) 
   t.match(plan(sim, 'v2', change), { action: 'none', steps: { length: 0 }, changes: { length: 0 } })
 })
 
-t.test('the plan of a drain says where each task goes, and which tasks no other node can take', async (t) => {
+t.test('the plan of a drain shows where each task goes, and which tasks no other node can take', async (t) => {
   const drainPlan = ({ tables, nowMs }: RolloutSimulation) => {
     const work = dryRunDrain(tables.rows(), tables.nodeByName('n1')!, { version: tables.version, nowMs, missing: 'refuse' })
     for (let next = work.next(); ; next = work.next()) if (next.done) return next.value
@@ -67,7 +74,7 @@ t.test('a plan shows stops and interruptions', async (t) => {
   t.strictSame([lines(made), made.leastRunning], [['1 stop web.2 n2', '1 replace web.1 n1 n1 stop-first'], 0])
 })
 
-t.test('a plan names what cannot be placed, and one change that makes room', async (t) => {
+t.test('a plan reports the tasks that cannot be placed, and suggests one change that lets them fit', async (t) => {
   const sim = new RolloutSimulation({ replicas: 2 }).drain('n3').run()
   const cpus = (cpus: number) => ({ task: { resources: { reserve: { cpus } } } })
   for (const [shape, count, remedy] of [
@@ -95,6 +102,6 @@ t.test('the services of a stack compete for capacity, and may need what does not
   t.throws(() => plans(new RolloutSimulation({}), specs), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
-t.test('a long plan is cut', async (t) => {
+t.test('a long plan is truncated', async (t) => {
   t.match(plan(new RolloutSimulation({}), 'v1', { replicas: 1_200 }), { isCut: true, steps: { length: 1_000 } })
 })

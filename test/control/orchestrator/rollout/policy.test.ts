@@ -1,3 +1,10 @@
+/**
+ * Tests the defaults, limits and validation of a service's `update` and `rollback` policies.
+ *
+ * `RolloutSimulation` runs one service: `deploy(command)` updates it, and `run` advances time. The command `crashes 4` crashes in
+ * replica 4, and `missing` cannot start. `leastServing` is the fewest running replicas seen. `served` is a spec with a port that
+ * the cluster chooses.
+ */
 import t from 'tap'
 import {
   hasTooManyFailures,
@@ -50,7 +57,7 @@ t.test('a rollback follows the rollback policy of the version that it abandons',
   t.strictSame([sim.rollout.phase, sim.leastServing], ['rolled-back', 0])
 })
 
-t.test('a field that is out of range or contradictory is named with its accepted form', async (t) => {
+t.test('an invalid or contradictory field is refused with its path and the values that it accepts', async (t) => {
   for (const [rest, path, message] of [
     [{ update: { parallelism: -1 } }, 'update.parallelism', /0 for all/],
     [{ update: { delayMs: '5s' } }, 'update.delayMs', /milliseconds/],

@@ -1,3 +1,10 @@
+/**
+ * Tests that a new version of a service with a route counts as good only once its port accepts a connection.
+ *
+ * `RolloutSimulation` runs one service with the command `first` (default `v1`). `deploy(command)` updates it, `run(ms)` advances
+ * time, and `serving` lists the running tasks' commands. `deaf` never listens, `late` listens after 30 s, `hangs` never gets
+ * healthy, and `crashes` fails after 3 s.
+ */
 import t from 'tap'
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
@@ -6,6 +13,7 @@ import { RolloutSimulation, restoreOps, stopOps } from './simulation.js'
 
 const routes = [{ host: 'web.test' }]
 const simWith = (shape = {}, options = {}) => new RolloutSimulation({ replicas: 3, routes, ...shape }, { level: 6, ...options })
+/** How each earlier version was judged, oldest first. */
 const verdicts = ({ web }: RolloutSimulation) => web.kept?.map(({ verdict }) => verdict)
 
 t.test('a version that never listens is rolled back, and takes at most one slot', async (t) => {
@@ -33,7 +41,7 @@ t.test('a version that listens late is waited for, also after a time without a l
   t.same([sim.run().rollout.phase, sim.serving], ['completed', ['late', 'late', 'late']])
 })
 
-t.test('a resumed rollout gives the port its whole time again', async (t) => {
+t.test('resuming a rollout restarts the timeout of the port check', async (t) => {
   const sim = simWith({ update: { onFailure: 'pause' } })
     .deploy('deaf')
     .run()
@@ -115,7 +123,7 @@ t.test('a requested rollback keeps the serving task until the good version liste
   t.same([sim.run().serving, sim.rollout.phase], [['late'], 'rolled-back'])
 })
 
-t.test('a version that keeps unready tasks ends, although none can be probed', async (t) => {
+t.test('a rollout that keeps the existing, unready tasks still ends, although none can be probed', async (t) => {
   for (const [change, phase] of [
     [{ restart: { delayMs: 1 } }, 'completed'],
     [{ placement: { maxPerNode: 5 } }, 'rolled-back'],

@@ -1,3 +1,11 @@
+/**
+ * Tests when a version counts as proven ("good"), so that a rollback may return to it: its tasks must have run through the
+ * monitor period (the trial), and their nodes must have reported on that time.
+ *
+ * `RolloutSimulation` runs one service: `deploy(command)` updates it, `run(ms)` advances time, and `serving` lists the running
+ * tasks' commands. `hangs` never gets healthy, `crashes` fails after 3 s, and `exits` completes after 1 s. `sim.silence` fakes
+ * what the leader knows of the nodes' reports, and `served` makes updates start-first.
+ */
 import t from 'tap'
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
@@ -6,6 +14,7 @@ import type { Task } from '../../../../lib/model/tasks/task.js'
 import { RolloutSimulation, restoreOps, served, stopOps } from './simulation.js'
 
 const level = 5
+/** How each earlier version was judged, oldest first. */
 const verdicts = ({ web }: RolloutSimulation) => web.kept?.map(({ verdict }) => verdict)
 const phaseOf = ({ tables, web }: RolloutSimulation) => presentService(tables, web).rollout?.phase
 
@@ -33,7 +42,7 @@ for (const [loss, lose] of Object.entries(losses)) {
   })
 }
 
-t.test('the time for which a new leader has not heard of a node proves nothing', async (t) => {
+t.test('time before a node has reported to a new leader does not prove a version', async (t) => {
   const sim = new RolloutSimulation({}, { nodes: 1, level }).deploy('v2').run(1_000)
   sim.silence = Object.assign(() => 0, { isUnreported: () => true })
   t.equal(sim.run(20_000).rollout.phase, 'updating')
@@ -77,7 +86,7 @@ t.test('a version that is replaced during its trial does not displace the last g
   t.strictSame([verdicts(sim), sim.serving], [['good', 'unproven', 'failed'], ['v1']])
 })
 
-t.test('a paused version is good only once a silent node can no longer hide its crash', async (t) => {
+t.test('a paused version is good only once an unresponsive node can no longer hide its crash', async (t) => {
   for (const [level, pausedMs, verdict] of [
     [8, 6_000, 'unproven'],
     [8, 40_000, 'good'],
@@ -100,14 +109,14 @@ t.test('a global service whose new constraints suit no node is rolled back', asy
   t.strictSame([sim.run().rollout.phase, sim.serving], ['rolled-back', ['v1', 'v1', 'v1']])
 })
 
-t.test('crash loops that the budget cannot get past end a rollout, also with continue', async (t) => {
+t.test('a rollout pauses if crash loops and minRunning block its progress, even with onFailure: continue', async (t) => {
   const shape = { replicas: 3, update: { onFailure: 'continue' as const }, availability: { minRunning: 2 } }
   const sim = new RolloutSimulation(shape, { level }).deploy('crashes').run(0)
   sim.observe(sim.running(sim.id)[1] as Task, 'failed')
   t.match(sim.run().rollout, { phase: 'paused', reason: /no progress/ })
 })
 
-t.test('labels and replicas resume no rollout that a failure has paused', async (t) => {
+t.test('changing labels or replicas does not resume a rollout that a failure has paused', async (t) => {
   const sim = new RolloutSimulation({ replicas: 4, update: { parallelism: 1, onFailure: 'pause' } }, { level })
     .deploy('hangs')
     .run()

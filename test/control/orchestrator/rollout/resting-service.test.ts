@@ -1,3 +1,8 @@
+/**
+ * Tests `isResting`, which lets the planner skip a service that needs no action. Skipped plans are published on the channel
+ * `skippedPlans`, where `checkSkippedPlans` verifies that they are empty. `BenchCluster` is a simulated cluster; `settle` plans
+ * and moves tasks to their desired states.
+ */
 import t from 'tap'
 import { isResting, skippedPlans } from '../../../../lib/control/orchestrator/rollout/resting-service.js'
 import { instantReports } from '../../../../lib/model/tasks/reports.js'
@@ -39,7 +44,7 @@ t.test('a new replica rests only after its node has reported on the monitor peri
   t.ok(rests())
 })
 
-t.test('the cross-check receives skipped plans, and objects to a timer', async (t) => {
+t.test('the cross-check receives skipped plans, and fails if one sets a timer', async (t) => {
   const { cluster } = settled()
   const failures: string[] = []
   let skipped = 0

@@ -1,3 +1,8 @@
+/**
+ * Tests which spec a rollback restores. It reverts what was written together with the abandoned version, but keeps settings that
+ * were changed separately. A "guard" is an access rule on a route, such as `allow`. `RolloutSimulation` simulates a cluster with
+ * the one service `sim.web`.
+ */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -10,7 +15,10 @@ import { packRow, unpackRow } from '../../../../lib/protocol/store/row-codec.js'
 import { RolloutSimulation } from './simulation.js'
 
 type Fields = Partial<ServiceSpec>
-/** A write of these fields, a rollback to a version, or another action. `settle` lets the rollout end. */
+/**
+ * A write of these fields, or a rollback to this version. `back` rolls back to the previous version, `abort` aborts the rollout,
+ * and `settle` lets it finish.
+ */
 type Step = Fields | number | 'back' | 'abort' | 'settle'
 
 function play(sim: RolloutSimulation, ...steps: readonly Step[]): RolloutSimulation {
@@ -143,7 +151,7 @@ for (const [name, [first, steps, expected]] of Object.entries(cases))
     t.strictSame(play(sim, ...steps).web.spec, { ...spec, ...expected })
   })
 
-t.test('a later backup stays', async (t) => {
+t.test('a backup schedule that was added later survives a rollback', async (t) => {
   const mounts = [{ type: 'volume', source: 'data', target: '/data' }] as const
   const backup = { cron: '0 3 * * *' }
   const sim = play(start({}), { task: { image: 'db:1', mounts } }, { task: { image: 'db:2', mounts } }, { backup }, 2)
@@ -151,7 +159,7 @@ t.test('a later backup stays', async (t) => {
   t.notOk(play(sim, 1).web.spec.backup, 'unless the version has no data')
 })
 
-t.test('a route that is taken refuses a request, but not a rescue', async (t) => {
+t.test('a route that another service has taken blocks a requested rollback, but not an automatic one', async (t) => {
   const sim = play(start(two()), { ...bad, ...guarded })
   const spec = { name: 'other', task, routes: [{ host: 'b.test' }] }
   sim.apply(...resolveServiceOps(sim.tables, [{ op: 'service.create', id: 'other0000000', spec }]))
@@ -159,13 +167,13 @@ t.test('a route that is taken refuses a request, but not a rescue', async (t) =>
   t.strictSame([sim.run().serving, sim.web.spec.routes], [['v1'], guarded.routes])
 })
 
-t.test('below level 6 nothing new is stored, and guards and the scale stay', async (t) => {
+t.test('below feature level 6 no extra state is stored, and access rules and the replica count are kept', async (t) => {
   const sim = play(start(open, 5), v2, { ...guarded, ...others }, 'back')
   t.notMatch(JSON.stringify(sim.web), /lasting|isTracked/)
   t.strictSame(sim.web.spec, { ...start(guarded).web.spec, mode: others.mode })
 })
 
-t.test('the record stays small, and survives a snapshot', async (t) => {
+t.test('the record of separately changed settings stays small, and survives a snapshot', async (t) => {
   const sim = play(start({}), v2)
   for (let count = 0; count < 50; count++) play(sim, { labels: { [`n${count}`]: '' } })
   t.strictSame(sim.web.lasting, [{ path: ['labels', 'n49'], specVersion: 2 }])
@@ -173,7 +181,7 @@ t.test('the record stays small, and survives a snapshot', async (t) => {
     if (row.kind === 'service') t.strictSame(unpackRow(decode(encode(packRow(row)), 1 << 20), 'row'), row)
 })
 
-t.test('a warning names each guard that no longer covers its requests', async (t) => {
+t.test('a warning names each access rule that no longer covers its requests', async (t) => {
   const warnings = (was: Fields, now: Fields) => guardWarnings({ name: 'web', ...v1, ...was }, { name: 'web', ...v1, ...now })
   t.strictSame(warnings(admin, open), ['web: the guard allow comes off route a.test/admin'])
   t.match(warnings(guarded, route({ host: 'old.test' })), [/old.test\/ returns without a guard/])
@@ -181,7 +189,7 @@ t.test('a warning names each guard that no longer covers its requests', async (t
   t.strictSame([warnings(guarded, {}), warnings(open, guarded), warnings(guarded, guarded)], [[], [], []])
 })
 
-t.test('a rollback gives the version, with every later write that made no version', async () => {
+t.test('a rollback restores the version, plus every later write that created no version', async () => {
   const fieldsOf = ([version, a, b, deny, bytes, drainMs = 0, port, second]: readonly number[]) => ({
     ...runs(`v${version}`),
     labels: { always: '', ...(a && { a: `${a}` }), ...(b && { b: `${b}` }) },

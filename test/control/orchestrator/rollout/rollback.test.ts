@@ -1,3 +1,9 @@
+/**
+ * Tests which earlier versions a service keeps, and what rolling back to one restores.
+ *
+ * `RolloutSimulation` runs one service with the command `v1`. `deploy(command)` updates it, `run(ms)` advances time, and
+ * `serving` lists the running tasks' commands. `hangs` never gets healthy, `crashes` fails after 3 s, and `missing` cannot start.
+ */
 import t from 'tap'
 import { decode, encode } from '../../../../lib/base/wire/codec.js'
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
@@ -38,7 +44,7 @@ t.test('a rollback restores the replicas of the version, unless the service was 
   t.equal(back(new RolloutSimulation({ replicas: 2 }).deploy('v2').deploy('v2', { replicas: 4 }).run()).serving.length, 4)
 })
 
-t.test('a version returns with its config, or names the config that is gone', async (t) => {
+t.test('a rollback restores a version’s config, or pauses and names the config if it was removed', async (t) => {
   const sim = new RolloutSimulation({})
   const id = 'config000000'
   sim.apply({ op: 'config.create', id, name: 'app', labels: {}, data: Uint8Array.of(1) })
@@ -61,7 +67,7 @@ t.test('a failed restart of all tasks leaves the other tasks alone', async (t) =
   t.strictSame([sim.run().rollout.phase, sim.running(sim.id).map(({ generation }) => generation)], ['rolled-back', [3, 1, 1]])
 })
 
-t.test('rollouts, kept versions and drains survive snapshots, and kept versions backups', async (t) => {
+t.test('rollouts, kept versions and drains survive a snapshot, and kept versions also survive a backup', async (t) => {
   const sim = new RolloutSimulation({ replicas: 2 }).deploy('crashes').run(4_000).drain('n2')
   const rows = [...sim.tables.rows()].filter(({ kind }) => ['service', 'spec', 'node', 'task'].includes(kind))
   t.strictSame(

@@ -1,3 +1,15 @@
+/**
+ * Tests rolling updates: their pace, failure handling and automatic rollback. A slot is one replica, and a new version's "trial"
+ * is its monitor period.
+ *
+ * `RolloutSimulation` runs `web` with the command `v1` on n1 to n3. `deploy(command)` updates it, `run(ms)` advances time (ten
+ * minutes by default), and `serving` lists the running tasks' commands. `leastServing` and `mostStarted` are the fewest replicas
+ * and the most processes seen. `stopOps` shuts a node down.
+ *
+ * The command decides how tasks behave: `hangs` never gets healthy, `crashes` fails after 3 s, `exits` completes after 1 s,
+ * `missing` cannot start, `pulls` prepares for five minutes, and `streams` takes ten minutes to stop. Further words limit that to
+ * some slots or nodes.
+ */
 import t from 'tap'
 import type { Task } from '../../../../lib/model/tasks/task.js'
 import { RolloutSimulation, running, served, stopOps } from './simulation.js'
@@ -6,7 +18,7 @@ const all = (word: string, count = 5) => Array.from({ length: count }, () => wor
 const five = { replicas: 5 }
 const orders = { 'start-first': { ...five, ...served }, 'stop-first': five }
 
-t.test('by default one slot goes first, then as many as have proved themselves', async (t) => {
+t.test('by default one slot is updated first, then as many at once as have passed their trial', async (t) => {
   const sim = new RolloutSimulation({ replicas: 12, ...served }).deploy('v2')
   const counts = [1_000, 5_400, 5_400, 5_400, 5_400].map((ms) => sim.run(ms).serving.filter((word) => word === 'v2').length)
   t.strictSame(counts, [1, 2, 4, 8, 12])
@@ -86,7 +98,7 @@ for (const [order, shape] of Object.entries(orders)) {
   })
 }
 
-t.test('a crash of the first slot counts while a later slot is exchanged', async (t) => {
+t.test('a crash of the first slot counts while a later slot is being updated', async (t) => {
   const sim = new RolloutSimulation(orders['start-first']).deploy('v2').run(12_000)
   t.equal(sim.rollout.done, 2)
   sim.observe(sim.running(sim.id)[0] as Task, 'failed')
@@ -104,7 +116,7 @@ t.test('a new task that fails its probes has not proved itself', async (t) => {
   }
 })
 
-t.test('a version that fits nowhere stops nothing, says why, and ends at the deadline', async (t) => {
+t.test('a version that fits nowhere stops nothing, reports why, and is rolled back at the deadline', async (t) => {
   const sim = new RolloutSimulation(five).deploy('v1', { placement: { constraints: ['node.labels.zone == nrth'] } }).run(59_000)
   t.match(sim.rollout, { phase: 'updating', reason: /nrth not met by 3 nodes/, deadlineAtMs: sim.nowMs + 1_000 })
   t.match(sim.run().rollout, { phase: 'rolled-back', rollback: { failure: /no progress for 60 s.*nrth/ } })
@@ -168,7 +180,7 @@ t.test('failures up to the ratio are tolerated, and each slot counts once', asyn
   t.equal(sim.deploy('hangs 1 2').rollout.phase, 'updating', 'the same deploy is a new try')
 })
 
-t.test('with continue every slot is tried, but two versions are never called completed', async (t) => {
+t.test('with onFailure: continue every slot is tried, but a rollout that leaves two versions never completes', async (t) => {
   const update = { onFailure: 'continue' as const }
   t.match(new RolloutSimulation({ ...five, update }).deploy('hangs 1 2 3 4').run().rollout, {
     phase: 'completed',
@@ -192,7 +204,7 @@ t.test('a rollback skips versions that never proved themselves, and needs a good
   t.match(broken.rollout, { phase: 'paused', reason: /no earlier version was good/ })
 })
 
-t.test('a task that repeats by completing is updated without a failure', async (t) => {
+t.test('a service whose tasks regularly exit and restart is updated without a failure', async (t) => {
   const sim = new RolloutSimulation({ replicas: 3 }, { first: 'exits' }).deploy('exits', { task: { env: { A: '1' } } })
   t.equal(sim.run(30_000).rollout.phase, 'completed')
 })

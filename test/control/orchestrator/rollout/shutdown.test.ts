@@ -1,3 +1,10 @@
+/**
+ * Tests how tasks move off a host that announces its shutdown, and which tasks wait for it to boot again.
+ *
+ * `RolloutSimulation` runs one service on n1 to n3, and `run(ms)` advances time. `leastServing` and `mostStarted` are the fewest
+ * replicas and the most processes seen. The command `missing n2` cannot start on n2, `pulls n2` prepares there for five minutes,
+ * and `hangs` never gets healthy. `served` adds a port.
+ */
 import t from 'tap'
 import { parkedText, shutdownProgress } from '../../../../lib/control/orchestrator/index.js'
 import type { Availability } from '../../../../lib/model/nodes/node.js'
@@ -19,7 +26,7 @@ class Hosts extends RolloutSimulation {
     return this
   }
 
-  /** Returns how long n1 waits for its tasks to move, up to a minute. */
+  /** Announces the shutdown of n1, and returns how long it waits for its tasks to move, up to a minute. */
   drainMs(): number {
     const beganMs = this.announce('n1').nowMs
     while (shutdownProgress(this.tables, this.named('n1').id).moving > 0 && this.nowMs < beganMs + 60_000) this.run(100)
@@ -53,7 +60,7 @@ t.test('stateless tasks all start elsewhere before they stop', async (t) => {
   }
 })
 
-t.test('an explicit stop-first order still keeps two tasks of a slot apart', async (t) => {
+t.test('an explicit stop-first order still never runs two tasks of a slot at once', async (t) => {
   const sim = new Hosts({ update: { order: 'stop-first' } })
   t.ok(sim.drainMs() <= 500)
   t.strictSame([sim.run().runningNodes, sim.mostStarted], [['n2'], 1])

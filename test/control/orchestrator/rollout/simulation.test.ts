@@ -1,4 +1,10 @@
-/** Random policies, deploys, drains and failures on a simulated cluster. SKEIN_RUNS sets the number of stories. */
+/**
+ * Property tests of rollouts: random policies, deploys, drains and failures run on three simulated managers with real Raft, and
+ * invariants are checked after every plan. `SKEIN_RUNS` sets the number of scenarios.
+ *
+ * A task's command decides how it behaves, through `nextReport`: `v1` to `v3` are healthy. The budget is
+ * `availability.minRunning`, and the surge is the number of tasks beyond one for each slot (replica).
+ */
 
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
@@ -114,7 +120,9 @@ class Simulation {
   readonly managers: Managers
   readonly #scenario: Scenario
   readonly #sim: RolloutSimulation
+  /** Decides for each command whether, and at what point, the leader is lost. */
   readonly #loss: () => Loss
+  /** The budget: `spare` fewer than the number of replicas. */
   readonly #minRunning: number
   #nowMs: number
   #changes = 0
@@ -253,7 +261,7 @@ class Simulation {
       assert(this.#ranMs.has(this.#commandOf(each.specVersion)), 'a good version has run healthy')
   }
 
-  /** Clients and workers repeat what was lost with a leader. */
+  /** Clients and workers retry a command that was lost in a leader change. */
   #insist(ops: readonly Op[]): void {
     while (!this.managers.submit(ops, this.#nowMs, this.#loss()));
   }
@@ -347,7 +355,7 @@ class Simulation {
   #checkBudget(before: readonly Task[]): void {
     const { tables } = this.managers
     const serving = new Set(this.#tasks.filter(isServing).map(({ slot }) => slot))
-    // Scaling down, and the end of a drain's time, stop tasks whatever the budget.
+    // Scaling down, and a drain whose timeout has expired, stop tasks whatever the budget.
     const isChosen = ({ handle, node = '', specVersion }: Task): boolean =>
       !(
         this.#scenario.update.order === 'start-first' &&
@@ -387,7 +395,8 @@ class Simulation {
     const opensNextStep =
       rollout?.phase !== was.rollout?.phase ||
       ops.some(({ op }) => op === 'tasks.desire' || op === 'node.drained' || op === 'rollout.canary')
-    // After a promotion the first count of done slots may come at any moment. It ends the restarts on the good version.
+    // After a promotion, the first slot may be counted as done at any moment. From then on, slots no longer restart on the last
+    // good version.
     const endsTrial = rollout?.canary !== undefined && was.rollout?.done === 0 && rollout.done > 0
     const again = this.#servicePlan()
     if (!opensNextStep && !endsTrial) assert.deepEqual(again, [], 'planning twice plans nothing')

@@ -1,4 +1,7 @@
-/** Tables, by default at level 3, with simulated workers and time. The first word of a task's command decides how the task behaves. */
+/**
+ * The harness for rollout tests: the real store tables and planners, by default at feature level 3, with simulated workers and
+ * time. The first word of a task's command decides how the task behaves; see `nextReport`.
+ */
 
 import assert from 'node:assert/strict'
 import {
@@ -50,7 +53,7 @@ export function nextReport(view: StoreView, task: Task): Report | undefined {
   return kind === 'crashes' ? after(3_000, 'failed') : undefined
 }
 
-/** A node stops in order: its tasks end, and it is down. */
+/** The operations for a graceful shutdown of a node: its tasks end, and it is marked down. */
 export function stopOps(view: StoreView, node: string): readonly Op[] {
   const updates = [...view.tasksOfNode(node)].map(({ handle }) => ({
     task: handle,
@@ -63,7 +66,7 @@ export function stopOps(view: StoreView, node: string): readonly Op[] {
   ]
 }
 
-/** What a restore does to a service: its record stays, its tasks are gone, and no node has joined yet. */
+/** What restoring a backup does to a service: its record stays, its tasks are gone, and no node has joined yet. */
 export function restoreOps(view: StoreView, service: string): readonly Op[] {
   const tasks = [...view.tasksOfService(service)].map(({ handle }) => handle)
   return [
@@ -79,10 +82,11 @@ export function running(command: string, shape: ServiceShape = {}): ServiceShape
   return { ...shape, task: { ...shape.task, command: command.split(' ') } }
 }
 
-/** One service, `web`, that runs `v1`. Tracks the extremes since its first version came to rest. */
+/** A cluster with the nodes n1, n2 and so on, and one service, `web`, whose command `first` was deployed 10 s ago. */
 export class RolloutSimulation extends BenchCluster {
   readonly id = 'web000000000'
   readonly nodeIds: readonly string[]
+  /** The fewest slots (replicas) that were serving at once, not counting the initial start. */
   leastServing = Number.POSITIVE_INFINITY
   /** The most tasks that had a process at once. */
   mostStarted = 0
@@ -135,6 +139,7 @@ export class RolloutSimulation extends BenchCluster {
     return this.tables.nodeByName(name) as Node
   }
 
+  /** Drains a node. Tasks that no other node can take keep running for `holdMs`. */
   drain(name: string, holdMs?: number): this {
     const node = this.named(name)
     this.apply({ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(this.tables, node, undefined, holdMs))
@@ -166,7 +171,7 @@ export class RolloutSimulation extends BenchCluster {
     }
   }
 
-  /** Does one round of the leader's probes. Returns when to plan and probe again. */
+  /** Simulates one round of the leader's checks that new tasks accept connections. Returns when to plan and probe again. */
   #probe(): number {
     const { tables, web, nowMs } = this
     const probe = web && portWaitOf(tables, web) && portProbeOf(tables, web, nowMs, 0)

@@ -1,4 +1,8 @@
-/** A deploy replaces an unproven version, and then waits for the promotion of a dependency. */
+/**
+ * Tests a deploy that supersedes a version which is still in its monitor period (unproven), and then has to wait for a
+ * dependency. In `RolloutSimulation`, `deploy(command)` updates the service and `run` advances time. `hangs` never gets healthy,
+ * `crashes` fails after 3 s, and `wavers` is ready for 1 s only.
+ */
 import t from 'tap'
 import { instantReports } from '../../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../../lib/model/tasks/task.js'
@@ -24,11 +28,11 @@ function superseding(command: string): RolloutSimulation {
 
 const waits = { phase: 'updating', reason: /^waits for the promotion of api$/ }
 
-t.test('it waits without a deadline while the unproven version works', async (t) => {
+t.test('the deploy waits without a deadline while the unproven version works', async (t) => {
   t.match(superseding('v2').run().rollout, waits)
 })
 
-t.test('it waits without a deadline while the task is unknown', async (t) => {
+t.test('the deploy waits without a deadline while the node cannot observe the task', async (t) => {
   const sim = superseding('v2')
   const gaps = new Map([[taskId(sim.running(sim.id)[0] as Task), { sinceMs: sim.nowMs, why: 'the engine is away' }]])
   sim.silence = Object.assign(() => 0, { reports: { ...instantReports, gapsOn: () => gaps } })

@@ -1,3 +1,9 @@
+/**
+ * Tests the trial of a new version, in which the first slots (replicas) run it before it counts as good.
+ *
+ * In `RolloutSimulation`, `deploy(command)` updates the service and `run(ms)` advances time. `serving` lists the running tasks'
+ * commands, and `leastServing` is the fewest replicas seen. `hangs` never gets healthy, and `crashes` fails after 3 s.
+ */
 import t from 'tap'
 import { runsGoodProgram } from '../../../../lib/control/orchestrator/program.js'
 import { RolloutSimulation } from './simulation.js'
@@ -20,7 +26,7 @@ t.test('a scale-down to one replica keeps a good task until the new version has 
   }
 })
 
-t.test('a version is good by what it runs, with its environment', async (t) => {
+t.test('a version runs a good program if its command and environment match those of a good version', async (t) => {
   const sim = new RolloutSimulation(shape, { level: 9 })
   sim
     .deploy('v1', { task: { env: { A: '1' } } })

@@ -1,4 +1,10 @@
-/** Schedules and retention hold without a task, and the list of copies follows the engines. */
+/**
+ * Tests scheduled volume snapshots ("copies", or "spares" in operations): their schedules and retention, even while no task runs,
+ * and how the store's list is reconciled with the volumes in the Docker engines. A snapshot's "note" is metadata in the label of
+ * a second volume, from which a lost record can be rebuilt.
+ *
+ * `BenchCluster` is a simulated cluster, and `mounting(replicas, sources)` is a spec that mounts these volumes.
+ */
 import t from 'tap'
 import { planCopies } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
 import { keepOf, overdueCopies, tasksToPrepare } from '../../../../lib/control/orchestrator/volumes/schedules.js'
@@ -26,6 +32,7 @@ const scheduled = (replicas: number, sources: readonly string[], keep: number, c
   backup: { cron, keep },
 })
 
+/** Two nodes: services run on `home`, and their snapshots go to `far`. `holders` names the node of each snapshot of a volume. */
 function site(level = 6) {
   const cluster = new BenchCluster({ level })
   const { tables } = cluster
@@ -34,7 +41,7 @@ function site(level = 6) {
     string,
   ]
   const plan = () => [...planCopies(tables, { nowMs: cluster.nowMs, wallMs: cluster.nowMs })].flatMap(({ ops }) => ops)
-  /** Returns the number of attempts. */
+  /** Advances by this many minutes, and completes every snapshot that begins. Returns the number of attempts. */
   const minutes = (count: number): number => {
     let attempts = 0
     cluster.settle()
@@ -92,14 +99,14 @@ t.test('every slot of a stopped service keeps its schedule and its retention', a
   }
 })
 
-t.test('a shared volume is copied once, with the largest keep, after the `before` of each service', async (t) => {
+t.test('a shared volume gets one snapshot, with the largest `keep`, after the `before` hook of each service', async (t) => {
   const { cluster, tables, minutes, holders } = site()
   cluster.service('one', scheduled(1, ['rows'], 2))
   cluster.service('two', scheduled(1, ['rows'], 5))
   t.same([minutes(7), holders('rows').length, tasksToPrepare(tables, { names: ['rows'] }).length], [7, 5, 2])
 })
 
-t.test('frequent copies of one volume neither suppress nor displace the copies of a wider schedule', async (t) => {
+t.test('frequent snapshots of one volume neither suppress nor evict those of a schedule with more volumes', async (t) => {
   const { cluster, far, minutes, holders } = site()
   cluster.service('often', scheduled(1, ['aa'], 3))
   cluster.service('seldom', scheduled(1, ['aa', 'bb'], 3, '*/5 * * * *'))
@@ -108,7 +115,7 @@ t.test('frequent copies of one volume neither suppress nor displace the copies o
   t.equal(minutes(10), 10, 'a failed attempt is not repeated before its time')
 })
 
-t.test('copies on a lost node do not count towards keep', async (t) => {
+t.test('snapshots on a lost node do not count towards `keep`', async (t) => {
   const { cluster, far, minutes, holders } = site()
   cluster.service('db', scheduled(1, ['rows'], 3))
   minutes(1)
@@ -123,7 +130,7 @@ t.test('copies on a lost node do not count towards keep', async (t) => {
   t.same(holders('rows'), ['far', 'far', 'far'])
 })
 
-t.test('a missed time is overdue until the next copy', async (t) => {
+t.test('a volume that has missed its schedule is overdue until its next snapshot', async (t) => {
   const { cluster, tables, minutes } = site()
   cluster.service('db', scheduled(1, ['rows'], 3))
   minutes(1)
@@ -137,7 +144,7 @@ t.test('a missed time is overdue until the next copy', async (t) => {
   t.equal(overdueCopies(tables, cluster.nowMs).size, 0)
 })
 
-t.test('a copy is found by its note, and is gone only by an answer that is newer than its record', async (t) => {
+t.test('a snapshot is rediscovered from its metadata, and is missing only if a listing newer than its record lacks it', async (t) => {
   const { cluster, tables, home, far, minutes } = site()
   cluster.service('db', scheduled(1, ['rows'], 2))
   minutes(1)
@@ -172,7 +179,7 @@ t.test('a copy is found by its note, and is gone only by an answer that is newer
   t.same([foundOps(tables, full), orphanedMetadata(tables, full)], [[], []])
 })
 
-t.test('only the first attempt after a good copy puts off the alarm', async (t) => {
+t.test('only the first attempt after a successful snapshot postpones the overdue alert', async (t) => {
   for (const [afterMs, overdue] of [
     [99_999, 0],
     [600_000, 1],
@@ -186,7 +193,7 @@ t.test('only the first attempt after a good copy puts off the alarm', async (t) 
   }
 })
 
-t.test('an engine that starts once without its disk costs no undo copy, and no replaced data', async (t) => {
+t.test('an engine that starts once without its disk loses neither an undo snapshot nor replaced data', async (t) => {
   const { cluster, tables, far } = site()
   const common = { names: ['rows'], sources: ['rows'], node: far, nodeName: 'far', sizeBytes: 1, atMs: 1 }
   const undo: DataCopy = { ...common, id: 'r-undo', kind: 'copy', isUndo: true, expiresAtMs: 9 }
@@ -250,7 +257,7 @@ t.test('a pinned snapshot survives the schedule, a full disk and the loss of its
   t.same(planSpace(tables, transfer, 'incomplete', 20), { deleted: [], lackingBytes: 20 })
 })
 
-t.test('a note is outdated once its snapshot is pinned or unpinned', async (t) => {
+t.test('a snapshot’s metadata is outdated once the snapshot is pinned or unpinned', async (t) => {
   const { cluster, tables, far, minutes } = site(8)
   cluster.service('db', scheduled(1, ['rows'], 2))
   minutes(1)

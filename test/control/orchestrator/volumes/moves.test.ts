@@ -1,4 +1,8 @@
-/** Moves under seeded faults. The tables, the planners and the scheduler are real; the disks and the leader's controller are pretended. */
+/**
+ * Tests moving volumes between nodes under seeded faults. A move copies the data in passes, the last one after the tasks have
+ * stopped, and then switches the volume to the new node. The tables, the planners and the scheduler are real; the disks and the
+ * leader's controller are simulated.
+ */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -14,6 +18,7 @@ import { boundVolumesOfTask, volumeOwnerOf } from '../../../../lib/protocol/stor
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 import { runPlanner } from '../run-planner.js'
 
+/** Runs one random scenario, and checks after every step that no write is lost. Returns the outcomes that occurred. */
 function play(seed: number): readonly string[] {
   const random = seededRandom(seed)
   const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)] as T
@@ -21,12 +26,14 @@ function play(seed: number): readonly string[] {
   const { tables } = cluster
   const [db, tool] = [cluster.service('db', mounting(1, ['aa', 'bb'])), cluster.service('tool', mounting(1, ['bb']))]
   cluster.settle()
-  /** The number of writes that a node has of a volume, and that were ever made. */
+  /** The number of writes on each disk, keyed by `node volume`. An interrupted copy leaves -1. */
   const disks = new Map<string, number>()
+  // The number of writes ever made to each volume.
   const truth = new Map<string, number>()
+  // Moved volumes that no task has used on their new node yet.
   const unproven = new Set<string>()
   const seen: string[] = []
-  /** What leaders, also deposed ones, have begun and not yet reported. */
+  /** Work that a leader, possibly a deposed one, has begun and not yet reported. */
   const late: (() => void)[] = []
   const attempt = (...ops: readonly Op[]): void => {
     try {
@@ -171,7 +178,7 @@ t.test('under faults a move never has two writers, never starts a task on partia
   for (const each of ['switched', 'dropped source', 'dropped partial']) t.ok(seen.has(each), each)
 })
 
-t.test('a move deletes the volumes that it leaves, and keeps the directories', async (t) => {
+t.test('a move deletes the source volumes, but keeps bind-mounted directories', async (t) => {
   for (const sources of [['aa', '/srv/bb'], ['/srv/bb']]) {
     const { cluster } = clusterOfThree(5)
     const { tables } = cluster

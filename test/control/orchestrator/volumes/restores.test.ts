@@ -1,4 +1,10 @@
-/** Restores over existing data. The tables, the plans and the scheduler are real; the engines and the controller are pretended. */
+/**
+ * Tests restoring a volume snapshot (a "copy") over existing data. A restore has up to four steps ("legs"): `fetch` stages the
+ * snapshot on the node, `save` takes an undo copy of the present data, `write` overwrites the volume, and `revert` puts the undo
+ * copy back after a failure or a cancellation.
+ *
+ * The tables, the planners and the scheduler are real; the Docker engines and the leader's controller are simulated.
+ */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { refOf } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
@@ -21,7 +27,10 @@ import { runPlanner } from '../run-planner.js'
 const mebibyte = 1024 * 1024
 const keyOf = ({ source, part, folder }: DataPlace): string => [source, part ?? folder ?? []].flat().join('/')
 
-/** A service that fills its node mounts `aa` and `bb`, of 100 MiB each. Another node has their copy `c`. */
+/**
+ * A service that fills its node mounts `aa` and `bb`, of 100 MiB each. Another node has their snapshot `c`. `data` is the content
+ * of each volume, and `now()` is the current record of the restore, whose id is `r`.
+ */
 function shop({ level = 6, freeMiB = 1_000 } = {}) {
   const { cluster } = clusterOfThree(level)
   const { tables } = cluster
@@ -53,7 +62,7 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
     cluster.nowMs += 1_000
   }
 
-  /** Does the controller's next piece of work. A pass that is cut off leaves a mix. */
+  /** Does the controller's next piece of work. An interrupted pass (`cut`) leaves a mix of old and new data. */
   function work(end: 'whole' | 'cut' = 'whole'): void {
     const { id, pass, leg = 'write' } = now()
     const [kind, { sent, received }] = [workOf(tables, now()), routeOf(now())]
@@ -68,6 +77,7 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
     else cluster.apply({ op: 'transfer.report', id, pass, isCaughtUp: true })
   }
 
+  /** Runs the restore until it reaches `moment`, written as `phase leg`, or else to its end. */
   function playTo(moment: string): void {
     for (let step = 0; `${now().phase} ${now().leg}` !== moment && (isActive(now()) || now().phase === 'starting'); step++) {
       assert(step < 100, `the restore stays ${now().phase}: ${now().reason}`)
@@ -95,7 +105,7 @@ function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
   }
 }
 
-t.test('a restore changes the named volume, and keeps its data for a day outside quotas and retention', async (t) => {
+t.test('a restore changes only the named volume, and keeps its old data for a day, exempt from quotas and retention', async (t) => {
   const { cluster, tables, sourceNode, data, begin, playTo, runs, settle } = shop()
   await begin('bb')
   playTo('copying save')
@@ -113,7 +123,7 @@ t.test('a restore changes the named volume, and keeps its data for a day outside
   t.ok(tables.dataCopy('r-undo')?.isDropped)
 })
 
-t.test('lost volumes return together, and intact ones only with all and force', async (t) => {
+t.test('lost volumes are restored together, and intact ones only with `all` and `force`', async (t) => {
   const { data, plan } = shop()
   t.same((await plan('aa', { all: true })).names, ['aa', 'bb'])
   data.delete('bb')
@@ -124,7 +134,7 @@ t.test('lost volumes return together, and intact ones only with all and force', 
   t.notOk((await shop({ level: 5 }).plan('aa', { all: true })).safeguards)
 })
 
-t.test('a copy that is gone and a disk that is too small are refused', async (t) => {
+t.test('a restore is refused if its snapshot is gone or the disk is too small', async (t) => {
   const { data, plan } = shop({ freeMiB: 0 })
   await t.rejects(plan('aa'), /the volume aa is unchanged, because the disk is full/)
   data.delete('skein-copy-c/0')
@@ -153,7 +163,7 @@ for (const moment of ['preparing fetch', 'copying fetch', 'copying save', 'stopp
   })
 }
 
-t.test('a revert that is held up can be given up, and its undo copy then does not expire', async (t) => {
+t.test('a blocked revert can be cancelled, and its undo copy then does not expire', async (t) => {
   const { cluster, tables, now, begin, playTo, cancel, fail, settle } = shop()
   await begin('aa')
   playTo('syncing write')
@@ -211,7 +221,7 @@ t.test("a restore that reads from the copy's node puts the old data back when th
   t.same([now().phase, data.get('aa'), runs()], ['failed', 'old aa', true])
 })
 
-t.test('an upload that the tasks of a sent folder would not see is refused', async (t) => {
+t.test('an archive is refused if the tasks that mount the uploaded folder would see none of it', async (t) => {
   const { deps, cluster, owner, data, plan } = shop()
   const name = '/skein-files/shop/uploads@app.1'
   cluster.apply({ op: 'spare.upload', id: 'u', name, to: refOf(owner) })
@@ -222,7 +232,7 @@ t.test('an upload that the tasks of a sent folder would not see is refused', asy
   await t.resolves(withSafeguards(deps, ofUpload, []))
 })
 
-t.test('a disk that fills after the first survey fails the restore before a task stops', async (t) => {
+t.test('a disk that fills after the first space check fails the restore before a task stops', async (t) => {
   const { deps, data, now, runs, begin, playTo, fail } = shop()
   await begin('aa')
   playTo('copying save')
@@ -269,7 +279,7 @@ t.test('as space shrinks, a restore keeps each safeguard that still fits', async
   t.equal(fits(1_000, 100, 200, true, { sizeBytes: 2, freeBytes: 0 }), 'nothing', 'a directory may have a disk of its own')
 })
 
-t.test('a restore leaves the space without which the node starts no task', async (t) => {
+t.test('a restore leaves enough free space for the node to start tasks', async (t) => {
   const fits = (freeMiB: number) => {
     const disk = { sizeBytes: 1, freeBytes: freeMiB * mebibyte }
     const parts = [{ oldBytes: 20 * mebibyte, newBytes: 30 * mebibyte, disk }]

@@ -1,4 +1,7 @@
-/** A slot follows its copy of sent files only once a task has changed the copy. */
+/**
+ * Tests writable mounts of files that a deploy has uploaded ("sent"). Each slot (replica) gets its own copy, and is bound to the
+ * node that has it. The slot may leave that node only if the last check found the copy unchanged.
+ */
 import t from 'tap'
 import { dryRunDrain } from '../../../../lib/control/orchestrator/index.js'
 import { planTransfers } from '../../../../lib/control/orchestrator/volumes/plan-transfers.js'
@@ -15,6 +18,7 @@ const copy = 'shop/nginx.conf'
 const name = `/skein-files/${copy}@web.1`
 const sent: Mount = { type: 'files', source: './nginx.conf', copy, target: '/conf' }
 
+/** A running task with such a mount. `check(isData)` records its node's report of whether the copy has changed. */
 function running() {
   const { cluster } = clusterOfThree(5)
   const { tables } = cluster
@@ -59,7 +63,7 @@ t.test("a drain's plan finds another node for a slot whose copy is unchanged", a
   }
 })
 
-t.test('a change that is reported late keeps the binding, binds again, or is an event', async (t) => {
+t.test('a change that is reported late keeps or restores the binding, or records an event if the slot has moved', async (t) => {
   for (const when of ['planned', 'released', 'placed']) {
     const { cluster, tables, task, node, check, plan, loseNode } = running()
     check(false)
@@ -75,7 +79,7 @@ t.test('a change that is reported late keeps the binding, binds again, or is an 
   }
 })
 
-t.test('a backup does not say that a copy is unchanged', async (t) => {
+t.test('a backup does not mark a copy as unchanged', async (t) => {
   const { tables, check } = running()
   check(false)
   const { backup } = rowKinds.volume
@@ -101,7 +105,7 @@ t.test('a database, and a path without content, count as data from the start', a
   }
 })
 
-t.test('a mount that changes its source is named', async (t) => {
+t.test('changing the source of a writable mount warns that the data stays behind', async (t) => {
   const volume: Mount = { type: 'volume', source: 'rows', target: '/conf' }
   const warnings = (...[from, to]: readonly Mount[]) =>
     dataSwitchWarnings(

@@ -1,3 +1,7 @@
+/**
+ * Tests when a volume move has copied enough to stop the tasks. It first copies in passes while they still run; `isCaughtUpAfter`
+ * decides from the number of passes and the bytes changed in the last one.
+ */
 import t from 'tap'
 import { isCaughtUpAfter } from '../../../../lib/control/orchestrator/volumes/work.js'
 import type { Transfer } from '../../../../lib/model/data/transfer.js'

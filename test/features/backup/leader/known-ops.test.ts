@@ -1,3 +1,7 @@
+/**
+ * Tests `lostBackups`, which compares the off-site backups ("runs") that the cluster has recorded with a listing of their storage
+ * target. `write` stores a backup in an in-memory target.
+ */
 import t from 'tap'
 import { lostBackups } from '../../../../lib/features/backup/leader/known-ops.js'
 import { listRuns } from '../../../../lib/features/backup/off-site/read-run.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests the per-mount backup modes (pause, live, command and skip): how a stack file sets them, and how the leader plans a backup
+ * with them. `clusterOfThree(level)` is a simulated cluster at that feature level. `mounting(replicas, sources)` describes a
+ * service that mounts the sources at /0, /1 and so on.
+ */
 import t from 'tap'
 import { backupModesOf } from '../../../../lib/control/orchestrator/volumes/backup-modes.js'
 import { omissionsOf } from '../../../../lib/features/backup/leader/left-out.js'
@@ -63,7 +68,7 @@ t.test('a mode that cannot work is refused before the deploy', async (t) => {
   )
 })
 
-t.test('only the paused volumes are read together, and what is skipped is named', async (t) => {
+t.test('only the paused volumes are read together, and skipped data is reported', async (t) => {
   const { tables } = clusterWith(
     [
       ['aa', 'bb', 'cc', 'dd', 'ee'],

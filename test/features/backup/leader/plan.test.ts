@@ -1,3 +1,8 @@
+/**
+ * Tests which data the leader includes in an off-site backup. A binding records which node has a volume or directory.
+ * `clusterOfThree(level)` is a simulated cluster at that feature level, and `mounting(replicas, sources)` describes a service
+ * with those mounts.
+ */
 import t from 'tap'
 import { planCopyCleanup } from '../../../../lib/control/orchestrator/volumes/plan-copy-cleanup.js'
 import { omissionsOf } from '../../../../lib/features/backup/leader/left-out.js'
@@ -5,7 +10,7 @@ import { describeBindings, pausedTasks, savedBindings } from '../../../../lib/fe
 import type { Mount } from '../../../../lib/model/data/mount.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 
-t.test('every writable mount is saved, or else named with its reason', async (t) => {
+t.test('every writable mount is backed up, or else reported with the reason', async (t) => {
   const cases: readonly (readonly [mount: object, reason?: RegExp])[] = [
     [{ type: 'volume', source: 'rows' }],
     [{ type: 'bind', source: '/srv/made', createSource: true }],
@@ -50,7 +55,7 @@ t.test('each slot has its own data, an outer directory holds an inner one, and o
   t.same(pausedTasks(cluster.tables, names), ['db.1', 'db.2', 'files.1'])
 })
 
-t.test("a run's copy outlasts the hour of an export's copy", async (t) => {
+t.test("a backup's temporary snapshot is kept after an export's has expired", async (t) => {
   const { cluster } = clusterOfThree(6)
   cluster.service('db', mounting(1, ['rows']))
   cluster.settle()

@@ -1,3 +1,4 @@
+/** Tests the detection of backup scripts that can hide a failed dump, because they lack `set -e` or `pipefail`. */
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,7 +10,7 @@ import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 
 const sh = (script: string) => ['/bin/sh', '-c', script]
 
-t.test('a script is careless if a command before its last one may fail unnoticed', async (t) => {
+t.test('a script is flagged if a command before its last one may fail unnoticed', async (t) => {
   for (const script of [
     'dump > a; tar -c a',
     'dump > a\ntar -c a\n',
@@ -68,7 +69,7 @@ t.test("the manual's recipes need no warning", async (t) => {
   for (const command of commands) t.same([ignoresFailures(command), pipefailCheck(command)], [false, undefined])
 })
 
-t.test('the plan of a backup warns of a careless script', async (t) => {
+t.test('the backup plan warns of a script that ignores failures', async (t) => {
   for (const [script, count] of [
     ['dump; tar', 1],
     ['set -e; dump; tar', 0],

@@ -1,3 +1,7 @@
+/**
+ * Tests the warning for a backup command whose pipeline ran without `pipefail`, and so could hide a failed dump. The engine and
+ * the task are stubs. The check for `pipefail` exits with 3 if the shell lacks it.
+ */
 import t from 'tap'
 import { systemClock } from '../../../../lib/base/system.js'
 import { type BackupModeChoice, backupModesOf } from '../../../../lib/control/orchestrator/volumes/backup-modes.js'
@@ -40,7 +44,7 @@ t.test('a backup warns of a pipeline that has run without pipefail', async (t) =
   t.same(await omissionsOf('dump', 3), [])
 })
 
-t.test('with a schedule, that pipeline is a problem until a backup finds pipefail', async (t) => {
+t.test('with a backup schedule, such a pipeline is listed as a problem until a backup finds pipefail', async (t) => {
   const deps = clusterOfThree(8)
   const keep = { last: 1, daily: 0, weekly: 0 }
   const schedule = { sealed: Buffer.of(), target: 'here', cron: '@daily', timezone: 'UTC', keep, sinceMs: 0, updatedAtMs: 0 }

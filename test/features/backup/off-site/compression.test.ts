@@ -1,3 +1,7 @@
+/**
+ * Tests the compression of off-site backups. Data is compressed in independent blocks ("members"), and the stored objects may
+ * split that stream anywhere.
+ */
 import { randomBytes } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
@@ -32,7 +36,7 @@ t.test("the source's error reaches the reader, also between two members", async 
   await t.rejects(buffer(decompressed(failing())), /the next object is missing/)
 })
 
-t.test('a reader that leaves closes the source', async (t) => {
+t.test('a reader that stops early closes the source', async (t) => {
   const source = Readable.from(Array.from({ length: 1_000 }, () => members[1]))
   const closed = new Promise((resolve) => source.on('close', resolve))
   for await (const _ of decompressed(source[Symbol.asyncIterator]())) break

@@ -1,3 +1,4 @@
+/** Tests `outlastingOutages`, which wraps the storage target of off-site backups and retries calls while it is down. */
 import t from 'tap'
 import { systemClock } from '../../../../lib/base/system.js'
 import { outlastingOutages, targetOutage } from '../../../../lib/features/backup/off-site/outages.js'

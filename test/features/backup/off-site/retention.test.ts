@@ -1,3 +1,7 @@
+/**
+ * Tests the retention and the scheduling of off-site backups. A "run" is one backup: a set of objects in the storage target,
+ * which is finished once it has a manifest.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { retentionOf } from '../../../../lib/features/backup/off-site/forecast.js'
@@ -17,6 +21,7 @@ const objectsOf = {
   unfinished: ['head'],
 }
 
+/** Describes a stored backup. `silentMs` is the time since its objects were last written. */
 type Sketch = readonly [ageMs: number, state?: ListedBackup['state'], cluster?: string, silentMs?: number]
 
 function runsOf(sketches: readonly Sketch[]): readonly ListedBackup[] {
@@ -28,6 +33,7 @@ function runsOf(sketches: readonly Sketch[]): readonly ListedBackup[] {
   )
 }
 
+/** Returns the indexes of the backups that retention keeps. */
 function retainedRuns(
   sketches: readonly Sketch[],
   keep: Partial<RetentionPolicy['keep']> = {},
@@ -38,7 +44,7 @@ function retainedRuns(
   return runs.filter((run) => !expired.includes(run)).map(({ name }) => Number(name.slice(-6)))
 }
 
-t.test('each rule keeps its runs', async (t) => {
+t.test('each retention rule keeps the right backups', async (t) => {
   const twiceADay = Array.from({ length: 60 }, (_, at): Sketch => [at * 12 * hour])
   t.same(retainedRuns(twiceADay, { last: 3 }), [0, 1, 2])
   t.same(retainedRuns(twiceADay, { daily: 3 }), [0, 2, 4])
@@ -50,12 +56,12 @@ t.test('each rule keeps its runs', async (t) => {
   t.same(retainedRuns([[0, 'incomplete'], [hour, 'incomplete'], [day], [2 * day, 'incomplete']]), [0, 2])
 })
 
-t.test("one night's repeats do not push out the incomplete runs of the days before", async (t) => {
+t.test("one night's retries do not displace the incomplete backups of earlier days", async (t) => {
   const incomplete = [0, 25 * minute, 30 * minute, 31 * minute, day, 2 * day].map((ageMs): Sketch => [ageMs, 'incomplete'])
   t.same(retainedRuns([...incomplete, [30 * day]], { last: 3, daily: 2 }), [0, 1, 2, 4, 6])
 })
 
-t.test('a run without a manifest goes only after an hour of silence', async (t) => {
+t.test('a backup without a manifest is deleted only after an hour without writes', async (t) => {
   t.same(retainedRuns([[0], [9 * hour, 'unfinished', cluster, 5 * minute], [2 * hour, 'unfinished']]), [0, 1])
   t.same(
     retainedRuns([
@@ -79,7 +85,7 @@ const sketches = fc.array(
 )
 const keeps = fc.record({ last: fc.integer({ min: 1, max: 4 }), daily: fc.nat(5), weekly: fc.nat(3) })
 
-t.test('retention keeps its promises for any runs', async (t) => {
+t.test('the retention invariants hold for any set of backups', async (t) => {
   const property = fc.property(sketches, keeps, (input, keep) => {
     const [runs, policy] = [runsOf(input), { cluster, wallMs, timezone: 'UTC', keep }]
     const isGood = (run: ListedBackup) => run.cluster === cluster && run.state === 'complete'
@@ -118,7 +124,7 @@ t.test('a removal deletes the manifest first', async (t) => {
   )
 })
 
-t.test('when a run is due, and when it is overdue', async (t) => {
+t.test('when a backup is due, and when it is overdue', async (t) => {
   const times = { sinceMs: wallMs, updatedAtMs: wallMs, cron: '0 3 * * *', timezone: 'UTC', isPaused: false }
   const [schedule, dueMs] = [times as ScheduleRecord, wallMs + 15 * hour]
   const failed = (failures: number) => ({ ended: { atMs: dueMs, failure: 'full', failures } })
@@ -142,7 +148,7 @@ t.test('when a run is due, and when it is overdue', async (t) => {
   t.same(overdueAt({ succeeded: { run: 'a', atMs: dueMs + minute } }), [false, false, false])
 })
 
-t.test('a pinned run neither goes nor counts, unless it was never finished', async (t) => {
+t.test('a pinned backup is neither deleted nor counted, unless it was never finished', async (t) => {
   const sketches = runsOf([[0], [hour], [2 * hour], [3 * hour], [4 * hour, 'unfinished']])
   const pins = sketches.flatMap(({ name }, at) =>
     [0, 3, 4].includes(at) ? { key: keyOf(name, 'pinned'), sizeBytes: 0, modifiedAtMs: 0 } : [],
@@ -155,7 +161,7 @@ t.test('a pinned run neither goes nor counts, unless it was never finished', asy
   )
 })
 
-t.test('the forecast says when a manual run goes and what it displaces, within a bound', async (t) => {
+t.test('the forecast shows when a manual backup expires and which backups it displaces, up to a limit', async (t) => {
   const runs = runsOf([[0], [9 * hour], [33 * hour], [40 * hour]])
   const [manual, keep] = [runs[0] as ListedBackup, { last: 3, daily: 0, weekly: 0 }]
   const { expiresAt, displaces } = retentionOf(runs, manual, { cron: '0 3 * * *', timezone: 'UTC', keep })

@@ -1,3 +1,8 @@
+/**
+ * Tests writing, opening and verifying off-site backups ("runs") in an in-memory object store. A backup consists of a head,
+ * numbered encrypted objects and a manifest. `write` takes one from a fake manager, where each volume is its bytes or a generator
+ * of the manager's messages. `level` is the cluster's feature level.
+ */
 import { randomBytes } from 'node:crypto'
 import { buffer } from 'node:stream/consumers'
 import fc from 'fast-check'
@@ -50,7 +55,7 @@ t.test('volumes are compressed from level 7 on, and both formats share a target'
   for (const { name } of await listRuns(target)) t.ok((await contentsOf(target, name)).table?.equals(table))
 })
 
-t.test('any object that is missing, changed, cut, swapped or foreign is named, and no older run stands in', async (t) => {
+t.test('a missing, changed, truncated, swapped or foreign object is reported, with no fallback to an older backup', async (t) => {
   const full = memoryTarget()
   const [older, newer] = [(await write(full, { volumes })).manifest.run, (await write(full, { volumes })).manifest.run]
   const keys = [...full.objects.keys()].filter((name) => name.includes(newer))
@@ -81,7 +86,7 @@ t.test('any object that is missing, changed, cut, swapped or foreign is named, a
   await t.resolves(fc.assert(property, { seed: 1, numRuns: 300 }))
 })
 
-t.test('a run that is mended passes again, and one without its manifest never counts', async (t) => {
+t.test('a repaired backup verifies again, and one without a manifest is never used', async (t) => {
   const target = memoryTarget()
   const [older, newer] = [(await write(target, { volumes })).manifest.run, (await write(target, { volumes })).manifest.run]
   const [name, bytes] = [`runs/${newer}/00000002`, target.objects.get(`runs/${newer}/00000002`) as Buffer]
@@ -96,7 +101,7 @@ t.test('a run that is mended passes again, and one without its manifest never co
   await t.rejects(openRun(target, { key, run: newer }), /has no manifest/)
 })
 
-t.test('a wrong key is no damage, and a newer format or level is refused by name', async (t) => {
+t.test('a wrong key does not mark a backup as damaged, and a newer format or feature level gets its own error', async (t) => {
   const target = memoryTarget()
   await t.rejects(verifyRun(target, { key }), { code: 'ERR_SKEIN_NOT_FOUND' })
   const name = `runs/${(await write(target)).manifest.run}/head`
@@ -113,7 +118,7 @@ t.test('a wrong key is no damage, and a newer format or level is refused by name
   t.same(await statesOf(target), ['complete'])
 })
 
-t.test('a stream that breaks is read again, and its first objects go', async (t) => {
+t.test('an interrupted stream is read again, and the objects of earlier attempts are deleted', async (t) => {
   const target = memoryTarget()
   let attempts = 0
   function* breaking() {
@@ -126,7 +131,7 @@ t.test('a stream that breaks is read again, and its first objects go', async (t)
   t.equal(target.objects.size, 4)
 })
 
-t.test('a volume that cannot be read makes the run incomplete, with its whole group', async (t) => {
+t.test('an unreadable volume makes the backup incomplete, and its whole group is reported missing', async (t) => {
   const target = memoryTarget()
   const complete = (await write(target, { volumes })).manifest.run
   let attempts = 0
@@ -146,13 +151,13 @@ t.test('a volume that cannot be read makes the run incomplete, with its whole gr
   await t.rejects(openRun(target, { key }), { code: 'ERR_SKEIN_CORRUPT' }, 'another name does not make it complete')
 })
 
-t.test('a volume that comes while the state is read is saved, and one that goes is named', async (t) => {
+t.test('a volume created while the state is read is saved, and a removed one is reported', async (t) => {
   const { manifest } = await write(memoryTarget(), { before: ['old'], volumes: { new: rows } })
   t.match(manifest, { volumes: [{ name: 'new' }], withoutData: ['old'], warnings: ['old was removed during the backup'] })
   t.same(manifest.missing, [])
 })
 
-t.test('a run that fails leaves the target as it was', async (t) => {
+t.test('a failed backup leaves the target as it was', async (t) => {
   const target = memoryTarget()
   await write(target, { volumes })
   const before = [...target.objects.keys()]
@@ -177,7 +182,7 @@ t.test('a run that fails leaves the target as it was', async (t) => {
   t.same([...target.objects.keys()], before)
 })
 
-t.test('a slow target holds the reading back', async (t) => {
+t.test('a slow target applies backpressure to the reader', async (t) => {
   const target = memoryTarget()
   let [running, most] = [0, 0]
   const put: ObjectStore['put'] = async (name, parts) => {
@@ -190,7 +195,7 @@ t.test('a slow target holds the reading back', async (t) => {
   t.equal(most, 2)
 })
 
-t.test('among clusters on one prefix, the key or the line of restores chooses, or else the caller must', async (t) => {
+t.test('if clusters share a prefix, the key or the chain of restores selects the backup, or else the caller must', async (t) => {
   const target = memoryTarget()
   const [a, b, c] = ['a', 'b', 'c'].map((letter) => letter.repeat(12)) as [string, string, string]
   await write(target, { cluster: a })
@@ -201,7 +206,7 @@ t.test('among clusters on one prefix, the key or the line of restores chooses, o
   await t.rejects(openRun(target, { key }), { code: 'ERR_SKEIN_AMBIGUOUS', detail: { candidates: [other, restored] } })
 })
 
-t.test('a clone that writes beside its origin does not succeed it', async (t) => {
+t.test('a clone is not treated as the successor of a cluster that still writes backups', async (t) => {
   const target = memoryTarget()
   const [shop, clone] = [{ cluster: 'a'.repeat(12) }, { cluster: 'b'.repeat(12), origin: 'a'.repeat(12) }]
   await write(target, clone)
@@ -209,7 +214,7 @@ t.test('a clone that writes beside its origin does not succeed it', async (t) =>
   await t.rejects(openRun(target, { key }), { code: 'ERR_SKEIN_AMBIGUOUS', detail: { candidates } })
 })
 
-t.test("the old cluster's run is not taken in silence while its successor has only incomplete runs", async (t) => {
+t.test("using the old cluster's backup gives a warning if its successor has only incomplete backups", async (t) => {
   const target = memoryTarget()
   const { run: name, cluster: origin } = (await write(target, { volumes })).manifest
   const down = () => {
@@ -219,7 +224,7 @@ t.test("the old cluster's run is not taken in silence while its successor has on
   t.match(await verifyRun(target, { key }), { name, warnings: [`the newer backup ${run} is incomplete`] })
 })
 
-t.test('a run that is removed while it is verified is not called damaged', async (t) => {
+t.test('a backup that is removed during verification is not marked as damaged', async (t) => {
   for (const before of ['head', 'manifest-3', '00000002']) {
     const target = memoryTarget()
     await write(target, { volumes })

@@ -1,4 +1,7 @@
-/** A target in memory, and a manager that sends what a test tells it to. */
+/**
+ * Helpers for the tests of off-site backups ("runs"): an in-memory object store, and a fake manager that streams the volumes that
+ * a test specifies.
+ */
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { systemClock } from '../../../../lib/base/system.js'
 import type { ObjectStore } from '../../../../lib/features/backup/off-site/target.js'
@@ -22,12 +25,13 @@ export function memoryTarget(objects = new Map<string, Buffer>()): ObjectStore &
   }
 }
 
-/** `team/name` belongs to a namespace. */
+/** Describes a volume for the backup plan. `team/name` is a volume in the namespace `team`. */
 export function bindingOf(binding: string): RunBinding {
   const [name = '', namespace] = binding.split('/').reverse()
   return { binding, name, ...(namespace && { namespace }), kind: 'volume', nodeName: 'the-node', services: ['the-service'] }
 }
 
+/** The messages with which a manager streams one volume. */
 export function* groupOf(name: string, bytes: Uint8Array): Generator<GroupItem> {
   yield { type: 'group', bindings: [bindingOf(name)] }
   for (let at = 0; at < bytes.length; at += 1_000_003) yield { type: 'data', bytes: bytes.subarray(at, at + 1_000_003) }
@@ -52,7 +56,7 @@ interface Scenario extends Partial<Pick<BackupRunDeps, 'key' | 'signal' | 'clock
   readonly origin?: string
 }
 
-/** Writes a run without any pause between attempts. */
+/** Writes a backup with the real `writeRun`, without delays between retries. */
 export function write(
   target: ObjectStore,
   { volumes = {}, before, awaitingCommands = [], level = 7, cluster = 'aaaaaaaaaaaa', origin = cluster, ...deps }: Scenario = {},

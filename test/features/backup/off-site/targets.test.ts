@@ -1,3 +1,7 @@
+/**
+ * Tests the storage targets of off-site backups: URLs, S3 credentials and the parsing of S3 listings. `hush` stands for a secret,
+ * which must never appear in an error.
+ */
 import { inspect } from 'node:util'
 import fc from 'fast-check'
 import t from 'tap'
@@ -8,7 +12,7 @@ import { bucketUrl } from '../../../../lib/features/backup/off-site/s3-target.js
 
 const env = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'hush' }
 
-t.test('the variables fill in what the caller leaves out, and keys are never mixed', async (t) => {
+t.test('environment variables fill in missing options, and credentials from the two sources are never mixed', async (t) => {
   const more = { AWS_SESSION_TOKEN: 'token', AWS_REGION: '', AWS_DEFAULT_REGION: 'eu-west-1', AWS_ENDPOINT_URL: 'http://a' }
   const s3Of = (s3?: object, extra = {}) => resolveTarget({ url: 's3://b1/p/', s3 }, { ...env, ...more, ...extra }).s3
   t.same(s3Of(), { accessKeyId: 'id', secretAccessKey: 'hush', sessionToken: 'token', region: 'eu-west-1', endpoint: 'http://a' })
@@ -17,7 +21,7 @@ t.test('the variables fill in what the caller leaves out, and keys are never mix
   t.throws(() => s3Of({ accessKeyId: 'mine' }), /set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY/)
 })
 
-t.test('a bad target is refused without being repeated', async (t) => {
+t.test('an invalid target is rejected without echoing it in the error', async (t) => {
   const urls = [
     '/hush',
     'https://hush',
@@ -57,7 +61,7 @@ t.test("a bucket is in the host name only on Amazon's servers, and only if their
   t.equal(bucketUrl('shop', 'auto', 'http://127.0.0.1:9000/s3/'), 'http://127.0.0.1:9000/s3/shop')
 })
 
-t.test('a page is read whole or not at all', async (t) => {
+t.test('a page of an S3 listing is parsed completely or not at all', async (t) => {
   const entry =
     '<Contents><Key>a&amp;&#34;&#x27;</Key><LastModified>2030-01-01T00:00:00.000Z</LastModified><Size>7</Size></Contents>'
   const more = '<IsTruncated>true</IsTruncated><NextContinuationToken>n</NextContinuationToken>'

@@ -1,4 +1,8 @@
-/** One namespace's backup command, and the volumes of the others. */
+/**
+ * Tests that one namespace's backup command cannot hold up the off-site backup of other namespaces. A "lane" is a list of volumes
+ * that are read in order, and lanes run in parallel. `write` takes a backup from a fake manager, and `awaitingCommands` lists the
+ * volumes that a command backs up.
+ */
 import { randomBytes } from 'node:crypto'
 import { buffer } from 'node:stream/consumers'
 import t from 'tap'
@@ -61,7 +65,7 @@ t.test('a target that fails in one lane fails the backup, and no object stays', 
   t.equal(target.objects.size, 0)
 })
 
-t.test('an archive that does not fit is kept apart, and the backup is incomplete', async (t) => {
+t.test('a misplaced archive is stored separately, and the backup is incomplete', async (t) => {
   const target = memoryTarget()
   function* misfit(): Generator<GroupItem> {
     yield* [...groupOf('db', rows)].slice(0, -2)

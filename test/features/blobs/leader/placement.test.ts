@@ -1,3 +1,8 @@
+/**
+ * Tests how the leader replicates and garbage-collects blobs (image layers and uploaded files), and what `skein doctor` reports
+ * about them. A "holder" is a node that has a replica, and a "taker" is a candidate for a new one. An ephemeral node has no data
+ * directory.
+ */
 import t from 'tap'
 import { compareStore, planBlobs, reportBlobs } from '../../../../lib/features/blobs/leader/placement.js'
 import { findCopies, findFailedCopies } from '../../../../lib/features/problems/doctor/copies.js'
@@ -28,7 +33,8 @@ function tablesOf(nodes: Readonly<Record<string, Partial<Node>>>, blobs: Readonl
   return tables
 }
 
-t.test('a blob wants two copies on nodes with directories, where there are two', async (t) => {
+t.test('a blob gets two replicas, on nodes with data directories if there are two', async (t) => {
+  // Each row has a title, the nodes, the holders, the expected takers, and the holders expected to be dropped.
   const cases: readonly [string, Record<string, Partial<Node>>, string[], string[], string[]][] = [
     ['a lone node', { a: {} }, ['a'], [], []],
     ['directories first', { a: {}, b: ephemeral, c: {} }, ['a'], ['c', 'b'], []],
@@ -46,7 +52,7 @@ t.test('a blob wants two copies on nodes with directories, where there are two',
   }
 })
 
-t.test('collection spares what is needed, what is being sent, and the layers of both', async (t) => {
+t.test('garbage collection keeps needed blobs, blobs being uploaded, and the layers of both', async (t) => {
   const image = (layer: string) => ({ image: { platform: 'linux/amd64', layers: [layer] } })
   const tables = tablesOf(
     {},
@@ -81,7 +87,7 @@ t.test('a blob store is corrected, but nothing is collected while a restore lack
   t.strictSame([compareStore(restored, 'a', blobStore).garbage, planBlobs(restored, 1).ops], [[], []])
 })
 
-t.test('doctor names what is lost, and what has one copy where two could be', async (t) => {
+t.test('doctor reports lost blobs, and those with one replica where two are possible', async (t) => {
   const describe = async (...args: Parameters<typeof tablesOf>) =>
     (await findCopies({ checkBlobs: async () => reportBlobs(tablesOf(...args)) }, {})).map(({ text }) => text)
   const blobs = { x: { holders: ['c'] }, y: { holders: ['a', 'c'] }, z: { holders: ['a', 'b'] }, loose: {} }
@@ -95,7 +101,7 @@ t.test('doctor names what is lost, and what has one copy where two could be', as
   t.match(await describe({}, Object.fromEntries([...'abcdefg'].map((name) => [name, {}]))), [/image e and 2 more$/])
 })
 
-t.test('doctor names the scheduled copies that have failed', async (t) => {
+t.test('doctor reports failed scheduled snapshots', async (t) => {
   const failed = { volumes: ['rows'], phase: 'failed', reason: 'b: the disk is full', isScheduled: true }
   const items = [
     { ...failed, namespace: 'team' },

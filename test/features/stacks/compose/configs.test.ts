@@ -1,3 +1,7 @@
+/**
+ * Tests how `configs` in a Compose file are parsed, loaded and compared with the cluster's. `findings.problems` are errors, and
+ * `findings.notHonoured` lists settings that are accepted but have no effect.
+ */
 import { join } from 'node:path'
 import t from 'tap'
 import { configPlan, loadStack, namespaceLabel, parseStack } from '../../../../lib/features/stacks/compose/index.js'
@@ -42,7 +46,7 @@ configs:
   )
 })
 
-t.test('a file with wrong configs is refused with the place and the remedy of each', async (t) => {
+t.test('invalid configs are rejected, each with its path and a remedy', async (t) => {
   const { findings } = read(`
 configs:
   a: {}
@@ -101,7 +105,7 @@ t.test('a name that is too long with the stack prefix is refused before contacti
   t.match(findings.problems, [{ line: 2, why: /1 to 64 letters/ }])
 })
 
-t.test('the files of configs are read byte for byte, from where the stack file is', async (t) => {
+t.test('config files are read byte for byte, relative to the stack file', async (t) => {
   const data = Buffer.from([0, 255, 10, 13])
   const dir = t.testdir({
     'stack.yaml': 'services: {a: {command: x}}\nconfigs: {one: {file: conf/one}, two: {content: zwei}}\n',
@@ -114,7 +118,7 @@ t.test('the files of configs are read byte for byte, from where the stack file i
   ])
 })
 
-t.test('files of configs that cannot be used are named with the line that asks for them, all in one message', async (t) => {
+t.test('unusable config files are all reported in one message, each with its line', async (t) => {
   const dir = t.testdir({
     'stack.yaml': `services: {a: {command: x}}
 configs:

@@ -6,6 +6,10 @@ import { outlineStack } from '../../../../lib/features/stacks/compose/load.js'
 import { inStartOrder } from '../../../../lib/features/stacks/compose/service/relations.js'
 
 const read = (text: string) => parseStack(text, { stack: 's', dir: '/srv', env: { HOME: '/home/me' } })
+/**
+ * Parses a Compose file whose container service `web` has these keys, separated by "; ". In the result, `findings.problems` are
+ * errors, and `findings.notHonoured` lists settings that are accepted but have no effect.
+ */
 const web = (keys: string) =>
   read(`services:\n  web:\n    image: app\n    ${keys.replaceAll('; ', '\n    ')}
 volumes: {data: , old: {external: true}}
@@ -15,7 +19,7 @@ const at = (value: unknown, path: string): unknown =>
   path.split('.').reduce((inner, key) => (inner as Record<string, unknown>)?.[key], value)
 const labels = { 'com.docker.stack.namespace': 's' }
 
-t.test('the keys of a container arrive in the spec', async (t) => {
+t.test('Compose keys for containers are translated into the service spec', async (t) => {
   const cases: readonly (readonly [keys: string, path: string, value: unknown])[] = [
     ['entrypoint: ""; command: a b', 'task.container.entrypoint', []],
     ['entrypoint: sh -c; command: [ls]', 'task.command', ['ls']],
@@ -121,7 +125,7 @@ t.test("a task that should use another container's network gets none, unless it 
   t.strictSame(cases.map(modeOf), ['none', 'none', undefined])
 })
 
-t.test('a mistake is refused under the key that the file uses', async (t) => {
+t.test('an invalid value is reported under its key in the Compose file', async (t) => {
   for (const [keys, path] of [
     ['ports: [99999:80]', 'ports[0]'],
     ['volumes: [":/a"]', 'volumes[0]'],
@@ -142,7 +146,7 @@ t.test('a mistake is refused under the key that the file uses', async (t) => {
     )
 })
 
-t.test('links become host names, an awaited container becomes a job, and dependencies are written first', async (t) => {
+t.test('links become host names, a service that must complete becomes a job, and dependencies come first', async (t) => {
   const { services } = read(`services:
   app.test: {image: a, links: [db:postgres], depends_on: {migrate: {condition: service_completed_successfully}}}
   migrate: {image: a, depends_on: [db]}
@@ -171,7 +175,7 @@ t.test('a file of release 0.2.0 keeps its processes and replicas', async (t) => 
   ])
 })
 
-t.test('paths start at the file that holds them, and the printed stack means the same', async (t) => {
+t.test('paths are relative to the file that contains them, and the printed stack loads to the same result', async (t) => {
   const files: Record<string, string> = {
     '/My App/compose.yaml': `include: [db/db.yaml]
 services:
@@ -206,7 +210,7 @@ t.test('no value of a key makes the reader throw', async () => {
   )
 })
 
-t.test('rules of placement take the names of the file, order its services, and may form no cycle', async (t) => {
+t.test("placement rules use the file's service names, affect the start order, and must not form a cycle", async (t) => {
   const text = 'services:\n  web: {image: a, deploy: {placement: {x-skein-with: [cache]}}}\n  cache: {image: b'
   const ordered = inStartOrder(read(`${text}}`).services)
   t.match(ordered, [{ name: 's_cache' }, { name: 's_web', placement: { with: ['s_cache'] } }])

@@ -1,3 +1,7 @@
+/**
+ * Tests `deployPlan`, which compares a stack's desired services with the cluster's, and sorts them into create, update, unchanged
+ * and remove. A name is `taken` if a service outside the stack has it.
+ */
 import t from 'tap'
 import { deployPlan, namespaceLabel } from '../../../../lib/features/stacks/compose/index.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'

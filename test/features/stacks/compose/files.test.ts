@@ -8,7 +8,7 @@ import { loadStack } from '../../../../lib/features/stacks/compose/index.js'
 
 const stackOf = (variable: string): string => `services: {web: {command: x, environment: {V: "${variable}"}}}`
 
-t.test('several files are one stack; relative paths start at the first', async (t) => {
+t.test('several Compose files merge into one stack, with paths relative to the first', async (t) => {
   const dir = t.testdir({
     'base.yml':
       'services:\n  api: {command: x, working_dir: app, environment: {MODE: base}}\n  queue: {command: y, expose: ["1"]}\n',
@@ -29,7 +29,7 @@ t.test('several files are one stack; relative paths start at the first', async (
   )
 })
 
-t.test('a problem of a later file is named with that file', async (t) => {
+t.test("an error in a later file is reported with that file's name", async (t) => {
   const dir = t.testdir({
     'a.yml': 'services:\n  a: {command: x}\n',
     'b.yml': 'services:\n  a: {comand: y}\n',
@@ -88,7 +88,7 @@ t.test('.env is not read unless a variable needs it', async (t) => {
   t.match(withDirectory.warnings, [{ why: /V is not set/ }], 'a directory of that name is a Python environment')
 })
 
-t.test('env_file: one, several, optional and raw ones; a later one wins, and environment over all', async (t) => {
+t.test('env_file accepts single, multiple, optional and raw files; later files win, and environment overrides all', async (t) => {
   const dir = t.testdir({
     'stack.yaml': `services:
   one: {command: x, env_file: a.env}
@@ -116,7 +116,7 @@ t.test('env_file: one, several, optional and raw ones; a later one wins, and env
   t.strictSame(warnings, [])
 })
 
-t.test('an env_file that is wrong refuses the stack by file and line', async (t) => {
+t.test('an invalid env_file is rejected with its file and line', async (t) => {
   const cases: readonly (readonly [envFile: string, reason: RegExp])[] = [
     ['none.env', /services\.a\.env_file: .*none\.env cannot be read \(there is no such file\)/],
     ['[bad.env]', /services\.a\.env_file\[0\]: bad\.env:2: expected KEY=VALUE, got "no line"/],
@@ -136,7 +136,7 @@ t.test('an env_file that is wrong refuses the stack by file and line', async (t)
   }
 })
 
-t.test('a service may extend one of another file, whose paths start there', async (t) => {
+t.test('a service may extend one in another file, whose paths are relative to that file', async (t) => {
   const dir = t.testdir({
     'stack.yaml': 'services:\n  web: {extends: {file: common/base.yml, service: base}, environment: {B: 2}}\n',
     common: {
@@ -175,7 +175,7 @@ configs: {c: {file: c.conf}}`,
   t.match(configs, [{ name: 's_c', data: Buffer.from('data') }])
 })
 
-t.test('an include that is wrong is named', async (t) => {
+t.test('an invalid include is rejected with the reason', async (t) => {
   const dir = t.testdir({
     'other.yml': 'services: {web: {command: y}}\n',
     'third.yml': 'services: {web: {command: z}}\n',
@@ -212,7 +212,7 @@ t.test('stdin and other pipes are read, with paths relative to the current direc
   }
 })
 
-t.test('a stack in any marked encoding is read right', async (t) => {
+t.test('a stack file is decoded by its byte order mark, and with any line endings', async (t) => {
   const text = 'services:\r\n  a: {command: café}\r\n'
   const utf16 = Buffer.from(`\uFEFF${text}`, 'utf16le')
   const dir = t.testdir({

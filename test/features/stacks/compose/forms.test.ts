@@ -9,7 +9,7 @@ const taskOf = (service: string, rest = '', env: Readonly<Record<string, string>
   return findings.problems.length > 0 ? findings.problems.map(({ why }) => why) : services[0]?.task
 }
 
-t.test('short, long and older forms of a key mean the same', (t) => {
+t.test('short, long and legacy forms of a Compose key mean the same', (t) => {
   const cases: readonly (readonly [name: string, service: string, rest: string, task: object])[] = [
     ['command as a text', '{command: "a \'b c\' $$d"}', '', { command: ['a', 'b c', '$d'] }],
     [
@@ -87,7 +87,7 @@ t.test('an empty section is treated as absent', (t) => {
   t.end()
 })
 
-t.test('amounts may be written as people write them', (t) => {
+t.test('CPU and memory limits accept several notations', (t) => {
   const limits = (text: string) =>
     read(`services: {a: {command: x, deploy: {resources: {limits: ${text}}}}}`).services[0]?.task.resources?.limit
   t.strictSame(limits('{cpus: .5, memory: 64 MB}'), { cpus: 0.5, memoryBytes: 67_108_864 })
@@ -119,7 +119,7 @@ t.test('services with profiles are left out, unless COMPOSE_PROFILES names one',
   t.end()
 })
 
-t.test('a service takes over what it extends, and adds to it', (t) => {
+t.test('a service inherits from the one that it extends, and can override it', (t) => {
   const text = `services:
   base: {command: x, environment: {A: 1, B: 1}, stop_signal: INT}
   middle: {extends: {service: base}, environment: [B=2]}
@@ -144,7 +144,7 @@ t.test('a service takes over what it extends, and adds to it', (t) => {
   t.end()
 })
 
-t.test('templates that nodes fill in stay in the variables, others are refused by name', (t) => {
+t.test('supported templates stay in the environment for nodes to expand, and unknown ones are rejected', (t) => {
   const { services, findings } = read(
     'services: {a: {command: x, environment: {WHO: "{{.Service.Name}}-{{ .Task.Slot }}", T: "{{ user }}"}}}',
   )

@@ -1,3 +1,7 @@
+/**
+ * Checks the table in docs/reference/compose-keys.md against the Compose parser and the Compose specification. Each key is either
+ * read, reported (accepted without effect) or refused.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -15,6 +19,7 @@ const classes = new Map(
   ),
 )
 
+/** The sections whose entries have names that users choose. */
 const named = /^(?:services|networks|volumes|secrets|configs|services\.(?:depends_on|networks|ulimits))$/
 const listed =
   /^(?:include|services\.(?:env_file|devices|gpus|ports|secrets|configs|volumes)|.*\.preferences|.*\.reservations\.(?:devices|generic_resources)|.*\.ipam\.config)$/

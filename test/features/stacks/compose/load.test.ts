@@ -1,3 +1,4 @@
+/** Tests how `loadStack` reads a Compose file from disk, and its errors for files that are invalid or unreadable. */
 import { execFileSync } from 'node:child_process'
 import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -50,7 +51,7 @@ t.test('a file that cannot be used is refused by name', async (t) => {
   }
 })
 
-t.test('a file without an end is not read to its end', { skip: process.platform === 'win32' && 'no such device' }, async (t) => {
+t.test('reading an endless file stops at the size limit', { skip: process.platform === 'win32' && 'no such device' }, async (t) => {
   await t.rejects(loadStack('/dev/zero', { stack: 'shop' }), { code: 'ERR_SKEIN_INVALID_STACK', message: /larger than 1048576/ })
 })
 
@@ -71,7 +72,7 @@ t.test('a stack file, its .env and its configs may each be a pipe', { skip: noPi
   t.equal(Buffer.from(stack.configs[0]?.data ?? []).toString(), pipes['app.conf'])
 })
 
-t.test('a file without permission says so', async (t) => {
+t.test('an unreadable file fails with permission denied', async (t) => {
   const file = join(t.testdir({ 'stack.yaml': 'services: {}' }), 'stack.yaml')
   await chmod(file, 0o000)
   // Root reads everything, so under root the test switches to another user.

@@ -1,4 +1,7 @@
-/** Public Compose files and what Docker makes of them. They have their own licences, so they lie outside the repository. */
+/**
+ * Locates third-party Compose files, and the API requests that Docker sends for them. They have their own licences, so they are
+ * kept outside the repository.
+ */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../../../documents.js'

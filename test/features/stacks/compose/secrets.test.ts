@@ -1,3 +1,7 @@
+/**
+ * Tests how `secrets` in a Compose file are parsed. `findings.problems` are errors, and `findings.notHonoured` lists settings
+ * that are accepted but have no effect.
+ */
 import t from 'tap'
 import { parseStack } from '../../../../lib/features/stacks/compose/index.js'
 

@@ -5,6 +5,9 @@ import { type Note, parseStack } from '../../../../lib/features/stacks/compose/i
 
 const read = (text: string, env: Readonly<Record<string, string>> = {}) =>
   parseStack(text, { stack: 'shop', dir: '/srv/shop', env })
+/**
+ * The errors in a Compose file. `findings` also has `warnings`, and `notHonoured` for keys that are accepted but have no effect.
+ */
 const problemsOf = (text: string): readonly Note[] => read(text).findings.problems
 
 const full = `
@@ -53,7 +56,7 @@ services:
     x-skein-self-fence-after: 20s
 `
 
-t.test('every honoured key arrives in the spec, exactly', (t) => {
+t.test('every supported Compose key is translated exactly into the service spec', (t) => {
   const { services, findings } = read(full.replace('  COST: ${5}\n', ''), { REPLICAS: '3', FROM_SHELL: 'here' })
   t.strictSame(findings.problems, [])
   t.strictSame(services, [
@@ -92,7 +95,7 @@ t.test('every honoured key arrives in the spec, exactly', (t) => {
   t.end()
 })
 
-t.test('a top-level x- key is not interpolated, but an anchor in it is where it is used', (t) => {
+t.test('a top-level x- key is not interpolated, but its anchor is interpolated where it is used', (t) => {
   t.match(read(full, { REPLICAS: '1' }).findings.problems, [
     { path: 'services.web.environment.COST', why: /a variable's name must follow/ },
   ])
@@ -112,7 +115,7 @@ t.test('stop_signal without SIG is the same signal', (t) => {
   t.end()
 })
 
-t.test('keys of the specification that are not carried out are reported by path and line, and the rest goes on', (t) => {
+t.test('unsupported Compose keys are reported by path and line, and the rest of the file still loads', (t) => {
   const { services, findings } = read(`services:
   web:
     build: .
@@ -330,7 +333,7 @@ t.test('each mistake is refused with its line, its key path and what to do', (t)
   t.end()
 })
 
-t.test('all mistakes of a file are named at once, also those only the model knows', (t) => {
+t.test('all errors in a file are reported at once, including those from spec validation', (t) => {
   const problems = problemsOf(`services:
   a:
     comand: x
@@ -366,7 +369,7 @@ colour: red
   t.end()
 })
 
-t.test('the self-fencing time needs a unit and must be valid for the model', (t) => {
+t.test('the self-fencing time needs a unit and must be within its range', (t) => {
   t.match(problemsOf('services: {a: {command: x, x-skein-self-fence-after: 20}}'), [
     { path: 'services.a.x-skein-self-fence-after', why: /a duration with a unit/ },
   ])
@@ -382,7 +385,7 @@ t.test('a third-party driver needs no command', (t) => {
   t.end()
 })
 
-t.test('an image with the process driver runs its command, and says so', (t) => {
+t.test('with the process driver, the command runs and the image is reported as ignored', (t) => {
   const { services, findings } = read('services: {a: {image: redis, command: redis-server, x-skein-driver: process}}')
   t.strictSame(findings.problems, [])
   t.match(services, [{ task: { driver: 'process', command: ['redis-server'] } }])
@@ -395,7 +398,7 @@ t.test('an empty deploy section counts as absent', (t) => {
   t.end()
 })
 
-t.test('surprises are warned of: unset variables, shell operators, another name', (t) => {
+t.test('unset variables, shell operators and a different stack name cause warnings', (t) => {
   const { findings } = read('name: other\nservices:\n  a:\n    command: echo $NOPE && ls\n')
   t.strictSame(findings.problems, [])
   t.match(findings.warnings, [
@@ -406,7 +409,7 @@ t.test('surprises are warned of: unset variables, shell operators, another name'
   t.end()
 })
 
-t.test('an anchor used many times over is read in no time and reported once', (t) => {
+t.test('exponentially nested aliases are parsed quickly and reported once', (t) => {
   for (const twice of [(name: string) => `[*${name}, *${name}]`, (name: string) => `{a: *${name}, b: *${name}}`]) {
     const levels = Array.from({ length: 30 }, (_, level) => `x-${level + 1}: &l${level + 1} ${twice(`l${level}`)}`)
     const text = `x-0: &l0 [a]\n${levels.join('\n')}\nservices: {a: {command: x, ports: *l30}}`
@@ -447,7 +450,7 @@ t.test('no text makes the reader throw', (t) => {
   t.end()
 })
 
-t.test('restart: "no" is honoured for an awaited process', async (t) => {
+t.test('restart: "no" is honoured for a process whose completion another service waits for', async (t) => {
   const web = { command: 'serve', depends_on: { migrate: { condition: 'service_completed_successfully' } } }
   const notesFor = (restart: string) =>
     read(JSON.stringify({ services: { web, migrate: { command: 'up', restart } } })).findings.notHonoured

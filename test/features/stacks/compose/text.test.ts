@@ -1,3 +1,8 @@
+/**
+ * Tests that `loadStackText`, which loads a Compose file from a string, is isolated from the host. It may read only the `files`
+ * and `env` passed with it ("enclosed"). The files and variables planted on the host contain `leak`, which must never appear in a
+ * result.
+ */
 import { join } from 'node:path'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
@@ -14,7 +19,7 @@ const onDisk = {
 }
 const enclosed = Object.fromEntries(Object.entries(onDisk).map(([path, text]) => [path, text.replace('leak', 'enclosed')]))
 
-// Everything that a text could name exists: in the working directory, in the home directory, and among the variables.
+// Everything that a stack could refer to exists on the host: in the working directory, the home directory and the environment.
 const dir = t.testdir(onDisk)
 const cwd = process.cwd()
 process.chdir(dir)
@@ -53,7 +58,7 @@ const ways: readonly (readonly [file: string, text: (path: string) => string])[]
   ['Dockerfile', (path) => `services:\n  web:\n    build: {context: ., dockerfile: ${path}}`],
 ]
 
-t.test('a text reads only the files that come with it, and a missing one is refused with its name and line', async (t) => {
+t.test('only the supplied files are read, and a missing one is rejected with its name and line', async (t) => {
   for (const [file, text] of ways) {
     for (const path of [file, join(dir, file), `../../../../../../../..${join(dir, file)}`, `~/${file}`]) {
       for (const more of [{}, { dir, env: { HOME: dir } }]) {
@@ -72,7 +77,7 @@ t.test('a text reads only the files that come with it, and a missing one is refu
   }
 })
 
-t.test('a text sees only the variables that come with it', async (t) => {
+t.test('only the supplied variables are visible', async (t) => {
   const rejected = [
     web('command: $HOST_ONLY'),
     ...['secrets', 'configs'].map((kind) => withPayload(kind, 'environment: HOST_ONLY')),
@@ -96,7 +101,7 @@ t.test('a text sees only the variables that come with it', async (t) => {
   t.match(named, { name: 's', services: [{ name: 's_a', task: { command: ['s'] } }], leftOut: ['s_b'] })
 })
 
-t.test('an included file has no other .env than an enclosed one, and its problems name it', async (t) => {
+t.test('an included file uses only a supplied .env, and its errors name that file', async (t) => {
   const files = { 'sub/more.yml': 'services:\n  db: {image: "db:$HOST_ONLY"}' }
   for (const keys of ['', `, project_directory: ${dir}`])
     t.match(await problemsOf(load(`include: [{path: sub/more.yml${keys}}]`, { files })), [{ file: 'sub/more.yml', line: 2 }])
@@ -165,7 +170,7 @@ t.test('several texts are merged, and wrong options are refused', async (t) => {
     await t.rejects(load(web('user: a'), more as never), { code: 'ERR_SKEIN_INVALID_OPTION' }, format(more))
 })
 
-t.test('a text is refused if a file of variables, or a variable in such a file, is missing', async (t) => {
+t.test('a stack is rejected if an env file, or a variable that such a file uses, is missing', async (t) => {
   const files = { 'i.yaml': web(''), 'app.env': 'URL=postgres://u:$PW@db', '.env': 'URL=postgres://u:$PW@db' }
   const cases = [
     ['include: [{path: i.yaml, env_file: prod.env}]', /prod.env cannot be read/],
@@ -176,7 +181,7 @@ t.test('a text is refused if a file of variables, or a variable in such a file, 
   for (const [text, why] of cases) t.match(await problemsOf(load(text, { files, dir: '/srv' })), [{ why }], text)
 })
 
-t.test('a mount of files that came with the text sends them, and no mount sends anything else', async (t) => {
+t.test('a bind mount uploads the supplied files, and never anything else', async (t) => {
   const files = { 'conf/nginx.conf': 'a' }
   const filesOf = async (source: string, dir?: string) =>
     (await load(web(`volumes: ["${source}:/a"]`), { files, dir })).paths?.[0]?.files

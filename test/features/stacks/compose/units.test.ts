@@ -1,10 +1,11 @@
+/** Tests how durations and memory sizes in Compose files are parsed, and the "did you mean" suggestions for misspelt keys. */
 import fc from 'fast-check'
 import t from 'tap'
 import { nearest } from '../../../../lib/features/stacks/compose/nearest.js'
 import { parseDurationMs } from '../../../../lib/features/stacks/compose/values/duration.js'
 import { parseMemoryBytes } from '../../../../lib/features/stacks/compose/values/memory.js'
 
-t.test('durations are read in every unit and only with one', (t) => {
+t.test('durations accept every unit, and need one unless they are 0', (t) => {
   const cases: readonly (readonly [text: string, ms: number | undefined])[] = [
     ['0', 0],
     ['0s', 0],

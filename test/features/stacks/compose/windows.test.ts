@@ -1,3 +1,7 @@
+/**
+ * Tests loading a Compose file on a Windows client. Paths on the nodes become POSIX paths, such as /mnt/c/shop, while local files
+ * are still read by their Windows paths.
+ */
 import { win32 } from 'node:path'
 import t from 'tap'
 import { loadStack } from '../../../../lib/features/stacks/compose/index.js'
@@ -11,7 +15,7 @@ function load(files: Readonly<Record<string, string>>) {
   return loadStack('compose.yaml', { cwd: 'C:\\shop', env: { USERPROFILE: 'C:\\Users\\me' }, read })
 }
 
-t.test('on Windows, mounts get paths of the nodes, and only relative ones are sent unasked', async (t) => {
+t.test('on Windows, bind mounts get POSIX paths, and only relative ones are uploaded by default', async (t) => {
   for (const [volume, source, sentAs] of [
     ['./site:/x:ro', '/mnt/c/shop/site', 'site'],
     ['..\\conf\\a.ini:/x', '/mnt/c/conf/a.ini', '../conf/a.ini'],
@@ -34,7 +38,7 @@ t.test('on Windows, mounts get paths of the nodes, and only relative ones are se
   }
 })
 
-t.test('on Windows, files are read from the drive, and working directories get none', async (t) => {
+t.test('on Windows, files are read from the drive, and working directories have no drive prefix', async (t) => {
   const stack = await load({
     'compose.yaml': String.raw`
 include: [parts\web.yaml]

@@ -1,7 +1,11 @@
+/**
+ * Tests how `skein demo` merges the peers' failure-detector reports into one state for each peer, and one event line for each
+ * change.
+ */
 import t from 'tap'
 import { LivenessReports } from '../../../../lib/frontends/cli/demo/liveness-reports.js'
 
-t.test('each change of a member is told once, however many peers report it', async (t) => {
+t.test('each change of a member is announced once, however many peers report it', async (t) => {
   const sightings = new LivenessReports()
   for (const [observer, state, line, combined] of [
     ['m1', 'alive', undefined, 'alive'],

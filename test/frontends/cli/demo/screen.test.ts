@@ -1,3 +1,4 @@
+/** Tests how `skein demo` renders its terminal screen: tables of nodes and tasks, recent events and keyboard shortcuts. */
 import t from 'tap'
 import { type DemoFrame, type DemoProcess, drawDemoFrame } from '../../../../lib/frontends/cli/demo/screen.js'
 import type { Node } from '../../../../lib/protocol/contract/nodes.js'
@@ -46,7 +47,7 @@ function picture(more: Partial<DemoFrame> = {}): DemoFrame {
   }
 }
 
-t.test('nodes and tasks stand side by side, above the last events and the keys', async (t) => {
+t.test('nodes and tasks are shown side by side, above the last events and the keys', async (t) => {
   const lines = drawDemoFrame(picture())
   t.equal(lines[0], 'skein demo · cluster abcd… · 3 managers, 2 workers')
   t.match(lines[2], /^NODE +PID +ROLE +RAFT +GOSSIP +TASKS +TASK +NODE +STATE +SINCE$/)
@@ -55,7 +56,7 @@ t.test('nodes and tasks stand side by side, above the last events and the keys',
   t.match(lines.at(-1), /\[k\] kill the leader .*\[q\] quit$/)
 })
 
-t.test('whatever happens, no line is wider than the terminal and no more lines than it has rows', async (t) => {
+t.test('a frame never exceeds the width or height of the terminal', async (t) => {
   for (const width of [20, 60, 80, 100, 200]) {
     for (const height of [3, 10, 16, 24, 50]) {
       for (const replicas of [0, 5, 12, 80]) {
@@ -95,7 +96,7 @@ t.test('a slot shows its newest task alone, and no task that is to be removed', 
   t.match(lines[0], /demo_web\.1 +w2 +running/)
 })
 
-t.test('a cluster that lost its quorum says so in the head', async (t) => {
+t.test('the header shows a lost quorum', async (t) => {
   const status = { cluster: 'abcdefghijkl', term: 7, stale: true, quorum: { voters: 3, reachable: 1 } }
   t.match(drawDemoFrame(picture({ status }))[0], /no leader: 1 of 3 managers$/)
 })

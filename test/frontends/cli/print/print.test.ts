@@ -1,3 +1,4 @@
+/** Tests the CLI's output helpers: table layout, colours, display width, truncation and units. */
 import fc from 'fast-check'
 import t from 'tap'
 import { formatMemory } from '../../../../lib/base/text/size-text.js'
@@ -78,7 +79,7 @@ t.test('width counts columns, not code units', (t) => {
   t.end()
 })
 
-t.test('a cut text fits, and is cut only when it must be', (t) => {
+t.test('truncated text fits the width, and text that already fits is unchanged', (t) => {
   fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), fc.integer({ min: 1, max: 20 }), (text, columnsMax) => {
       const short = truncateToWidth(text, columnsMax)

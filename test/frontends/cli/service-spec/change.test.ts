@@ -1,3 +1,4 @@
+/** Tests how the flags of `skein service update` change a spec, and the diff lines that the CLI prints for them. */
 import { Command } from 'commander'
 import t from 'tap'
 import { changeSpec, missingNames } from '../../../../lib/frontends/cli/service-spec/change.js'
@@ -117,7 +118,7 @@ function withoutUndefined(object: object): object {
   return Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined))
 }
 
-t.test('an update changes what its flags name and nothing else, and says so', (t) => {
+t.test('an update changes only what its flags name, and lists the differences', (t) => {
   for (const [flags, after, expected] of cases) {
     const name = flags.join(' ') || 'no flags'
     const changed = changeSpec(web, changesOf(flags))
@@ -153,7 +154,7 @@ t.test('removing an item that does not exist is reported', (t) => {
   t.end()
 })
 
-t.test('every key of a spec is a setting: whatever is dropped is named', (t) => {
+t.test('every key of a spec appears in the differences when it is dropped', (t) => {
   const bare: ServiceSpec = { name: 'web', task: { command: ['node', 'server.js'] } }
   const full: ServiceSpec = {
     ...web,
@@ -181,7 +182,7 @@ t.test('every key of a spec is a setting: whatever is dropped is named', (t) => 
   t.end()
 })
 
-t.test('create and update have the same flags for single values, and one each for lists and maps', (t) => {
+t.test('update has every flag of create, and adds only --args and the -add and -rm flags', (t) => {
   const flagsOf = (command: Command): ReadonlySet<string> => new Set(command.options.map(({ long }) => long ?? ''))
   const create = flagsOf(addSpecOptions(new Command(), context))
   const update = flagsOf(addChangeOptions(new Command(), context))

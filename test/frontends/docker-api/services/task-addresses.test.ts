@@ -1,3 +1,7 @@
+/**
+ * Tests how the Docker API server gets the IP addresses that it reports for tasks. It requests them for the node on which it
+ * runs, shares them between callers, and renews them periodically.
+ */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { TaskAddressLookup } from '../../../../lib/frontends/docker-api/services/task-addresses.js'
@@ -33,12 +37,12 @@ function setUp(node: string | undefined) {
   return { seen, book, list, renew, clock }
 }
 
-t.test('a laptop reports no address, and asks nobody', async (t) => {
+t.test('a server that runs on no node reports no addresses, and sends no requests', async (t) => {
   const { seen, list } = setUp(undefined)
   t.same([await list(), seen.requests], [[undefined, undefined], []])
 })
 
-t.test('pollers share one question, and only running tasks are asked for', async (t) => {
+t.test('concurrent callers share one request, which covers only running tasks', async (t) => {
   const { seen, book, list } = setUp('n1')
   seen.response = { addresses: { a: '1', b: '2' } }
   t.same((await Promise.all([list(), list(), list()])).flat().join(''), '121212')
@@ -47,7 +51,7 @@ t.test('pollers share one question, and only running tasks are asked for', async
   t.same(seen.requests, ['a,b'])
 })
 
-t.test('a task beyond the pool gets one warning, and an address once one is free', async (t) => {
+t.test('when the address pool is exhausted, a task gets one warning, and an address once one is free', async (t) => {
   const { seen, list, renew } = setUp('n1')
   seen.response = { addresses: { a: '1' }, obstacle: 'all are in use' }
   t.same(await list(), ['1', undefined])
@@ -59,7 +63,7 @@ t.test('a task beyond the pool gets one warning, and an address once one is free
   t.same(await list(), ['1', '2'])
 })
 
-t.test('addresses stay while nobody answers, and are forgotten with their tasks', async (t) => {
+t.test('addresses are kept while renewals fail, and are forgotten with their tasks', async (t) => {
   const { seen, list, renew, clock } = setUp('n1')
   seen.response = { addresses: { a: '1', b: '2' } }
   await list()

@@ -1,6 +1,10 @@
+/**
+ * The network model of the simulator for the SWIM failure detector. It computes the delay or loss of UDP datagrams, and of
+ * messages on "links" (TCP connections between peers).
+ */
 import type { Random } from '../../../../lib/base/random.js'
 
-/** What the network between simulated members does to what they send. */
+/** The latency, loss and duplication on all paths between simulated members. */
 export interface Conditions {
   readonly latencyMinMs: number
   readonly latencyMaxMs: number

@@ -1,4 +1,7 @@
-/** Checks that each fault of the membership simulator does what its name says, since other tests rely on that. */
+/**
+ * Checks that each fault of the SWIM membership simulator does what its name says, since other tests rely on that. `OverlaySim`
+ * runs real failure detectors ("cores") in virtual time, and identifies members by index. A "link" is a TCP connection.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import type { SwimPacket } from '../../../../lib/overlay/swim/index.js'
@@ -30,7 +33,9 @@ function callsOf(sim: OverlaySim, index: number): Call[] {
   return calls
 }
 
-/** Records the accusers' evidence when a member is first suspected. */
+/**
+ * Collects the evidence with which others accuse `subject`, such as `refused` or `silent`, and the time of the first accusation.
+ */
 function firstTestimony(sim: OverlaySim, subject: number): { readonly saw: Set<string>; readonly atMs: () => number } {
   const [saw, at] = [new Set<string>(), { ms: Number.POSITIVE_INFINITY }]
   sim.watch(({ event, subject: about, atMs }) => {
@@ -77,7 +82,7 @@ t.test('a group tolerates duplicated and reordered packets', async (t) => {
   t.ok(sim.isConverged)
 })
 
-t.test('a one-way cut: nothing comes the one way, and the other is open', async (t) => {
+t.test('a one-way cut blocks one direction, and leaves the other open', async (t) => {
   const sim = new OverlaySim({ members: 5, seed: 4 })
   sim.run(2_000)
   sim.network.cut(0, 1)
@@ -114,7 +119,7 @@ t.test(
   },
 )
 
-t.test('a reset does not cross a cut: there the links end in silence, later', async (t) => {
+t.test('a TCP reset does not cross a partition, so the other side only sees timeouts', async (t) => {
   const sim = new OverlaySim({ members: 4, seed: 6 })
   sim.run(2_000)
   const testimony = firstTestimony(sim, 3)
@@ -187,7 +192,7 @@ t.test('slow processing: one packet at a time, and timers wait while it is read'
   )
 })
 
-t.test('a local fault: nothing leaves the member, and it can tell that the fault is its own', async (t) => {
+t.test('a local fault: no packet leaves the member', async (t) => {
   const sim = new OverlaySim({ members: 6, seed: 9 })
   sim.run(2_000)
   sim.setLocalFault(0, true)

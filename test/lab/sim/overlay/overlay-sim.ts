@@ -1,3 +1,10 @@
+/**
+ * A deterministic simulator for the SWIM failure detector. Each member runs a real `SwimCore`, which does no I/O and returns
+ * "effects" that the simulator executes.
+ *
+ * Packets travel on one of two "lanes": UDP datagrams, or "links" (TCP connections). A "roster" is the member list saved for a
+ * restart, and the "epoch" counts a member's starts.
+ */
 import type { NodeId } from '../../../../lib/base/ids.js'
 import { type Random, seededRandom } from '../../../../lib/base/random.js'
 import { EventQueue } from '../../../../lib/lab/sim/event-queue.js'
@@ -23,7 +30,7 @@ import { RecordPool } from './record-pool.js'
 
 /** Bytes a link adds to one message: frame, channel, TLS record. */
 const frameBytes = 35
-/** A silent link is closed after this time. */
+/** An unresponsive link is closed after this time. */
 const keepAliveMs = 15_000
 const redialMs = 1000
 /** Packets a socket keeps for a process that does not read; more are lost. */
@@ -41,7 +48,7 @@ export interface OverlaySimOptions {
   readonly begin?: 'formed' | 'cold' | 'apart'
 }
 
-/** `down`: the process is dead and its host refuses connections. `gone`: the host is silent too. */
+/** `down`: the process is dead and its host refuses connections. `gone`: the host does not respond either. */
 export type MemberPhase = 'up' | 'down' | 'gone'
 
 interface SimMember {
@@ -80,7 +87,7 @@ export interface SimObservation {
   readonly event: SwimEvent
 }
 
-/** Thousands of members in one thread: virtual time, a network that misbehaves on request, and real cores. */
+/** Runs up to thousands of members in one thread, in virtual time, with faults on request. Members are identified by index. */
 export class OverlaySim {
   readonly network: OverlayNetwork
   readonly options: ResolvedSwimOptions
@@ -121,7 +128,7 @@ export class OverlaySim {
     return this.#members.length
   }
 
-  /** Packets and bytes sent by all so far, seals and frames included. */
+  /** The packets and bytes that all members have sent so far, including the overhead of encryption and framing. */
   get sent(): { readonly packets: number; readonly bytes: number } {
     let [packets, bytes] = [0, 0]
     for (const { sentPackets, sentBytes } of this.#members) {
@@ -207,7 +214,7 @@ export class OverlaySim {
     }
   }
 
-  /** The machine loses power: no answer to anything. */
+  /** The host loses power and stops responding, so the others' links to it time out. */
   powerOff(index: number): void {
     const member = this.#at(index)
     this.#stop(member, 'gone')
@@ -435,6 +442,7 @@ export class OverlaySim {
     if (other.neighbours.includes(one.id)) this.#want(other, one)
   }
 
+  /** Simulates a TCP connection attempt to `peer`, and reports to the core whether it was accepted, refused or timed out. */
   #triage(member: SimMember, peer: NodeId, timeoutMs: number): void {
     const to = this.#at(this.indexOf(peer))
     if (member.hasLocalFault) {
@@ -453,6 +461,10 @@ export class OverlaySim {
     }
   }
 
+  /**
+   * After `delayMs`, tells the member's core what happened to a connection with `peer`, unless the member has restarted
+   * meanwhile.
+   */
   #evidenceAfter(delayMs: number, member: SimMember, peer: NodeId, saw: PeerEvidence, dialledAt?: string): void {
     const { epoch } = member
     this.after(delayMs, () => {

@@ -1,3 +1,7 @@
+/**
+ * Tests `RecordPool`, which saves memory in the SWIM simulator by letting all simulated members share one object for equal
+ * membership records.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import type { NodeId } from '../../../../lib/base/ids.js'

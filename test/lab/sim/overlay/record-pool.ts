@@ -1,3 +1,4 @@
+/** Saves memory in the SWIM simulator, where every member keeps a record of every other member. */
 import { hashText, mixBits } from '../../../../lib/base/hash.js'
 import type { MemberRecord, RecordInterner } from '../../../../lib/overlay/swim/index.js'
 

@@ -1,3 +1,8 @@
+/**
+ * Scenarios that measure the SWIM failure detector in the simulator: detection time, convergence time, false positives and
+ * traffic. Times are in virtual milliseconds, and undefined if the goal was not reached. A group has converged when all running
+ * members know each other and have identical member tables.
+ */
 import { seededRandom, shuffle } from '../../../../lib/base/random.js'
 import type { SwimOptions } from '../../../../lib/overlay/swim/index.js'
 import type { Conditions } from './conditions.js'
@@ -19,7 +24,10 @@ export interface Detection {
   readonly leaderMs: number | undefined
 }
 
-/** Kills one or more members at once: only their processes (connections are refused), or their whole machines. */
+/**
+ * Kills the fraction `part` of the members at once, and at least one: only their processes (connections are refused), or their
+ * whole machines.
+ */
 export function detectDeath(options: ScenarioOptions, how: 'process' | 'machine', part = 0): Detection {
   const sim = new OverlaySim(options)
   const random = seededRandom(options.seed + 7)
@@ -108,7 +116,7 @@ export function keepPeace(
   }
 }
 
-/** `count` members stop and go on, over and over: stopped for `pausedMs`, awake for `awakeMs`. */
+/** Repeatedly pauses `count` members for `pausedMs`, with `awakeMs` between pauses. */
 export function pauseRepeatedly(count: number, pausedMs: number, awakeMs: number): (sim: OverlaySim) => void {
   return (sim) => {
     for (let index = 0; index < count; index++) {

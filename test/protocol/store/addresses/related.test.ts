@@ -1,3 +1,8 @@
+/**
+ * Tests two optimisations of the check for conflicting addresses (routes and ports) when a service is written. `writer.js` prints
+ * the outcomes of seeded random writes. `mutantArguments` gives Node flags that patch `relatedAddresses` to return the addresses
+ * of all other services, which serves as the reference.
+ */
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'

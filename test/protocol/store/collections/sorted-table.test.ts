@@ -1,3 +1,4 @@
+/** Tests `SortedTable`, a map that iterates in key order, by comparing it with a plain `Map` as the model. */
 import fc from 'fast-check'
 import t from 'tap'
 import { SortedTable } from '../../../../lib/protocol/store/collections/sorted-table.js'

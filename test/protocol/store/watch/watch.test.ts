@@ -1,3 +1,10 @@
+/**
+ * Tests `store.watch`, the stream of changes to the cluster state. A `mark` event reports the version that the stream has
+ * reached. A `resync` event means that changes were lost, so the reader must read the state again. A version is a log index, or a
+ * fraction below it for all but the last change of a command.
+ *
+ * `openHarness` opens a store with a manual clock whose commands commit at once.
+ */
 import t from 'tap'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { Store } from '../../../../lib/protocol/store/store.js'
@@ -41,14 +48,14 @@ t.test('a watch starts with a mark, delivers changes in order with old values, a
   t.equal(clock.pending, 0, 'nothing is left behind')
 })
 
-t.test('a watch without since misses nothing between the call and its first look', async (t) => {
+t.test('a watch without since misses nothing between the call and its first read', async (t) => {
   const { store, submit } = await openHarness()
   const watch = store.watch()[Symbol.asyncIterator]()
   await submit(put('a'))
   t.same(await take(watch, 2), ['set kv a 1', 'mark 1'])
 })
 
-t.test('a watch goes on after the version it names', async (t) => {
+t.test('a watch resumes after the version in since', async (t) => {
   const { store, submit } = await openHarness()
   for (const key of ['a', 'b', 'c']) await submit(put(key))
   t.same(await take(store.watch({ since: 1 })[Symbol.asyncIterator](), 3), ['set kv b 2', 'set kv c 3', 'mark 3'])

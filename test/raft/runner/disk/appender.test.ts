@@ -1,3 +1,8 @@
+/**
+ * Tests `Appender`, which writes the Raft core's entries and votes to disk in batches, and releases their responses only once
+ * they are durable. `push` queues a write, `kick` starts writing, and `mark` records a locally taken snapshot in the log.
+ * `FaultyDisk` is an in-memory file system that can inject errors.
+ */
 import t, { type Test } from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { ManualClock } from '../../../../lib/lab/testing/index.js'
@@ -20,7 +25,10 @@ function entry(index: number, term = 1): Entry {
   return { type: 'EntryNormal', term, index, data: Buffer.from(`entry ${index}`) }
 }
 
-/** A write of the core; its response carries the name. (Acknowledgements would outdate one another.) */
+/**
+ * Builds a write request whose response carries `name` as its index. The default response is a vote, because append
+ * acknowledgements would supersede one another.
+ */
 function write(name: number, term: number, fields: MessageFields = {}, type: Message['type'] = 'MsgVoteResp'): Message {
   const response = makeMessage(type, 1, 2, 1, { index: name })
   return makeMessage('MsgStorageAppend', 1, APPEND_THREAD, term, { ...fields, responses: [response] })
@@ -55,7 +63,7 @@ async function setUp(t: Test) {
   return { files, disk, storage, appender, log, done, restoring }
 }
 
-t.test('all that queues while a write is under way shares the next one, in order', async (t) => {
+t.test('writes that queue during a disk write are batched into the next, in order', async (t) => {
   const { disk, storage, appender, log, done } = await setUp(t)
   appender.push(write(1, 1, { vote: 1, entries: [entry(1)] }))
   appender.kick()
@@ -153,7 +161,7 @@ t.test('after a failed sync nothing more is answered', async (t) => {
   t.strictSame(log, ['failed ERR_SKEIN_STORAGE'])
 })
 
-t.test('while a large state is restored everything is written and votes are given; other promises wait', async (t) => {
+t.test('during a slow restore, writes continue and votes are sent, but other responses wait', async (t) => {
   const { files, disk, storage, appender, log, restoring } = await setUp(t)
   const restored = deferred()
   restoring.gate = restored
@@ -165,7 +173,7 @@ t.test('while a large state is restored everything is written and votes are give
     while (!holds()) await new Promise((resolve) => setImmediate(resolve))
   }
   await until(() => disk.snapshotIndex === 9)
-  // What the leader sent before it died is in front of the vote for the next one.
+  // The dead leader's last entry is queued before the vote for its successor.
   appender.push(write(2, 1, { vote: 2, commit: 9, entries: [entry(10)] }, 'MsgStorageAppendResp'))
   appender.mark({ index: 8, term: 1, confState: voters(1, 2) })
   appender.push(write(3, 3, { vote: 3, commit: 9 }))

@@ -1,3 +1,7 @@
+/**
+ * Tests `EarlyElection`, which lets a Raft candidate retry an undecided election up to twice without waiting for a full election
+ * timeout. The tests set the peer's role by hand, and `lead: 0` means that no leader is known.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import type { BasicStatus } from '../../../../lib/raft/core/index.js'
@@ -23,7 +27,7 @@ function patient(electionTicks = 10, seed = 1) {
   }
 }
 
-t.test('a candidate asks again after three to six tenths of a timeout, then after twice that, then waits like others', (t) => {
+t.test('a candidate retries after 0.3 to 0.6 election timeouts, then after twice that, and then no longer retries early', (t) => {
   for (let seed = 0; seed < 50; seed++) {
     const { status, pass } = patient(10, seed)
     status.raftState = 'StatePreCandidate'
@@ -63,7 +67,7 @@ t.test('the wait restarts after winning the pre-vote', (t) => {
   t.end()
 })
 
-t.test('answers have at least two ticks, however short the timeout', (t) => {
+t.test('a candidate waits at least two ticks for responses, however short the timeout', (t) => {
   const { status, pass } = patient(3)
   status.raftState = 'StateCandidate'
   t.ok((pass(50)[0] ?? 0) >= 2)

@@ -1,4 +1,7 @@
-/** Three runners in virtual time, with and without rests. */
+/**
+ * Tests `restsWhenIdle`, with which an idle Raft group sends fewer heartbeats, and its effect on failover. Three peers run in
+ * virtual time, which `time.run` advances until a promise settles.
+ */
 import t from 'tap'
 import { pause } from '../../../../lib/base/pause.js'
 import { RaftRunner } from '../../../../lib/raft/runner/raft-runner.js'
@@ -10,6 +13,7 @@ const bootstrap = { voters: ids, votersOutgoing: [], learners: [], learnersNext:
 async function idleGroup(seed: number, restsWhenIdle: boolean) {
   const time = new Time(seed)
   const { clock, random } = time
+  // `cut` is the id of a disconnected peer, and `deaf` that of a peer that can send but not receive. 0 means none.
   const net = { frames: 0, cut: 0, deaf: 0 }
   const open = (id: number) =>
     RaftRunner.open({
@@ -56,7 +60,7 @@ t.test('half a second of silence causes no election', async (t) => {
   t.match(group.leader.status(), { term, role: 'leader' })
 })
 
-t.test('rests do not slow the replacement of a leader that is cut off', async (t) => {
+t.test('restsWhenIdle does not slow the replacement of a disconnected leader', async (t) => {
   async function meanFailoverMs(rests: boolean): Promise<number> {
     const seeds = 60
     let totalMs = 0
@@ -73,7 +77,7 @@ t.test('rests do not slow the replacement of a leader that is cut off', async (t
   t.ok(resting <= 1.05 * ticking, `${resting} ms with rests, and ${ticking} ms without`)
 })
 
-t.test('a leader that has just stalled may stall for longer, but not for ever', async (t) => {
+t.test('after a recent stall of the leader, followers tolerate a longer one, up to a limit', async (t) => {
   for (const [punctualMs, stallMs, isReplaced] of [
     [1_000, 2_500, false],
     [1_000, 6_000, true],

@@ -1,3 +1,4 @@
+/** Tests how `Ticker`, the timer behind Raft's logical clock, behaves when the event loop is blocked. */
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import t from 'tap'
@@ -50,7 +51,7 @@ t.test('what is in the sockets is read before a tick that came due meanwhile', a
   t.same(order, ['data', 'tick'])
 })
 
-t.test('n ticks last at least n - 2 periods, however the event loop is kept busy: promises are counted in ticks', async (t) => {
+t.test('n ticks last at least n - 2 periods on a busy event loop, which leader leases rely on', async (t) => {
   const periodMs = 20
   const at: number[] = []
   const { promise, resolve } = deferred()

@@ -1,3 +1,7 @@
+/**
+ * Tests `Applier`, which passes committed Raft entries to the state machine and then responds to the core. `run(ms)` works for
+ * one time slice, and returns true if work remains. `ListMachine` is a state machine that lists the entries' texts.
+ */
 import t from 'tap'
 import type { Clock } from '../../../../lib/base/clock.js'
 import { APPLY_THREAD, type ConfState, type Entry, type Message, makeMessage } from '../../../../lib/raft/core/index.js'
@@ -59,7 +63,7 @@ function setUp(machineIndex = 0) {
   return { machine, applier, seen }
 }
 
-t.test('entries are applied in order, and the core hears of it after the machine', async (t) => {
+t.test('entries are applied in order, and the core is notified after the state machine', async (t) => {
   const { machine, applier, seen } = setUp()
   const empty: Entry = { type: 'EntryNormal', term: 2, index: 11, data: new Uint8Array(0) }
   const conf: Entry = { type: 'EntryConfChangeV2', term: 2, index: 13, data: Buffer.from('v2') }

@@ -1,3 +1,7 @@
+/**
+ * Tests `Proposer`, which queues commands and proposes them to the Raft core in batches when it is flushed. `Proposals` holds
+ * each caller's promise until its entry is applied.
+ */
 import t from 'tap'
 import { MemoryStorage, type Message, RawNode } from '../../../../lib/raft/core/index.js'
 import { resolveRunnerOptions } from '../../../../lib/raft/runner/options.js'
@@ -5,7 +9,10 @@ import { Proposals } from '../../../../lib/raft/runner/requests/proposals.js'
 import { Proposer } from '../../../../lib/raft/runner/requests/proposer.js'
 import { voters } from '../cluster.js'
 
-/** A leader of two whose follower never answers, in front of a core that shows what it sends. */
+/**
+ * Sets up a proposer on the leader of two voters. The follower acknowledges only the first entry. `drain` performs the core's
+ * writes and returns the appends that it sends.
+ */
 function leader({ maxPendingProposals = 1000, maxUncommittedBytes = 1 << 20 } = {}) {
   const storage = new MemoryStorage({ snapshot: { index: 1, term: 1, confState: voters(1, 2), data: new Uint8Array(0) } })
   const node = new RawNode({
@@ -75,7 +82,7 @@ function voteGranted(node: RawNode): Message {
 
 const command = (sizeBytes = 10): Uint8Array => new Uint8Array(sizeBytes).fill(1)
 
-t.test('commands of one turn are one append message, in the order they came, each with its own index', async (t) => {
+t.test('commands queued before a flush form one append message, in order, each with its own index', async (t) => {
   const { node, proposals, proposer, drain } = leader()
   const before = node.lastIndex()
   const outcomes = [1, 2, 3].map((size) => proposer.command(command(size), {}))
@@ -134,7 +141,7 @@ t.test('a command aborted before the flush is never proposed, and after it has a
   await Promise.all([gone, unknown])
 })
 
-t.test('commands that wait for the flush count as pending, and are refused by name at the end', async (t) => {
+t.test('queued commands count as pending, and rejectQueued rejects them with its error', async (t) => {
   const { node, proposer } = leader({ maxPendingProposals: 2 })
   const before = node.lastIndex()
   const waiting = [1, 2].map(() => t.rejects(proposer.command(command(), {}), new Error('the end')))

@@ -1,3 +1,7 @@
+/**
+ * Tests the deadlines of linearizable reads. `ReadCoordinator` holds a read until the Raft core reports that a round of
+ * heartbeats has confirmed it with a quorum.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
 import { ReadCoordinator } from '../../../../lib/raft/runner/requests/reader.js'

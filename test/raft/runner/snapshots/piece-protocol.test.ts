@@ -1,3 +1,8 @@
+/**
+ * Tests the resumable protocol that transfers a Raft snapshot file in pieces. The sender starts each round with an offer. The
+ * receiver responds with `want` and the next offset, `again` to have a piece resent, `done` or `refused`. A lost message or a
+ * refusal is a setback, and starts a new round.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import {
@@ -53,7 +58,7 @@ const mishaps = fc.array(
   { maxLength: 200 },
 )
 
-t.test('whatever a link does to pieces, the file arrives whole and as it was, once the link is well', (t) => {
+t.test('after any link faults the file arrives intact, once the link works', (t) => {
   let again = 0
   fc.assert(
     fc.property(mishaps, fc.integer({ min: 1, max: 300 }), fc.integer({ min: 1, max: 4 }), (plan, pieceBytes, window) => {
@@ -97,7 +102,7 @@ t.test('whatever a link does to pieces, the file arrives whole and as it was, on
   t.end()
 })
 
-t.test('a sender goes on where the receiver says, and sends nothing that it has', (t) => {
+t.test('a sender resumes at the receiver’s offset, and skips what the receiver has', (t) => {
   const sender = new PieceSender({ sizeBytes: 1000, pieceBytes: 100, window: 2 })
   t.strictSame(sender.next(), { type: 'offer', round: 1 })
   t.equal(sender.next(), undefined, 'nothing before the answer')
@@ -113,7 +118,7 @@ t.test('a sender goes on where the receiver says, and sends nothing that it has'
   t.end()
 })
 
-t.test('setbacks count until the receiver has more than ever, so a disk that fills up at the same byte is no progress', (t) => {
+t.test('only a new highest offset resets the setbacks, so a disk that fills at the same byte is no progress', (t) => {
   const sender = new PieceSender({ sizeBytes: 1000, pieceBytes: 500, window: 1 })
   for (let attempt = 1; attempt <= 5; attempt++) {
     const { round } = sender.next() ?? { round: 0 }
@@ -182,7 +187,7 @@ t.test('requests and answers are read as they were written, and any flipped bit 
   t.end()
 })
 
-t.test('mutated requests and answers are refused with a code, or read; never worse', (t) => {
+t.test('random bytes either decode as a request or response, or are refused with an error code', (t) => {
   let rejected = 0
   const read = (action: () => unknown): void => {
     try {

@@ -1,3 +1,10 @@
+/**
+ * Tests how Raft peers write snapshots and transfer them: an offer, followed by the file in pieces. `Cluster` runs peers in this
+ * process on real files, and `found(ids)` bootstraps them and returns the leader.
+ *
+ * `onPiece` intercepts each request of a transfer. Its byte 1 is 0 for an offer and 1 for a piece, and the piece's offset is the
+ * double at byte 30.
+ */
 import { mkdir, readdir, stat, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -42,7 +49,7 @@ function partials(cluster: Cluster, id: number): Promise<readonly string[]> {
   return readdir(join(cluster.dir(id), 'snapshots')).then((names) => names.filter((name) => name.endsWith('.part')))
 }
 
-t.test('a snapshot of 32 MiB crosses while writes go on, without an election', async (t) => {
+t.test('a snapshot of 32 MiB is transferred during writes, without an election', async (t) => {
   const { cluster, options, leader, behind } = await withOneBehind(t, 32 * MiB, { pace: 24 * MiB })
   const { term } = leader.runner.status()
   const begun = deferred()
@@ -69,7 +76,7 @@ t.test('a snapshot of 32 MiB crosses while writes go on, without an election', a
 })
 
 t.test('commands are applied while a large state is written, chunk by chunk', async (t) => {
-  /** Texts that were there whenever a chunk was asked for. */
+  /** The number of applied commands at the time when each chunk was read. */
   const seen: number[] = []
   class Large extends ListMachine {
     /** An async iterable that is returned, unlike a generator method, is read while commands are applied. */
@@ -121,7 +128,7 @@ t.test('a broken link costs the pieces that were on it, and a changed piece is a
   t.ok(repeated > 0 && repeated < offsets.size, `${repeated} of ${offsets.size} pieces went twice`)
 })
 
-t.test('a receiver that was killed goes on with what it has on disk', async (t) => {
+t.test('a receiver that was killed resumes from its partial file', async (t) => {
   const { cluster, options, behind, isBack } = await withOneBehind(t, 16 * MiB)
   const half = deferred()
   cluster.onPiece = (piece) => {

@@ -1,3 +1,7 @@
+/**
+ * Tests when `Snapshotter` takes a snapshot of a Raft state machine, and how it handles failures. After saving a file, it calls
+ * `mark` to record the snapshot in the log. The log responds through `marked`, with `counts` or `stale`.
+ */
 import t from 'tap'
 import { type Random, seededRandom } from '../../../../lib/base/random.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
@@ -8,7 +12,7 @@ import type { RaftDisk, SnapshotMeta } from '../../../../lib/raft/wal/index.js'
 
 const conf = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 
-/** What is the same for all snapshotters here. */
+/** Default dependencies and options for a snapshotter. */
 const partsOver = (storage: MemoryStorage, applier: object, disk: object) => ({
   disk: disk as RaftDisk,
   storage,
@@ -24,7 +28,7 @@ const partsOver = (storage: MemoryStorage, applier: object, disk: object) => ({
   failed: (error: unknown) => t.fail(String(error)),
 })
 
-/** Applies entries one by one and says at which index each snapshot began. */
+/** Applies one entry every `entryMs`, idles for `idleMs`, and returns the index of each snapshot. Saving one takes `saveMs`. */
 async function snapshotsOf(
   entries: number,
   {
@@ -67,7 +71,7 @@ async function snapshotsOf(
   return begun
 }
 
-t.test('a slow log is snapshotted early, and a fast log no more often than before', async (t) => {
+t.test('a slowly growing log is snapshotted early, and a fast one only at the regular interval', async (t) => {
   const o = { everyEntries: 100, earlyEntries: 10, random: () => 1 }
   t.same(await snapshotsOf(35, { ...o, entryMs: 1_000 }), [10, 20, 30])
   t.same(await snapshotsOf(100, { ...o, entryMs: 1_000, saveMs: 1_000 }), [10, 59], 'less often on a slow machine')

@@ -1,3 +1,4 @@
+/** Tests how outgoing Raft messages are merged: consecutive appends become one, and a newer acknowledgement replaces older ones. */
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -67,7 +68,7 @@ t.test('only the last acknowledgement is sent, but rejections and lower acknowle
   t.strictSame(coalesce([ack(3), ack(4, { term: 2 })]).length, 2)
 })
 
-t.test('promises of one write: only the newest acknowledgement to each peer and term, the rest in order', async (t) => {
+t.test('of the responses to one write, only the newest acknowledgement per peer and term is kept, and the rest stay in order', async (t) => {
   const vote = makeMessage('MsgVoteResp', 2, 1, 1)
   const written = makeMessage('MsgStorageAppendResp', APPEND_THREAD, 2, 1, { index: 4 })
   const result = latestAcknowledgements([

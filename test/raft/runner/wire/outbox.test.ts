@@ -1,3 +1,8 @@
+/**
+ * Tests how a Raft leader batches appends for stragglers: followers that the last commit did not need. The outbox holds their
+ * entries back for up to 20 ms or 16 entries. `group(n)` creates n Raft cores, and a core's `take()` returns the messages that it
+ * sends.
+ */
 import t from 'tap'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import type { Message } from '../../../../lib/raft/core/index.js'
@@ -64,7 +69,7 @@ t.test('a follower that the quorum does not need gets several entries in one fra
   t.same(exchange(3), [16], 'enough entries do not wait for the clock')
 })
 
-t.test('a straggler takes the place of a follower that stalls, after one hold', async (t) => {
+t.test('when a follower stalls, a straggler replaces it in the quorum after one delay', async (t) => {
   const { leader, clock, write, exchange } = leaderOf(3)
   write()
   exchange(2)
@@ -103,7 +108,7 @@ t.test('a heartbeat or a stop releases what is held, and leaves no timer', async
   t.equal(clock.pending, 0)
 })
 
-t.test('only a leader that stays has stragglers', async (t) => {
+t.test('there are no stragglers during a leadership transfer or after stepping down', async (t) => {
   const { leader, write, exchange } = leaderOf(3)
   write()
   exchange(2)

@@ -1,3 +1,7 @@
+/**
+ * Tests the wire format of Raft messages. A frame consists of a header with the format version and cluster id, and a MessagePack
+ * list of messages. The arguments of `makeMessage` are type, from, to and term.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError, SkeinError } from '../../../../lib/base/errors.js'
@@ -68,7 +72,7 @@ t.test('what is encoded is decoded the same', async () => {
   )
 })
 
-t.test('no change of bits makes the decoder do anything but refuse or read well-formed messages', async (t) => {
+t.test('a corrupted frame is either refused or decoded to well-formed messages', async (t) => {
   let [rejected, read] = [0, 0]
   fc.assert(
     fc.property(
@@ -105,6 +109,7 @@ function checkForm(m: Message): void {
 }
 
 t.test('frames that contradict themselves are refused', async (t) => {
+  // Encodes a frame with one valid append, after replacing the fields at the given positions.
   const row = (changes: Readonly<Record<number, unknown>>) => {
     const fields: unknown[] = [1, 2, 1, 5, 4, 10, 0, 0, 0, false, [[0, 5, 11, null]], null, null]
     for (const [at, value] of Object.entries(changes)) fields[Number(at)] = value

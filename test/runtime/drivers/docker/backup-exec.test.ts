@@ -1,3 +1,7 @@
+/**
+ * Tests `execBackup`, which runs a backup command, such as a database dump, in a container. It appends an end marker to the
+ * output to detect truncation. In the fake `exec`, a call without `env` is the one that kills leftover backup processes.
+ */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { execBackup } from '../../../../lib/runtime/drivers/docker/backup-exec.js'

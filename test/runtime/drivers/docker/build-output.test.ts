@@ -1,3 +1,7 @@
+/**
+ * Tests how the output of an image build is buffered. `LineJoiner` reassembles lines from chunks, and `BuildLog` keeps the newest
+ * lines for reading in pages.
+ */
 import t from 'tap'
 import { BuildLog, LineJoiner } from '../../../../lib/runtime/drivers/docker/build/output.js'
 

@@ -1,3 +1,7 @@
+/**
+ * Tests how a node locates Docker's data on its host. `containerdDirOf` takes the engine's `/info` response and the text of
+ * containerd's configuration file.
+ */
 import t from 'tap'
 import { containerdDirOf } from '../../../../lib/runtime/drivers/docker/containerd-dir.js'
 import { pathsOfNode } from '../../../../lib/runtime/drivers/docker/host/probe.js'

@@ -1,3 +1,8 @@
+/**
+ * Tests rules of the Docker driver that need no engine: whether an engine restart ended a container, and how volumes are
+ * identified and mounted. A volume's mark is a fingerprint that changes if the volume is recreated. A slot is one replica, such
+ * as `web.2`, and keeps its volumes when its container is replaced.
+ */
 import t from 'tap'
 import { seccompFileOf, seccompOptionOf } from '../../../../lib/features/stacks/compose/values/seccomp.js'
 import { imagePathsOf } from '../../../../lib/model/data/volume.js'
@@ -13,6 +18,7 @@ import { engineMounts } from '../../../../lib/runtime/drivers/docker/volume-moun
 const at = (seconds: number): string => new Date(seconds * 1000).toISOString()
 
 t.test('a container ended with its engine only if it began under an earlier one and did not survive it', async (t) => {
+  // Columns: name, start and finish time in seconds, exit code, and expected result. The current engine started at 100 s.
   const cases = [
     ['stopped by the shutdown', 10, 90, 0, true],
     ['found dead after a power cut', 10, 101, 255, true],
@@ -54,7 +60,7 @@ t.test('only a mount at exactly the path replaces an image’s VOLUME', async (t
   t.same(paths, ['/db/data', '/anonymous'])
 })
 
-t.test('a slot’s volume passes on, except to a container that starts beside its holder', async (t) => {
+t.test('a slot’s next container inherits its volume, unless it starts while the previous one keeps running', async (t) => {
   const ofSlot = [{ Name: 'old', CreatedAt: at(1), Labels: { 'skein.slot.path': '/data' } }]
   const holder = {
     Mounts: [{ Name: 'old', Type: 'volume', Source: '', Destination: '/data', Mode: '', RW: true, Propagation: '' }],

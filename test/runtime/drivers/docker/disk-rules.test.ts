@@ -1,3 +1,8 @@
+/**
+ * Tests the rules by which a node protects Docker's disk from filling up. A writer is a tenant's container, its sources are the
+ * volumes and paths that it can write, and a filler is a writer that is filling the disk and must be stopped. `taken` is each
+ * source's recent growth. `pausesAfter` turns the durations of size measurements into pauses between them.
+ */
 import t from 'tap'
 import { writtenBytesOf } from '../../../../lib/runtime/drivers/docker/container-usage.js'
 import { blameAmong, pausesAfter } from '../../../../lib/runtime/drivers/docker/disk/rules.js'
@@ -5,13 +10,13 @@ import { WriterDetector } from '../../../../lib/runtime/drivers/docker/disk/writ
 
 const mebibyte = 1024 ** 2
 
-t.test('measuring takes under 1% of the time, and a huge volume does not make small ones as old as itself', async (t) => {
+t.test('measuring takes under 1% of the time, and a huge volume does not make the sizes of small ones stale', async (t) => {
   for (const costs of [[5], [60_000], [3_000, 5, 5], new Array<number>(500).fill(4)])
     t.ok(pausesAfter(costs).reduce((share, pauseMs, at) => share + (costs[at] ?? 0) / pauseMs, 0) < 0.007)
   t.ok((pausesAfter([5, 3_000])[0] ?? 0) < 20_000)
 })
 
-t.test('only those who fill a disk that is nearly full are stopped', async (t) => {
+t.test('only containers that are filling a nearly full disk are stopped', async (t) => {
   const writers = ['a', 'b', 'new'].map((name) => ({ name, sources: [name] }))
   const sample = (atMs: number, free: number, sizes: Readonly<Record<string, number>>) => ({
     atMs,
@@ -19,6 +24,7 @@ t.test('only those who fill a disk that is nearly full are stopped', async (t) =
     totalBytes: 100_000 * mebibyte,
     sizes: new Map(Object.entries(sizes).map(([name, size]) => [name, size * mebibyte])),
   })
+  // Columns: name, free MiB before and after, elapsed ms, the sources' new sizes in MiB, and the expected fillers.
   const cases: readonly [what: string, from: number, to: number, ms: number, Record<string, number>, readonly string[]][] = [
     ['a writer beside a large database', 600, 500, 60_000, { a: 95, b: 9_005 }, ['a']],
     ['two writers', 600, 500, 60_000, { a: 50, b: 9_050 }, ['a', 'b']],

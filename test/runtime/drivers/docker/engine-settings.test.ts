@@ -1,4 +1,7 @@
-/** What skein reads from a mock engine and from the files of the docker command. */
+/**
+ * Tests how skein reads the Docker CLI's contexts, the engine's settings and its image archives. The engine is a mock on a Unix
+ * socket.
+ */
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -16,7 +19,10 @@ import { eventually } from '../../../support/engine.js'
 
 const hashOf = (text: string) => createHash('sha256').update(text).digest('hex')
 
-/** @param responses By the end of the path. */
+/**
+ * Starts a mock engine and returns the path of its socket.
+ * @param responses Response bodies, keyed by the end of the request path.
+ */
 async function mockEngine(t: Test, responses: Record<string, object>): Promise<string> {
   const dir = mkdtempSync(join(tmpdir(), 'engine-'))
   const socket = join(dir, 'docker.sock')

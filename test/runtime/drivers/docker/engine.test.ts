@@ -1,3 +1,7 @@
+/**
+ * Tests the client of the Docker Engine API against mocks: finding the socket, negotiating the version, reporting errors, and
+ * running health probes.
+ */
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -21,7 +25,10 @@ function scratch(t: Test): string {
   return dir
 }
 
-/** An engine that knows only its version. Without one it never answers. */
+/**
+ * Starts a mock engine that responds to every request with `version`, or never responds without one. Returns the path of its
+ * socket.
+ */
 async function mockEngine(t: Test, version?: EngineVersion): Promise<string> {
   const socket = join(scratch(t), 'docker.sock')
   const server = createServer((_request, response) => void (version && response.end(JSON.stringify(version)))).listen(socket)
@@ -44,11 +51,11 @@ t.test('DOCKER_HOST decides, and a remote engine is not used', async (t) => {
   t.equal(findEngineSocket({ DOCKER_HOST: 'ssh://builder' }), undefined)
 })
 
-t.test('an engine that does not answer is called slow', async (t) => {
+t.test('an unresponsive engine is reported as slow', async (t) => {
   await t.rejects(new Engine(await mockEngine(t)).greet(20), { code: 'ERR_SKEIN_TIMEOUT', message: /docker.sock is slow/ })
 })
 
-t.test('an engine that is too old is reported on the founding node and on the task', async (t) => {
+t.test('an engine that is too old is reported on the cluster’s first node and on the task', async (t) => {
   const socket = await mockEngine(t, { Version: '19.03.1', ApiVersion: '1.40' })
   await using peer = await createPeer({ name: 'old', drivers: [dockerDriver({ socket })] })
   await eventually('the node reports it', async () => (await peer.nodes.get('old')).why.includes('too old'))

@@ -1,3 +1,7 @@
+/**
+ * Tests how the Docker driver reads a host's firewall and DNS settings, using sample text. A suspect is an nftables chain that
+ * may drop skein's traffic, and a remedy is the shell command that is suggested to the user.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { findHosts } from '../../../../lib/features/problems/doctor/hosts.js'
@@ -17,7 +21,7 @@ const ruleset = [
   table('inet host', { in: hook('input', 'drop'), through: hook('forward', 'drop') }),
 ].join('')
 
-t.test('only chains that can overrule skein are named, each with its command', async (t) => {
+t.test("only chains that can override skein's rules are reported, each with a command that fixes it", async (t) => {
   const suspects = findSuspects(ruleset, 'input')
   t.same(suspects.chains, ['inet host in', 'inet firewalld filter_INPUT'])
   t.match(inputRemedy(suspects), /^nft insert rule inet host in ct status dnat th dport 61000-65499 accept; firewall-cmd /)
@@ -32,7 +36,9 @@ t.test('a damaged list of rules never puts shell syntax into a command', async (
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1_000 }))
 })
 
-t.test("containers get the servers behind systemd-resolved, and the node asks the machine's own", async (t) => {
+t.test('containers get the DNS servers behind systemd-resolved, and the node forwards to loopback servers', async (t) => {
+  // Takes `daemon.json`, `/etc/resolv.conf` and the task's own servers. The container queries `next` itself, and the node
+  // forwards queries to `forwardTo`.
   const plan = (daemon: string, system: string, own: string[] = []) =>
     planServers(own, false, readHostDns(daemon, system, 'nameserver fd00::1\nnameserver 10.0.0.9'))
   t.same(plan('', 'nameserver 127.0.0.53 # stub'), { next: ['10.0.0.9'], forwardTo: ['127.0.0.53'] })

@@ -1,7 +1,14 @@
+/**
+ * Tests `LogFollower`. Docker can skip rotated log files when a reader falls behind, so the follower requests the log again, or
+ * inserts a notice that lines are missing.
+ */
 import t from 'tap'
 import { LogFollower } from '../../../../lib/runtime/drivers/docker/log-follower.js'
 
-/** Each line is a file of its own, named by its time. The first line is received at 1,000 ms, long after the burst. */
+/**
+ * Follows a fake log and returns its lines, with `gap` for each notice. `responses` lists the lines that each request returns, as
+ * timestamps in ms. Each line stands for a whole log file. The first is received at 1,000 ms, long after the burst.
+ */
 async function follow(responses: number[][], { canOpen = true, lineBytes = 70_000 } = {}): Promise<string> {
   let nowMs = 0
   const follower = new LogFollower({

@@ -1,3 +1,7 @@
+/**
+ * Unit tests for the parts of the Docker driver that need no engine: log frames, subnet allocation, image health checks, stats,
+ * secret files, options and registry errors.
+ */
 import { tmpdir } from 'node:os'
 import { Readable } from 'node:stream'
 import fc from 'fast-check'
@@ -86,7 +90,7 @@ t.test(
   },
 )
 
-t.test('wrong options are refused by name', async (t) => {
+t.test('an invalid option is rejected with an error that names it', async (t) => {
   for (const [option, value] of Object.entries({
     sockit: '/a',
     socket: 'tcp://127.0.0.1:1',
@@ -97,7 +101,7 @@ t.test('wrong options are refused by name', async (t) => {
     t.throws(() => dockerDriver({ socket: '/unused', [option]: value }), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })
 })
 
-t.test("the refusals of containerd's store get their advice, and show no password", async (t) => {
+t.test("registry errors from containerd's image store come with advice, and hide the password", async (t) => {
   const login = { username: 'robot', password: 'the-password' }
   const denied = transferFailureMessage(new Error('error from registry: denied the-password'), 'ghcr.io', login)
   t.match(denied, /^access denied by ghcr.io .*skein registry login.*\(error from registry: denied \*\*\*\)$/)

@@ -1,3 +1,8 @@
+/**
+ * Tests namespace isolation in the Docker driver, without an engine: per-namespace names for volumes and images, the rewriting of
+ * a tenant's Dockerfile, and firewall rules. Extra tags record what skein did to an image: a mark means that the cluster pulled
+ * or built a name, and a `lent` marker that it added a tag for a namespace.
+ */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -14,7 +19,7 @@ import { isolatedBridgesIn, isolationScript } from '../../../../lib/runtime/ingr
 const shop = { namespace: 'shop', namespaceId: 'aaaaaaaaaaaa' }
 const owners = [{}, shop, { ...shop, namespaceId: 'bbbbbbbbbbbb' }, { namespace: 'shop-a', namespaceId: 'cccccccccccc' }]
 
-t.test('no two namespaces, and no namesakes, share the name of a volume, a path or an image', async (t) => {
+t.test('no two namespaces, even with the same name, share the name of a volume, a path or an image', async (t) => {
   const names = ['data', 'shop_data', 'shop.data', 'a.data', '/srv/a@b@web.1']
   const scoped = owners.flatMap((owner) => names.map((name) => ({ owner, name, full: scopedData(owner, name) })))
   t.equal(new Set(scoped.map(({ full }) => keyOf(full))).size, scoped.length)
@@ -43,7 +48,7 @@ t.test('only an external volume keeps its name, and a template cannot leave the 
   })
 })
 
-t.test("a namespace's tag goes with the image, and a user's own name stays", async (t) => {
+t.test("deleting an image removes a namespace's tag, but keeps a user's own tag", async (t) => {
   const [Id, lent] = ['sha256:1', scopedImage(shop, 'a')]
   const marker = markerTagOf('c', 'lent', Id, lent)
   t.strictSame(namesToDelete('c', { Id, RepoTags: ['mine:1', lent, marker] }), [lent, marker])
@@ -52,7 +57,7 @@ t.test("a namespace's tag goes with the image, and a user's own name stays", asy
   t.strictSame(namesToDelete('other', { Id, RepoTags: [lent, marker] }), [])
 })
 
-t.test("a removed namespace's tags leave an image that others need", async (t) => {
+t.test("a removed namespace's tags are deleted without deleting an image that others need", async (t) => {
   const [Id, pin] = ['sha256:1', { name: 'a', stored: `sha256:${'0'.repeat(64)}` }]
   const withMarkers = (...tags: string[]) => [...tags, ...tags.map((tag) => markerTagOf('c', 'lent', Id, tag))]
   const ofShop = withMarkers(scopedImage(shop, 'a'), engineNameOf(shop, pin))
@@ -102,7 +107,7 @@ t.test("a tenant's Dockerfile names only its own tags and stages", async (t) => 
   t.strictSame(triggers.map(isPlainTrigger), [true, true, false, false, false, false])
 })
 
-t.test('whatever a Dockerfile holds, no line of the result takes a foreign image', async (t) => {
+t.test('no rewritten Dockerfile refers to an image outside the namespace, whatever the input', async (t) => {
   const starts = ['FROM ', 'COPY ', 'COPY --from=', 'RUN ', 'ONBUILD COPY --from=', 'ARG V=', 'FROM --platform=', '# escape=', '']
   const pieces = ['b', 'b', '$V', ' ', ' AS b', '\\\n', '\\', '"', '`', '\r', '--from=b ', '<<E', '0', ' / /']
   let accepted = 0
@@ -122,7 +127,7 @@ t.test('whatever a Dockerfile holds, no line of the result takes a foreign image
   t.ok(accepted > 100)
 })
 
-t.test('a restarted proxy reads its isolation rules back, and the last bridge takes the chains along', async (t) => {
+t.test('a restarted proxy reads its isolation rules back, and the chains are deleted with the last bridge', async (t) => {
   const isolated = [{ device: 'br-1', range: '10.208.2.0/23' }]
   const open = Array.from({ length: 16 }, (_, at) => ({ protocol: 'tcp' as const, port: at + 1 }))
   const plan = { isolated, others: ['docker0'], nodes: ['10.0.0.2'], open }

@@ -1,4 +1,4 @@
-/** Both drivers' reading of the kernel's files, from made-up files. */
+/** Tests how the Docker and process drivers measure CPU and memory use, with fake cgroup and /proc files. */
 import t from 'tap'
 import { cgroupReader, containerUsage } from '../../../../lib/runtime/drivers/docker/container-usage.js'
 import { ProcessTrees } from '../../../../lib/runtime/drivers/process/process-trees.js'
@@ -26,12 +26,12 @@ t.test('a container is read from its own cgroup, of either version', async (t) =
   t.strictSame(usageOf(2), { cpuSeconds: 1.5 }, 'without the memory controller')
 })
 
-t.test('without its files the engine is asked, and its zeros are no figures', async (t) => {
+t.test('without cgroup files, usage comes from the engine, and missing memory stats are omitted', async (t) => {
   const engine = { read: async () => ({ cpu_stats: { cpu_usage: { total_usage: 2e9 } }, memory_stats: {} }) as never }
   t.strictSame(await containerUsage(engine, { id, pid: process.pid }, () => false)(), { cpuSeconds: 2 })
 })
 
-t.test('a task has its session and its descendants, and other processes are read only once', async (t) => {
+t.test("a task's usage covers its session and its descendants, and other processes are read only once", async (t) => {
   /** The parent and the session of each process. Each has used 1 s, and has one page. */
   const table = new Map([
     [1, [0, 1]],

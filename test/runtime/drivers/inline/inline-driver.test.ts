@@ -1,3 +1,7 @@
+/**
+ * Tests the inline driver, which runs each task as a function in the peer's process. `testDriver` is the contract suite that
+ * every driver must pass. A unit is a driver's handle for one task.
+ */
 import t from 'tap'
 import { type DriverCommands, testDriver } from '../../../../lib/lab/testing/driver-suite.js'
 import type { Assigned } from '../../../../lib/runtime/drivers/driver.js'
@@ -42,6 +46,7 @@ const commands: DriverCommands = {
 
 testDriver(t, { name: 'inline', make: () => inlineDriver({ functions }), commands, logBytesMax: 512 * 1024 })
 
+/** The contract suite must not depend on the wording of a driver's messages. */
 testDriver(t, {
   name: 'inline in other words',
   commands,

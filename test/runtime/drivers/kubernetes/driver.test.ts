@@ -1,3 +1,8 @@
+/**
+ * Tests the Kubernetes driver, which runs each task as a pod, against `FakeApi`, a fake API server on loopback. `api.born` is the
+ * status that new pods get, `api.reject` makes a call fail, and `api.send` emits a watch event. A unit is the driver's handle for
+ * one task.
+ */
 import { writeFileSync } from 'node:fs'
 import fc from 'fast-check'
 import t, { type Test } from 'tap'
@@ -17,6 +22,10 @@ const never = new AbortController().signal
 const offer = { cpus: 1, memoryBytes: 2 ** 30 }
 const forbidden = (verb: string, what: string) => `forbidden: User "skein" cannot ${verb} resource "${what}" in API group ""`
 
+/**
+ * `start` starts a task, and `reasons` collects why starts were delayed. `trouble` waits until the error in the driver's status
+ * matches; without an error, it matches `none`.
+ */
 async function setUp(t: Test, options: Partial<KubernetesDriverOptions> = {}) {
   const [api, accountDir] = [new FakeApi(), t.testdir()]
   const driver = kubernetesDriver({ ...offer, server: await api.listen(accountDir), accountDir, pod: 'peer', ...options })
@@ -37,7 +46,7 @@ async function setUp(t: Test, options: Partial<KubernetesDriverOptions> = {}) {
   return { api, accountDir, driver, reasons, start, trouble }
 }
 
-t.test('options are checked by name', async (t) => {
+t.test('an invalid option is rejected with an error that names it', async (t) => {
   const server = 'https://127.0.0.1:1'
   for (const [option, got] of Object.entries({ cpus: undefined, memoryBytes: 0, server: 'http://x', pod: 'a/b', cpu: 1 }))
     t.throws(() => kubernetesDriver({ ...offer, server, [option]: got }), {
@@ -52,7 +61,7 @@ t.test('a privileged pod needs the consent of the operator', async (t) => {
   await t.resolves((await setUp(t, { allowPrivileged: true })).start(privileged))
 })
 
-t.test("a task's end waits for its log, before the pod is deleted with it", async (t) => {
+t.test("a finished task's log is read before its pod is deleted", async (t) => {
   const { api, start } = await setUp(t)
   api.born = statusWith({ terminated: { exitCode: 0 } })
   api.overrides.set('GET pods/log', (response) =>
@@ -65,7 +74,7 @@ t.test("a task's end waits for its log, before the pod is deleted with it", asyn
   t.same([texts, api.pods.size], [['1 pod'], 0])
 })
 
-t.test('a missing right to watch is reported on the node until it is granted', async (t) => {
+t.test('a missing permission to watch is reported on the node until it is granted', async (t) => {
   const { api, driver, trouble } = await setUp(t)
   api.reject('WATCH pods', 403, forbidden('watch', 'pods'))
   await driver.recover?.([])
@@ -74,7 +83,7 @@ t.test('a missing right to watch is reported on the node until it is granted', a
   t.ok(await trouble(/^none$/))
 })
 
-t.test('a peer that does not find its own pod or its account says so', async (t) => {
+t.test('a peer reports that its own pod or its service account is missing', async (t) => {
   for (const [options, form] of [
     [{ pod: 'other' }, /"other" not found; give the driver the name/],
     [{ accountDir: `${t.testdirName}/none` }, /has no account; set automountServiceAccountToken/],
@@ -111,7 +120,7 @@ t.test('a refused pod or Secret fails the task with the reason, and leaves nothi
   t.same([api.count('POST pods'), api.pods.size], [4, 0])
 })
 
-t.test('a denial names the setting of the task that mends it', async (t) => {
+t.test('a denial names the task setting that fixes it', async (t) => {
   const denial = (reason: string) => explainDenial(`pods "web-1" is forbidden: ${reason}`)
   const low = 'minimum memory usage per Container is 8Mi, but request is 0'
   t.equal(denial(low), `${low}; give the task a reservation`)
@@ -120,7 +129,7 @@ t.test('a denial names the setting of the task that mends it', async (t) => {
   t.equal(denial('exceeded quota: small (pods)'), 'exceeded quota: small (pods)')
 })
 
-t.test("429, a quota's conflict and a lost answer each lead to one pod", async (t) => {
+t.test('a 429, a quota conflict and a lost response each create exactly one pod', async (t) => {
   const { api, reasons, start } = await setUp(t)
   let requestedAtMs = 0
   api.overrides.set('POST pods', (response) => {
@@ -168,7 +177,7 @@ t.test('one watch serves all pods, and a new list finds what the watch has misse
   t.equal(api.count('LIST pods'), 2)
 })
 
-t.test('a pod that may not be deleted has not stopped', async (t) => {
+t.test('a stop does not complete while deleting the pod is forbidden', async (t) => {
   const { api, start, trouble } = await setUp(t)
   const unit = await start()
   api.reject('DELETE pods', 403, forbidden('delete', 'pods'))
@@ -224,7 +233,7 @@ t.test('a probe that does not reach its pod has no result', async (t) => {
   t.match(delay, /kubelet of .* does not respond/)
 })
 
-t.test('without the right to budgets, pods still run, and the node names the right while a service needs it', async (t) => {
+t.test('without permission for disruption budgets, pods still run, and the node warns while a service needs one', async (t) => {
   const { api, driver, start } = await setUp(t)
   for (const verb of ['PATCH', 'LIST'])
     api.reject(`${verb} poddisruptionbudgets`, 403, forbidden('patch', 'poddisruptionbudgets'))
@@ -275,7 +284,7 @@ t.test('quantities and both versions of cgroups are read', async (t) => {
     t.strictSame(cgroupUsageOf(text), { cpuSeconds: 1.5, memoryBytes: 700 })
 })
 
-t.test("a pod's status says how its task ends", async (t) => {
+t.test("a pod's status determines the state and exit code of its task", async (t) => {
   const drained = { conditions: [{ type: 'DisruptionTarget', status: 'True', reason: 'EvictionByEvictionAPI' }] }
   const ended = (code: number, why: string) => ({ is: 'ended', end: { code, why } })
   for (const [status, state] of [

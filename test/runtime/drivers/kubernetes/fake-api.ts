@@ -1,4 +1,7 @@
-/** An API server on loopback that knows just enough for the driver. Tests play the kubelet, and choose its refusals. */
+/**
+ * A fake Kubernetes API server on loopback, with just enough for the Kubernetes driver. There is no kubelet: tests set the status
+ * of pods themselves, and choose which calls fail.
+ */
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -12,17 +15,17 @@ const pem = selfSigned('IP:127.0.0.1')
 
 export class FakeApi {
   readonly pods = new Map<string, LivePod>()
-  /** Such as `POST pods`, `WATCH pods` and `GET pods/log`. */
+  /** The calls received so far, such as `POST pods`, `WATCH pods` and `GET pods/log`. */
   readonly calls: string[] = []
   readonly watches = new Set<ServerResponse>()
-  /** By call, what answers in place of the server. One that returns false passes the call on. */
+  /** Handlers that replace the normal response, by call. If one returns a falsy value, the call is handled normally. */
   readonly overrides = new Map<string, (response: ServerResponse) => unknown>()
   token = 'first'
   /** The status of a new pod. */
   born: LivePod['status'] = statusWith({ running: {} })
   readonly #server = createServer({ key: pem, cert: pem }, (request, response) => void this.#serve(request, response))
 
-  /** Writes an account into the directory, and resolves with the server's URL. */
+  /** Writes a service account's files into the directory, starts listening, and resolves with the server's URL. */
   async listen(accountDir: string): Promise<string> {
     const files = { token: this.token, namespace: 'shop', 'ca.crt': pem.slice(pem.indexOf('-----BEGIN CERT')) }
     for (const [name, content] of Object.entries(files)) writeFileSync(`${accountDir}/${name}`, content)

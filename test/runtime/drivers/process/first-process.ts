@@ -1,4 +1,7 @@
-/** A host that is process 1, as in a container. Runs tasks of several kinds and prints what became of them as JSON. */
+/**
+ * A test program that runs the process driver as PID 1, as in a container. It runs tasks of several kinds, and prints their
+ * outcomes and the number of zombie processes as JSON.
+ */
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,3 +1,8 @@
+/**
+ * Tests that no process of the process driver's tasks outlives its peer. The guardian is a helper process that kills them when
+ * the peer dies. It finds them by process group, and by their mark, the value of SKEIN_GUARD in their environment. The driver
+ * also stores the mark in the file `guard`, for its next start. `host.js` stands in for the peer.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'

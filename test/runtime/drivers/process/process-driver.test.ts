@@ -1,3 +1,8 @@
+/**
+ * Tests the process driver, which runs each task as a child process with its own process group. `testDriver` is the contract
+ * suite that every driver must pass, and a unit is a driver's handle for one task. The file `guard` holds the id by which the
+ * next start finds leftover processes.
+ */
 import { chmodSync, existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -108,7 +113,7 @@ t.test('a signal that ends a task is reported as 128 + its number, with its name
   t.same(await unit.wait(), { code: 139, why: 'killed by SIGSEGV' })
 })
 
-t.test('the stop signal is the one of the spec', async (t) => {
+t.test('a task is stopped with the signal in its spec', async (t) => {
   const { unit } = await started(t, {
     command: ['sh', '-c', "trap 'echo got INT; exit 7' INT; echo ready; while :; do sleep 0.05; done"],
     stopSignal: 'SIGINT',
@@ -120,7 +125,7 @@ t.test('the stop signal is the one of the spec', async (t) => {
 })
 
 t.test('stop signals the whole group, and children get the grace period even if the first process exits at once', async (t) => {
-  // The leader dies of SIGTERM at once; its child takes a moment to say goodbye.
+  // SIGTERM kills the first process at once, while its child takes a moment to exit.
   const child = "trap 'sleep 0.3; echo goodbye; exit' TERM; echo ready; while :; do sleep 0.05; done"
   const { unit } = await started(t, { command: ['sh', '-c', 'sh -c "$1" & wait', 'sh', child] })
   await lineOf(unit, 'ready')
@@ -153,7 +158,7 @@ t.test('remove deletes the files of a task', async (t) => {
   t.same(readdirSync(dir), ['guard'])
 })
 
-t.test('logs of ended tasks make room for newer ones, also those of an earlier start', async (t) => {
+t.test('the oldest logs of ended tasks are deleted when over the size limit, also after a restart', async (t) => {
   const dir = t.testdir()
   const endedLogsBytesMax = 50_000
   const print = async (driver: RuntimeDriver, id: string): Promise<Unit> => {
@@ -213,7 +218,7 @@ t.test('the next start on the same directory kills the processes that a killed p
   await next.close?.()
 })
 
-t.test('a record whose pid now belongs to another process kills nobody', async (t) => {
+t.test('a recorded pid that now belongs to another process is not killed', async (t) => {
   const innocent = await started(t, { command: ['sleep', '1000'] })
   const pid = pidOf(innocent.unit)
   const dir = t.testdir({
@@ -229,7 +234,7 @@ t.test('a record whose pid now belongs to another process kills nobody', async (
   await driver.close?.()
 })
 
-t.test('a directory that cannot be used is refused by name', async (t) => {
+t.test('an unusable directory is rejected with an error that names it', async (t) => {
   const dir = t.testdir({ file: 'not a directory' })
   const driver = processDriver({ dir: join(dir, 'file') })
   await t.rejects(driver.prepare(task({ command: ['true'] }), never), {
@@ -250,7 +255,7 @@ t.test('a task whose log cannot be written runs all the same', async (t) => {
   t.same(await texts(unit), [])
 })
 
-t.test('what tasks print can be read by no other user, also in a directory that was open before', async (t) => {
+t.test('other users cannot read task logs, even in an existing world-readable directory', async (t) => {
   const open = t.testdir({ tasks: {} })
   const modeOf = (...path: string[]): number => statSync(join(open, ...path)).mode & 0o777
   chmodSync(join(open, 'tasks'), 0o755)
@@ -285,7 +290,7 @@ t.test('options out of range are refused', async (t) => {
   t.throws(() => processDriver({ logFilesMax: 0.5 }), { code: 'ERR_SKEIN_INVALID_OPTION' })
 })
 
-t.test('a script without a program to run it fails at its start, not before', async (t) => {
+t.test('a script whose interpreter is missing fails in start, not in prepare', async (t) => {
   const dir = t.testdir({ 'odd.sh': '#!/no/such/interpreter\n' })
   writeFileSync(join(dir, 'odd.sh'), '#!/no/such/interpreter\n', { mode: 0o755 })
   chmodSync(join(dir, 'odd.sh'), 0o755)

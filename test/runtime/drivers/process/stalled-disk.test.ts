@@ -1,3 +1,7 @@
+/**
+ * Tests that the process driver can stop a task while disk operations hang. Once the disk is marked as stalled, `DiskWaits` stops
+ * waiting for them.
+ */
 import fs from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import t from 'tap'
@@ -24,7 +28,7 @@ t.test('a process reports its exit although its cleanup waits for the disk', asy
   await driver.close?.()
 })
 
-t.test('after a recovery, work is awaited again', async (t) => {
+t.test('disk operations are awaited again once the disk recovers', async (t) => {
   const [disk, work] = [new DiskWaits(), deferred<string>()]
   disk.setStalled(true)
   t.equal(await disk.unlessStalled(work.promise), undefined)

@@ -1,3 +1,10 @@
+/**
+ * Tests how the process driver gives secrets and configs to tasks as files, and removes them again, even after a crash.
+ *
+ * A peer's files are in a directory named after its mark, an id that is also in the file `guard`. A liveness socket there shows
+ * other peers that the owner still runs. The guardian is a helper process that cleans up when the peer dies. `host.js` stands in
+ * for a peer that tests can kill.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -59,7 +66,7 @@ function opened(t: { teardown(action: () => unknown): void }, dir?: string): Run
   return driver
 }
 
-t.test('a task finds its secrets as files that nobody else may read, and they go when it ends', async (t) => {
+t.test('a task gets its secrets as private files, which are deleted when it ends', async (t) => {
   const input = secret()
   const unit = await opened(t, t.testdir()).prepare(task(waiting, input), never)
   await unit.start(never)
@@ -93,7 +100,7 @@ t.test('a task that ends by itself, or cannot be started, leaves no secret behin
   await broken.remove()
 })
 
-t.test('secrets of a task that never runs are overwritten when that is known, not when its history ends', async (t) => {
+t.test('the secrets of a task that never runs are overwritten as soon as it is stopped or fails to start', async (t) => {
   const driver = opened(t, t.testdir())
   const stopped = secret()
   const unit = await driver.prepare(task(waiting, stopped), never)
@@ -119,7 +126,7 @@ t.test('a task without secrets and configs is given no directory', async (t) => 
   await unit.remove()
 })
 
-t.test('the directory is there before any process shows its name, so that nobody else can make it first', async (t) => {
+t.test('the secrets directory exists before any process reveals its name, so that nobody else can create it first', async (t) => {
   const dir = t.testdir({ guard: '' })
   chmodSync(join(dir, 'guard'), 0o644)
   const driver = opened(t, dir)
@@ -328,7 +335,7 @@ t.test('a task id cannot escape the directory, and an invalid mark removes nothi
   t.ok(existsSync(join(dir, 'kept')))
 })
 
-t.test('a task finds its configs under the paths it gave, read-only, and they go when it ends', async (t) => {
+t.test('a task gets its configs read-only at their target paths, and they are deleted when it ends', async (t) => {
   const configs = new Map([
     ['app.conf', Buffer.from('a')],
     ['etc/app/app.conf', Buffer.from('b')],
@@ -347,7 +354,7 @@ t.test('a task finds its configs under the paths it gave, read-only, and they go
   await unit.remove()
 })
 
-t.test('secrets and configs of a task lie in directories of their own, and end with the peer alike', async (t) => {
+t.test('secrets and configs have separate directories, and both are deleted when the driver closes', async (t) => {
   const driver = processDriver({ dir: t.testdir() })
   const command = ['sh', '-c', 'echo "$SKEIN_SECRETS:$SKEIN_CONFIGS"; exec sleep 1000']
   const unit = await driver.prepare(task(command, secret(), new Map([['password', Buffer.from('open')]])), never)

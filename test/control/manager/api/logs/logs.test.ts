@@ -1,3 +1,4 @@
+/** Tests `mergeLogs`, with which a manager merges the logs of several tasks, read from their nodes, into one stream. */
 import t from 'tap'
 import { deferred } from '../../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../../lib/base/errors.js'
@@ -141,12 +142,12 @@ t.test('followed lines resume after a lost link, with one notice and each line o
   t.same(tails, [1, undefined, undefined, undefined])
 })
 
-t.test('the log of a complete job ends, although a node stays away', async (t) => {
+t.test('following the log of a completed job ends even if a node stays unreachable', async (t) => {
   const { sources } = setUp({ [first]: new SkeinError('ERR_SKEIN_LINK_LOST', 'lost', { node: 'n1' }) }, [task(1, 'n1')])
   t.match(await texts(mergeLogs({ ...sources, isComplete: () => true }, { follow: true }, undefined)), [/unavailable: lost/])
 })
 
-t.test('a reader that stops reading stops the writers: no queue grows', async (t) => {
+t.test('a reader that stops reading applies backpressure, so the buffer stays bounded', async (t) => {
   let written = 0
   const flood = async function* (): AsyncGenerator<Line> {
     for (;;) yield line(++written, 'x')

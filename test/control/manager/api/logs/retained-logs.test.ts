@@ -1,3 +1,7 @@
+/**
+ * Tests how a manager reads and searches the logs that nodes have retained, including those of tasks that are no longer in the
+ * store ("gone").
+ */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { SkeinError } from '../../../../../lib/base/errors.js'
@@ -14,7 +18,10 @@ const line = (slot: number, atMs: number, text: string): NodeLine => ({
 })
 const begin: NodeLine = { mark: 'begin', stream: 'stderr', at: new Date(100), text: '' }
 
-/** Each node is named after how it answers. Time limits pass as soon as all nodes that answer have done so. */
+/**
+ * Reads from five fake nodes: `good` has a current task, `former` only the logs of a gone task, `older` runs a release that
+ * cannot search, `hung` never responds, and `down` is down. Timeouts fire as soon as the responsive nodes have responded.
+ */
 async function read(request: Partial<LogRequest>): Promise<string[]> {
   const nodes = ['good', 'former', 'older', 'hung', 'down'].map((id) => ({ id, name: id, state: id === 'down' ? id : 'ready' }))
   const tasks = ['good', 'older'].map((node, n) => ({ service, slot: n + 1, generation: 1, node, handle: n }) as Task)
@@ -56,15 +63,15 @@ const unanswered = [
   'unanswered down: [skein] down did not respond: the node is down',
 ]
 
-t.test('a search asks every node, and names those that did not answer', async (t) => {
+t.test('a search queries every node, and names those that did not respond', async (t) => {
   t.same(await read({ grep: 'e' }), ['listed', 'gone', 'gone later', ...unanswered])
   t.same(await read({ grep: 'e', tail: 1 }), ['gone later', ...unanswered])
 })
 
-t.test('a plain read gets the tasks of an earlier release, and its tail counts all gone tasks as one', async (t) => {
+t.test('a plain read includes nodes of an earlier release, and all gone tasks share one tail limit', async (t) => {
   t.same(await read({ tail: 1 }), ['listed', 'gone later', 'task on older since undefined'])
 })
 
-t.test("a followed search goes on from the time of each node's answer", async (t) => {
+t.test('a followed search continues from the time of each node’s response', async (t) => {
   t.same(await read({ grep: 'e', tail: 1, follow: true }), ['gone later', ...unanswered, 'task on good since 100'])
 })

@@ -1,10 +1,13 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of stack files are what is tested here
-/** Projects that Swarm's rules and Compose's rules read differently, or that an earlier release rejected. */
+/**
+ * A test project for the Compose loader, which can follow the rules of `docker stack deploy` (Swarm) or of Docker Compose. The
+ * two read each project differently, or an earlier release rejected it.
+ */
 import type { ServiceSpec } from '../../../../../lib/model/spec/service.js'
 import type { Project } from './support.js'
 
 export interface Case extends Project {
-  /** What the service `web` gets. */
+  /** Extracts the value under test from the service `web` and the build context. `swarm` and `compose` are the expected values. */
   readonly probe: (web: ServiceSpec, context: string | undefined) => unknown
   readonly swarm: unknown
   /** Default: as for Swarm. */
@@ -29,6 +32,7 @@ const mounts = ({ task }: ServiceSpec) => task.mounts?.map((mount) => 'source' i
 const otherA = { probe: variables, warning: /Compose gives another value to A$/m }
 const withData = (definition: string) => first('volumes: [data:/data]', `volumes: {data: ${definition}}`)
 
+/** Projects whose result depends on the rules. */
 export const differing: Readonly<Record<string, Case>> = {
   'COMPOSE_FILE in .env': {
     files: two(first(), later('environment: [A=dev]'), {
@@ -174,7 +178,7 @@ export const differing: Readonly<Record<string, Case>> = {
   },
 }
 
-/** Under both rules skein keeps its own value, and warns. */
+/** Projects where skein deliberately differs from Docker Compose under both rules, and warns. */
 export const deliberate: Readonly<Record<string, Case>> = {
   'a bad line in .env': {
     files: one(showsA, { '.env': 'set A=hidden' }),
@@ -208,6 +212,7 @@ export const deliberate: Readonly<Record<string, Case>> = {
   },
 }
 
+/** Projects that load the same under both rules, without a warning. */
 export const accepted: Readonly<Record<string, Case>> = {
   'a subdirectory': { files: one(showsA, { '.env': 'A=top' }), cwd: 'src/api', probe: variables, swarm: 'A=top' },
   'a missing env file of an inactive service': {

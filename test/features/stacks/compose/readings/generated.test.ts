@@ -1,4 +1,7 @@
-/** Compares the loader with the real Compose, and with the last release that knew only Swarm's reading. */
+/**
+ * Loads seeded random Compose projects, and compares the result with that of the real Docker Compose. Outside Compose mode, where
+ * Swarm's rules apply, compares it with 0.7.0, the last release that had only those rules.
+ */
 import { spawnSync } from 'node:child_process'
 import { symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -89,7 +92,7 @@ t.test(
     }
     const readFlat = (dir: string, text: string) => {
       const model = JSON.parse(text)
-      // Compose spells out this default, and skein would take it for a wish.
+      // Compose prints the default network name, which skein would treat as an explicit setting.
       for (const [key, network] of Object.entries<{ name?: string }>(model.networks ?? {}))
         if (network?.name === `${model.name}_${key}`) delete network.name
       writeFileSync(join(dir, 'flat.json'), JSON.stringify(model))

@@ -1,4 +1,6 @@
-/** Projects on disk, and the command line in this process. */
+/**
+ * Helpers that write a Compose project to a temporary directory, and run the skein CLI on it in-process, with fake dependencies.
+ */
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'

@@ -1,11 +1,15 @@
-/** Both readings of small projects, and `skein compose config`. No cluster and no Compose are needed. */
+/**
+ * Tests how small Compose projects load under Swarm's rules and under Docker Compose's, and tests `skein compose config`. Each
+ * imported case has a `probe` that extracts one value, and the value expected in each mode. Neither a cluster nor Compose is
+ * needed.
+ */
 import { join } from 'node:path'
 import t from 'tap'
 import { loadStackText, type Stack } from '../../../../../lib/features/stacks/compose/index.js'
 import { accepted, deliberate, differing } from './cases.js'
 import { put, scratchOf, skein, stackFlags } from './support.js'
 
-t.test("Compose mode follows Compose, and Swarm's reading warns of each difference", async (t) => {
+t.test('Compose mode follows Docker Compose, and Swarm mode warns of each difference', async (t) => {
   const scratch = scratchOf(t)
   for (const [index, [name, each]] of Object.entries({ ...differing, ...deliberate, ...accepted }).entries()) {
     const cwd = put(join(scratch, String(index), 'shop'), each)
@@ -48,7 +52,7 @@ t.test('compose config prints the active services with absolute paths, or only c
   t.match(await config('-f bad.yaml config --quiet'), { code: 1, out: /^$/, err: /did you mean `image`/ })
 })
 
-t.test("skein deploy keeps its file names, and skein compose has only Compose's", async (t) => {
+t.test("skein deploy still finds stack.yml, and skein compose finds only Compose's file names", async (t) => {
   const files = {
     'compose.yaml': 'services: {top: {image: a}}',
     'sub/stack.yml': 'x-skein-mode: compose\nservices: {near: {image: a}}',

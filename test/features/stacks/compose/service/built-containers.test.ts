@@ -1,3 +1,8 @@
+/**
+ * Tests whether a Compose service with `build` and `command` but no `image` runs as a container or as a plain process. That
+ * depends on its Dockerfile, its volumes, the nodes' drivers and what already runs. Each case ends with the expected driver of
+ * each service.
+ */
 import t from 'tap'
 import { loadStack, loadStackText } from '../../../../../lib/features/stacks/compose/index.js'
 import { outlineStack } from '../../../../../lib/features/stacks/compose/load.js'

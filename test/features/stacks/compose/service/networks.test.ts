@@ -1,3 +1,7 @@
+/**
+ * Tests how `networks` in a Compose file are parsed. `findings.problems` are errors, and `findings.notHonoured` lists settings
+ * that are accepted but have no effect.
+ */
 import t from 'tap'
 import { parseStack } from '../../../../../lib/features/stacks/compose/index.js'
 
@@ -43,7 +47,7 @@ networks:
   },
 )
 
-t.test('networks that are named nowhere, or badly, are refused with their line and the remedy', async (t) => {
+t.test('undefined or invalid networks are rejected with their line and the remedy', async (t) => {
   const { findings } = read(`
 networks:
   a: {external: perhaps}
@@ -78,7 +82,7 @@ services:
   ])
 })
 
-t.test('a file may say what the default network is, for services that name none', async (t) => {
+t.test('a file can configure the default network, for services that list none', async (t) => {
   const { services, findings } = read(`
 services:
   web: {command: x}

@@ -1,3 +1,8 @@
+/**
+ * Tests the options of HTTP routes (authentication, rate limits, headers and so on) as written in `x-skein-routes`, in CLI flags
+ * (`routeIn`) and in Traefik labels. If a Traefik access rule cannot be translated in full, no route is made, so that nothing is
+ * exposed by accident. `newestFieldOf` gives the feature level that a spec needs.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { withGenerations } from '../../../../../lib/features/stacks/compose/generations.js'
@@ -32,7 +37,7 @@ const all: Route = {
 }
 const specOf = (route: object) => ({ name: 'web', task: { image: 'x' }, routes: [route] })
 
-t.test('specs, stack files and flags say the same, and no option replaces a task', async (t) => {
+t.test('specs, stack files and flags give the same route, and changing an option replaces no task', async (t) => {
   t.strictSame(read({ 'x-skein-routes': [keysOf(all)] }).routes, [all])
   const flag = [
     'host=a.test,allow=10.0.0.0/8,allow=::1,deny=10.0.0.9,redirect-to=b.test,cors-origin=*,cors-max-age=5s,basic-auth=users',
@@ -116,6 +121,7 @@ t.test('a bad option is refused with its path', async (t) => {
 })
 
 const hash = '{SHA}qUqP5cyxm6YcTAhz05Hph5gvu9M='
+/** Expands short Traefik labels: `r.` and `r2.` are routers, and `m.`, `m2.` and so on are middlewares. */
 const expand = (labels: readonly string[]) =>
   labels.map((label) => `traefik.http.${label.replace(/^r/, 'routers.r').replace(/^m/, 'middlewares.m')}`)
 const site = 'r.rule=Host("a.test")'
@@ -197,7 +203,7 @@ t.test('a middleware of another service counts, and its users become a secret', 
   t.same(labelled([site], { proxy: defining(users) }).secrets, [])
 })
 
-t.test('a guard that cannot be honoured in full gives no route', async (t) => {
+t.test('an access rule that cannot be honoured in full gives no route', async (t) => {
   for (const settings of [
     ['digestauth.users=a:b:c'],
     ['chain.middlewares=other'],
@@ -223,7 +229,7 @@ t.test('a guard that cannot be honoured in full gives no route', async (t) => {
   }
 })
 
-t.test('an open router never opens what a guarded router would take', async (t) => {
+t.test('an unrestricted router never exposes requests that a restricted router would match', async (t) => {
   const guards = ['m.ipallowlist.sourcerange=::1', 'm2.ipallowlist.sourcerange=::2', 'm3.stripprefix.prefixes=/a']
   const [allow, host] = [['::1'], 'a.test']
   const below = (path: string) => `r2.rule=Host("a.test") && PathPrefix("${path}")`
@@ -256,7 +262,7 @@ t.test('an open router never opens what a guarded router would take', async (t) 
     t.same(labelled([site, ...guards, ...labels]).routes, routes, labels.join(' '))
 })
 
-t.test('any values in labels give notes or routes that the model accepts', async (t) => {
+t.test('arbitrary label values give either errors or valid routes', async (t) => {
   const key = fc.constantFrom(
     'basicauth.users',
     'forwardauth.address',

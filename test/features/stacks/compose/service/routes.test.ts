@@ -1,3 +1,7 @@
+/**
+ * Tests how HTTP routes are read from `x-skein-routes` and translated from Traefik labels. A Traefik restriction that skein
+ * cannot reproduce must give no route, so that nothing is exposed by accident.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -14,7 +18,7 @@ function read(keys: object) {
 const router = 'traefik.http.routers.r'
 const labelled = (rule: string, ...more: string[]) => read({ deploy: { labels: [`${router}.rule=${rule}`, ...more] } })
 
-t.test('x-skein-routes has a short and a long form, and follows the generations of a secret', async (t) => {
+t.test('x-skein-routes has a short and a long form, and its TLS secret follows a rotation', async (t) => {
   const { spec } = read({
     'x-skein-routes': ['a.test/api', { host: 'b.test', port: 81, max_body: '1k', tls: { secret: 'pem' } }],
   })
@@ -35,7 +39,7 @@ t.test('Traefik rules of Host and PathPrefix become routes', async (t) => {
   for (const off of ['false', 'False', '0']) t.equal(labelled('Host(`a.test`)', `traefik.enable=${off}`).spec.routes, undefined)
 })
 
-t.test('a router that restricts access in other ways is reported, and opens nothing', async (t) => {
+t.test('a router with an unsupported restriction is reported, and gives no route', async (t) => {
   for (const { spec, notes } of [
     labelled('Host(`a.test`) && Method(`GET`)'),
     labelled('Host(`a.test`)', `${router}.middlewares=auth`),
@@ -74,7 +78,7 @@ t.test('only public entry points without TLS options give routes', async (t) => 
   t.notMatch(labelled('Host(`a.test`)', `${router}.tls=true`, `${router}.tls.certresolver=le`).notes, 'plain HTTP')
 })
 
-t.test('a router that serves nothing itself opens nothing', async (t) => {
+t.test('a router that only redirects or blocks exposes nothing extra', async (t) => {
   const redirect = [
     `${router}.entrypoints=web`,
     `${router}.middlewares=up`,
@@ -115,7 +119,7 @@ t.test('StripPrefix is applied, or the router gives no route', async (t) => {
   }
 })
 
-t.test('a deploy that would close a serving route is refused with the routes that keep it', async (t) => {
+t.test('a deploy that would drop a live route is rejected, and suggests the x-skein-routes that keep it', async (t) => {
   const deploy = (deps: FakeDeps, more: string, key = '') => {
     const labels = JSON.stringify([`${router}.rule=Host("a.test")`, `${router}.tls.certresolver=le`, more])
     writeFileSync(join(deps.cwd, 'stack.yml'), `services:\n  web:\n    command: x\n    deploy: {labels: ${labels}}\n    ${key}\n`)
@@ -141,7 +145,7 @@ t.test('x-skein-drain sets the drain time', async (t) => {
   t.match(read({ 'x-skein-drain': '25h' }).notes, /x-skein-drain.*86400000/)
 })
 
-t.test("the guards of Traefik's entry points apply to their routers", async (t) => {
+t.test("the access rules of Traefik's entry points apply to their routers", async (t) => {
   const labels = [
     'traefik.http.middlewares.office.ipallowlist.sourcerange=10.0.0.0/8',
     'traefik.http.middlewares.z.compress=true',

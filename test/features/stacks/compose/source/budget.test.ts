@@ -1,3 +1,7 @@
+/**
+ * Tests the Compose loader's limits against small files that expand enormously, through YAML aliases, `extends`, includes or
+ * variables. Also covers some error messages, and the escaping in a printed stack.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { parse } from 'yaml'
@@ -72,7 +76,7 @@ t.test('Traefik labels whose hosts, paths and prefixes multiply are refused with
     )
 })
 
-t.test('one file behind many configs is not read without bound', async (t) => {
+t.test('many configs that share one file read it once, and count towards the total size limit', async (t) => {
   const text = `services: {a: {image: x}}\nconfigs:\n${times(5_000, (at) => `  c${at}: {file: big}\n`).join('')}`
   const big = Buffer.alloc(1_000_000)
   let reads = 0
@@ -94,7 +98,7 @@ t.test('the including file overrides keys of an included service, whose paths st
   t.match(services, [{ task: { image: 'pg', env: { TZ: 'UTC', A: '1' }, mounts: [{ source: '/app/db/init' }] } }])
 })
 
-t.test('refusals name the files of a circle, the count of a long list, and the remedy for a long name', async (t) => {
+t.test('errors name the files of an include cycle, the length of a long list, and the remedy for a long name', async (t) => {
   await t.rejects(
     outline({ 's.yml': 'include: [a.yml]', 'a.yml': 'include: [b.yml]', 'b.yml': 'include: [a.yml]' }),
     /a\.yml → b\.yml → a\.yml/,
@@ -107,13 +111,13 @@ t.test('refusals name the files of a circle, the count of a long list, and the r
   )
 })
 
-t.test('pre_start is reported with its alternative, and a duration may begin with its point', async (t) => {
+t.test('pre_start is reported with its alternative, and a duration may begin with a decimal point', async (t) => {
   const { notHonoured } = await outline({ 's.yml': 'services: {a: {image: x, pre_start: [{command: [migrate]}]}}' })
   t.match(notHonoured, [{ path: 'services.a.pre_start', why: /x-skein-pre-deploy/ }])
   t.same(['.5s', '1.s', '1m.25s', '.s'].map(parseDurationMs), [500, 1_000, 60_250, undefined])
 })
 
-t.test('a printed stack holds every text unchanged, and no character that a terminal acts on', async (t) => {
+t.test('a printed stack preserves every string, and contains no raw control characters', async (t) => {
   const unit = fc.constantFrom(
     ...' \n\t\r\x1b\x7f\x85\x9b\xa0\u2028\ufeff\u202e#:-|>"\'\\aé',
     '---',

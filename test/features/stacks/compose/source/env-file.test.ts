@@ -67,7 +67,7 @@ const values: readonly (readonly [text: string, value: string | undefined])[] = 
   ['V=${NONE', undefined],
 ]
 
-t.test('each form gives the value that Compose gives it', (t) => {
+t.test('each .env syntax gives the same value as in Docker Compose', (t) => {
   for (const [text, value] of values) {
     t.equal(parseEnvFile(text, { SHELL: 's', BOTH: 'shell' }).vars.V, value, JSON.stringify(text))
   }
@@ -82,7 +82,7 @@ t.test('a key without a value takes that of the environment, and is left out whe
   t.end()
 })
 
-t.test('names every line it does not understand, and reads on after it', (t) => {
+t.test('every invalid line is reported, and parsing continues after it', (t) => {
   const text = 'no assignment\nA="open\nB=\'open\nC=${D\nD="x"y\nE=${E:?say it}\n=x\nF=ok'
   const { vars, problems } = parseEnvFile(text, {})
   t.match(problems, [
@@ -98,7 +98,7 @@ t.test('names every line it does not understand, and reads on after it', (t) => 
   t.end()
 })
 
-t.test('a variable that nobody set is named with the value that uses it', (t) => {
+t.test('an unset variable is reported with the value that uses it', (t) => {
   const { variables } = readEnvText({ text: 'PASSWORD=tea$pot\nFINE=x', damaged: new Set() }, {})
   t.strictSame(
     [...variables.values()].map(({ name, unset }) => [name, unset]),
@@ -123,7 +123,7 @@ t.test('bytes from a legacy code page invalidate only the value that contains th
   t.end()
 })
 
-t.test('any text can be written as a value in single quotes, and comes back', (t) => {
+t.test('any text round-trips as a single-quoted value', (t) => {
   const text = fc.string({ unit: 'binary' }).map((each) => each.replace(/[\r\\]/g, ''))
   fc.assert(
     fc.property(text, fc.constantFrom('\n', '\r\n'), (value, lineEnd) => {
@@ -134,7 +134,7 @@ t.test('any text can be written as a value in single quotes, and comes back', (t
   t.end()
 })
 
-t.test('no text makes the reader throw, and every line it names is one of the text', (t) => {
+t.test('the parser never throws, and every reported line number exists', (t) => {
   const piece = fc.constantFrom('A', '=', ':', '"', "'", '\\', '\n', '\r', ' ', '#', '$', '{', '}', 'export ', '?')
   fc.assert(
     fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {

@@ -5,7 +5,7 @@ import { interpolate } from '../../../../../lib/features/stacks/compose/source/i
 
 const env = { A: 'a', B: 'b', EMPTY: '' }
 
-t.test('every form gives what the specification says', (t) => {
+t.test('every form of variable interpolation follows the Compose specification', (t) => {
   const cases: readonly (readonly [text: string, expected: string])[] = [
     ['$A', 'a'],
     ['x${A}y', 'xay'],
@@ -50,7 +50,7 @@ t.test('braces in a default pair up, and an unpaired one is text', async (t) => 
     t.strictSame(interpolate(text, env), { ok: true, text: expected, unset: [] }, text)
 })
 
-t.test('what is malformed or required and missing is refused with words that name it', (t) => {
+t.test('malformed syntax and missing required variables are rejected with a specific message', (t) => {
   const cases: readonly (readonly [text: string, reason: RegExp])[] = [
     ['${', /name must follow/],
     ['${}', /name must follow/],
@@ -72,12 +72,12 @@ t.test('inherited object properties are not variables', (t) => {
   t.end()
 })
 
-t.test('a variable that is not set and has no default becomes nothing and is named once', (t) => {
+t.test('an unset variable without a default expands to an empty string, and is reported once', (t) => {
   t.strictSame(interpolate('$NONE ${NONE} ${OTHER-}', env), { ok: true, text: '  ', unset: ['NONE'] })
   t.end()
 })
 
-t.test('a text without a dollar sign is left alone, and $$ brings back any text', (t) => {
+t.test('text without a dollar sign is unchanged, and $$ escapes a dollar sign in any text', (t) => {
   fc.assert(
     fc.property(fc.string({ unit: 'binary' }), (text) => {
       const plain = text.replaceAll('$', '')
@@ -89,7 +89,7 @@ t.test('a text without a dollar sign is left alone, and $$ brings back any text'
   t.end()
 })
 
-t.test('operators agree with a model of three states of a variable', (t) => {
+t.test('operators agree with a model for unset, empty and set variables', (t) => {
   const value = fc.constantFrom(undefined, '', 'v')
   const operator = fc.constantFrom(':-', '-', ':+', '+')
   fc.assert(

@@ -1,3 +1,7 @@
+/**
+ * Tests how a later Compose file is merged over an earlier one under Swarm's rules, including the `!reset` and `!override` tags.
+ * A `SourceMap` is a parsed YAML map with line numbers.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { emptyDiagnostics } from '../../../../../lib/features/stacks/compose/diagnostics.js'
@@ -77,7 +81,7 @@ t.test('a later file adds to a service and wins', (t) => {
   t.end()
 })
 
-t.test('definitions of the top level are replaced as a whole, services and the rest stay', (t) => {
+t.test('a top-level network definition is replaced as a whole, while services and other keys are kept', (t) => {
   const base = sourceOf(`
 services: {a: {command: x}, b: {command: x}}
 networks: {n: {driver: overlay, labels: {a: b}}, m: {external: true}}

@@ -1,3 +1,7 @@
+/**
+ * Tests `splitWords`, which splits a Compose `command` string into arguments by a shell's quoting rules, without expanding
+ * anything.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { splitWords } from '../../../../../lib/features/stacks/compose/values/words.js'
@@ -28,12 +32,12 @@ t.test('an unclosed quote or escape is refused', (t) => {
   t.end()
 })
 
-t.test('operators only a shell understands are named, unless quoted', (t) => {
+t.test('shell operators are reported, unless they are quoted', (t) => {
   t.match(splitWords(`a && b | c "|" '>'`), { operators: ['&&', '|'] })
   t.end()
 })
 
-t.test('any words, quoted, come back as they were', (t) => {
+t.test('any quoted arguments round-trip', (t) => {
   fc.assert(
     fc.property(fc.array(fc.string(), { maxLength: 6 }), (words) => {
       const line = words.map((word) => `'${word.replaceAll("'", `'"'"'`)}'`).join(' ')

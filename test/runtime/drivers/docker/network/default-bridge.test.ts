@@ -1,3 +1,4 @@
+/** Tests which part of Docker's default bridge is used for virtual addresses, the addresses that service names resolve to. */
 import t from 'tap'
 import { formatSubnet } from '../../../../../lib/model/traffic/subnet.js'
 import { virtualRangeOf } from '../../../../../lib/runtime/drivers/container-names.js'

@@ -1,4 +1,8 @@
-/** The handover of a container between tasks, with real records and an engine in memory. */
+/**
+ * Tests container reuse in Compose mode, with real record files and an in-memory Docker engine. The next task with the same slot
+ * and key (a hash of the container's settings) starts its predecessor's container again. The leader sends lists of what to
+ * retain. A container that is set aside keeps its files, but is never started.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -25,12 +29,16 @@ const taskOf = (n: number): Assigned => ({
 const nameOf = (n: number): string => containerName(taskOf(n))
 const setting = { node: 'n', mounts: [], log: {} } as unknown as ContainerSetup
 
-/** @param wanted The tasks that are meant to run. */
+/**
+ * A retention list as the leader sends it.
+ * @param wanted The numbers of the tasks that are meant to run.
+ */
 function listOf(wanted: readonly number[], more: Partial<ContainerRetention> = {}) {
   const tasks = wanted.map((n) => ({ id: taskOf(n).id, key: more.keys?.[0] ?? 'k', createdAtMs: n, isMeantToRun: true }))
   return { set: [{ service, keys: ['k'], slots: [{ slot: 1, tasks }], changedAtMs: 0, ...more }], drop: [] }
 }
 
+/** A host whose containers and directory outlast its peers. `runs()` lists, for each container, the tasks that have run in it. */
 function hostOf(t: Test) {
   const dir = t.testdir()
   const containers = new Map<string, { Labels: object; runs: number[]; Running: boolean; ExitCode: number }>()
@@ -130,7 +138,7 @@ for (const [ends, stays] of [
     t.strictSame(host.runs(), [[stays, 3]])
   })
 
-t.test('labels rebuild damaged records', async (t) => {
+t.test('damaged records are rebuilt from container labels', async (t) => {
   const host = hostOf(t)
   const { run, exit } = await host.startPeer()
   await run(1)

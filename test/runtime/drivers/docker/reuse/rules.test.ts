@@ -1,3 +1,7 @@
+/**
+ * Tests the rules for container reuse in Compose mode. A task reuses its slot's container if both have the same key, a hash of
+ * the settings that a container cannot change. A container that is set aside keeps its files, but is never started.
+ */
 import t from 'tap'
 import { resolveServiceSpec } from '../../../../../lib/model/spec/resolve-service.js'
 import { resolvedTaskFields } from '../../../../../lib/model/spec/resolved-fields.js'
@@ -42,15 +46,17 @@ t.test('the key changes only with what a container cannot change', async (t) => 
     t.equal(keyOf({}, more), undefined)
 })
 
-t.test('every field of the key replaces tasks, so the key of a running container never changes', async (t) => {
+t.test('changing any field of the key replaces the tasks, so the key of a running container never changes', async (t) => {
   const changesOf = (rows: Readonly<Record<string, FieldMetadata>>): readonly string[] =>
     Object.values(rows).flatMap(({ change, fields = {} }) => [change, ...changesOf(fields)])
   t.strictSame([...new Set(changesOf(resolvedTaskFields))], ['replace'])
 })
 
-t.test('a container is removed only on evidence', async (t) => {
+t.test('a container is removed only on evidence that the leader no longer wants it', async (t) => {
   const listed: ContainerRetention = { service, keys: ['k'], slots: [{ slot: 1, tasks: [] }], changedAtMs: 50 }
   const ran = (node: string, generation: number) => ({ slots: [{ slot: 1, tasks: [], lastRun: { node, generation } }] })
+  // `change` alters the leader's retention list, and `isFirst` marks a session's first list. `unknown` means that the leader may
+  // never have known the container.
   for (const [name, change, isFirst, decision] of [
     ['listed', {}, true, 'keep'],
     ['updated', { keys: ['new'] }, false, 'remove'],
