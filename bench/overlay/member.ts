@@ -2,7 +2,7 @@
 import type { NodeId } from '../../lib/base/ids.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
-import { foundKeyring } from '../../lib/model/nodes/keyring.js'
+import { initialKeyring } from '../../lib/model/nodes/keyring.js'
 import { DatagramLane, sealBytes, UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { SwimRunner, tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
@@ -74,7 +74,7 @@ async function bind(setup: MemberSetup): Promise<{ readonly pool: LinkPool; read
 async function run(setup: MemberSetup): Promise<void> {
   const { node, cluster, epoch } = setup
   const { pool, socket } = await bind(setup)
-  const keyring = foundKeyring([new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)], 0)
+  const keyring = initialKeyring([new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)], 0)
   const lane = new DatagramLane(socket, { node, cluster, epoch, keyring: () => keyring })
   const runner = new SwimRunner({
     node: node as NodeId,

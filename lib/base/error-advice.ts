@@ -8,10 +8,13 @@ import { retryClassOfCode } from './retry.js'
  */
 export type RetryAdvice = 'yes' | 'same id' | 'later' | 'no'
 
-type Overloaded = 'ERR_SKEIN_PRECONDITION' | 'ERR_SKEIN_PORT_IN_USE' | 'ERR_SKEIN_OTHER_CLUSTER' | 'ERR_SKEIN_CONF_CHANGE'
-type Reasons<Code extends Overloaded> = Record<NonNullable<ErrorDetail[Code]['reason']>, readonly [RetryAdvice, meaning: string]>
+type CodeWithReason = 'ERR_SKEIN_PRECONDITION' | 'ERR_SKEIN_PORT_IN_USE' | 'ERR_SKEIN_OTHER_CLUSTER' | 'ERR_SKEIN_CONF_CHANGE'
+type Reasons<Code extends CodeWithReason> = Record<
+  NonNullable<ErrorDetail[Code]['reason']>,
+  readonly [RetryAdvice, meaning: string]
+>
 
-export const reasonsByCode: { readonly [Code in Overloaded]: Reasons<Code> } = {
+export const reasonsByCode: { readonly [Code in CodeWithReason]: Reasons<Code> } = {
   ERR_SKEIN_PRECONDITION: {
     starting: ['later', 'The cluster or the node is still starting.'],
     'in-progress': ['later', 'Another operation on the object has not finished.'],
@@ -80,11 +83,11 @@ export const reasonsByCode: { readonly [Code in Overloaded]: Reasons<Code> } = {
   },
 }
 
-const passing: readonly ErrorCode[] = ['ERR_SKEIN_SESSION_INVALID', 'ERR_SKEIN_LEASE_LOST']
+const transientCodes: readonly ErrorCode[] = ['ERR_SKEIN_SESSION_INVALID', 'ERR_SKEIN_LEASE_LOST']
 
 export function adviceOf(code: ErrorCode): RetryAdvice | 'by reason' {
   const retryClass = retryClassOfCode(code)
   if (retryClass !== undefined) return retryClass === 'unknown' ? 'same id' : 'yes'
   if (code in reasonsByCode) return 'by reason'
-  return passing.includes(code) ? 'later' : 'no'
+  return transientCodes.includes(code) ? 'later' : 'no'
 }

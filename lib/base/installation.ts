@@ -2,10 +2,10 @@
 import { statSync } from 'node:fs'
 import { codeOf, SkeinError } from './errors.js'
 
-const loaded = stampOfThisFile()
+const stampAtLoad = stampOfThisFile()
 
 export function isReplaced(): boolean {
-  return stampOfThisFile() !== loaded
+  return stampOfThisFile() !== stampAtLoad
 }
 
 export function replacedError(who = 'this process', cause?: unknown): SkeinError<'ERR_SKEIN_REPLACED'> {

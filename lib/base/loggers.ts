@@ -33,15 +33,15 @@ export function stderrLogger(write: (text: string) => void = toStderr, nowMs: ()
   return { ...debug, warn: to('warn'), error: to('error') }
 }
 
-let unwritten = 0
+let pendingWrites = 0
 const ignore = (): void => undefined
 
 /** Ignores stream errors during this write, so that a closed terminal or pipe cannot crash the app. Its own writes still fail. */
 function toStderr(text: string): void {
   const { stderr } = process
-  if (unwritten++ === 0) stderr.on('error', ignore)
+  if (pendingWrites++ === 0) stderr.on('error', ignore)
   const done = (): void => {
-    if (--unwritten === 0) stderr.off('error', ignore)
+    if (--pendingWrites === 0) stderr.off('error', ignore)
   }
   // The stream emits its error just after the callback.
   stderr.write(text, () => realTimers.setImmediate(done))

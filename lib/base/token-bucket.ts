@@ -1,22 +1,22 @@
 /** A token bucket with a burst size and a rate per second. Limits work that other peers can trigger without bound. */
 export class TokenBucket {
-  readonly #atOnce: number
+  readonly #burst: number
   readonly #perMs: number
-  #left: number
+  #tokens: number
   #filledMs = 0
 
-  constructor(atOnce: number, perSecond: number) {
-    this.#atOnce = atOnce
+  constructor(burst: number, perSecond: number) {
+    this.#burst = burst
     this.#perMs = perSecond / 1000
-    this.#left = atOnce
+    this.#tokens = burst
   }
 
   /** Takes a token. Returns false if the bucket is empty. */
   take(nowMs: number): boolean {
-    this.#left = Math.min(this.#atOnce, this.#left + (nowMs - this.#filledMs) * this.#perMs)
+    this.#tokens = Math.min(this.#burst, this.#tokens + (nowMs - this.#filledMs) * this.#perMs)
     this.#filledMs = nowMs
-    if (this.#left < 1) return false
-    this.#left--
+    if (this.#tokens < 1) return false
+    this.#tokens--
     return true
   }
 }

@@ -86,28 +86,28 @@ export function openObject<Entries extends v.ObjectEntries>(entries: Entries) {
 
 /** An object used as a map from text to text. */
 export function textMap(keyForm: RegExp, expectedKey: string, valueForm: RegExp, expectedValue: string) {
-  const named = mapOf(
+  const detailedSchema = mapOf(
     v.pipe(v.string(), v.regex(keyForm, expectedKey)),
     v.pipe(v.string(expectedValue), v.regex(valueForm, expectedValue)),
   )
   // Caches the frozen maps of stored specs, which every update of a service would otherwise check again.
   const known = new WeakSet<object>()
-  const isFine = (value: unknown): value is Record<string, string> => {
+  const isValidMap = (value: unknown): value is Record<string, string> => {
     if (!isPlainObject(value)) return false
     if (known.has(value)) return true
-    const result = areFine(value)
+    const result = hasValidEntries(value)
     if (result && Object.isFrozen(value)) known.add(value)
     return result
   }
-  const areFine = (value: Readonly<Record<string, unknown>>): boolean =>
+  const hasValidEntries = (value: Readonly<Record<string, unknown>>): boolean =>
     !Object.hasOwn(value, '__proto__') &&
     Object.keys(value).every((key) => {
       const text = value[key]
       return typeof text === 'string' && keyForm.test(key) && valueForm.test(text)
     })
-  const fine = v.custom<Record<string, string>>(() => true)
+  const acceptAnything = v.custom<Record<string, string>>(() => true)
   // valibot takes 10 µs per entry, and a large map would block the event loop. Use valibot only to describe an invalid map.
-  return v.lazy((input): typeof fine | typeof named => (isFine(input) ? fine : named))
+  return v.lazy((input): typeof acceptAnything | typeof detailedSchema => (isValidMap(input) ? acceptAnything : detailedSchema))
 }
 
 /**

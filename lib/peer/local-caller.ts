@@ -18,7 +18,7 @@ import type { StreamCursor } from '../protocol/contract/define.js'
 
 /** How often a watch checks whether it should switch between the local manager and a remote manager. */
 const checkIntervalMs = 1_000
-const againMs = 50
+const retryMs = 50
 
 type Open = (source: ControlCaller, signal: AbortSignal | undefined) => AsyncIterable<unknown>
 /** Tracks a stream's position, so that it can be reopened elsewhere without repeating items. */
@@ -42,7 +42,7 @@ export interface OwnCallerDeps {
 }
 
 /** Makes calls on behalf of the node, even on a manager. A node may undo its own changes, but not an operator's. */
-export function inNameOf(node: () => string, caller: ControlCaller): ControlCaller {
+export function onBehalfOf(node: () => string, caller: ControlCaller): ControlCaller {
   return {
     call: (method, params, head) => caller.call(method, params, { ...head, by: node() }),
     stream: (...request) => caller.stream(...request),
@@ -77,10 +77,10 @@ export class OwnCaller implements ControlCaller {
     } catch (error) {
       // The outcome is unknown: this peer stopped being a manager before the leader responded.
       const isLost = isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
-      const mayGoOn =
+      const mayRelay =
         isLost || isSkeinError(error, 'ERR_SKEIN_STOPPED') || (isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') && own.isCutOff)
       const failure = isLost && traits.effect === 'write' ? unknownOutcome(method, head.requestId, error) : undefined
-      if (!mayGoOn || stopping.aborted || clock.now() >= endMs) throw failure ?? error
+      if (!mayRelay || stopping.aborted || clock.now() >= endMs) throw failure ?? error
       try {
         return await relay.call(method, params, { ...head, deadlineMs: endMs - clock.now() })
       } catch (later) {
@@ -117,7 +117,7 @@ export class OwnCaller implements ControlCaller {
       } catch (error) {
         const mayRetry = isInconclusive(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')
         if (cursor === undefined || !mayRetry || stopping.aborted || signal?.aborted) throw error
-        await pause(clock, againMs, signal)
+        await pause(clock, retryMs, signal)
       }
     }
   }
@@ -131,12 +131,12 @@ export class OwnCaller implements ControlCaller {
     const over = anySignal(signal === undefined ? [stopping] : [stopping, signal])
     while (!over.aborted) {
       const source = this.#source()
-      const elsewhere = new AbortController()
-      const release = this.#checks.add(() => this.#source() !== source && elsewhere.abort())
+      const sourceChanged = new AbortController()
+      const release = this.#checks.add(() => this.#source() !== source && sourceChanged.abort())
       // Release on abort too. If the reader abandons the generator between two changes, `finally` never runs.
       over.addEventListener('abort', release, { once: true })
       try {
-        for await (const item of open(source, anySignal([over, elsewhere.signal]))) if (cursor.isNew(item)) yield item
+        for await (const item of open(source, anySignal([over, sourceChanged.signal]))) if (cursor.isNew(item)) yield item
       } catch (error) {
         if (!isSkeinError(error, 'ERR_SKEIN_STOPPED')) throw error
       } finally {
@@ -144,7 +144,7 @@ export class OwnCaller implements ControlCaller {
         over.removeEventListener('abort', release)
       }
       // A stopping manager remains the source for a moment, so wait before retrying.
-      if (!elsewhere.signal.aborted) await pause(clock, againMs, over)
+      if (!sourceChanged.signal.aborted) await pause(clock, retryMs, over)
     }
   }
 

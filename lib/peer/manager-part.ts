@@ -24,7 +24,7 @@ import type { Ingress } from '../runtime/ingress/index.js'
 import { sharedStorage } from './directory/shared-storage.js'
 import { rejectLostLog, type StateDir, type StoredIdentity } from './directory/state-dir.js'
 import { ownRecordGone } from './joining/check-own-record.js'
-import { foundingOf } from './joining/enter-cluster.js'
+import { foundingRecordsOf } from './joining/enter-cluster.js'
 import type { StartupWatch } from './joining/startup-watch.js'
 import type { OwnKeys } from './keys/own-keys.js'
 import type { PeerGossip } from './membership/peer-gossip.js'
@@ -109,7 +109,7 @@ export class ManagerPart {
       cluster,
       raftId,
       dataKey,
-      founding: foundingOf(own, self(), { ...options, isEphemeral: dir === undefined }),
+      founding: foundingRecordsOf(own, self(), { ...options, isEphemeral: dir === undefined }),
       raftDir: dir?.raft,
       storage: sharedStorage(storage),
       pool,
@@ -171,7 +171,7 @@ export class ManagerPart {
       check()
     }
     manager.start()
-    this.#usable = this.#begin()
+    this.#usable = this.#waitUntilUsable()
     this.#usable.catch(() => undefined) // `StartupWatch` reports the same error to the peer
   }
 
@@ -198,7 +198,7 @@ export class ManagerPart {
     await this.#usable.catch(() => undefined) // already reported through `usable`
   }
 
-  async #begin(): Promise<void> {
+  async #waitUntilUsable(): Promise<void> {
     const { pool, startupWatch, clock, self, tookPart, onLeaderUnseen } = this.#deps
     const { node } = self()
     const waiting = new AbortController()
@@ -239,8 +239,8 @@ export class ManagerPart {
   async #leaderKnown(): Promise<void> {
     const { signal } = this.#stopping
     const { manager } = this
-    const holds = (): boolean =>
+    const isLeaderKnown = (): boolean =>
       manager.leading || (manager.leaderNode() !== undefined && manager.store.view().node(manager.node) !== undefined)
-    while (!holds() && !signal.aborted) await manager.waitForChange(50, signal)
+    while (!isLeaderKnown() && !signal.aborted) await manager.waitForChange(50, signal)
   }
 }

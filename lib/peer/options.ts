@@ -287,11 +287,11 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
   // Resolve the path now, because the app may change its working directory.
   const dir = options.dir === undefined ? undefined : resolve(options.dir)
   const drivers = result.output.drivers ?? defaultDrivers(dir)
-  const twice = drivers.find(({ name }, at) => drivers.findIndex((other) => other.name === name) !== at)
-  if (twice !== undefined) {
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `drivers: two are named ${twice.name}; give each its own name`, {
+  const duplicate = drivers.find(({ name }, at) => drivers.findIndex((other) => other.name === name) !== at)
+  if (duplicate !== undefined) {
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `drivers: two are named ${duplicate.name}; give each its own name`, {
       option: 'drivers',
-      got: twice.name,
+      got: duplicate.name,
     })
   }
   return Object.freeze({
@@ -308,7 +308,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     trustedProxies: options.trustedProxies ?? [],
     acme: options.acme,
     trustedNetwork: options.trustedNetwork ?? false,
-    name: options.name ?? madeUpName(hostname, random),
+    name: options.name ?? generateNodeName(hostname, random),
     isNamed: options.name !== undefined,
     labels: options.labels ?? {},
     genericResources: checkedAs('genericResources', options.genericResources ?? {}, declaredIds),
@@ -348,7 +348,7 @@ export function checkedAs<T>(option: string, value: unknown, check: (value: unkn
 }
 
 /** The default node name. */
-export function madeUpName(hostname: string, random: Random): string {
+export function generateNodeName(hostname: string, random: Random): string {
   return `${nameOfHost(hostname)}-${makeId(random).slice(0, 4)}`
 }
 
@@ -390,13 +390,13 @@ export async function resolvePassphraseOption(
  */
 export async function resolveJoinOption(
   join: ResolvedPeerOptions['join'],
-  comesBack: boolean,
+  isRestart: boolean,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   if (typeof join !== 'function') return join
   const value: unknown = await abortable(Promise.resolve(join()), signal, 'join')
   if (typeof value === 'string' && value !== '') return value
-  if (comesBack) return undefined
+  if (isRestart) return undefined
   const message = 'join: its function did not return a non-empty string; leave the option out to bootstrap a cluster'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'join' })
 }

@@ -38,7 +38,7 @@ import { EventSources } from './event-sources.js'
 import { afterPredecessor } from './host/pm2-reload.js'
 import { applyRestartOptions } from './joining/restart-options.js'
 import { StartupWatch } from './joining/startup-watch.js'
-import { inNameOf, OwnCaller } from './local-caller.js'
+import { OwnCaller, onBehalfOf } from './local-caller.js'
 import { datagramMetrics } from './membership/datagrams.js'
 import { isRefusedByManagers } from './membership/refused-by-managers.js'
 import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from './options.js'
@@ -59,7 +59,14 @@ import { NodeReactivator } from './stopping/undo-drain.js'
 import { hangMsOf } from './thread-options.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
 import { WebServers } from './web-servers.js'
-import { enterCluster, loadIdentity, startJoinWatch, startKeyWork, startRediscovery, verifyCluster } from './wiring/identity.js'
+import {
+  enterCluster,
+  loadIdentity,
+  startJoinWatch,
+  startKeyMaintenance,
+  startRediscovery,
+  verifyCluster,
+} from './wiring/identity.js'
 import {
   chooseAddress,
   startBlobs,
@@ -141,7 +148,7 @@ class RunningPeer extends ClusterAccessors implements Peer {
   readonly #gate: ApiGate
   /** Makes this process's API calls through the gate, which authorises, validates and routes them. */
   readonly #caller: ControlCaller
-  readonly #choice = new ManagerSelector(
+  readonly #managerSelector = new ManagerSelector(
     managersOf({
       self: () => this.id,
       random: systemRandom,
@@ -169,13 +176,18 @@ class RunningPeer extends ClusterAccessors implements Peer {
   #left: Promise<void> | undefined
   /** Set by `leave`. `blocker` is undefined once the node's record is removed. */
   #leaving: { blocker: unknown } | undefined
-  #undraining: NodeReactivator | undefined
+  #reactivator: NodeReactivator | undefined
 
   constructor(network: PeerNetwork, inputOptions: ResolvedPeerOptions, remote: RemoteApp | undefined) {
     super(() => this.#app)
     this.#state = new PeerState(network, inputOptions)
     const { options } = this.#state
-    const [clock, random, stopping, choice] = [this.#state.clock, systemRandom, this.#state.stopping.signal, this.#choice]
+    const [clock, random, stopping, choice] = [
+      this.#state.clock,
+      systemRandom,
+      this.#state.stopping.signal,
+      this.#managerSelector,
+    ]
     const linked = new LinkCaller({ clock, random, stopping, choice })
     const self = () => ({ id: this.id, name: this.name })
     const relay = withOwnLogs({ clock, relay: linked, choice, stopping, self, agent: () => this.#state.agent })
@@ -197,7 +209,7 @@ class RunningPeer extends ClusterAccessors implements Peer {
     this.#app = new AppSide(deps)
     ClusterAccessors.forward(this.#app)
     this.#holders = remote?.attach(deps, this.#state) ?? this.#app
-    const asSelf = inNameOf(() => this.id, this.#caller)
+    const asSelf = onBehalfOf(() => this.id, this.#caller)
     this.#nodesAsSelf = nodesOver(callsOver(asSelf, clock, new OptionWarnings(options.logger)), evacuate)
     const isStopping = (): boolean => this.#stopped !== undefined
     this.#web = new WebServers({
@@ -230,7 +242,7 @@ class RunningPeer extends ClusterAccessors implements Peer {
       { name: 'address', start: () => chooseAddress(state) },
       { name: 'join', start: () => enterCluster(state) },
       { name: 'identity file', start: () => state.identity.save() },
-      { name: 'trust', start: () => startKeyWork(state, this.#choice) },
+      { name: 'trust', start: () => startKeyMaintenance(state, this.#managerSelector) },
       { name: 'gossip', start: () => startGossip(state), stop: () => state.gossip?.stop() },
       { name: 'datagrams', start: () => startDatagrams(state), stop: () => state.datagrams?.close() },
       { name: 'membership', start: () => startMembership(state), stop: () => state.membership?.stop() },
@@ -399,8 +411,8 @@ class RunningPeer extends ClusterAccessors implements Peer {
       const { draining: _, ...rest } = this.#state.known() // the identity may have changed since the start
       await this.#state.identity.keep(rest)
     }
-    this.#undraining = new NodeReactivator({ node, nodes, clock: this.#state.clock, logger: this.#state.options.logger, done })
-    await this.#undraining.start()
+    this.#reactivator = new NodeReactivator({ node, nodes, clock: this.#state.clock, logger: this.#state.options.logger, done })
+    await this.#reactivator.start()
   }
 
   #startEventSources(): void {
@@ -431,7 +443,7 @@ class RunningPeer extends ClusterAccessors implements Peer {
     this.#stopped ??=
       shutdownTimeoutMs === undefined
         ? this.#stop(drain, timeoutMs, undefined, options.timeoutMs)
-        : this.#stopWithHost(shutdownTimeoutMs)
+        : this.#stopForHostShutdown(shutdownTimeoutMs)
     return this.#stopped
   }
 
@@ -439,10 +451,10 @@ class RunningPeer extends ClusterAccessors implements Peer {
    * Stops the peer because the host is shutting down, and stops its containers too. With `live-restore`, Docker would not stop
    * them, so they would never get their own stop signal.
    */
-  async #stopWithHost(timeoutMs: number): Promise<void> {
+  async #stopForHostShutdown(timeoutMs: number): Promise<void> {
     const { clock, options, agent } = this.#state
     const [node, caller, quorumGone] = [this.id, this.#caller, this.#quorumGone.signal]
-    const unfollow = this.#followDesertion()
+    const unfollow = this.#watchQuorumLoss()
     agent?.announceShutdown()
     const outcome = await drainForShutdown(
       { node, caller, clock, random: systemRandom, logger: options.logger, quorumGone },
@@ -479,12 +491,12 @@ class RunningPeer extends ClusterAccessors implements Peer {
     const { usableManager: manager, clock, pool, membership } = this.#state
     if (manager === undefined || this.failure !== undefined) return
     const isPresent = (node: string): boolean => pool?.link(node) !== undefined && membership?.member(node)?.state !== 'left'
-    await keepQuorum({ manager, clock, ...this.#stopTimes, leavesForGood: this.#next === 'never', isPresent })
+    await keepQuorum({ manager, clock, ...this.#stopTimes, leavesForGood: this.#returnIntent === 'never', isPresent })
   }
 
   async #stopRole(): Promise<void> {
     const { roles, clock } = this.#state
-    await roles?.stop(this.#next)
+    await roles?.stop(this.#returnIntent)
     if (this.#leaving === undefined) return
     const [pool, managers] = [this.#state.thePool(), this.#state.managerAddresses()]
     this.#leaving.blocker = await removeOwnNode({ node: this.id, clock, random: systemRandom, pool, managers })
@@ -540,9 +552,9 @@ class RunningPeer extends ClusterAccessors implements Peer {
     // The platform may kill this process before its jobs finish, so a manager resigns as a voter first.
     const resigned = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
     this.#holders.finishWork(timeoutMs, cronRunsMs)
-    await this.#undraining?.stop()
+    await this.#reactivator?.stop()
     const { signal: quorumGone } = this.#quorumGone
-    const unfollow = this.#followDesertion()
+    const unfollow = this.#watchQuorumLoss()
     if (drain) {
       const [node, nodes] = [this.id, this.#nodesAsSelf]
       const draining = (): Promise<void> => this.#state.identity.keep({ ...this.#state.known(), draining: true })
@@ -577,7 +589,7 @@ class RunningPeer extends ClusterAccessors implements Peer {
    * Aborts `#quorumGone` once too few managers remain. Returns an unsubscribe function, or undefined if membership has not
    * started.
    */
-  #followDesertion(): (() => void) | undefined {
+  #watchQuorumLoss(): (() => void) | undefined {
     const membership = this.#state.membership
     if (membership === undefined) return undefined
     const voters = (): readonly string[] | undefined => this.#state.usableManager?.voters()
@@ -591,7 +603,7 @@ class RunningPeer extends ClusterAccessors implements Peer {
   }
 
   /** Whether this node can return. A peer without a directory loses its identity when it stops. */
-  get #next(): 'comes back' | 'never' {
+  get #returnIntent(): 'comes back' | 'never' {
     if (this.#leaving !== undefined) return 'never'
     return this.#state.dir === undefined && this.failure === undefined && this.#state.usableSinceMs !== undefined
       ? 'never'

@@ -51,7 +51,7 @@ export class RoleChange {
 
   /** Starts in the stored role. @throws {SkeinError} as `ManagerPart.open`, and what `forget` throws */
   async begin(): Promise<void> {
-    await this.#next(async () => {
+    await this.#enqueue(async () => {
       if (this.#deps.self().role === 'manager') await this.#open()
       else await this.#deps.forget() // a demotion may have been cut short
     })
@@ -62,7 +62,7 @@ export class RoleChange {
    * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE; the caller should retry the renewal
    */
   async renewed(keys: KeyPair, response: RenewResponse): Promise<void> {
-    await this.#next(() => this.#become(keys, response))
+    await this.#enqueue(() => this.#become(keys, response))
   }
 
   /**
@@ -77,20 +77,20 @@ export class RoleChange {
   async #become(keys: KeyPair, response: RenewResponse): Promise<void> {
     const { self, logger, fail } = this.#deps
     const { role, raftId } = self()
-    if (response.role === role && response.raftId === raftId) return await this.#show(keys, response)
+    if (response.role === role && response.raftId === raftId) return await this.#adoptCertificate(keys, response)
     // skein's files were replaced on disk while this process ran, so a worker must restart before it can be promoted.
     if (role === 'worker' && isReplaced()) throw replacedError('this peer') // the manager's code is gone
     logger.info({ role, raftId, next: response.role, nextRaftId: response.raftId }, 'this node gets another role')
     try {
-      if (role === 'manager') await this.#standDown()
-      await this.#standUp(keys, response)
+      if (role === 'manager') await this.#demote()
+      await this.#assumeRole(keys, response)
     } catch (error) {
       fail(error) // the disk or the log is unusable; the next start resumes the change
       throw error
     }
   }
 
-  async #show(keys: KeyPair, response: RenewResponse): Promise<void> {
+  async #adoptCertificate(keys: KeyPair, response: RenewResponse): Promise<void> {
     const { own, pool } = this.#deps
     const presentedRole = own.credentials.role
     await own.certified(keys, response, () => {
@@ -100,10 +100,10 @@ export class RoleChange {
   }
 
   /** Takes on the new role. The peer is always a worker at this point. */
-  async #standUp(keys: KeyPair, response: RenewResponse): Promise<void> {
+  async #assumeRole(keys: KeyPair, response: RenewResponse): Promise<void> {
     const { self, keep, settle } = this.#deps
     const { role, raftId } = response
-    await this.#show(keys, response)
+    await this.#adoptCertificate(keys, response)
     if (role === 'manager' && raftId !== undefined) {
       await keep({ ...self(), role, raftId })
       settle()
@@ -111,7 +111,7 @@ export class RoleChange {
     } else settle()
   }
 
-  async #standDown(): Promise<void> {
+  async #demote(): Promise<void> {
     const { self, keep, managers, forget } = this.#deps
     const others = managers().filter(({ node }) => node !== self().node)
     const part = this.#part
@@ -128,7 +128,7 @@ export class RoleChange {
     this.#part.start()
   }
 
-  #next(action: () => Promise<void>): Promise<void> {
+  #enqueue(action: () => Promise<void>): Promise<void> {
     const done = this.#work.then(action)
     this.#work = done.catch(() => undefined) // the caller receives the error through `done`
     return done

@@ -89,7 +89,7 @@ function rejectLostQuorum(action: MemberAction, id: RaftId, { self, conf, reacha
   const left = conf.voters.filter((voter) => voter !== id)
   if (left.length === 0) throw rejection(action, id, 'quorum-at-risk', 'it is the only voter; add another one first')
   const responsive = reachable(left)
-  if (action === 'remove' && id === self) rejectSilentLeave(id, responsive, conf.voters.length)
+  if (action === 'remove' && id === self) rejectUnsafeSelfRemoval(id, responsive, conf.voters.length)
   if (responsive * 2 > left.length) return
   throw rejection(
     action,
@@ -103,7 +103,7 @@ function rejectLostQuorum(action: MemberAction, id: RaftId, { self, conf, reacha
  * A leader that removes itself may stop before the others learn of the commit. They must then be able to elect a leader under the
  * old configuration.
  */
-function rejectSilentLeave(id: RaftId, responsive: number, voters: number): void {
+function rejectUnsafeSelfRemoval(id: RaftId, responsive: number, voters: number): void {
   if (responsive * 2 > voters) return
   const reason = `it leads, and the ${responsive} other voters that answer could not elect another leader if they never heard of this; transferLeadership() first, then ask that one`
   throw rejection('remove', id, 'quorum-at-risk', reason)

@@ -84,7 +84,7 @@ export class Raft<C, R> implements AsyncDisposable {
   readonly #autopilot: Autopilot | undefined
   #members: ReadonlySet<RaftId>
   /** Every id ever removed from the group. Stored in snapshots. */
-  readonly #gone: Set<RaftId>
+  readonly #removedIds: Set<RaftId>
 
   private constructor(
     runner: RaftRunner,
@@ -94,13 +94,13 @@ export class Raft<C, R> implements AsyncDisposable {
     clock: Clock,
   ) {
     this.#runner = runner
-    this.#gone = machine.removed
+    this.#removedIds = machine.removed
     this.#app = app
     this.#clock = clock
     this.#electionMs = electionMsOf(options)
     this.#autopilot = options.autopilot && this.#makeAutopilot(options.autopilot)
     this.#members = membersOf(runner.status().conf)
-    runner.observe((event) => event.type === 'conf' && this.#recordGone(event.conf))
+    runner.observe((event) => event.type === 'conf' && this.#recordRemoved(event.conf))
   }
 
   /**
@@ -345,7 +345,7 @@ export class Raft<C, R> implements AsyncDisposable {
     if (!isRaftId(id)) throw unexpectedOption('id', id, 'a raft id from 1 to 2^48 - 1')
     // Ensure that a majority is reachable and that this peer's view of current and former members is up to date.
     await this.verifyLeader(o)
-    if (action.startsWith('add') && this.#gone.has(id)) throw removed(id)
+    if (action.startsWith('add') && this.#removedIds.has(id)) throw removedMemberError(id)
     const { conf, progress } = this.#runner.status()
     const change = planMember(action, id, { self: this.id, conf, progress, reachable: (voters) => this.#reachable(voters) })
     return change === undefined ? conf : await this.#runner.changeConf({ changes: [change] }, o)
@@ -364,9 +364,9 @@ export class Raft<C, R> implements AsyncDisposable {
     })
   }
 
-  #recordGone(conf: ConfState): void {
+  #recordRemoved(conf: ConfState): void {
     const members = membersOf(conf)
-    for (const id of this.#members) if (!members.has(id)) this.#gone.add(id)
+    for (const id of this.#members) if (!members.has(id)) this.#removedIds.add(id)
     this.#members = members
   }
 
@@ -403,7 +403,7 @@ function membersOf({ voters, votersOutgoing, learners, learnersNext }: ConfState
   return new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext])
 }
 
-function removed(id: RaftId): SkeinError<'ERR_SKEIN_REMOVED'> {
+function removedMemberError(id: RaftId): SkeinError<'ERR_SKEIN_REMOVED'> {
   const message = `raft id ${id} was removed: a peer that comes back may have forgotten its votes; start it with an empty directory and a new id`
   return new SkeinError('ERR_SKEIN_REMOVED', message, { node: String(id) })
 }

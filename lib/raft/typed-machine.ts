@@ -88,12 +88,12 @@ export class TypedMachine<R> implements RunnerStateMachine<AnySnapshot> {
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const memory: Memory = { results: [], removed: [] }
-    await this.#machine.restore(withoutMemory(chunks, memory))
+    const extras: SnapshotExtras = { results: [], removed: [] }
+    await this.#machine.restore(stateChunksOf(chunks, extras))
     this.#results.clear()
-    for (const [requestId, result] of memory.results) this.#results.set(requestId, result)
+    for (const [requestId, result] of extras.results) this.#results.set(requestId, result)
     this.removed.clear()
-    for (const id of memory.removed) this.removed.add(id)
+    for (const id of extras.removed) this.removed.add(id)
   }
 
   #remember(requestId: string, result: Uint8Array): void {
@@ -105,7 +105,7 @@ export class TypedMachine<R> implements RunnerStateMachine<AnySnapshot> {
 }
 
 /** What a snapshot contains in addition to the machine's own state. */
-interface Memory {
+interface SnapshotExtras {
   readonly results: (readonly [string, Uint8Array])[]
   readonly removed: RaftId[]
 }
@@ -134,7 +134,10 @@ function* inChunks(results: readonly (readonly [string, Uint8Array])[]): Generat
 }
 
 /** Yields the machine's own chunks. The results and removed ids, which precede them, are collected in the second argument. */
-async function* withoutMemory(chunks: AsyncIterable<Uint8Array>, { results, removed }: Memory): AsyncGenerator<Uint8Array> {
+async function* stateChunksOf(
+  chunks: AsyncIterable<Uint8Array>,
+  { results, removed }: SnapshotExtras,
+): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {
     const body = chunk.subarray(1)
     if (chunk[0] === stateTag) yield body

@@ -24,26 +24,26 @@ export interface ResolvedAffinityRule {
 export type PlannedNodes = ReadonlyMap<string, ReadonlySet<string>>
 
 /** The services that name a given service in `with` (followers) or in `apartFrom` (avoiders). */
-interface Named {
+interface AffinityDependents {
   readonly followers: Service[]
   readonly avoiders: Service[]
 }
 
-const indexes = new WeakMap<StoreView, { readonly version: number; readonly named: ReadonlyMap<string, Named> }>()
+const indexes = new WeakMap<StoreView, { readonly version: number; readonly named: ReadonlyMap<string, AffinityDependents> }>()
 
 export function affinityKeyOf(namespace: string | undefined, name: string): string {
   return `${namespace ?? ''}/${name}`
 }
 
 /** Has an entry for every service that has a rule or is named in one, by `affinityKeyOf`. */
-export function affinitiesOf(view: StoreView): ReadonlyMap<string, Named> {
+export function affinitiesOf(view: StoreView): ReadonlyMap<string, AffinityDependents> {
   const known = indexes.get(view)
   if (known?.version === view.version) return known.named
-  const named = new Map<string, Named>()
+  const named = new Map<string, AffinityDependents>()
   for (const service of view.services()) {
     const { name, placement } = service.spec
     if (placement?.with === undefined && placement?.apartFrom === undefined) continue
-    const entryOf = (other: string): Named => {
+    const entryOf = (other: string): AffinityDependents => {
       const key = affinityKeyOf(service.namespace, other)
       const entry = named.get(key) ?? { followers: [], avoiders: [] }
       named.set(key, entry)

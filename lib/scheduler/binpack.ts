@@ -14,7 +14,7 @@ const balanceWeight = 1 / 3
  * A resource is ignored if a task takes this many times more of the other. A larger value lets a negligible reservation decide,
  * and a smaller one strands CPUs in Google's trace.
  */
-const lopsided = 64
+const negligibleRatio = 64
 
 /**
  * Returns the function that fills `table.assigned` for `count` tasks among `rows`. Nodes without tasks come last. Without
@@ -25,10 +25,11 @@ export function binPacker({ cpuNanos, memoryBytes }: Resources) {
     const { headroom, assigned, total, freeCpuNanos, freeMemoryBytes, capacity } = table
     // As fractions of the cluster's capacity, CPU and memory are comparable, and large nodes are kept for large tasks.
     const [cpuPart, memoryPart] = [cpuNanos / (capacity.cpuNanos || 1), memoryBytes / (capacity.memoryBytes || 1)]
-    const left = (row: number): number => {
+    const leftoverScore = (row: number): number => {
       const tasks = Math.min(count, headroom[row]!)
-      const cpu = cpuPart * lopsided <= memoryPart ? 0 : (freeCpuNanos[row]! - cpuNanos * tasks) / capacity.cpuNanos
-      const memory = memoryPart * lopsided <= cpuPart ? 0 : (freeMemoryBytes[row]! - memoryBytes * tasks) / capacity.memoryBytes
+      const cpu = cpuPart * negligibleRatio <= memoryPart ? 0 : (freeCpuNanos[row]! - cpuNanos * tasks) / capacity.cpuNanos
+      const memory =
+        memoryPart * negligibleRatio <= cpuPart ? 0 : (freeMemoryBytes[row]! - memoryBytes * tasks) / capacity.memoryBytes
       return Math.max(cpu, memory) - balanceWeight * Math.min(cpu, memory) + (total[row]! > 0 ? 0 : 2)
     }
     const scores = new Float64Array(rows.length)
@@ -37,7 +38,7 @@ export function binPacker({ cpuNanos, memoryBytes }: Resources) {
     let best = -1
     for (let at = 0; at < rows.length; at++) {
       if (headroom[rows[at]!]! <= 0) continue
-      scores[at] = left(rows[at]!)
+      scores[at] = leftoverScore(rows[at]!)
       open.push(at)
       if (best === -1 || fullestFirst(at, best) < 0) best = at
     }

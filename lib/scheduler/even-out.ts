@@ -70,8 +70,8 @@ export class TaskMover {
     const preferences = readSpread(spec.placement.spread).map((attribute) => table.valueColumn(attribute))
     if (preferences.length === 0 && isEven(table, movable)) return { count: 0, moves: [] }
     const layout = { table, movable, isPacked: spec.placement.strategy === 'binpack', target: new Int32Array(movable.length) }
-    pour(layout, table.rows, preferences, sumOver(table.rows, movable))
-    const [givers, takers] = [unitsOf(layout, -1), unitsOf(layout, 1)]
+    distribute(layout, table.rows, preferences, sumOver(table.rows, movable))
+    const [givers, takers] = [rowsOfMoves(layout, -1), rowsOfMoves(layout, 1)]
     const leaving = new Map<number, Task[]>()
     const moves = takers.slice(0, most).map((to, at): TaskMove => {
       const from = givers[at]!
@@ -114,7 +114,7 @@ function isEven({ rows, ofService, headroom }: NodeTable, movable: Int32Array): 
  * Distributes `count` tasks among `rows` into `layout.target`: first across the values of each spread preference, then across the
  * nodes.
  */
-function pour(layout: Layout, rows: Int32Array, [values, ...deeper]: readonly Int32Array[], count: number): void {
+function distribute(layout: Layout, rows: Int32Array, [values, ...deeper]: readonly Int32Array[], count: number): void {
   const { table, movable, target } = layout
   const parts = (values === undefined ? Array.from(rows, (row) => Int32Array.of(row)) : branchesOf(rows, values))
     .map((part) => ({
@@ -133,7 +133,7 @@ function pour(layout: Layout, rows: Int32Array, [values, ...deeper]: readonly In
       : waterFill({ level, headroom, tie: level }, count)
   for (const [at, { part }] of parts.entries()) {
     if (values === undefined) target[part[0]!] = assigned[at]!
-    else pour(layout, part, deeper, assigned[at]!)
+    else distribute(layout, part, deeper, assigned[at]!)
   }
 }
 
@@ -155,7 +155,7 @@ function keepPacked(nodes: readonly { readonly own: number }[], headroom: Int32A
  * Lists a node's row once for each task that it takes (`sign` 1) or gives up (-1). The emptiest takers and the fullest givers
  * come first.
  */
-function unitsOf({ table, movable, target }: Layout, sign: 1 | -1): readonly number[] {
+function rowsOfMoves({ table, movable, target }: Layout, sign: 1 | -1): readonly number[] {
   const units: { readonly row: number; readonly rank: number }[] = []
   for (const row of table.rows)
     for (let nth = 0; nth < sign * (target[row]! - movable[row]!); nth++)

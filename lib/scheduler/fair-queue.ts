@@ -50,7 +50,7 @@ export class FairQueue {
   readonly #table: NodeTable
   readonly #place: PlaceGroup
   /** The groups with tasks that found no node in their turn. */
-  readonly #left = new Map<TaskGroup, number[]>()
+  readonly #unplaced = new Map<TaskGroup, number[]>()
 
   /** @param place Commits its assignments to `table`. */
   constructor(view: StoreView, table: NodeTable, place: PlaceGroup) {
@@ -69,11 +69,11 @@ export class FairQueue {
       line.groups.push(group)
       levels.set(priority, lines.set(namespace, line))
     }
-    for (const [, lines] of [...levels].sort(([a], [b]) => b - a)) yield* this.#serveLevel([...lines.values()])
-    yield* this.#explain(groups.filter((group) => this.#left.has(group)))
+    for (const [, lines] of [...levels].sort(([a], [b]) => b - a)) yield* this.#servePriority([...lines.values()])
+    yield* this.#explain(groups.filter((group) => this.#unplaced.has(group)))
   }
 
-  *#serveLevel(lines: Line[]): Generator<PlacementStep, void> {
+  *#servePriority(lines: Line[]): Generator<PlacementStep, void> {
     for (const line of lines) line.share = this.#weightedShare(line.namespace)
     // The sort is stable, so the older line wins a tie.
     lines.sort((a, b) => a.share - b.share)
@@ -91,7 +91,7 @@ export class FairQueue {
   /** Places as many tasks of the line's first group as keep its share at or below that of the next line, and at least one. */
   *#takeTurn(line: Line, nextShare: number): Generator<PlacementStep, void> {
     const group = line.groups[line.group] as TaskGroup
-    const step = this.#dominantPart(group.spec.task.reserve) / this.#weightOf(line.namespace)
+    const step = this.#dominantShare(group.spec.task.reserve) / this.#weightOf(line.namespace)
     const count = step === 0 ? group.tasks.length : Math.max(1, (nextShare - line.share) / step, line.tried * turnGrowth)
     const tasks = group.tasks.slice(line.task, line.task + Math.floor(count))
     const unplaced = new Set(tasks)
@@ -100,12 +100,12 @@ export class FairQueue {
       yield { ops, report: undefined }
     }
     line.task += tasks.length
-    const isHopeless = unplaced.size > 0 && this.#areAlike(group)
+    const isHopeless = unplaced.size > 0 && this.#areInterchangeable(group)
     line.tried += tasks.length - (isHopeless ? unplaced.size : 0)
     if (unplaced.size > 0) {
-      const left = this.#left.get(group) ?? []
+      const left = this.#unplaced.get(group) ?? []
       for (const part of [unplaced, isHopeless ? group.tasks.slice(line.task) : []]) for (const task of part) left.push(task)
-      this.#left.set(group, left)
+      this.#unplaced.set(group, left)
     }
     if (!isHopeless && line.task < group.tasks.length) return
     line.group++
@@ -113,7 +113,7 @@ export class FairQueue {
   }
 
   /** True unless a task may be tied to a node of its own. If one task of such a group fits nowhere, none does. */
-  #areAlike({ service, spec }: TaskGroup): boolean {
+  #areInterchangeable({ service, spec }: TaskGroup): boolean {
     const record = this.#view.service(service)
     const mayStay = record !== undefined && returnsToItsNode(record, spec)
     return !spec.mode.isGlobal && !mayStay && !followsData(this.#view, service, spec)
@@ -134,7 +134,7 @@ export class FairQueue {
         largest,
       }
       let lacksCapacity = false
-      for (const { ops, report } of this.#place({ ...group, tasks: this.#left.get(group) ?? [] })) {
+      for (const { ops, report } of this.#place({ ...group, tasks: this.#unplaced.get(group) ?? [] })) {
         const waits = report?.reasons.some(({ kind }) => kind === 'cpu' || kind === 'memory' || kind === 'generic') === true
         lacksCapacity ||= waits
         yield { ops, report: report && waits ? { ...report, queuePosition } : report }
@@ -164,14 +164,14 @@ export class FairQueue {
 
   #shareOf(namespace: string): number {
     const reserved = this.#table.reservedByNamespace.get(namespace)
-    return reserved === undefined ? 0 : this.#dominantPart(reserved)
+    return reserved === undefined ? 0 : this.#dominantShare(reserved)
   }
 
   #weightOf(namespace: string): number {
     return this.#view.namespace(namespace)?.weight ?? 1
   }
 
-  #dominantPart({ cpuNanos, memoryBytes }: Resources): number {
+  #dominantShare({ cpuNanos, memoryBytes }: Resources): number {
     const { capacity } = this.#table
     return Math.max(cpuNanos / (capacity.cpuNanos || 1), memoryBytes / (capacity.memoryBytes || 1))
   }

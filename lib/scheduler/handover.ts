@@ -13,13 +13,13 @@ import type { NodeTable } from './node-table.js'
 import type { PlacementStep } from './step.js'
 
 /** The reserved capacity that no task uses yet, by node. */
-type Unused = Map<string, ReservedAmounts>
+type UnusedByNode = Map<string, ReservedAmounts>
 
 export class HandoverReservations {
   /** When the earliest reservation expires. */
   readonly endsAtMs: number | undefined
   /** By the qualified names of the services that may use it. */
-  readonly #reservations = new Map<string, Unused>()
+  readonly #reservations = new Map<string, UnusedByNode>()
   readonly #view: StoreView
   readonly #table: NodeTable
 
@@ -53,16 +53,16 @@ export class HandoverReservations {
     return step
   }
 
-  #reservationOf({ task, name }: ResolvedServiceSpec): Unused | undefined {
+  #reservationOf({ task, name }: ResolvedServiceSpec): UnusedByNode | undefined {
     return this.#reservations.get(qualifiedName(task, name))
   }
 
-  #use(unused: Unused, node: string, spec: ResolvedServiceSpec, count: number): void {
+  #use(unused: UnusedByNode, node: string, spec: ResolvedServiceSpec, count: number): void {
     const amounts = unused.get(node)
     if (amounts !== undefined) unused.set(node, withTasks(this.#view, amounts, node, spec, -count))
   }
 
-  #withhold(unused: Unused, sign: 1 | -1): void {
+  #withhold(unused: UnusedByNode, sign: 1 | -1): void {
     for (const [node, amounts] of unused) this.#table.withhold(node, amounts, sign)
   }
 }

@@ -32,7 +32,7 @@ export {
 } from './groups.js'
 export { bindingsOfPath, tiedTo } from './neighbours.js'
 export { describeQueuePosition, type QueuePosition } from './queue-position.js'
-export { speaksAgainstNode } from './rank.js'
+export { countsAgainstNode } from './rank.js'
 export { capacityFor, placementBlocker, placementSteps } from './scheduler.js'
 export { awaitsBoot, awaitsNode, isDrawnToNode, isUnresponsive, volumeGiverOf } from './sticky-placement.js'
 export { couldRun, hasCapacityFor, hasCapacityToReplace } from './suitable.js'

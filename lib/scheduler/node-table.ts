@@ -89,7 +89,7 @@ export class NodeTable {
       this.status[row] = statusOf(node)
       this.freeCpuNanos[row] = node.description?.resources.cpuNanos ?? 0
       this.freeMemoryBytes[row] = node.description?.resources.memoryBytes ?? 0
-      if (!this.#isShared(row)) continue
+      if (!this.#countsTowardsCapacity(row)) continue
       this.capacity.cpuNanos += this.freeCpuNanos[row]
       this.capacity.memoryBytes += this.freeMemoryBytes[row]
     }
@@ -110,7 +110,7 @@ export class NodeTable {
   ): void {
     const row = this.row(node)
     if (row === undefined) return
-    if (spec !== undefined) this.#take(row, spec, holding)
+    if (spec !== undefined) this.#reserveResources(row, spec, holding)
     if (!this.isDown(row)) this.total[row]! += meantToRun
   }
 
@@ -121,7 +121,7 @@ export class NodeTable {
 
   /** Gives `count` tasks of the group to a node. */
   give(row: number, spec: ResolvedServiceSpec, count: number): void {
-    this.#take(row, spec, count)
+    this.#reserveResources(row, spec, count)
     this.total[row]! += count
     this.ofService[row]! += count
     const key = this.hasAffinities ? affinityKeyOf(spec.task.namespace, spec.name) : ''
@@ -158,7 +158,7 @@ export class NodeTable {
     return this.#ports.get(row)?.find((occupied) => claims.some((claim) => portsCollide(claim, occupied)))
   }
 
-  #take(row: number, { name, task }: ResolvedServiceSpec, count: number): void {
+  #reserveResources(row: number, { name, task }: ResolvedServiceSpec, count: number): void {
     const { reserve } = task
     if (task.ports !== undefined && count > 0) {
       const occupied = claimsOfTask(task).map((claim) => ({ ...claim, service: name, namespace: task.namespace }))
@@ -167,7 +167,7 @@ export class NodeTable {
     if (reserve.generic !== undefined) this.#takeGeneric(row, reserve.generic, count)
     this.freeCpuNanos[row]! -= reserve.cpuNanos * count
     this.freeMemoryBytes[row]! -= reserve.memoryBytes * count
-    if ((reserve.cpuNanos === 0 && reserve.memoryBytes === 0) || !this.#isShared(row)) return
+    if ((reserve.cpuNanos === 0 && reserve.memoryBytes === 0) || !this.#countsTowardsCapacity(row)) return
     const reserved = this.reservedByNamespace.get(namespaceOf(task)) ?? { cpuNanos: 0, memoryBytes: 0 }
     reserved.cpuNanos += reserve.cpuNanos * count
     reserved.memoryBytes += reserve.memoryBytes * count
@@ -182,7 +182,7 @@ export class NodeTable {
     }
   }
 
-  #isShared(row: number): boolean {
+  #countsTowardsCapacity(row: number): boolean {
     return this.status[row] !== nodeStatusCodes.down && this.status[row] !== nodeStatusCodes.drained
   }
 

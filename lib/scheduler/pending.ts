@@ -25,7 +25,7 @@ export interface PendingGroup extends TaskGroup {
  * Caches each service's pending tasks until they change. Tasks that find no node stay pending, and every change in the cluster
  * begins another pass.
  */
-const known = new WeakMap<TaskCounts, Pending>()
+const pendingCache = new WeakMap<TaskCounts, Pending>()
 
 /**
  * Groups are ordered by their service's oldest pending task, then by spec version. No service starves behind a newer service, and
@@ -33,22 +33,22 @@ const known = new WeakMap<TaskCounts, Pending>()
  */
 export function* pendingGroups(view: StoreView): Generator<PlacementStep, readonly PendingGroup[]> {
   const services: (readonly [string, Pending])[] = []
-  let unbroken = 0
+  let rowsSinceYield = 0
   for (const { id } of [...view.services()]) {
     const taskCounts = view.taskCounts(id)
     if (taskCounts.pendingCount === 0) {
-      known.delete(taskCounts)
+      pendingCache.delete(taskCounts)
       continue
     }
-    let pending = known.get(taskCounts)
+    let pending = pendingCache.get(taskCounts)
     if (pending?.revision !== taskCounts.revision) {
       pending = yield* pendingOf(view, id, taskCounts)
-      known.set(taskCounts, pending)
-      unbroken += taskCounts.pendingCount
+      pendingCache.set(taskCounts, pending)
+      rowsSinceYield += taskCounts.pendingCount
     }
     services.push([id, pending])
-    if (++unbroken <= rowsPerStep) continue
-    unbroken = 0
+    if (++rowsSinceYield <= rowsPerStep) continue
+    rowsSinceYield = 0
     yield emptyPlacementStep
   }
   return services

@@ -9,7 +9,7 @@ import type { NodeTable } from './node-table.js'
 import { rejectedByNode } from './suitable.js'
 
 /** From this number of failures on, each further failure lowers a node's rank. Source: SwarmKit's scheduler. */
-export const failuresMany = 5
+export const manyFailuresThreshold = 5
 /**
  * Failures are forgotten after this long without another failure. A single failure therefore expires, while a crash loop that
  * moves between nodes keeps its whole history. Source of the value: SwarmKit's scheduler.
@@ -39,7 +39,7 @@ export function fillPenalty(table: NodeTable, group: TaskGroup, tasksOfService: 
     const failures = penalty[row]!
     if (failures === 0) continue
     const few = rejections.has(row) ? penaltyOf.rejection : penaltyOf.failure
-    penalty[row] = failures < failuresMany ? few : penaltyOf.rejection + failures
+    penalty[row] = failures < manyFailuresThreshold ? few : penaltyOf.rejection + failures
   }
   const ids = group.spec.task.localImage?.ids
   if (ids === undefined) return
@@ -55,7 +55,7 @@ export function penaliseStalled({ nodes, penalty }: NodeTable): void {
 /** The failures of this spec version that penalise a node, newest first, back to the first long gap between failures. */
 function latestFailures({ specVersion, spec }: TaskGroup, tasksOfService: Iterable<Task>, nowMs: number): readonly Task[] {
   const failures: Task[] = []
-  for (const task of tasksOfService) if (task.specVersion === specVersion && speaksAgainstNode(task)) failures.push(task)
+  for (const task of tasksOfService) if (task.specVersion === specVersion && countsAgainstNode(task)) failures.push(task)
   failures.sort((a, b) => b.observedAtMs - a.observedAtMs)
   const pauseMs = failuresWithinMs + spec.restart.delayMs
   let sinceMs = nowMs
@@ -70,7 +70,7 @@ function latestFailures({ specVersion, spec }: TaskGroup, tasksOfService: Iterab
 /**
  * True if the node rejected the task, or the task failed there soon after starting. Tasks that died with the peer do not count.
  */
-export function speaksAgainstNode(task: Task): boolean {
+export function countsAgainstNode(task: Task): boolean {
   if (task.observed === 'failed') return !endedWithNode(task) && ranAtMostMs(task) < settledMs
   return rejectedByNode(task)
 }
@@ -91,7 +91,7 @@ export interface Candidates {
 export function firstInLine(line: readonly number[], { tie }: Candidates, assigned: Int32Array, count: number): number[] {
   const keys = new Int32Array(line.length)
   for (let index = 0; index < line.length; index++) keys[index] = tie[line[index]!]! + assigned[line[index]!]!
-  const bound = keyOf(keys, count)
+  const bound = nthSmallest(keys, count)
   const first: number[] = []
   const atBound: number[] = []
   for (let index = 0; index < line.length; index++) {
@@ -102,7 +102,7 @@ export function firstInLine(line: readonly number[], { tie }: Candidates, assign
 }
 
 /** Finds the count-th smallest key by bisecting the value range. Most keys are equal, so this is cheaper than sorting. */
-function keyOf(keys: Int32Array, count: number): number {
+function nthSmallest(keys: Int32Array, count: number): number {
   let low = Number.POSITIVE_INFINITY
   let high = 0
   for (let index = 0; index < keys.length; index++) {

@@ -4,7 +4,7 @@
  * the data is in place. Pure.
  */
 
-import { isHolding } from '../model/data/transfer.js'
+import { blocksTaskStarts } from '../model/data/transfer.js'
 import { isMeantToRun, isTerminal, type Task } from '../model/tasks/task.js'
 import { stopOf } from '../protocol/store/resources/service/stopped.js'
 import { usesData } from '../protocol/store/resources/transfer/queries.js'
@@ -63,7 +63,8 @@ export class ReservedCapacity {
       for (const transfer of transfers.filter(({ names }) => usesData(view, task, names))) {
         const { to, names, startedAtMs, phaseAtMs } = transfer
         // Reserve on both nodes: until the transfer switches over, a failure sends the task back to the data's current node.
-        if (isHolding(transfer)) for (const { node } of [to, volumeOwnerOf(view, names[0] ?? '') ?? to]) this.#hold(node, task)
+        if (blocksTaskStarts(transfer))
+          for (const { node } of [to, volumeOwnerOf(view, names[0] ?? '') ?? to]) this.#hold(node, task)
         else if (task.createdAtMs >= startedAtMs && task.createdAtMs <= phaseAtMs) this.released.add(task.handle)
       }
     }

@@ -60,12 +60,12 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
     }
   }
   // Place replacements first. On a full cluster, another service must not take the capacity that an update or crash briefly frees.
-  const [foremost, first, then]: [TaskGroup[], TaskGroup[], TaskGroup[]] = [[], [], []]
+  const [releasedGroups, replacementGroups, newGroups]: [TaskGroup[], TaskGroup[], TaskGroup[]] = [[], [], []]
   // A service with `placement.with` is placed after the service that it runs with.
   const follows = ({ service }: TaskGroup): number => Number(view.service(service)?.spec.placement?.with !== undefined)
   for (const group of table.hasAffinities ? groups.toSorted((a, b) => follows(a) - follows(b)) : groups) {
     if (!group.hasReplacements) {
-      then.push(group)
+      newGroups.push(group)
       continue
     }
     const [released, replacing, waiting, nodeless]: [number[], number[], number[], number[]] = [[], [], [], []]
@@ -83,10 +83,10 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
         yield emptyPlacementStep
       }
     }
-    if (released.length > 0) foremost.push({ ...group, tasks: released })
-    if (replacing.length > 0) first.push({ ...group, tasks: replacing })
-    if (waiting.length > 0) first.push({ ...group, tasks: waiting })
-    if (nodeless.length > 0) then.push({ ...group, tasks: nodeless })
+    if (released.length > 0) releasedGroups.push({ ...group, tasks: released })
+    if (replacing.length > 0) replacementGroups.push({ ...group, tasks: replacing })
+    if (waiting.length > 0) replacementGroups.push({ ...group, tasks: waiting })
+    if (nodeless.length > 0) newGroups.push({ ...group, tasks: nodeless })
   }
   const handovers = new HandoverReservations(view, table, nowMs)
   if (handovers.endsAtMs !== undefined) yield { ...emptyPlacementStep, wakeAtMs: handovers.endsAtMs }
@@ -96,7 +96,7 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
    * assignments yet.
    */
   const counts = new Map<string, Int32Array>()
-  const isFair = view.namespaceCount() > 0 || then.some((group) => priorityOf(view, group) !== 0)
+  const isFair = view.namespaceCount() > 0 || newGroups.some((group) => priorityOf(view, group) !== 0)
   let last: { readonly service: string; readonly mayReturn: boolean } | undefined
   const placeGroup = (group: TaskGroup, mayReturn: boolean): Iterable<PlacementStep> => {
     const { service } = group
@@ -105,15 +105,15 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
       const counted = counts.get(service)
       if (counted === undefined) {
         countService(table, view.taskCounts(service))
-        discountIncumbents(table, view, group)
+        discountReplacedTasks(table, view, group)
       } else table.ofService.set(counted)
     }
     last = { service, mayReturn }
     return placer.place(group)
   }
-  for (const group of [...foremost, ...first]) yield* placeGroup(group, true)
-  if (isFair) yield* new FairQueue(view, table, (group) => placeGroup(group, true)).serve(then)
-  else for (const group of then) yield* placeGroup(group, false)
+  for (const group of [...releasedGroups, ...replacementGroups]) yield* placeGroup(group, true)
+  if (isFair) yield* new FairQueue(view, table, (group) => placeGroup(group, true)).serve(newGroups)
+  else for (const group of newGroups) yield* placeGroup(group, false)
 }
 
 /** Explains why no node can take another task of the service's current spec. Undefined if some node can. */
@@ -157,7 +157,7 @@ export function tableFor(view: StoreView, service: string): NodeTable {
  * A task that has a successor does not count for spreading. Otherwise successors would avoid their own nodes, and an update would
  * leave the service unevenly spread. With `maxPerNode` both tasks count, because that limit holds at all times.
  */
-function discountIncumbents(table: NodeTable, view: StoreView, { service, spec }: TaskGroup): void {
+function discountReplacedTasks(table: NodeTable, view: StoreView, { service, spec }: TaskGroup): void {
   if (spec.placement.maxPerNode > 0 || view.runningOfService(service).size === 0) return
   for (const slot of view.taskCounts(service).eventful) {
     const live = [...view.tasksOfSlot(service, slot)].filter((task) => countsForSpread(task) || awaitsPlacement(task))

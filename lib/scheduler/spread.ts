@@ -43,13 +43,13 @@ function waterLine({ level, headroom }: Candidates, count: number): number {
   if (low === Number.POSITIVE_INFINITY) return 0
   while (low < high) {
     const middle = low + Math.ceil((high - low) / 2)
-    if (needed({ level, headroom }, middle) <= count) low = middle
+    if (tasksToReach({ level, headroom }, middle) <= count) low = middle
     else high = middle - 1
   }
   return low
 }
 
-function needed({ level, headroom }: Pick<Candidates, 'level' | 'headroom'>, line: number): number {
+function tasksToReach({ level, headroom }: Pick<Candidates, 'level' | 'headroom'>, line: number): number {
   let sum = 0
   for (let position = 0; position < level.length; position++)
     sum += Math.min(headroom[position]!, Math.max(0, line - level[position]!))

@@ -98,7 +98,7 @@ export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView
     const node = giver?.node ?? parkedOn.get(task?.slot ?? 0)
     if (awaitsBoot(view, node ?? '', giver)) continue
     const row = table.row(node ?? '')
-    const isShunned = row === undefined || !isLightPenalty(table.penalty[row]!) || (task && metOutage(view, task, node))
+    const isShunned = row === undefined || !isLightPenalty(table.penalty[row]!) || (task && wasRejectedInOutage(view, task, node))
     if (node === undefined || isShunned) others.push(handle)
     else if (table.headroom[row]! > 0) {
       table.headroom[row]! -= 1
@@ -115,7 +115,7 @@ export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView
 }
 
 /** True if this node rejected the slot's last task because its engine was down. */
-function metOutage(view: StoreView, { service, slot }: Task, node: string | undefined): boolean {
+function wasRejectedInOutage(view: StoreView, { service, slot }: Task, node: string | undefined): boolean {
   const last = lastPlaced(view.tasksOfSlot(service, slot))
   return last?.observed === 'rejected' && last.node === node && endedWithNode(last)
 }

@@ -83,7 +83,7 @@ export const elections = [
   {
     name: 'votes although it hears a leader',
     file: raft,
-    find: 'return hearsLeader && !isTransferVote(m)',
+    find: 'return hasActiveLeader && !isTransferVote(m)',
     replace: 'return false',
     safety: true,
     section: 'thesis §4.2.3',
@@ -91,8 +91,8 @@ export const elections = [
   {
     name: 'a transfer does not override the lease',
     file: raft,
-    find: 'return hearsLeader && !isTransferVote(m)',
-    replace: 'return hearsLeader',
+    find: 'return hasActiveLeader && !isTransferVote(m)',
+    replace: 'return hasActiveLeader',
     safety: false,
     section: 'thesis §4.2.3',
   },

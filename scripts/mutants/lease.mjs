@@ -41,7 +41,7 @@ export const leases = [
     name: 'a lease is counted from the last heartbeat, not from the one that was answered',
     file: lease,
     find: 'const since = this.#leftAt.get(beat)',
-    replace: 'const since = beat > 0 ? this.#leftAt.get(this.#lastToLeave) : undefined',
+    replace: 'const since = beat > 0 ? this.#leftAt.get(this.#lastSentBeat) : undefined',
     safety: true,
     section,
   },

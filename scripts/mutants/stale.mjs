@@ -3,13 +3,13 @@ export const staleReturn = `        this.#respondToStale(m)
         return
       }
       if (this.#shouldIgnore(m)) return
-      this.#meetHigherTerm(m)`
+      this.#handleHigherTerm(m)`
 
 export function stalePassing(type) {
   return `        this.#respondToStale(m)
         if (m.type !== '${type}') return
       } else {
         if (this.#shouldIgnore(m)) return
-        this.#meetHigherTerm(m)
+        this.#handleHigherTerm(m)
       }`
 }

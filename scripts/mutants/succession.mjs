@@ -46,7 +46,7 @@ export const succession = [
   {
     name: 'a candidate never asks again when votes were split',
     file,
-    find: "if (raftState !== 'StateCandidate' || wasCounting) this.#node.campaign()",
+    find: "if (raftState !== 'StateCandidate' || wasCandidate) this.#node.campaign()",
     replace: "if (raftState !== 'StateCandidate') this.#node.campaign()",
     safety: false,
     section,

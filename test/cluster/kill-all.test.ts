@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { clientUrl } from '../../lib/frontends/cli/demo/observe.js'
-import { foundCluster } from '../../lib/frontends/cli/demo/scenario.js'
+import { bootstrapDemoCluster } from '../../lib/frontends/cli/demo/scenario.js'
 import { connect } from '../../lib/index.js'
 import { openFleet } from '../support/fleet.js'
 import { eventually } from './support.js'
@@ -12,7 +12,7 @@ import { eventually } from './support.js'
 t.test('every acknowledged write is there after SIGKILL of all five processes at once', { timeout: 180_000 }, async (t) => {
   const fleet = await openFleet()
   t.teardown(() => fleet.stop())
-  const { cluster } = await foundCluster(fleet, () => undefined)
+  const { cluster } = await bootstrapDemoCluster(fleet, () => undefined)
   // Writers run until the kill, so that some writes are in flight when the processes die.
   const acknowledged: string[] = []
   let stopped = false

@@ -5,7 +5,7 @@
 import { rm } from 'node:fs/promises'
 import { execPath } from 'node:process'
 import t from 'tap'
-import { foundCluster } from '../../lib/frontends/cli/demo/scenario.js'
+import { bootstrapDemoCluster } from '../../lib/frontends/cli/demo/scenario.js'
 import { type Cluster, connect } from '../../lib/index.js'
 import { planRaftDirRecovery, recoverRaftDir } from '../../lib/peer/offline/raft-recovery.js'
 import { openFleet } from '../support/fleet.js'
@@ -24,7 +24,7 @@ t.test(
   async (t) => {
     const fleet = await openFleet()
     t.teardown(() => fleet.stop())
-    const { cluster } = await foundCluster(fleet, () => undefined)
+    const { cluster } = await bootstrapDemoCluster(fleet, () => undefined)
     const [m1, m2, m3] = ['m1', 'm2', 'm3'].map((name) => fleet.peer(name)) as [never, never, never]
     await cluster.kv.put('colour', 'blue')
     await cluster.services.create({ name: 'sleepers', mode: { replicas: 2 }, task: { command: sleeper } })

@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { clientUrl } from '../../lib/frontends/cli/demo/observe.js'
-import { foundCluster } from '../../lib/frontends/cli/demo/scenario.js'
+import { bootstrapDemoCluster } from '../../lib/frontends/cli/demo/scenario.js'
 import { connect } from '../../lib/index.js'
 import { openFleet } from '../support/fleet.js'
 import { eventually } from './support.js'
@@ -15,7 +15,7 @@ t.test(
   async (t) => {
     const fleet = await openFleet()
     t.teardown(() => fleet.stop())
-    const founded = await foundCluster(fleet, () => undefined)
+    const founded = await bootstrapDemoCluster(fleet, () => undefined)
     await founded.cluster[Symbol.asyncDispose]()
     const cluster = await connect(clientUrl(fleet))
     t.teardown(() => cluster[Symbol.asyncDispose]())

@@ -6,8 +6,8 @@
 import {
   countOp,
   drainOps,
-  newDeploy,
   promotionOps,
+  redeployOps,
   rejectDrainOverBudget,
   requestedRollback,
   startOps,
@@ -27,7 +27,7 @@ export const disturbances = {
     const command = [`${kind}${s.service.specVersion + 1}`]
     for (const { id, spec: was } of [...s.tables.services()]) {
       const spec = { ...was, task: { ...was.task, command } }
-      s.apply({ op: 'service.update', id, spec }, ...newDeploy(s.tables, id, spec))
+      s.apply({ op: 'service.update', id, spec }, ...redeployOps(s.tables, id, spec))
     }
   },
   scale(s, count) {

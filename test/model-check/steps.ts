@@ -4,7 +4,7 @@
  * decisions are checked.
  */
 import { SkeinError } from '../../lib/base/errors.js'
-import { newTry, planJobRuns, planReaping, planServices } from '../../lib/control/orchestrator/index.js'
+import { planJobRuns, planReaping, planServices, retryFailedOps } from '../../lib/control/orchestrator/index.js'
 import type { PlanStep } from '../../lib/control/orchestrator/plan.js'
 import { openCanaryOf } from '../../lib/model/tasks/canary.js'
 import { isOpen } from '../../lib/model/tasks/reports.js'
@@ -136,7 +136,8 @@ function endWait(s: State): boolean {
   else if (faulty) {
     checkWait(s)
     disturbances.back(s, faulty.id)
-  } else if (rollout?.isPausedByRequest) s.apply({ op: 'rollout.steer', id: webId, action: 'resume' }, ...newTry(s.tables, webId))
+  } else if (rollout?.isPausedByRequest)
+    s.apply({ op: 'rollout.steer', id: webId, action: 'resume' }, ...retryFailedOps(s.tables, webId))
   else if (openCanaryOf(s.service)?.stage === 'watching') disturbances.promote(s)
   else return false
   return true

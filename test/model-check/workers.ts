@@ -3,7 +3,7 @@
  * command. A `hangs` program never gets healthy, and a `crashes` program exits 3 s after it does.
  */
 import type { NodeSilence } from '../../lib/control/orchestrator/index.js'
-import { inheritedMs, type NodeReports, noGaps } from '../../lib/model/tasks/reports.js'
+import { assumedReportAgeMs, type NodeReports, noGaps } from '../../lib/model/tasks/reports.js'
 import { isMeantToRun, type Task, type TaskState, taskId } from '../../lib/model/tasks/task.js'
 import { migrationId, type State } from './state.js'
 
@@ -44,12 +44,12 @@ export function report(s: State, task: Task, state: TaskState): void {
 
 /**
  * What the leader knows of its nodes: how long each has been unresponsive, and the "gaps" in which tasks were not observed. A new
- * leader knows no gaps, and assumes only that it has reports up to `inheritedMs` before its election.
+ * leader knows no gaps, and assumes only that it has reports up to `assumedReportAgeMs` before its election.
  */
 export function silenceOf(s: State): NodeSilence {
   const { nowMs, environment } = s
   const isNew = environment.electedAtMs !== undefined
-  const assumedUntilMs = (environment.electedAtMs ?? 0) - inheritedMs
+  const assumedUntilMs = (environment.electedAtMs ?? 0) - assumedReportAgeMs
   const gaps = (isNew ? [] : s.allLive).flatMap((task) => {
     const gap = environment.gaps[taskId(task)]
     return gap === undefined ? [] : { node: task.node, entry: [taskId(task), gap] as const }

@@ -6,7 +6,7 @@ import { makeId } from '../../lib/base/ids.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { seededRandom } from '../../lib/base/random.js'
 import { ManualClock } from '../../lib/lab/testing/manual-clock.js'
-import { foundKeyring, type Keyring } from '../../lib/model/nodes/keyring.js'
+import { initialKeyring, type Keyring } from '../../lib/model/nodes/keyring.js'
 import { DatagramLane } from '../../lib/overlay/datagram/index.js'
 import type { TcpTriage } from '../../lib/overlay/swim/index.js'
 import { evidenceOf, LinkPool, MemoryNetwork, parseAddress } from '../../lib/overlay/transport/index.js'
@@ -46,7 +46,7 @@ export interface ResidentOptions {
 }
 
 export const secret = (fill: number): Uint8Array => new Uint8Array(32).fill(fill)
-export const firstRing = foundKeyring([secret(1), secret(2)], 0)
+export const firstRing = initialKeyring([secret(1), secret(2)], 0)
 
 const stepMs = 10
 const ids = seededRandom(43)

@@ -5,7 +5,7 @@
  */
 import t from 'tap'
 import type { Task } from '../../lib/model/tasks/task.js'
-import { failuresMany } from '../../lib/scheduler/rank.js'
+import { manyFailuresThreshold } from '../../lib/scheduler/rank.js'
 import type { ServiceShape } from '../control/orchestrator/bench-cluster.js'
 import { clusterOfThree } from './data-cluster.js'
 
@@ -41,7 +41,7 @@ t.test('a crashed task with an image volume restarts on its node, until it has f
   plain.crash()
   t.not(plain.node(), plain.owner)
   const { cluster, db, owner: first } = database()
-  const nodes = Array.from({ length: failuresMany }, () => {
+  const nodes = Array.from({ length: manyFailuresThreshold }, () => {
     cluster.observe(cluster.running(db)[0] as Task, 'failed')
     cluster.nowMs += 1_000
     cluster.settle()

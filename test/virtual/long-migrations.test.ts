@@ -6,7 +6,7 @@
  * records how migrations ended, `serving` holds the running web versions, and a version in `broken` fails its migration.
  */
 import t from 'tap'
-import { progressOfEnds } from '../../lib/control/client/follow/progress.js'
+import { progressOfShutdown } from '../../lib/control/client/follow/progress.js'
 import type { StackEvent } from '../../lib/protocol/contract/stacks.js'
 import { depends_on, endOf, inline, job, outcomesOf, Shop, shopOf, startShop } from './migrating-shop.js'
 import { eventually, pass, startCluster } from './support.js'
@@ -97,7 +97,7 @@ for (const [kind, settings] of kinds) {
     await client.nodes.drain(nodes[0]?.name ?? '', { timeoutMs: 5_000 })
     await pass(10_000)
     const { items } = await client.tasks.list({ service: 'shop_migrate' })
-    t.match(progressOfEnds(items).progress.ending, [{ name: 'shop_migrate.1', isKept: true }])
+    t.match(progressOfShutdown(items).progress.ending, [{ name: 'shop_migrate.1', isKept: true }])
     await pass(85_000)
     t.strictSame(shop.log, ['1 done', '2 done'])
   })

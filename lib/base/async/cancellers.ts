@@ -4,7 +4,7 @@ import { anySignal } from './any-signal.js'
 /** The most idle controllers that the pool keeps. When it is empty, `lend` creates a new one. */
 const poolMax = 256
 
-export class Cancellers {
+export class AbortControllerPool {
   readonly #pool: AbortController[] = []
 
   /**

@@ -2,9 +2,9 @@
 import type { Clock } from '../clock.js'
 
 /** Callbacks per timer. This many block the event loop for about a millisecond. */
-const roundMax = 64
+const callbacksPerTimerMax = 64
 
-interface Round {
+interface SharedTimer {
   readonly callbacks: Set<(dueMs: number) => void>
   readonly cancel: () => void
 }
@@ -12,7 +12,7 @@ interface Round {
 export class SharedIntervals {
   readonly #clock: Clock
   readonly #periodMs: number
-  readonly #rounds = new Set<Round>()
+  readonly #timers = new Set<SharedTimer>()
 
   constructor(clock: Clock, periodMs: number) {
     this.#clock = clock
@@ -21,16 +21,16 @@ export class SharedIntervals {
 
   /** Calls `callback` with its due time every period, starting within one period. Returns a cancel function. */
   add(callback: (dueMs: number) => void): () => void {
-    const round = [...this.#rounds].find(({ callbacks }) => callbacks.size < roundMax) ?? this.#begin()
+    const round = [...this.#timers].find(({ callbacks }) => callbacks.size < callbacksPerTimerMax) ?? this.#begin()
     round.callbacks.add(callback)
     return () => {
       if (!round.callbacks.delete(callback) || round.callbacks.size > 0) return
       round.cancel()
-      this.#rounds.delete(round)
+      this.#timers.delete(round)
     }
   }
 
-  #begin(): Round {
+  #begin(): SharedTimer {
     const callbacks = new Set<(dueMs: number) => void>()
     let dueMs = this.#clock.now() + this.#periodMs
     const cancel = this.#clock.every(this.#periodMs, () => {
@@ -39,18 +39,18 @@ export class SharedIntervals {
       for (const callback of [...callbacks]) if (callbacks.has(callback)) callback(wasDueMs)
       dueMs = this.#clock.now() + this.#periodMs
     })
-    const round: Round = { callbacks, cancel }
-    this.#rounds.add(round)
+    const round: SharedTimer = { callbacks, cancel }
+    this.#timers.add(round)
     return round
   }
 }
 
-const seconds = new WeakMap<Clock, SharedIntervals>()
+const oneSecondIntervals = new WeakMap<Clock, SharedIntervals>()
 
 /** Like `clock.every`, but all checks with a period of one second share a timer. Their first call may come early. */
 export function everyShared(clock: Clock, periodMs: number, callback: () => void): () => void {
   if (periodMs !== 1_000) return clock.every(periodMs, callback)
-  const rounds = seconds.get(clock) ?? new SharedIntervals(clock, periodMs)
-  seconds.set(clock, rounds)
+  const rounds = oneSecondIntervals.get(clock) ?? new SharedIntervals(clock, periodMs)
+  oneSecondIntervals.set(clock, rounds)
   return rounds.add(callback)
 }

@@ -7,7 +7,7 @@ import { diskFull } from './disk-full.js'
 import { createdKey, emptiedKey } from './emptied.js'
 import type { BatchOptions, Entry, Range, Storage, Write } from './storage.js'
 
-type Bytes = ClassicLevel<Uint8Array, Uint8Array>
+type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>
 
 export interface LevelStorageOptions {
   /**
@@ -20,13 +20,13 @@ export interface LevelStorageOptions {
 /** A key-value store on LevelDB. LevelDB's lock on the directory prevents two processes from using it at once. */
 export class LevelStorage implements Storage {
   readonly #dir: string
-  readonly #level: Bytes
+  readonly #level: LevelDatabase
   /** Settles when every batch called so far has taken effect. */
   #written: Promise<void> = Promise.resolve()
   #closing = false
   #currentWrite: readonly Write[] | undefined
 
-  private constructor(dir: string, level: Bytes) {
+  private constructor(dir: string, level: LevelDatabase) {
     this.#dir = dir
     this.#level = level
   }
@@ -44,7 +44,7 @@ export class LevelStorage implements Storage {
     // If every page of its log is lost, LevelDB opens empty and reports no error.
     if (storage !== undefined && isNew)
       await storage.batch([{ type: 'put', key: createdKey, value: new Uint8Array(0) }], { sync: false })
-    if (storage !== undefined && (await storage.#holdsAny())) return storage
+    if (storage !== undefined && (await storage.#hasEntries())) return storage
     if (storage === undefined) {
       // Keep the LOCK file, because another process may be waiting for it.
       for (const name of await readdir(dir)) if (name !== 'LOCK') await rm(join(dir, name), { recursive: true, force: true })
@@ -79,7 +79,7 @@ export class LevelStorage implements Storage {
       const message = `dir needs the native module of classic-level, which cannot be loaded. Install it for this platform, and keep it out of a bundle, as with esbuild's --external:classic-level (${messageOf(cause).split('\n')[0]})`
       throw new SkeinError('ERR_SKEIN_MODULE_MISSING', message, { module: 'classic-level' }, { cause })
     })
-    const level: Bytes = new ClassicLevel(dir, { keyEncoding: 'view', valueEncoding: 'view' })
+    const level: LevelDatabase = new ClassicLevel(dir, { keyEncoding: 'view', valueEncoding: 'view' })
     try {
       await level.open()
     } catch (error) {
@@ -88,7 +88,7 @@ export class LevelStorage implements Storage {
     return new LevelStorage(dir, level)
   }
 
-  async #holdsAny(): Promise<boolean> {
+  async #hasEntries(): Promise<boolean> {
     for await (const _ of this.range({ limit: 1 })) return true
     return false
   }

@@ -10,7 +10,7 @@ export class MemoryStorage implements Storage {
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
     this.#checkOpen()
     const at = this.#positionOf(key)
-    return this.#holds(at, key) ? this.#entries[at]?.value.slice() : undefined
+    return this.#hasKeyAt(at, key) ? this.#entries[at]?.value.slice() : undefined
   }
 
   async *range({ gte, lt, limit = Number.POSITIVE_INFINITY }: Range): AsyncGenerator<Entry, void, undefined> {
@@ -27,7 +27,7 @@ export class MemoryStorage implements Storage {
     this.#checkOpen()
     for (const write of writes) {
       const at = this.#positionOf(write.key)
-      const existing = this.#holds(at, write.key) ? 1 : 0
+      const existing = this.#hasKeyAt(at, write.key) ? 1 : 0
       if (write.type === 'delete') this.#entries.splice(at, existing)
       else this.#entries.splice(at, existing, { key: write.key.slice(), value: write.value.slice() })
     }
@@ -53,7 +53,7 @@ export class MemoryStorage implements Storage {
     return low
   }
 
-  #holds(at: number, key: Uint8Array): boolean {
+  #hasKeyAt(at: number, key: Uint8Array): boolean {
     const entry = this.#entries[at]
     return entry !== undefined && compareBytes(entry.key, key) === 0
   }

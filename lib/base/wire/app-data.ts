@@ -49,14 +49,14 @@ class Copier {
   readonly path: (string | number)[] = []
   readonly #ancestors: object[] = []
   readonly #bytesMax: number
-  #openConversions = 0
+  #toJsonDepth = 0
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
   }
 
   copy(input: unknown): unknown {
-    const value = this.#openConversions > 0 ? asCodecWrites(input) : input
+    const value = this.#toJsonDepth > 0 ? asCodecWrites(input) : input
     this.#count(typeof value === 'string' ? 1 + value.length : 1)
     if (typeof value === 'string') return value.toWellFormed()
     if (value === undefined || value === null) return null
@@ -71,7 +71,7 @@ class Copier {
       return new Date(value.getTime())
     }
     if (this.#ancestors.includes(value)) throw new Rejection('a circular reference; remove it, or leave it out in toJSON')
-    if (Math.max(this.path.length, this.#openConversions) >= depthMax - 1)
+    if (Math.max(this.path.length, this.#toJsonDepth) >= depthMax - 1)
       throw new Rejection(`nested deeper than ${depthMax - 1} levels`)
     this.#ancestors.push(value)
     const copy = Array.isArray(value) ? this.#items(value) : this.#object(value)
@@ -92,9 +92,9 @@ class Copier {
   #object(value: object): unknown {
     const converted = hasToJson(value) ? value.toJSON() : value
     if (converted === value) return this.#fields(value)
-    this.#openConversions++
+    this.#toJsonDepth++
     const copy = this.copy(converted)
-    this.#openConversions--
+    this.#toJsonDepth--
     return copy
   }
 

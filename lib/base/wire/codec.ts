@@ -38,14 +38,14 @@ const retainedBytesMax = 12 * 1024 * 1024
  * @throws {SkeinBug} when the value is not plain data (a symbol, a cycle)
  */
 export function encode(value: unknown): Uint8Array {
-  return Buffer.from(encodeLent(value))
+  return Buffer.from(encodeBorrowed(value))
 }
 
 /**
  * Like `encode`, but returns a view of a shared buffer, which the next encoding overwrites. This saves an allocation: every few
  * megabytes of new buffers cost V8 a full garbage collection.
  */
-export function encodeLent(value: unknown): Uint8Array {
+export function encodeBorrowed(value: unknown): Uint8Array {
   try {
     const packed = pack(value)
     if (packed.buffer.byteLength > retainedBytesMax) packr.useBuffer(Buffer.allocUnsafeSlow(firstBytes))

@@ -92,23 +92,23 @@ export class FrameAssembler {
       return undefined
     }
     this.#parts.delete(channel)
-    return channel === channels.rpc ? joinLent(part.frames, sizeBytes) : Buffer.concat(part.frames, sizeBytes)
+    return channel === channels.rpc ? joinInSharedBuffer(part.frames, sizeBytes) : Buffer.concat(part.frames, sizeBytes)
   }
 }
 
 /** The size of the shared reassembly buffer. It fits the largest message of a data transfer. */
-const lentBytes = 3 * 1024 * 1024
-let lent: Buffer | undefined
+const sharedBufferBytes = 3 * 1024 * 1024
+let sharedBuffer: Buffer | undefined
 
-function joinLent(parts: readonly Uint8Array[], sizeBytes: number): Uint8Array {
-  if (sizeBytes > lentBytes) return Buffer.concat(parts, sizeBytes)
-  lent ??= Buffer.allocUnsafeSlow(lentBytes)
+function joinInSharedBuffer(parts: readonly Uint8Array[], sizeBytes: number): Uint8Array {
+  if (sizeBytes > sharedBufferBytes) return Buffer.concat(parts, sizeBytes)
+  sharedBuffer ??= Buffer.allocUnsafeSlow(sharedBufferBytes)
   let at = 0
   for (const part of parts) {
-    lent.set(part, at)
+    sharedBuffer.set(part, at)
     at += part.length
   }
-  return lent.subarray(0, at)
+  return sharedBuffer.subarray(0, at)
 }
 
 export function badFrame(path: string, message: string): SkeinError {

@@ -21,8 +21,8 @@ export function withoutMarks(value: unknown, known: object): unknown {
   if (!Object.keys(value).some((name) => name.endsWith(ignorableSuffix))) return value
   const plain = Object.entries(value).flatMap(([name, field]): [string, unknown][] => {
     if (!name.endsWith(ignorableSuffix)) return [[name, field]]
-    const its = name.slice(0, -ignorableSuffix.length)
-    return Object.hasOwn(known, its) ? [[its, field]] : []
+    const baseName = name.slice(0, -ignorableSuffix.length)
+    return Object.hasOwn(known, baseName) ? [[baseName, field]] : []
   })
   return Object.fromEntries(plain)
 }

@@ -30,7 +30,7 @@ export async function* attachedOutputOf(
   const task = await awaitTask(calls, job, signal, ({ observed }) => observed === 'starting' || isTerminal(observed))
   if ('type' in task) return task
   if (isTerminal(task.observed)) return exitOf(task)
-  const lines = new Lines(task, calls)
+  const lines = new LineSplitter(task, calls)
   const request = { type: 'attach', hasInput: input !== undefined } as const
   for await (const response of channelTo(calls, { name: 'jobs.run', ref: task.id, request, input, signal })) {
     if (response.type !== 'output') continue
@@ -54,15 +54,15 @@ async function awaitTask(
   isAwaited: (task: Task) => boolean,
 ): Promise<Task | JobExit> {
   const o = { signal, deadlineMs: 60_000 }
-  let hopefulMs = clock.now()
+  let lastNotStuckMs = clock.now()
   for (let waitMs = pollMs.first; ; waitMs = Math.min(waitMs * 1.5, pollMs.max)) {
     const { job: status, gate, why = 'failed' } = await call('services.get', { ref: job.id }, o)
     const { items } = await call('tasks.list', { service: job.id }, o)
     const task = items.find(isAwaited)
     if (task !== undefined) return task
     if (status?.exitCode !== undefined) return { type: 'exit', exitCode: status.exitCode || 1, why }
-    if (gate?.state !== 'stuck') hopefulMs = clock.now()
-    else if (clock.now() - hopefulMs > stuckMsMax) return { type: 'exit', exitCode: 1, why }
+    if (gate?.state !== 'stuck') lastNotStuckMs = clock.now()
+    else if (clock.now() - lastNotStuckMs > stuckMsMax) return { type: 'exit', exitCode: 1, why }
     items.forEach(rejectOlderNodes)
     await pause(clock, waitMs, signal)
   }
@@ -80,11 +80,11 @@ function exitOf({ observed, exitCode, why }: Task): JobExit {
 }
 
 /** Splits output chunks into line events, for a caller without `onOutput`. */
-class Lines {
+class LineSplitter {
   readonly #task: Task
   readonly #calls: RunCalls
   readonly #decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() }
-  readonly #rests = { stdout: '', stderr: '' }
+  readonly #partialLines = { stdout: '', stderr: '' }
 
   constructor(task: Task, calls: RunCalls) {
     this.#task = task
@@ -92,16 +92,16 @@ class Lines {
   }
 
   *push(stream: Stream, data: Uint8Array): Generator<JobEvent> {
-    const texts = (this.#rests[stream] + this.#decoders[stream].decode(data, { stream: true })).split('\n')
+    const texts = (this.#partialLines[stream] + this.#decoders[stream].decode(data, { stream: true })).split('\n')
     const rest = texts.pop() ?? ''
-    this.#rests[stream] = rest.length > lineCharsMax ? '' : rest
+    this.#partialLines[stream] = rest.length > lineCharsMax ? '' : rest
     for (const text of texts) yield this.#line(stream, text)
     if (rest.length > lineCharsMax) yield { ...this.#line(stream, rest), continues: true }
   }
 
   *end(): Generator<JobEvent> {
     for (const stream of ['stdout', 'stderr'] as const) {
-      const rest = this.#rests[stream] + this.#decoders[stream].decode()
+      const rest = this.#partialLines[stream] + this.#decoders[stream].decode()
       if (rest !== '') yield this.#line(stream, rest)
     }
   }

@@ -32,14 +32,14 @@ export interface SpecFiles {
 }
 
 /** True if the spec refers to local files that are not uploaded yet. A malformed spec is rejected later, by the call itself. */
-const hasUnsent = (spec: ServiceSpec): boolean => unsentPathOf(spec?.task ?? {}) !== undefined
+const hasFilesToUpload = (spec: ServiceSpec): boolean => unsentPathOf(spec?.task ?? {}) !== undefined
 
 export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFiles>): PlainServices {
   const { clock, warnings, checkWait, call, done, logs } = calls
   /** A spec without files is written at once, so that calls keep their order. */
-  const writing = (spec: ServiceSpec, o: WaitingCall | undefined, write: (spec: ServiceSpec) => Promise<Service>) => {
+  const uploadAndWrite = (spec: ServiceSpec, o: WaitingCall | undefined, write: (spec: ServiceSpec) => Promise<Service>) => {
     warnings.ignoredReplicas('services', spec, o)
-    return hasUnsent(spec) ? services.sendFiles(spec, signalOf(o)).then(write) : write(spec)
+    return hasFilesToUpload(spec) ? services.sendFiles(spec, signalOf(o)).then(write) : write(spec)
   }
   /** Plans a change without uploading files. The returned specs keep the caller's paths, so that `apply` uploads them. */
   const planned = async (
@@ -47,7 +47,7 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     o: WaitingCall | undefined,
     plan: (specs: readonly ServiceSpec[]) => Promise<{ readonly items: readonly ServicePlan[] }>,
   ) => {
-    if (!(Array.isArray(input) && input.some(hasUnsent))) return (await plan(input)).items
+    if (!(Array.isArray(input) && input.some(hasFilesToUpload))) return (await plan(input)).items
     const { readFilesOf, withPathsOf } = await loadFiles()
     const { items } = await plan(await Promise.all(input.map(async (spec) => (await readFilesOf(spec, o?.signal)).spec)))
     return items.map((item) => ({
@@ -62,7 +62,7 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
    * Performs a write. With `wait`, it then waits for the service to converge, reads it again, and waits for the proxies to serve
    * its routes.
    */
-  const changed = async (
+  const writeAndWait = async (
     o: WaitingCall | undefined,
     action: () => Promise<Service>,
     kind?: ServiceChangeKind,
@@ -95,12 +95,12 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
   }
   const services: PlainServices = {
     create: (spec, o) =>
-      changed(o, () => writing(spec, o, (sent) => call('services.create', { spec: sent }, o, waitingCallOptions))),
+      writeAndWait(o, () => uploadAndWrite(spec, o, (sent) => call('services.create', { spec: sent }, o, waitingCallOptions))),
     ensure: (spec, o) =>
-      changed(o, () => writing(spec, o, (sent) => call('services.ensure', { spec: sent }, o, waitingCallOptions))),
+      writeAndWait(o, () => uploadAndWrite(spec, o, (sent) => call('services.ensure', { spec: sent }, o, waitingCallOptions))),
     async sendFiles(spec, o) {
       rejectUnknownOptions('services.sendFiles', o, ['onProgress'], sharedOptions)
-      return hasUnsent(spec) ? await (await loadFiles()).sendFilesOf(calls, spec, o) : spec
+      return hasFilesToUpload(spec) ? await (await loadFiles()).sendFilesOf(calls, spec, o) : spec
     },
     get: (ref, o) => call('services.get', { ref: refOf(ref) }, o),
     list: async (filter = {}, o) => await call('services.list', ...byFilter('services.list', filter, o)),
@@ -116,8 +116,8 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
       )
     },
     replace: (ref, spec, version, o) =>
-      changed(o, () =>
-        writing(spec, o, (sent) =>
+      writeAndWait(o, () =>
+        uploadAndWrite(spec, o, (sent) =>
           call(
             'services.replace',
             {
@@ -135,9 +135,9 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
         ),
       ),
     scale: (ref, replicas, o) =>
-      changed(o, () => call('services.scale', { ref: refOf(ref), replicas }, o, waitingCallOptions), 'scale'),
-    restart: (ref, o) => changed(o, () => call('services.restart', { ref: refOf(ref) }, o, waitingCallOptions), 'restart'),
-    start: (ref, o) => changed(o, () => call('services.start', { ref: refOf(ref) }, o, waitingCallOptions), 'scale'),
+      writeAndWait(o, () => call('services.scale', { ref: refOf(ref), replicas }, o, waitingCallOptions), 'scale'),
+    restart: (ref, o) => writeAndWait(o, () => call('services.restart', { ref: refOf(ref) }, o, waitingCallOptions), 'restart'),
+    start: (ref, o) => writeAndWait(o, () => call('services.start', { ref: refOf(ref) }, o, waitingCallOptions), 'scale'),
     async hold(ref, o) {
       warnings.bareNumber('services.hold', o, 'forMs')
       return await call('routes.hold', { ref: refOf(ref), forMs: o?.forMs ?? holdMsMax }, o, {
@@ -147,19 +147,19 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     },
     release: (ref, o) => call('routes.hold', { ref: refOf(ref), forMs: 0 }, o, { name: 'services.release' }),
     update: (ref, change, o) =>
-      changed(o, async () => {
+      writeAndWait(o, async () => {
         headOf('services.update', o, waitingCallOptions.own)
         checkChange(change)
         checkWait('services.update', o)
         const each = withoutRequestId(o)
         const write = ({ id, spec, version }: Service, requestId: string) =>
-          writing(changedSpec(change, spec), o, (sent) =>
+          uploadAndWrite(changedSpec(change, spec), o, (sent) =>
             call('services.replace', { ref: id, spec: sent, version }, { ...each, requestId }),
           )
         return await updateService(() => services.get(ref, each), write, o?.requestId)
       }),
     rollback: (ref, o) =>
-      changed(o, async () => {
+      writeAndWait(o, async () => {
         warnings.bareNumber('services.rollback', o, 'to')
         const params = { ref: refOf(ref), ...(o?.to !== undefined && { to: o.to }) }
         const service = await call('rollouts.rollback', params, o, { own: ['wait', 'to'], name: 'services.rollback' })
@@ -173,14 +173,14 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     },
     pauseRollout: (ref, o) => call('rollouts.steer', { ref: refOf(ref), action: 'pause' }, o, { name: 'services.pauseRollout' }),
     resumeRollout: (ref, o) =>
-      changed(o, () =>
+      writeAndWait(o, () =>
         call('rollouts.steer', { ref: refOf(ref), action: 'resume' }, o, {
           ...waitingCallOptions,
           name: 'services.resumeRollout',
         }),
       ),
     promoteRollout: (ref, o) =>
-      changed(
+      writeAndWait(
         o,
         () =>
           call('rollouts.decide', { ref: refOf(ref), action: 'promote' }, o, {
@@ -190,7 +190,7 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
         'deploy',
       ),
     abortRollout: (ref, o) =>
-      changed(
+      writeAndWait(
         o,
         () =>
           call('rollouts.decide', { ref: refOf(ref), action: 'abort' }, o, {

@@ -14,7 +14,7 @@ import type { ClientCalls } from './calls.js'
 type ChannelCalls = Pick<ClientCalls, 'caller' | 'call'>
 type Input = AsyncIterable<Uint8Array | string | TerminalSize> | Iterable<Uint8Array>
 
-interface Opening {
+interface ChannelOptions {
   /** The name of the public method, for error messages. */
   readonly name: string
   readonly ref: string
@@ -28,7 +28,7 @@ interface Opening {
 const electionMs = 5_000
 
 /** Yields the node's responses, and ends only after `exit`. An error of the input breaks the channel, and is thrown. */
-export async function* channelTo(calls: ChannelCalls, opening: Opening): AsyncGenerator<TaskResponse, void> {
+export async function* channelTo(calls: ChannelCalls, opening: ChannelOptions): AsyncGenerator<TaskResponse, void> {
   const { name, ref, input } = opening
   const id = nanoid()
   const request = checked(name, { ...opening.request, id })
@@ -47,7 +47,7 @@ export async function* channelTo(calls: ChannelCalls, opening: Opening): AsyncGe
     throw missingResponseError(name, opening.signal)
   } catch (error) {
     if (opening.signal?.aborted) throw missingResponseError(name, opening.signal)
-    throw await explained(calls.call, over.signal.aborted ? over.signal.reason : error, opening, leader)
+    throw await explainError(calls.call, over.signal.aborted ? over.signal.reason : error, opening, leader)
   } finally {
     over.abort()
   }
@@ -76,10 +76,10 @@ function leaderOf(call: ClientCalls['call'], signal: AbortSignal | undefined): P
  * Adds the likely cause to a channel's error. The leader relays the streams, so a lost connection may mean that either the leader
  * or the task's node has gone. A change of leader tells the two apart.
  */
-async function explained(
+async function explainError(
   call: ClientCalls['call'],
   cause: unknown,
-  { name, ref, request, signal }: Opening,
+  { name, ref, request, signal }: ChannelOptions,
   leader: Promise<string | undefined> | undefined,
 ): Promise<unknown> {
   // The request was checked here, so only a manager that does not know its type refuses it.

@@ -40,7 +40,7 @@ type Specs = Map<ResolvedServiceSpec, Pick<AssignedTask, 'spec' | 'labelled'>>
 
 export class AssignmentFeed {
   readonly #node: string
-  readonly #open: OpenSecret
+  readonly #decryptSecret: OpenSecret
   readonly #nextCatalogUpdate: () => CatalogUpdate | undefined
   /** The desired state last sent, by task id. No other field that the worker needs ever changes. */
   readonly #sent = new Map<string, DesiredState>()
@@ -70,7 +70,7 @@ export class AssignmentFeed {
     this.#isWithheld = isWithheld
     this.#budgets = budgets
     this.#node = node
-    this.#open = open
+    this.#decryptSecret = open
     this.#nextCatalogUpdate = nextCatalogUpdate
   }
 
@@ -176,7 +176,7 @@ export class AssignmentFeed {
     const needed = payloadsNeeded(view, this.#node)
     const dropSecrets = this.#secrets.dropped(needed.secret)
     const dropConfigs = this.#configs.dropped(needed.config)
-    const secrets = this.#secrets.next(needed.secret, payloadsPerMessageBytes, this.#open)
+    const secrets = this.#secrets.next(needed.secret, payloadsPerMessageBytes, this.#decryptSecret)
     const availableBytes = payloadsPerMessageBytes - sizeOf(secrets)
     const configs = this.#configs.next(needed.config, availableBytes, (id) => view.config(id)?.data).map(copied)
     return {

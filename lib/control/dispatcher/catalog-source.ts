@@ -37,10 +37,10 @@ export class CatalogSource {
   /** The ids of the latest changes, oldest first. The last one made `#version`. */
   #journal: string[] = []
   #version = 0
-  readonly #open: OpenSecret
+  readonly #decryptSecret: OpenSecret
 
   constructor(open: OpenSecret = () => undefined) {
-    this.#open = open
+    this.#decryptSecret = open
   }
 
   begin(view: StoreView): void {
@@ -126,7 +126,7 @@ export class CatalogSource {
   #readService(view: StoreView, id: string, was?: Service): void {
     const [before, service, entry] = [this.#services.get(id), view.service(id), serviceEntryOf(view, id)]
     const [sent, standIn] =
-      entry && service ? withGuardsHidden({ ...entry, ...this.#routes.entryOf(view, service, this.#open) }) : []
+      entry && service ? withGuardsHidden({ ...entry, ...this.#routes.entryOf(view, service, this.#decryptSecret) }) : []
     this.#set(this.#services, id, sent)
     this.#set(this.#services, standInId(id), standIn)
     const movesCanaries = canaryKeyOf(was) !== canaryKeyOf(service)

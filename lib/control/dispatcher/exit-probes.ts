@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 /** The result of dialling a node. Only `refused` shows that no process is listening. */
 export type DialResult = 'accepting' | 'refused' | 'silent' | 'local'
 
-export interface ConfirmationsDeps {
+export interface ExitProbesDeps {
   readonly clock: Clock
   /** Connects and hangs up; never rejects. */
   dial(address: string): Promise<DialResult>
@@ -21,13 +21,13 @@ const dialsMax = 64
 
 /** Runs at most one check per node, so the number of nodes bounds the queue. */
 export class ExitProbes {
-  readonly #deps: ConfirmationsDeps
+  readonly #deps: ExitProbesDeps
   /** The nodes being checked, each with a function that cancels its timer. */
   readonly #pending = new Map<string, () => void>()
   readonly #queue: (() => void)[] = []
   #dialling = 0
 
-  constructor(deps: ConfirmationsDeps) {
+  constructor(deps: ExitProbesDeps) {
     this.#deps = deps
   }
 

@@ -107,15 +107,15 @@ export function evaluateNodes({ nodes, liveness, settings, nowMs, listenUntilMs 
   let lastHeldMs = Number.NEGATIVE_INFINITY
   let silent = 0
   for (const node of nodes) {
-    const its = liveness(node.id)
-    const found = its && notBetter(node, its, assess(its, settings, nowMs, listenUntilMs))
+    const signals = liveness(node.id)
+    const found = signals && keepDownUntilRegistered(node, signals, assess(signals, settings, nowMs, listenUntilMs))
     const isGone = isDownAlready(node, found)
     if (!isGone) up++
-    if (its === undefined || found === undefined) continue
+    if (signals === undefined || found === undefined) continue
     assessments.push({ node, found })
     if (isGone || !found.isSilence) continue
     silent++
-    const silentMs = its.silentFromMs + graceMs(settings)
+    const silentMs = signals.silentFromMs + graceMs(settings)
     lastSilentMs = Math.max(lastSilentMs, silentMs)
     if (hasNodeReason(node, 'possible-partition')) lastHeldMs = Math.max(lastHeldMs, silentMs)
   }
@@ -154,7 +154,7 @@ function isDownAlready({ state }: Pick<Node, 'state'>, found: Assessment | undef
 }
 
 /** A node that is down and has not registered again must not become degraded merely because its silence timer restarted. */
-function notBetter({ state }: Pick<Node, 'state'>, { session }: LivenessSignals, found: Assessment): Assessment {
+function keepDownUntilRegistered({ state }: Pick<Node, 'state'>, { session }: LivenessSignals, found: Assessment): Assessment {
   return state === 'down' && session === 'expected' && found.state === 'degraded'
     ? { ...found, state: 'same', isSilence: false }
     : found
@@ -164,7 +164,7 @@ function notBetter({ state }: Pick<Node, 'state'>, { session }: LivenessSignals,
  * A failure or leave from before this term takes effect once the node has had the grace period to register. For an expected node,
  * `heardMs` is not a sign of life and must not override the report.
  */
-function sinceBegun(liveness: LivenessSignals, settings: HeartbeatSettings): LivenessSignals {
+function adjustForNewTerm(liveness: LivenessSignals, settings: HeartbeatSettings): LivenessSignals {
   const { session, heardMs, silentFromMs, member } = liveness
   const isGone = member?.state === 'left' || member?.state === 'failed'
   if (session !== 'expected' || !isGone || member.sinceMs >= heardMs) return liveness
@@ -178,7 +178,7 @@ function sinceBegun(liveness: LivenessSignals, settings: HeartbeatSettings): Liv
 }
 
 function assess(input: LivenessSignals, settings: HeartbeatSettings, nowMs: number, listenUntilMs: number): Assessment {
-  const liveness = sinceBegun(input, settings)
+  const liveness = adjustForNewTerm(input, settings)
   const { session, heardMs, silentFromMs, member } = liveness
   const isHeardSince = (atMs: number): boolean => Math.max(heardMs, member?.heardMs ?? heardMs) > atMs
   if (member?.state === 'left' && heardMs <= member.sinceMs) {

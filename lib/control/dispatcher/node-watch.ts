@@ -45,7 +45,7 @@ const nodesPerPauseMs = 50
 
 export class NodeWatch {
   readonly #deps: NodeWatchDeps
-  readonly #confirmations: ExitProbes | undefined
+  readonly #exitProbes: ExitProbes | undefined
   /** Decisions whose proposals are in flight. */
   readonly #recording = new Map<string, NodeState>()
   /** Nodes declared down whose records do not show it yet, each with its message. */
@@ -55,13 +55,13 @@ export class NodeWatch {
   #unobserve: (() => void) | undefined
   #ended = false
   /** The total stall time of this process at the last check. */
-  #lostMs = 0
+  #stalledMs = 0
   #pauseMs = pauseLeastMs
 
   constructor(deps: NodeWatchDeps) {
     this.#deps = deps
     const { dial, clock } = deps
-    this.#confirmations =
+    this.#exitProbes =
       dial &&
       new ExitProbes({
         clock,
@@ -82,7 +82,7 @@ export class NodeWatch {
   end(): void {
     this.#ended = true
     this.#unobserve?.()
-    this.#confirmations?.end()
+    this.#exitProbes?.end()
     this.#timer?.cancel()
     this.#timer = undefined
   }
@@ -97,20 +97,20 @@ export class NodeWatch {
     sessions.linkDown(node, evidence, clock.now())
     const ended = sessions.liveness(node)?.ended
     const waitMs = ended && !ended.isConfirmed ? provenDeadMs(ended.evidence, settings()) : undefined
-    if (waitMs !== undefined) this.#confirmations?.confirm(node, waitMs / 2)
+    if (waitMs !== undefined) this.#exitProbes?.confirm(node, waitMs / 2)
     this.soon()
   }
 
   linkUp(node: string): void {
     this.#deps.sessions.linkUp(node)
-    this.#confirmations?.drop(node)
+    this.#exitProbes?.drop(node)
   }
 
   /** Discards pending decisions on a node that has just registered. */
   registered(node: string): void {
     this.#lost.delete(node)
     this.#recording.delete(node)
-    this.#confirmations?.drop(node)
+    this.#exitProbes?.drop(node)
     this.soon()
   }
 
@@ -132,8 +132,8 @@ export class NodeWatch {
     this.#timer = undefined
     const nowMs = clock.now()
     const { lostMs } = awake
-    if (lostMs > this.#lostMs) sessions.postpone(lostMs - this.#lostMs, nowMs)
-    this.#lostMs = lostMs
+    if (lostMs > this.#stalledMs) sessions.postpone(lostMs - this.#stalledMs, nowMs)
+    this.#stalledMs = lostMs
     // After a stall Node.js runs timers before it reads sockets. Wait for queued heartbeats before evaluating any node.
     if (nowMs - plannedMs > settings().heartbeatMs / 2) this.#listenUntilMs = nowMs + settings().heartbeatMs
     let nodes = 0

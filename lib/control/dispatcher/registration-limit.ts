@@ -38,11 +38,11 @@ export class RegistrationLimit {
   tryAdmit(nowMs: number, node?: string): number | undefined {
     if (node !== undefined) {
       const recent = this.#recent.get(node)
-      const its = recent !== undefined && nowMs - recent.sinceMs < 1_000 ? recent : { sinceMs: nowMs, count: 0 }
-      if (++its.count > perNodeMax) return Math.ceil(its.sinceMs + 1_000 - nowMs)
+      const attempts = recent !== undefined && nowMs - recent.sinceMs < 1_000 ? recent : { sinceMs: nowMs, count: 0 }
+      if (++attempts.count > perNodeMax) return Math.ceil(attempts.sinceMs + 1_000 - nowMs)
       // Move the entry to the end, so that expired entries can be dropped from the front.
       this.#recent.delete(node)
-      this.#recent.set(node, its)
+      this.#recent.set(node, attempts)
       for (const [oldest, { sinceMs }] of this.#recent) {
         if (nowMs - sinceMs < 1_000) break
         this.#recent.delete(oldest)

@@ -11,7 +11,7 @@
  * it vouches only up to the last ping to which their drivers responded.
  */
 import { containerWaitMs } from '../../model/tasks/outliving.js'
-import { inheritedMs, noGaps, type ObservationGap, type ObservationGaps } from '../../model/tasks/reports.js'
+import { assumedReportAgeMs, noGaps, type ObservationGap, type ObservationGaps } from '../../model/tasks/reports.js'
 import type { ObservationReport } from '../../protocol/contract/peers/session.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
@@ -19,7 +19,7 @@ import type { StoreView } from '../../protocol/store/view.js'
  * The shortest heartbeat interval. It leaves time for a worker to report an exit, which takes up to 100 ms. Each monitor period
  * is extended by this much.
  */
-const quickMs = 150
+const intervalMinMs = 150
 /** A worker whose heartbeat is this late was stalled or is overloaded, and gets a whole period to catch up. */
 const lateMs = 500
 /** A worker waits for a lost engine before it reports that engine's tasks as failed. Its last request may take a second more. */
@@ -58,7 +58,7 @@ export class ReportWatermarks {
 
   /** @param onReached Called when a node's watermark passes a requested time, and when a gap opens or closes. */
   constructor(nowMs: number, onReached: () => void) {
-    this.assumedUntilMs = nowMs - inheritedMs
+    this.assumedUntilMs = nowMs - assumedReportAgeMs
     this.#onReached = onReached
   }
 
@@ -147,7 +147,7 @@ export class ReportWatermarks {
     let firstMs = Number.POSITIVE_INFINITY
     for (const atMs of this.#requested.get(node) ?? []) firstMs = Math.min(firstMs, atMs)
     // A millisecond for each waiting node bounds the extra heartbeats at 1,000 a second. Timers may fire a millisecond early.
-    return Math.max(quickMs, this.#requested.size, Math.ceil(firstMs - nowMs) + 2)
+    return Math.max(intervalMinMs, this.#requested.size, Math.ceil(firstMs - nowMs) + 2)
   }
 
   #advance(node: string, mark: Watermark, toMs: number): void {

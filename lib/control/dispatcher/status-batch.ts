@@ -22,7 +22,8 @@ export interface StatusBatchOptions<Status> {
 }
 
 export class StatusBatch<Key, Status> {
-  readonly #o: Required<Pick<StatusBatchOptions<Status>, 'flushMs' | 'itemsMax' | 'waitingMax'>> & StatusBatchOptions<Status>
+  readonly #options: Required<Pick<StatusBatchOptions<Status>, 'flushMs' | 'itemsMax' | 'waitingMax'>> &
+    StatusBatchOptions<Status>
   readonly #waiting = new Map<Key, Status>()
   /** Settles when the statuses now waiting have been flushed. */
   #recorded: Deferred<void> | undefined
@@ -32,7 +33,7 @@ export class StatusBatch<Key, Status> {
   #closed: unknown
 
   constructor(options: StatusBatchOptions<Status>) {
-    this.#o = { flushMs: 50, itemsMax: 1_000, waitingMax: 10_000, ...options }
+    this.#options = { flushMs: 50, itemsMax: 1_000, waitingMax: 10_000, ...options }
   }
 
   /**
@@ -42,13 +43,13 @@ export class StatusBatch<Key, Status> {
   add(statuses: readonly (readonly [Key, Status])[]): Promise<void> {
     if (this.#closed !== undefined) return Promise.reject(this.#closed)
     if (statuses.length === 0) return Promise.resolve()
-    if (this.#waiting.size + statuses.length > this.#o.waitingMax) {
-      const message = `${this.#waiting.size} statuses wait already, at most ${this.#o.waitingMax}; report again later`
+    if (this.#waiting.size + statuses.length > this.#options.waitingMax) {
+      const message = `${this.#waiting.size} statuses wait already, at most ${this.#options.waitingMax}; report again later`
       return Promise.reject(new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'waitingMax' }))
     }
     for (const [key, next] of statuses) {
       const was = this.#waiting.get(key)
-      this.#waiting.set(key, was === undefined ? next : this.#o.merge(was, next))
+      this.#waiting.set(key, was === undefined ? next : this.#options.merge(was, next))
     }
     this.#recorded ??= deferred()
     const { promise } = this.#recorded
@@ -70,14 +71,14 @@ export class StatusBatch<Key, Status> {
   #schedule(): void {
     // One proposal at a time: the order of two statuses of a node must not depend on which commits first.
     if (this.#flushing !== undefined || this.#waiting.size === 0) return
-    const waitMs = this.#lastFlushMs + this.#o.flushMs - this.#o.clock.now()
-    if (waitMs <= 0 || this.#waiting.size >= this.#o.itemsMax) {
+    const waitMs = this.#lastFlushMs + this.#options.flushMs - this.#options.clock.now()
+    if (waitMs <= 0 || this.#waiting.size >= this.#options.itemsMax) {
       this.#cancelTimer?.()
       this.#cancelTimer = undefined
       this.#flush()
       return
     }
-    this.#cancelTimer ??= this.#o.clock.after(waitMs, () => {
+    this.#cancelTimer ??= this.#options.clock.after(waitMs, () => {
       this.#cancelTimer = undefined
       this.#schedule()
     })
@@ -88,7 +89,7 @@ export class StatusBatch<Key, Status> {
     const recorded = this.#recorded
     this.#waiting.clear()
     this.#recorded = undefined
-    this.#lastFlushMs = this.#o.clock.now()
+    this.#lastFlushMs = this.#options.clock.now()
     this.#flushing = this.#proposeAll(statuses).then(
       () => recorded?.resolve(),
       (error: unknown) => recorded?.reject(error),
@@ -100,7 +101,7 @@ export class StatusBatch<Key, Status> {
   }
 
   async #proposeAll(statuses: readonly Status[]): Promise<void> {
-    for (let at = 0; at < statuses.length; at += this.#o.itemsMax)
-      await this.#o.propose(statuses.slice(at, at + this.#o.itemsMax))
+    for (let at = 0; at < statuses.length; at += this.#options.itemsMax)
+      await this.#options.propose(statuses.slice(at, at + this.#options.itemsMax))
   }
 }

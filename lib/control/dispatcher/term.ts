@@ -95,7 +95,7 @@ const proposeMs = 5_000
 const nodesPerProposal = 100
 
 /** Changes of the catalog within this time reach the workers in one message. Every such message goes to every node. */
-const routesMs = 25
+const catalogBatchMs = 25
 
 const workerStates: ReadonlySet<TaskState> = new Set(reportedStates)
 
@@ -117,7 +117,7 @@ export class DispatcherTerm {
    * By node, full descriptions with fields that could not be stored at feature level `level`. They are recorded once the level
    * rises.
    */
-  readonly #withheld = new Map<
+  readonly #deferredDescriptions = new Map<
     string,
     { readonly session: string; readonly description: NodeDescription; readonly level: number }
   >()
@@ -259,21 +259,21 @@ export class DispatcherTerm {
     const isKnown = (driverStatus === undefined || level >= 3) && ((driverAbilities ?? generic) === undefined || level >= 5)
     const statuses = Object.entries(driverStatus ?? {})
     if (isKnown && (level >= 6 || statuses.every(([, { warning }]) => warning === undefined))) {
-      this.#withheld.delete(node)
+      this.#deferredDescriptions.delete(node)
       return description
     }
-    this.#withheld.set(node, { session, description, level })
+    this.#deferredDescriptions.set(node, { session, description, level })
     if (driverStatus === undefined || level < 3) return older
     const known = Object.fromEntries(statuses.map(([name, { warning: _warning, ...status }]) => [name, status]))
     return { ...(level >= 5 ? description : older), driverStatus: known }
   }
 
-  #recordWithheld(): void {
+  #recordDeferredDescriptions(): void {
     const now = levelOf(this.#deps.store.view().cluster)
-    for (const [id, { session, description: fullDescription, level }] of this.#withheld) {
+    for (const [id, { session, description: fullDescription, level }] of this.#deferredDescriptions) {
       if (now <= level) continue
       if (!this.#sessions.holds(id, session)) {
-        this.#withheld.delete(id)
+        this.#deferredDescriptions.delete(id)
         continue
       }
       const description = this.#recordable(id, session, fullDescription)
@@ -287,7 +287,7 @@ export class DispatcherTerm {
   beat(node: string, session: string, agoMs = 0, observation?: ObservationReport): BeatResponse {
     this.#markAlive(node, session, agoMs)
     this.#contacts.recordResponse(node)
-    this.#sendWithheld(node, session)
+    this.#sendWithheldTasks(node, session)
     const usualMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
     // Below level 8 the heartbeat may pass a manager that refuses the field.
     const wantsObservation = levelOf(this.#deps.store.view().cluster) >= 8
@@ -301,7 +301,7 @@ export class DispatcherTerm {
    * Sends the tasks that were withheld because the worker might have older tasks with the same ids. A heartbeat after the full
    * task list shows that the worker has received that list.
    */
-  #sendWithheld(node: string, session: string): void {
+  #sendWithheldTasks(node: string, session: string): void {
     const stream = this.#streams.get(node)
     if (stream?.session !== session || !this.#reusedIds.clear(node)) return
     for (const task of this.#deps.store.view().tasksOfNode(node)) stream.changed.add(taskId(task))
@@ -472,7 +472,7 @@ export class DispatcherTerm {
   }
 
   #changed(changes: readonly RecordChange[]): void {
-    if (this.#withheld.size > 0) this.#recordWithheld()
+    if (this.#deferredDescriptions.size > 0) this.#recordDeferredDescriptions()
     const touched = new Set<string>()
     for (const change of changes) {
       if (change.kind === 'task') {
@@ -503,7 +503,7 @@ export class DispatcherTerm {
 
   #sendCatalogSoon(): void {
     void this.#followPorts()
-    this.#cancelCatalog ??= this.#deps.clock.after(routesMs, () => {
+    this.#cancelCatalog ??= this.#deps.clock.after(catalogBatchMs, () => {
       this.#cancelCatalog = undefined
       for (const node of this.#streams.keys()) this.#wake(node)
     })

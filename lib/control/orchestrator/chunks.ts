@@ -14,7 +14,7 @@ export function chunksOf(ops: readonly Op[]): Op[][] {
   let chunk: Op[] = []
   let tasks = 0
   let bytes = 0
-  for (const op of ops.flatMap(cut)) {
+  for (const op of ops.flatMap(splitOp)) {
     const size = sizeOf(op)
     if (chunk.length > 0 && (tasks + size.tasks > taskOpsMax || bytes + size.bytes > planChunkBytesMax)) {
       chunks.push(chunk)
@@ -66,7 +66,7 @@ function bytesPerTask(op: Op): number {
   }
 }
 
-function cut(original: Op): Op[] {
+function splitOp(original: Op): Op[] {
   const op = original.op === 'tasks.assign' && original.tasks.length > taskOpsMax ? byNode(original) : original
   const perPiece = Math.max(1, Math.min(taskOpsMax, Math.floor((planChunkBytesMax - opBytes) / Math.max(1, bytesPerTask(op)))))
   const pieces: Op[] = []

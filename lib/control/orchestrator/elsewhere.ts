@@ -3,7 +3,7 @@
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { StoreView } from '../../protocol/store/view.js'
-import { couldRun, speaksAgainstNode, volumeOwnersFor } from '../../scheduler/index.js'
+import { couldRun, countsAgainstNode, volumeOwnersFor } from '../../scheduler/index.js'
 import { ViewCache } from './view-cache.js'
 
 /**
@@ -29,7 +29,7 @@ function triedNodes(view: StoreView, service: string, specVersion: number): Read
   return cache.get(view, `${service} ${specVersion}`, () => {
     const nodes = new Map<string, number>()
     for (const task of view.taskCounts(service).failures) {
-      if (task.specVersion !== specVersion || task.node === undefined || !speaksAgainstNode(task)) continue
+      if (task.specVersion !== specVersion || task.node === undefined || !countsAgainstNode(task)) continue
       nodes.set(task.node, Math.min(task.observedAtMs, nodes.get(task.node) ?? Number.POSITIVE_INFINITY))
     }
     return nodes

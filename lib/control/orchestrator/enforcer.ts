@@ -28,11 +28,11 @@ export function* planEnforcement(view: StoreView): Generator<PlanStep, void> {
     const unstarted = movableFromStalled(view, node).map(({ handle }) => handle)
     if (unstarted.length > 0) yield { ops: [{ op: 'tasks.desire', tasks: unstarted, desired: 'shutdown' }], wakeAtMs: undefined }
     if (node.state !== 'ready' || node.availability !== 'active') continue
-    if (isInOrder(view, node, specOf)) {
+    if (needsNoEviction(view, node, specOf)) {
       yield emptyStep
       continue
     }
-    const out = displaced(view, node, specOf)
+    const out = tasksToEvict(view, node, specOf)
     // A self-fencing task must never run twice, so its replacement waits until the node reports that the task has stopped.
     const stopped = out.filter((task) => fencesItself(view, task)).map(({ handle }) => handle)
     const updates = out.filter((task) => !fencesItself(view, task)).map(rejection)
@@ -44,7 +44,7 @@ export function* planEnforcement(view: StoreView): Generator<PlanStep, void> {
 }
 
 /** True if no task has to leave the node. This is the usual case, and counts suffice to establish it. */
-function isInOrder(view: StoreView, node: Node, specOf: SpecReader): boolean {
+function needsNoEviction(view: StoreView, node: Node, specOf: SpecReader): boolean {
   let cpuNanos = 0
   let memoryBytes = 0
   const generic: [GenericNeeds, number][] = []
@@ -60,13 +60,13 @@ function isInOrder(view: StoreView, node: Node, specOf: SpecReader): boolean {
   return node.description === undefined || resourcesFit({ cpuNanos, memoryBytes }, node.description.resources)
 }
 
-function displaced(view: StoreView, node: Node, specOf: SpecReader): readonly Task[] {
+function tasksToEvict(view: StoreView, node: Node, specOf: SpecReader): readonly Task[] {
   const tasks = [...view.tasksOfNode(node.id)].filter((task) => isMeantToRun(task) && !isTerminal(task.observed))
   // A migration finishes where it is. The service's planner moves the others, replacement first.
   const isSpared = (task: Task): boolean => isMigrating(view, task) || (isServing(task) && movesWithinBudget(view, task))
   const out = new Set(tasks.filter((task) => !maySuit(view, node, task, specOf) && !isSpared(task)))
   const rest = tasks.filter((task) => !out.has(task))
-  for (const task of tooMany(node, rest, specOf)) out.add(task)
+  for (const task of overcommittedTasks(node, rest, specOf)) out.add(task)
   const left = rest.filter((task) => !out.has(task))
   return [...out, ...beyondGeneric(node, left, specOf)]
 }
@@ -90,7 +90,7 @@ function rejection({ handle }: Task): TaskObservation {
 }
 
 /** Picks tasks that reserve an overcommitted resource, newest first, until the remaining tasks fit. */
-function tooMany(node: Node, tasks: readonly Task[], specOf: SpecReader): Task[] {
+function overcommittedTasks(node: Node, tasks: readonly Task[], specOf: SpecReader): Task[] {
   const capacity = node.description?.resources
   if (capacity === undefined) return []
   const reserveOf = (task: Task): Resources => specOf(task)?.task.reserve ?? noResources

@@ -5,7 +5,7 @@
 
 import { levelOf } from '../../model/level.js'
 import type { Task } from '../../model/tasks/task.js'
-import { parkedBeside } from './autoscale/parking.js'
+import { unusedParkedSlots } from './autoscale/parking.js'
 import { globalSlots } from './global.js'
 import { emptyStep, inSteps, type PlanStep } from './plan.js'
 import type { RolloutContext } from './rollout/context.js'
@@ -77,7 +77,7 @@ function* withNewSlots(
 ): Generator<SlotState> {
   if (slotStates.length >= spec.mode.replicas) return yield* slotStates
   // There are too few slots, so every occupied slot is kept.
-  const returning = new Set(parkedBeside(service, slotStates).slice(0, spec.mode.replicas - slotStates.length))
+  const returning = new Set(unusedParkedSlots(service, slotStates).slice(0, spec.mode.replicas - slotStates.length))
   let missing = spec.mode.replicas - slotStates.length - returning.size
   let at = 0
   for (let number = 1; missing > 0 || returning.size > 0 || at < all.length; number++) {

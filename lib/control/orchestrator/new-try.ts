@@ -18,11 +18,11 @@ import type { Slot } from './slots.js'
  * exhausted or in a restart delay. Empty if no attempt was used, so that a deploy without changes writes nothing.
  * @param service Service id.
  */
-export function newTry(view: StoreView, service: string): readonly Op[] {
+export function retryFailedOps(view: StoreView, service: string): readonly Op[] {
   const record = view.service(service)
   // Managers at level 1 lack this operation. There, only a changed spec resets the attempts.
   if (record === undefined || levelOf(view.cluster) < 2) return []
-  const ops: Op[] = hasUsed(view, record) ? [{ op: 'service.restart', id: service, tasks: 'failed' }] : []
+  const ops: Op[] = hasFailuresToRetry(view, record) ? [{ op: 'service.restart', id: service, tasks: 'failed' }] : []
   const { phase, isDismissed } = record.rollout ?? {}
   return phase === 'rolled-back' && !isDismissed ? [...ops, { op: 'rollout.steer', id: service, action: 'dismiss' }] : ops
 }
@@ -32,14 +32,14 @@ export function newTry(view: StoreView, service: string): readonly Op[] {
  * replicas does not.
  * @param spec The spec that is written. Default: the current spec again.
  */
-export function newDeploy(view: StoreView, service: string, spec?: ServiceSpec): readonly Op[] {
+export function redeployOps(view: StoreView, service: string, spec?: ServiceSpec): readonly Op[] {
   const was = view.service(service)
-  if (was === undefined || isScaledOrRelabelled(was.spec, spec ?? was.spec)) return newTry(view, service)
+  if (was === undefined || isScaledOrRelabelled(was.spec, spec ?? was.spec)) return retryFailedOps(view, service)
   const { phase, isPausedByRequest } = was.rollout ?? {}
   if (!isPausedByRequest && isStoppedServer(view, was) && isDeepStrictEqual(was.spec, spec ?? was.spec))
     return [{ op: 'service.restart', id: service, tasks: 'all' }]
   const resume: Op = { op: 'rollout.steer', id: service, action: 'resume' }
-  return [...newTry(view, service), ...(phase === 'paused' && !isPausedByRequest ? [resume] : [])]
+  return [...retryFailedOps(view, service), ...(phase === 'paused' && !isPausedByRequest ? [resume] : [])]
 }
 
 function isStoppedServer(view: StoreView, { id, spec }: Service): boolean {
@@ -47,7 +47,7 @@ function isStoppedServer(view: StoreView, { id, spec }: Service): boolean {
   return isServer(spec) && [...view.taskCounts(id).eventful].some((slot) => slotEnd(view, id, slot)?.kind === 'finished')
 }
 
-function hasUsed(view: StoreView, record: Service): boolean {
+function hasFailuresToRetry(view: StoreView, record: Service): boolean {
   const restart = view.spec(record.id, record.specVersion)?.restart
   if (preDeployGate(view, record).state === 'failed') return true
   if (record.spec.mode?.schedule === undefined && overdueOf(record) !== undefined) return true

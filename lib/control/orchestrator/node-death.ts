@@ -84,7 +84,7 @@ export function delayAfterDeathsMs(view: StoreView, tasks: readonly Task[], last
   if (deaths.length === 2 && (runsElsewhere || longestMs >= suspiciousWithinMs)) return undefined
   const backoffMs = nextDelayMs(tasks, last, Math.max(restart.delayMs, delayLeastMs))
   if (runsElsewhere || deaths.every(({ node }) => node === last.node)) return backoffMs
-  const { lost, left } = tollOf(view, last.service)
+  const { lost, left } = nodeLossesOf(view, last.service)
   const isHalfLost = lost >= 2 && lost >= left
   // The first run is not a restart, so `attemptsMax` restarts can cost one node more than that.
   const isOverLimit = restart.attemptsMax > 0 && lost > Math.max(2, restart.attemptsMax)
@@ -131,17 +131,17 @@ function isOutlivedByReplica(view: StoreView, { service, specVersion, createdAtM
   return sinceMs < createdAtMs
 }
 
-interface Toll {
+interface NodeLosses {
   /** Nodes that died within a minute of starting any replica of the service, and are still down. */
   readonly lost: number
   /** Nodes that can take tasks. */
   readonly left: number
 }
 
-const tolls = new ViewCache<Toll>()
+const nodeLossesCache = new ViewCache<NodeLosses>()
 
-function tollOf(view: StoreView, service: string): Toll {
-  return tolls.get(view, service, () => {
+function nodeLossesOf(view: StoreView, service: string): NodeLosses {
+  return nodeLossesCache.get(view, service, () => {
     const isCause = (task: Task): boolean =>
       task.service === service && !isTerminal(task.observed) && diedWithNode(view, task) && survivedMs(view, [], task) < settledMs
     const toll = { lost: 0, left: 0 }

@@ -10,7 +10,7 @@ import { isTerminal, settledMs, type Task } from '../../model/tasks/task.js'
 import { taskStatus } from '../../model/tasks/task-status.js'
 import { foldersReadBy } from '../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
-import { speaksAgainstNode } from '../../scheduler/index.js'
+import { countsAgainstNode } from '../../scheduler/index.js'
 import { fencedInMs, type NodeSilence, noSilence } from './fencing.js'
 import { emptyStep, inSteps, leftoversOf, type PlanStep } from './plan.js'
 import { countsAsAttempt } from './restart.js'
@@ -33,12 +33,12 @@ export function* planReaping(view: StoreView, nowMs: number, silence: NodeSilenc
     if (service === undefined || spec === undefined) continue
     const gone: Task[] = []
     yield* inSteps(slotsToTidy(view, id, history), (slot) =>
-      gone.push(...forgettable(view, slotAt(view, id, slot), spec, history)),
+      gone.push(...deletableTasks(view, slotAt(view, id, slot), spec, history)),
     )
     yield emptyStep
     if (gone.length === 0) continue
     const slots: Slot[] = []
-    if (gone.some((task) => task.specVersion === service.specVersion && speaksAgainstNode(task)))
+    if (gone.some((task) => task.specVersion === service.specVersion && countsAgainstNode(task)))
       yield* inSteps(slotsOf(view, id), (slot) => slots.push(slot))
     const settledAtMs = settlesAtMs(slots)
     const tried = settledAtMs <= nowMs ? new Set() : failurePerNode(slots, service.specVersion)
@@ -78,7 +78,7 @@ function mayGo(view: StoreView, task: Task): boolean {
   return isOver(task) || (task.node !== undefined && view.node(task.node) === undefined)
 }
 
-function forgettable(view: StoreView, { tasks }: Slot, { restart }: ResolvedServiceSpec, history: number): Task[] {
+function deletableTasks(view: StoreView, { tasks }: Slot, { restart }: ResolvedServiceSpec, history: number): Task[] {
   if (tasks.every(isMeantToRun)) return []
   const retained = tasks.filter((task) => task.desired !== 'remove')
   const gone = tasks.filter((task) => task.desired === 'remove' && mayGo(view, task))
@@ -123,7 +123,7 @@ function failurePerNode(slots: readonly Slot[], specVersion: number): ReadonlySe
   for (const { tasks } of slots) {
     for (const task of tasks.slice(0, -1)) {
       if (task.node === undefined || task.specVersion !== specVersion || task.desired === 'remove') continue
-      if (!speaksAgainstNode(task)) continue
+      if (!countsAgainstNode(task)) continue
       const known = newest.get(task.node)
       if (known === undefined || known.handle < task.handle) newest.set(task.node, task)
     }

@@ -64,7 +64,7 @@ const restMaxMs = 1_000
 /** The loop plans at least this often, because the wall clock can jump ahead. */
 const sleepMaxMs = 60_000
 /** If most nodes are down when the term begins, placement waits this long for them to return. */
-const gatherMs = 3_000
+const nodeReturnWaitMs = 3_000
 const backoff: BackoffOptions = { firstMs: 100, maxMs: 5_000 }
 
 export class Reconciler {
@@ -78,7 +78,7 @@ export class Reconciler {
   readonly #stopping = deferred()
   #ended: Promise<unknown> = Promise.resolve()
   /** A `clock.now()` time, set by the first pass. */
-  #gatherUntilMs: number | undefined
+  #placementDelayedUntilMs: number | undefined
   #reports: ReadonlyMap<string, PlacementReport> = new Map()
 
   constructor(deps: ReconcilerDeps) {
@@ -181,7 +181,7 @@ export class Reconciler {
   /** Runs each planner once, on the tables that the previous planner left. Returns when to plan again if nothing changes. */
   async #pass(): Promise<number | undefined> {
     const { view, time, silence = noSilence } = this.#deps
-    const waitMs = this.#gathersForMs()
+    const waitMs = this.#placementDelayMs()
     const reports = new Map<string, PlacementReport>()
     const stages: readonly (() => Iterable<PlanStep>)[] = [
       () => planEnforcement(view()),
@@ -189,13 +189,13 @@ export class Reconciler {
       () => planCopies(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }, this.#deps.isAwaitedByBackup),
       () => planTransfers(view(), time.now(), silence.reports),
       () => planServices(view(), time.now(), silence, this.#deps.traffic),
-      () => (waitMs > 0 ? [] : reporting(placementSteps(view(), time.now()), reports)),
+      () => (waitMs > 0 ? [] : collectReports(placementSteps(view(), time.now()), reports)),
       () => planRouteSwitches(view()),
       () => planRebalances(view(), time.now()),
       () => planReaping(view(), time.now(), silence),
     ]
     let wakeAtMs = waitMs > 0 ? time.now() + waitMs : undefined
-    for (const stage of stages) wakeAtMs = earlier(wakeAtMs, await this.#carryOut(stage()))
+    for (const stage of stages) wakeAtMs = earlier(wakeAtMs, await this.#executePlan(stage()))
     this.#reports = reports
     return wakeAtMs
   }
@@ -204,17 +204,17 @@ export class Reconciler {
    * Milliseconds that placement still waits for nodes to return, or 0. A stopped cluster restarts node by node, and placing at
    * once would put every task on the first node.
    */
-  #gathersForMs(): number {
+  #placementDelayMs(): number {
     const { view, clock } = this.#deps
-    if (this.#gatherUntilMs !== undefined && clock.now() >= this.#gatherUntilMs) return 0
+    if (this.#placementDelayedUntilMs !== undefined && clock.now() >= this.#placementDelayedUntilMs) return 0
     const nodes = [...view().nodes()].filter(({ availability }) => availability === 'active')
     const down = nodes.filter(({ state }) => state === 'down').length
-    this.#gatherUntilMs ??= down * 2 > nodes.length ? clock.now() + gatherMs : clock.now()
-    return down === 0 ? 0 : Math.max(0, this.#gatherUntilMs - clock.now())
+    this.#placementDelayedUntilMs ??= down * 2 > nodes.length ? clock.now() + nodeReturnWaitMs : clock.now()
+    return down === 0 ? 0 : Math.max(0, this.#placementDelayedUntilMs - clock.now())
   }
 
   /** Executes a plan step by step. Submits when a command is full or the time slice ends, so that the view stays fresh. */
-  async #carryOut(steps: Iterable<PlanStep>): Promise<number | undefined> {
+  async #executePlan(steps: Iterable<PlanStep>): Promise<number | undefined> {
     const { clock } = this.#deps
     let wakeAtMs: number | undefined
     let ops: Op[] = []
@@ -287,7 +287,10 @@ function isRejection(outcome: unknown): outcome is { readonly ok: false; readonl
   return typeof outcome === 'object' && outcome !== null && 'ok' in outcome && outcome.ok === false
 }
 
-function* reporting(steps: ReturnType<typeof placementSteps>, reports: Map<string, PlacementReport>): Generator<PlanStep, void> {
+function* collectReports(
+  steps: ReturnType<typeof placementSteps>,
+  reports: Map<string, PlacementReport>,
+): Generator<PlanStep, void> {
   for (const { ops, report, wakeAtMs } of steps) {
     if (report !== undefined) reports.set(report.group, report)
     yield { ops, wakeAtMs }

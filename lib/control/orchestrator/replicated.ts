@@ -50,7 +50,7 @@ export function* planServices(
   function* planFully(service: Service): Generator<PlanStep, void> {
     const { id } = service
     yield* planService(view, service, nowMs, silence, layoutOf, traffic?.(id))
-    yield* planPassing(view, id)
+    yield* planDependenciesMet(view, id)
     yield* planStarted(view, id)
   }
   // Copy the ids first. The view may change between steps, and no service may be planned twice.
@@ -71,7 +71,7 @@ export function* planServices(
  * Records that the service's `dependsOn` conditions were met for this task template, so that a later migration blocks neither its
  * restarts nor its runs.
  */
-function* planPassing(view: StoreView, id: string): Generator<PlanStep, void> {
+function* planDependenciesMet(view: StoreView, id: string): Generator<PlanStep, void> {
   const service = view.service(id)
   if (!service?.spec.dependsOn?.length || service.hasPassed || service.stopped || levelOf(view.cluster) < migrationStepsLevel)
     return

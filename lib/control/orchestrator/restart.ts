@@ -39,20 +39,21 @@ export function restartDecisionAfter(
     return { again: false, kind: 'finished', reason: 'it completed' }
   }
   // A new spec version always gets an attempt, however the old task ended.
-  if (last.specVersion !== specVersion && !wasLetStay(view, last, service, spec)) return { again: true, startAfterMs: undefined }
+  if (last.specVersion !== specVersion && !survivedSpecChange(view, last, service, spec))
+    return { again: true, startAfterMs: undefined }
   const awaitedMs = awaitedUntilMs(last, spec.task, view.node(last.node ?? ''))
   if (awaitedMs !== undefined && awaitedMs > nowMs) return { again: true, startAfterMs: undefined, createAfterMs: awaitedMs }
   if (wasMoved(last)) return { again: true, startAfterMs: startAfterMove(view, tasks, last, restart, nowMs) }
   if (wasStopped(service, last)) return { again: true, startAfterMs: undefined }
   const next = nextNode(view, service, spec, last)
-  if (next === 'now') return { again: true, startAfterMs: stillAhead(last, nowMs) }
+  if (next === 'now') return { again: true, startAfterMs: pendingStartMs(last, nowMs) }
   if (next === undefined) {
     const reason = exhaustionReason(tasks, last, service, restart)
     if (reason !== undefined) return { again: false, kind: 'exhausted', reason }
   }
-  if (nodeIsLost(view, last)) return { again: true, startAfterMs: stillAhead(last, nowMs) }
+  if (nodeIsLost(view, last)) return { again: true, startAfterMs: pendingStartMs(last, nowMs) }
   // A task can end during its delay, for example if its command is missing. Creating the next task at once would be a busy loop.
-  const createAfterMs = stillAhead(last, nowMs)
+  const createAfterMs = pendingStartMs(last, nowMs)
   const startAfterMs = last.observedAtMs + restartDelayMs(tasks, last, restart)
   return { again: true, startAfterMs, ...(createAfterMs !== undefined && { createAfterMs }) }
 }
@@ -80,7 +81,7 @@ function startAfterMove(
   nowMs: number,
 ): number | undefined {
   const waitMs = delayAfterDeathsMs(view, tasks, last, restart)
-  return waitMs === undefined ? stillAhead(last, nowMs) : nowMs + waitMs
+  return waitMs === undefined ? pendingStartMs(last, nowMs) : nowMs + waitMs
 }
 
 /** Why the restart policy allows no further attempt, or undefined if it allows one. */
@@ -104,7 +105,7 @@ function exhaustionReason(
 /**
  * True if the task kept running through a spec change that did not affect it. The new restart policy then applies to the task.
  */
-function wasLetStay(view: StoreView, last: Task, service: Service, spec: ResolvedServiceSpec): boolean {
+function survivedSpecChange(view: StoreView, last: Task, service: Service, spec: ResolvedServiceSpec): boolean {
   if (!isSameProgram(view, service, spec, last.specVersion)) return false
   if (isTerminal(last.observed) && !(endedSince(service, last) && endedByItself(last))) return false
   const node = last.node === undefined ? undefined : view.node(last.node)
@@ -125,7 +126,7 @@ function endedSince({ version, updatedAtMs }: Service, task: Task): boolean {
  * The task's start time, if still in the future. Its replacement inherits that time, so losing a node does not skip a delay. A
  * task that was started early, because a failing pull finally succeeded, has no delay left.
  */
-function stillAhead({ desired, startAfterMs }: Task, nowMs: number): number | undefined {
+function pendingStartMs({ desired, startAfterMs }: Task, nowMs: number): number | undefined {
   return desired !== 'running' && startAfterMs !== undefined && startAfterMs > nowMs ? startAfterMs : undefined
 }
 

@@ -5,12 +5,12 @@
 
 import { defaultClusterSettings } from '../../model/cluster.js'
 import type { Service } from '../../model/spec/service.js'
-import { awaitsReport, inheritedMs } from '../../model/tasks/reports.js'
+import { assumedReportAgeMs, awaitsReport } from '../../model/tasks/reports.js'
 import { hasFailed, settledMs, type Task } from '../../model/tasks/task.js'
 import { hasSlotData } from './autoscale/parking.js'
 import { emptyStep, inSteps, type PlanStep } from './plan.js'
 import type { RolloutContext } from './rollout/context.js'
-import { ableTasks, type Slot } from './slots.js'
+import { type Slot, viableTasks } from './slots.js'
 import { type TaskRanking, taskTier } from './stops/task-ranking.js'
 import { nodeUnreported, waitText } from './stops/uncertainty.js'
 import { isServing } from './task-predicates.js'
@@ -71,7 +71,7 @@ export function* retainedSlotsOf(context: RolloutContext, taken: readonly SlotSt
  */
 export function reportWaitOf(ranking: TaskRanking): { readonly untilMs: number; readonly reason: string } | undefined {
   const { view, service, spec, reports, nowMs } = ranking
-  const sinceMs = Math.max(scaledAtMs(service), (reports.assumedUntilMs ?? Number.NEGATIVE_INFINITY) + inheritedMs)
+  const sinceMs = Math.max(scaledAtMs(service), (reports.assumedUntilMs ?? Number.NEGATIVE_INFINITY) + assumedReportAgeMs)
   // A node that is silent for this many heartbeats is degraded.
   const { heartbeatMs, graceFactor } = view.cluster?.settings ?? defaultClusterSettings
   const untilMs = sinceMs + Math.max(heartbeatMs * graceFactor, givesUpData(ranking) ? reportWaitWithDataMs : 0)
@@ -151,7 +151,7 @@ function isConfirmed(ranking: TaskRanking, task: Task): boolean {
 /** The worth of the slot's best task. Among equals, a slot that has failed lately is worth least, and then one without a node. */
 function worthOfSlot(worthOf: (task: Task) => number, slotState: SlotState, { view, nowMs }: RolloutContext): number {
   const { slot, occupancy } = slotState
-  const tasks = occupancy.state === 'filled' ? ableTasks(view, slot.tasks) : slot.tasks
+  const tasks = occupancy.state === 'filled' ? viableTasks(view, slot.tasks) : slot.tasks
   const best = tasks.reduce((most, task) => Math.max(most, worthOf(task)), 0)
   return 3 * best + (isFailing(slotState, nowMs) ? 0 : onNode(slotState) === undefined ? 1 : 2)
 }

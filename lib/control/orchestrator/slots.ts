@@ -65,7 +65,7 @@ export function slotAt(view: StoreView, service: string, number: number): Slot {
 }
 
 /** The tasks that should run and still can. */
-export function ableTasks(view: StoreView, tasks: readonly Task[]): readonly Task[] {
+export function viableTasks(view: StoreView, tasks: readonly Task[]): readonly Task[] {
   return tasks.filter((task) => {
     if (!isMeantToRun(task) || isTerminal(task.observed)) return false
     if (nodeIsLost(view, task)) return isLingering(view, task)
@@ -89,7 +89,7 @@ export function occupancyOf(
     }
   const tasks = withoutAbandoned(view, slot.tasks, service, spec)
   const remaining = tasks.filter((task) => task.desired !== 'remove')
-  const able = ableTasks(view, remaining)
+  const able = viableTasks(view, remaining)
   const filled = able.length > 0 ? ({ state: 'filled', task: able.reduce(furthest) } as const) : undefined
   const last = remaining.findLast((task) => !able.includes(task))
   if (last === undefined) return filled ?? { state: 'vacant' }

@@ -11,7 +11,7 @@ import { isMigration } from '../../protocol/store/resources/service/migrations.j
 import type { StoreView } from '../../protocol/store/view.js'
 import { runningMigrationOf } from './jobs/migration.js'
 import { cancelledPreDeployOf } from './jobs/pre-deploy.js'
-import { newTry } from './new-try.js'
+import { retryFailedOps } from './new-try.js'
 import { inSteps, type PlanStep, TaskChanges } from './plan.js'
 import { resumeGate, startGateOf } from './start-conditions.js'
 import { isMeantToRun } from './task-predicates.js'
@@ -59,7 +59,7 @@ export function startOps(view: StoreView, services: readonly Service[]): readonl
     const { id, stopped } = service
     if (stopped === undefined) return []
     const wouldMigrate = isMigration(view, service) || cancelledPreDeployOf(view, service) !== undefined
-    return [...(wouldMigrate ? [] : newTry(view, id)), { op: 'service.start', id, isChanged: false }]
+    return [...(wouldMigrate ? [] : retryFailedOps(view, id)), { op: 'service.start', id, isChanged: false }]
   })
 }
 

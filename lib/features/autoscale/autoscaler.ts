@@ -24,7 +24,7 @@ interface AutoscalerDeps extends ControllerDeps {
   reports(): NodeReports | undefined
 }
 
-interface Followed {
+interface ScalingState {
   history?: ScalingHistory
   maySleep: boolean
   /** The service cannot have been idle for long enough before this time. */
@@ -51,7 +51,7 @@ export class Autoscaler {
   readonly loop: ControllerLoop
   readonly #deps: AutoscalerDeps
   /** By service id. */
-  #followed = new Map<string, Followed>()
+  #followed = new Map<string, ScalingState>()
 
   constructor(deps: AutoscalerDeps) {
     this.#deps = deps
@@ -78,7 +78,7 @@ export class Autoscaler {
     const wakeBlocker = wakeBlockerOf(view)
     const sleepy: Service[] = []
     for (const service of services) {
-      const followed = this.#followed.get(service.id) as Followed
+      const followed = this.#followed.get(service.id) as ScalingState
       const scalable = scalableOf(view, service, store.time.peek(), wakeBlocker, this.#deps.reports())
       if (scalable === undefined) continue
       const { traffic, ...sums } = usage.of(service.id)
@@ -133,7 +133,7 @@ export class Autoscaler {
   }
 
   /** One command for each service, so that a rejection by a quota holds no other service back. */
-  async #write(followed: Followed, op: Op): Promise<void> {
+  async #write(followed: ScalingState, op: Op): Promise<void> {
     if (followed.isWriting || this.loop.signal.aborted) return
     followed.isWriting = true
     try {

@@ -12,7 +12,7 @@ import { rejectUnknownOptions, withoutRequestId } from '../../protocol/contract/
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { BackupOptions } from '../../protocol/contract/data/backup.js'
-import { type BackupSchedule, scheduleOvertaken } from '../../protocol/contract/data/off-site.js'
+import { type BackupSchedule, scheduleSupersededError } from '../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase } from '../../protocol/security/index.js'
 import { omissionsOfFile } from './file-omissions.js'
 
@@ -27,37 +27,37 @@ export function backupClient(
 ): Pick<Cluster, 'backup' | 'backups'> {
   const { caller, call } = deps
   const loaded = () => import('./off-site/calls.js')
-  const patient = (o: Call | undefined): Call => ({ ...o, deadlineMs: o?.deadlineMs ?? targetWithinMs })
+  const withTargetDeadline = (o: Call | undefined): Call => ({ ...o, deadlineMs: o?.deadlineMs ?? targetWithinMs })
   const schedule = async (o: Call | undefined): Promise<BackupSchedule> => {
     const status = await call('backups.status', {}, withoutRequestId(o))
-    if (status.schedule === undefined) throw scheduleOvertaken()
+    if (status.schedule === undefined) throw scheduleSupersededError()
     return status.schedule
   }
   const { namespace = defaultNamespace } = deps
-  const ofScope = [defaultNamespace, allNamespaces].includes(namespace)
+  const scopeWarnings = [defaultNamespace, allNamespaces].includes(namespace)
     ? []
     : [`a backup holds the data and secrets of all namespaces, not only those of ${namespace}; do not give it to a tenant`]
   return {
     async *backup(o) {
       yield* downloadBackup(caller, o)
-      for (const text of [...ofScope, ...(await omissionsOfFile(deps, o))]) deps.warn(o, 'backup', text)
+      for (const text of [...scopeWarnings, ...(await omissionsOfFile(deps, o))]) deps.warn(o, 'backup', text)
     },
     backups: {
       async run(target, o) {
         const done = await (await loaded()).runOffSiteBackup(deps, target, o)
-        return ofScope.length === 0 ? done : { ...done, warnings: [...ofScope, ...done.warnings] }
+        return scopeWarnings.length === 0 ? done : { ...done, warnings: [...scopeWarnings, ...done.warnings] }
       },
       plan: async (o) => (await loaded()).presentBackupPlan(await call('backups.plan', {}, o)),
       async schedule(spec, o) {
-        const warnings = await (await loaded()).scheduleBackups(deps, spec, patient(o))
-        return { ...(await schedule(o)), warnings: [...ofScope, ...warnings] }
+        const warnings = await (await loaded()).scheduleBackups(deps, spec, withTargetDeadline(o))
+        return { ...(await schedule(o)), warnings: [...scopeWarnings, ...warnings] }
       },
-      resume: (o) => call('backups.resume', {}, patient(o)).then(() => schedule(o)),
+      resume: (o) => call('backups.resume', {}, withTargetDeadline(o)).then(() => schedule(o)),
       unschedule: async (o) => void (await call('backups.unschedule', {}, o)),
-      list: (o) => call('backups.list', {}, patient(o)),
-      pin: async (name, o) => void (await call('backups.pin', { name, isPinned: true }, patient(o))),
+      list: (o) => call('backups.list', {}, withTargetDeadline(o)),
+      pin: async (name, o) => void (await call('backups.pin', { name, isPinned: true }, withTargetDeadline(o))),
       unpin: async (name, o) =>
-        void (await call('backups.pin', { name, isPinned: false }, patient(o), { name: 'backups.unpin' })),
+        void (await call('backups.pin', { name, isPinned: false }, withTargetDeadline(o), { name: 'backups.unpin' })),
       status: (o) => call('backups.status', {}, o),
     },
   }

@@ -9,12 +9,12 @@ export function notABackup(file: string): SkeinError<'ERR_SKEIN_INVALID_OPTION'>
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'file', got: file })
 }
 
-export function cutShort(file: string, offset: number): SkeinError<'ERR_SKEIN_CORRUPT'> {
+export function truncatedBackupError(file: string, offset: number): SkeinError<'ERR_SKEIN_CORRUPT'> {
   const message = `${file}: the backup is truncated after ${offset} bytes; ${anotherCopy}`
   return new SkeinError('ERR_SKEIN_CORRUPT', message, { file, offset })
 }
 
-export function changedAt(file: string, offset: number, cause?: unknown): SkeinError<'ERR_SKEIN_CORRUPT'> {
+export function damagedBackupError(file: string, offset: number, cause?: unknown): SkeinError<'ERR_SKEIN_CORRUPT'> {
   const message = `${file} at offset ${offset}: the backup is damaged, or was changed after it was written; ${anotherCopy}`
   return new SkeinError('ERR_SKEIN_CORRUPT', message, { file, offset }, { cause })
 }
@@ -25,7 +25,7 @@ export function ofNewerRelease(file: string, release: string | undefined): Skein
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'release', reason: 'upgrade-required' })
 }
 
-export function otherPassphrase(file: string): SkeinError<'ERR_SKEIN_LOCKED'> {
+export function wrongPassphraseError(file: string): SkeinError<'ERR_SKEIN_LOCKED'> {
   const message = `${file}: this passphrase does not decrypt the backup; give the one that it was written with (option \`passphrase\`, env SKEIN_PASSPHRASE)`
   return new SkeinError('ERR_SKEIN_LOCKED', message, { dir: file, tried: true })
 }

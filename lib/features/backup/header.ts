@@ -9,7 +9,7 @@ import { crc32 } from 'node:zlib'
 import { assert } from '../../base/assert.js'
 import { releaseLevel } from '../../base/version.js'
 import { natural, object, read, string } from '../../base/wire/decode.js'
-import { changedAt, cutShort, notABackup, ofNewerRelease } from './faults.js'
+import { damagedBackupError, notABackup, ofNewerRelease, truncatedBackupError } from './faults.js'
 
 export const headBytes = 512
 const title = 'skein backup '
@@ -47,9 +47,9 @@ export function readHead(bytes: Uint8Array, file: string): BackupHeader {
   if (!line.startsWith(title.slice(0, line.length))) throw notABackup(file)
   const format = /^skein backup (\d{1,9}) /.exec(line)?.[1]
   if (format !== undefined && Number(format) > formatVersion) throw ofNewerRelease(file, undefined)
-  if (bytes.length < headBytes) throw cutShort(file, bytes.length)
+  if (bytes.length < headBytes) throw truncatedBackupError(file, bytes.length)
   const [, crc, json] = /^skein backup \d+ ([0-9a-f]{8}) (\{.*\}) *\n$/.exec(line) ?? []
-  if (json === undefined || crc !== checksum(json)) throw changedAt(file, 0)
+  if (json === undefined || crc !== checksum(json)) throw damagedBackupError(file, 0)
   const head = parseHeadJson(json, file)
   if (head.level > releaseLevel) throw ofNewerRelease(file, head.release)
   return head
@@ -59,7 +59,7 @@ function parseHeadJson(text: string, file: string): BackupHeader {
   try {
     return read(readHeadFields, JSON.parse(text), 'the head of the backup')
   } catch (cause) {
-    throw changedAt(file, 0, cause)
+    throw damagedBackupError(file, 0, cause)
   }
 }
 

@@ -9,7 +9,7 @@
 import { crc32 } from 'node:zlib'
 import { concatBytes } from '../../base/bytes.js'
 import { seal, unseal } from '../../protocol/security/index.js'
-import { changedAt, cutShort, otherPassphrase } from './faults.js'
+import { damagedBackupError, truncatedBackupError, wrongPassphraseError } from './faults.js'
 import { headBytes } from './header.js'
 
 const frameBytes = 8
@@ -67,23 +67,23 @@ export class BackupPieceReader {
     let at = 0
     while (at + frameBytes <= bytes.length && !this.#isOver) {
       const length = view.getUint32(at)
-      if (length > pieceBytesMax) throw changedAt(this.#file, this.#offset)
+      if (length > pieceBytesMax) throw damagedBackupError(this.#file, this.#offset)
       const end = at + frameBytes + length
       if (end > bytes.length) break
       const rest = bytes.subarray(at + frameBytes, end)
-      if (crc32(rest) !== view.getUint32(at + 4)) throw changedAt(this.#file, this.#offset)
+      if (crc32(rest) !== view.getUint32(at + 4)) throw damagedBackupError(this.#file, this.#offset)
       const plain = this.#open(rest)
       this.#offset += end - at
       at = end
       yield plain
     }
     this.#pending = bytes.subarray(at)
-    if (this.#isOver && at < bytes.length) throw changedAt(this.#file, this.#offset)
+    if (this.#isOver && at < bytes.length) throw damagedBackupError(this.#file, this.#offset)
   }
 
   /** Call at the end of the file. @throws {SkeinError} ERR_SKEIN_CORRUPT when the last piece is missing */
   finish(): void {
-    if (!this.#isOver) throw cutShort(this.#file, this.#offset + this.#pending.length)
+    if (!this.#isOver) throw truncatedBackupError(this.#file, this.#offset + this.#pending.length)
   }
 
   #open(rest: Uint8Array): Uint8Array {
@@ -94,7 +94,7 @@ export class BackupPieceReader {
       this.#isOver = flag === endFlag
       return plain
     } catch (cause) {
-      throw this.#number === 0 ? otherPassphrase(this.#file) : changedAt(this.#file, this.#offset, cause)
+      throw this.#number === 0 ? wrongPassphraseError(this.#file) : damagedBackupError(this.#file, this.#offset, cause)
     }
   }
 }

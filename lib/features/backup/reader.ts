@@ -8,7 +8,7 @@ import { decode } from '../../base/wire/codec.js'
 import { array, badMessage, bytes, object, string } from '../../base/wire/decode.js'
 import { unpackRow } from '../../protocol/store/row-codec.js'
 import type { StoreRow } from '../../protocol/store/rows.js'
-import { changedAt } from './faults.js'
+import { damagedBackupError } from './faults.js'
 import { headBytes } from './header.js'
 import { BackupPieceReader } from './pieces.js'
 import type { CopyPart } from './writer.js'
@@ -52,7 +52,7 @@ export class BackupReader {
       const packed = Array.isArray(value) ? array(bytes)(value, 'rows') : []
       return packed.map((each, at) => unpackRow(decode(each, rowBytesMax), `rows[${at}]`))
     } catch (error) {
-      throw isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE') ? changedAt(this.#file, headBytes, error) : error
+      throw isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE') ? damagedBackupError(this.#file, headBytes, error) : error
     }
   }
 }

@@ -24,7 +24,7 @@ export const byRestore = 'restore'
  * The services that are never restarted, and whose completion no other service waits for. Compose files often seed a database
  * this way, so they may already have completed.
  */
-export function looseOneShots(view: StoreView): readonly Service[] {
+export function unawaitedOneShots(view: StoreView): readonly Service[] {
   const awaited = awaitedServices(view)
   return [...view.services()].filter((service) => {
     const { spec, stopped } = service
@@ -37,7 +37,7 @@ export function restoreWarnings(view: StoreView, created: string, nowMs: number)
   const namesOf = (services: readonly Service[]) => services.map((each) => qualifiedName(each, each.spec.name))
   const jobs = namesOf(completedJobs(view))
   const oneShots = namesOf(awaitedServices(view))
-  const seeds = namesOf(looseOneShots(view))
+  const seeds = namesOf(unawaitedOneShots(view))
   const stopped = namesOf([...view.services()].filter((each) => each.stopped?.by === byRestore))
   const keys = [...view.accessKeys()].flatMap((key) =>
     (key.expiresAtMs ?? Infinity) > nowMs ? qualifiedName(key, key.name) : [],

@@ -26,7 +26,7 @@ import { rowKinds, type StoreRow } from '../../protocol/store/rows.js'
 import { rejectionOf } from '../../protocol/store/store.js'
 import { Tables } from '../../protocol/store/tables.js'
 import type { BackupHeader } from './header.js'
-import { byRestore, completedJobs, looseOneShots } from './restore-warnings.js'
+import { byRestore, completedJobs, unawaitedOneShots } from './restore-warnings.js'
 
 /** The new cluster, and the manager that bootstraps it. */
 export interface RestoringManager {
@@ -58,7 +58,7 @@ export interface BackupRunInfo {
  * fencing tokens, so new versions must exceed all old ones, including those written after the backup. Past 2^40, the positions
  * that `protocol/store/watch/watch` assigns to the changes of one command would collide.
  */
-const leastJump = 2 ** 36
+const minIndexJump = 2 ** 36
 /** Upper bound on a log's append rate. The old cluster may have kept writing since the backup. */
 const entriesPerMs = 20
 
@@ -71,7 +71,7 @@ const restoresMax = 16
 /** How far the log of the new cluster begins above the old one's. */
 export function indexJump({ created }: Pick<BackupHeader, 'created'>, nowMs: number): number {
   const ageMs = nowMs - Date.parse(created)
-  return leastJump + (ageMs > 0 ? Math.ceil(ageMs) * entriesPerMs : 0)
+  return minIndexJump + (ageMs > 0 ? Math.ceil(ageMs) * entriesPerMs : 0)
 }
 
 /**
@@ -79,7 +79,7 @@ export function indexJump({ created }: Pick<BackupHeader, 'created'>, nowMs: num
  * availability gets a placeholder record under its name: see `model/nodes/restored-node`.
  */
 export class RestoredTables {
-  readonly #founder: RestoringManager
+  readonly #firstManager: RestoringManager
   /** Added to every version. */
   readonly #jump: number
   readonly #index: number
@@ -90,7 +90,7 @@ export class RestoredTables {
 
   constructor(head: Pick<BackupHeader, 'created' | 'index' | 'level'>, founder: RestoringManager) {
     this.#locatesPaths = head.level >= marksLevel
-    this.#founder = founder
+    this.#firstManager = founder
     this.#jump = indexJump(head, founder.nowMs)
     this.#index = head.index + this.#jump + 1
   }
@@ -100,7 +100,7 @@ export class RestoredTables {
     else if (row.kind === 'node') this.#nodes.push(...(row.record === undefined ? [] : [row.record]))
     const { backup } = rowKinds[row.kind]
     if (backup === 'dropped' || row.record === undefined) return
-    const record = backup.restore(row.record, { seal: this.#founder.sealSecret, jump: this.#jump })
+    const record = backup.restore(row.record, { seal: this.#firstManager.sealSecret, jump: this.#jump })
     if (record !== undefined) this.#tables.write({ ...row, record } as StoreRow)
   }
 
@@ -113,8 +113,8 @@ export class RestoredTables {
       const reverted = { specVersion: job.specVersion, isSkipped: true }
       this.#tables.write({ kind: 'service', key: job.id, record: { ...job, reverted } })
     }
-    const stopped = { by: byRestore, atMs: this.#founder.nowMs }
-    for (const seed of looseOneShots(this.#tables))
+    const stopped = { by: byRestore, atMs: this.#firstManager.nowMs }
+    for (const seed of unawaitedOneShots(this.#tables))
       this.#tables.write({ kind: 'service', key: seed.id, record: { ...seed, stopped } })
   }
 
@@ -125,23 +125,23 @@ export class RestoredTables {
    * @throws {SkeinError} ERR_SKEIN_CORRUPT when the rows are inconsistent
    */
   finish(file: string, copies: ReadonlySet<string> = new Set(), run?: BackupRunInfo): Tables {
-    const [tables, { cluster, nowMs: atMs }] = [this.#tables, this.#founder]
+    const [tables, { cluster, nowMs: atMs }] = [this.#tables, this.#firstManager]
     for (const { isRestored: _, ...blob } of tables.blobs())
       if (copies.has(blob.file ?? ''))
         tables.write({
           kind: 'blob',
           key: blobKey(blob.namespace, blob.digest),
-          record: { ...blob, holders: [this.#founder.node.id] },
+          record: { ...blob, holders: [this.#firstManager.node.id] },
         })
     const fenceBase = raisedFenceBase(tables.counters.fenceBase, atMs)
     tables.write({ kind: 'counters', key: '', record: { ...tables.counters, fenceBase } })
     for (const record of this.#locatesPaths ? [] : unlocatedPaths(tables))
       tables.write({ kind: 'volume', key: record.name, record })
-    if (run !== undefined) loseData(tables, run)
+    if (run !== undefined) markVolumesLost(tables, run)
     if (run !== undefined) awaitRebuild(tables, run.files ?? [])
-    const others = this.#nodes.filter(({ name }) => name !== this.#founder.node.name)
+    const others = this.#nodes.filter(({ name }) => name !== this.#firstManager.node.name)
     const nodes = run === undefined ? this.#nodes : this.#nodes.filter((node) => !others.includes(node))
-    const ops = foundingOps(this.#old?.settings ?? defaultClusterSettings, nodes, this.#founder)
+    const ops = bootstrapOps(this.#old?.settings ?? defaultClusterSettings, nodes, this.#firstManager)
     const { outcome } = applyCommand(tables, { requestId: `restore-${cluster}`, atMs, by: 'leader', ops }, this.#index)
     if (!outcome.ok) throw rejectionOf(outcome)
     const restoredFrom = [this.#old?.id ?? [], this.#old?.restoredFrom ?? []].flat().slice(0, restoresMax)
@@ -168,7 +168,7 @@ export class RestoredTables {
  * Marks the data of all volumes as lost, so that it awaits import from the backup. Snapshots that a host still has are
  * rediscovered from their metadata.
  */
-function loseData(tables: Tables, { volumes, withoutData }: BackupRunInfo): void {
+function markVolumesLost(tables: Tables, { volumes, withoutData }: BackupRunInfo): void {
   const lost = (name: string, nodeName: string): VolumeBinding => {
     const leftBy = tables.volume(name)?.leftBy
     return { ...lostBinding(name, nodeName), ...(leftBy && { leftBy }) }
@@ -198,7 +198,7 @@ function unlocatedPaths(tables: Tables): readonly VolumeBinding[] {
   })
 }
 
-function foundingOps(
+function bootstrapOps(
   settings: ClusterSettings,
   nodes: readonly Node[],
   { cluster, access, node, random }: RestoringManager,
@@ -211,12 +211,12 @@ function foundingOps(
     { op: 'cluster.level', level: releaseLevel },
     { op: 'node.create', role: 'manager', ...own, address: '', labels, availability },
     { op: 'node.certify', id: node.id, ...certificate },
-    ...nodes.filter((each) => each !== before).flatMap((each) => waitingNode(each, makeId(random))),
+    ...nodes.filter((each) => each !== before).flatMap((each) => placeholderNodeOps(each, makeId(random))),
   ]
 }
 
 /** The placeholder is an ephemeral worker that is down, so the next node with the same name replaces it. */
-function waitingNode({ name, labels, availability }: Node, id: string): readonly Op[] {
+function placeholderNodeOps({ name, labels, availability }: Node, id: string): readonly Op[] {
   return [
     { op: 'node.create', id, name, role: 'worker', raftId: undefined, availability, labels, address: '', isEphemeral: true },
     { op: 'node.status', id, state: 'down', message: legacyNodeText.restored },

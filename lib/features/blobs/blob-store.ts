@@ -34,7 +34,7 @@ export class BlobStore {
    * running.
    */
   readonly #copies = new Map<string, Promise<void>>()
-  #made: Promise<string> | undefined
+  #createdDir: Promise<string> | undefined
 
   constructor(path: string | undefined, bulk: Pick<BulkTransport, 'read'>) {
     this.#configuredDir = path
@@ -48,7 +48,7 @@ export class BlobStore {
       await this.#carryOut(request, await this.#dir(), signal)
       return []
     } catch (error) {
-      throw explained(error)
+      throw translateFsError(error)
     }
   }
 
@@ -60,7 +60,7 @@ export class BlobStore {
     try {
       yield* chunksOf(join(await this.#dir(), name), offset)
     } catch (error) {
-      throw explained(error)
+      throw translateFsError(error)
     }
   }
 
@@ -76,7 +76,7 @@ export class BlobStore {
       return { path, [Symbol.asyncDispose]: remove }
     } catch (error) {
       await remove()
-      throw explained(error)
+      throw translateFsError(error)
     }
   }
 
@@ -87,27 +87,27 @@ export class BlobStore {
 
   async close(): Promise<void> {
     await Promise.allSettled(this.#copies.values())
-    const made = await this.#made?.catch(() => undefined) // its users got the error
+    const made = await this.#createdDir?.catch(() => undefined) // its users got the error
     if (made !== undefined)
       await rm(this.#configuredDir === undefined ? made : join(made, 'scratch'), { recursive: true, force: true })
   }
 
   /** Creates the directory on first use, so a peer that never holds a blob has none. */
   #dir(): Promise<string> {
-    this.#made ??= (async () => {
+    this.#createdDir ??= (async () => {
       const path = this.#configuredDir ?? (await mkdtemp(join(tmpdir(), 'skein-blobs-')))
       await rm(join(path, 'scratch'), { recursive: true, force: true })
       await mkdir(join(path, 'scratch'), { recursive: true, mode: 0o700 })
       return path
     })().catch((error: unknown) => {
-      this.#made = undefined
-      throw explained(error)
+      this.#createdDir = undefined
+      throw translateFsError(error)
     })
-    return this.#made
+    return this.#createdDir
   }
 
   async #list(): Promise<readonly string[]> {
-    const path = this.#configuredDir ?? (await this.#made)
+    const path = this.#configuredDir ?? (await this.#createdDir)
     const names = path === undefined ? [] : await readdir(path).catch(ifMissing([]))
     return names.filter((name) => v.is(blobResponseSchema.item, name))
   }
@@ -253,7 +253,7 @@ function ifMissing<T>(instead: T): (error: NodeJS.ErrnoException) => T {
   }
 }
 
-function explained(cause: unknown): unknown {
+function translateFsError(cause: unknown): unknown {
   const { code, syscall, path: file = '' } = cause as NodeJS.ErrnoException
   if (syscall === undefined) return cause
   if (code === 'ENOENT') return new SkeinError('ERR_SKEIN_NOT_FOUND', 'its copy is gone', { kind: 'blob', ref: file }, { cause })

@@ -57,7 +57,7 @@ export async function* openPieces(
       }
       chunk = chunk.subarray(lackingBytes)
       const sealed = buffered.length === 1 ? (buffered[0] as Uint8Array) : Buffer.concat(buffered)
-      yield { sealed, plain: opened(key, digest, index, sealed) }
+      yield { sealed, plain: decryptPiece(key, digest, index, sealed) }
       if (++index === count) return
       buffered = []
       bufferedBytes = 0
@@ -66,7 +66,7 @@ export async function* openPieces(
   throw damaged(digest, index)
 }
 
-function opened(key: Uint8Array, digest: string, index: number, sealed: Uint8Array): Uint8Array {
+function decryptPiece(key: Uint8Array, digest: string, index: number, sealed: Uint8Array): Uint8Array {
   try {
     return unseal(key, purposeOf(digest, index), sealed)
   } catch (cause) {

@@ -47,7 +47,7 @@ const writeMs = 500
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED
  */
 export async function sendBlobs(
-  port: BlobCaller,
+  call: BlobCaller,
   clock: Clock,
   input: readonly UploadSource[],
   o: TransferOptions,
@@ -60,7 +60,7 @@ export async function sendBlobs(
 
   const reserve = async (): Promise<readonly UploadSource[]> => {
     reservedAtMs = clock.now()
-    return (await port('blobs.reserve', { blobs })).flatMap((digest) => sources.get(digest) ?? [])
+    return (await call('blobs.reserve', { blobs })).flatMap((digest) => sources.get(digest) ?? [])
   }
   const renew = async (): Promise<unknown> => clock.now() - reservedAtMs > renewAfterMs && (await reserve())
 
@@ -70,7 +70,7 @@ export async function sendBlobs(
     let length = sizeBytes <= pieceBytes ? sizeBytes : 0
     for (let offset = 0; ; ) {
       const beganMs = clock.now()
-      const next = await write(port, source, offset, length)
+      const next = await write(call, source, offset, length)
       const isQuick = clock.now() - beganMs < writeMs
       lengthBytes = Math.min(writeBytesMax, Math.max(pieceBytes, isQuick ? lengthBytes * 2 : lengthBytes / 2))
       sentBytes += length
@@ -94,7 +94,7 @@ export async function sendBlobs(
     for (const source of missing) offsets.set(source, offsets.get(source) ?? 0)
     for (const source of missing) await send(source)
     for (;;) {
-      const response = await port('blobs.await', { digests: [...sources.keys()] })
+      const response = await call('blobs.await', { digests: [...sources.keys()] })
       if (response.state === 'safe') return
       if (response.state === 'waiting') throw interrupted(`no second node can store a replica (${response.why})`)
       if (response.state === 'lost') throw interrupted('the node that received it was lost')
@@ -108,17 +108,17 @@ export async function sendBlobs(
       await attempt()
       return sentBytes
     } catch (error) {
-      const isPassing = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'transfer'
-      if (!isPassing || clock.now() - advancedAtMs >= stalledMs) throw error
+      const isTransient = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'transfer'
+      if (!isTransient || clock.now() - advancedAtMs >= stalledMs) throw error
       await pause(clock, retryMs, o.signal)
     }
   }
 }
 
-async function write(port: BlobCaller, source: UploadSource, offset: number, length: number): Promise<number | null> {
+async function write(call: BlobCaller, source: UploadSource, offset: number, length: number): Promise<number | null> {
   if ('pass' in source) return await source.pass(offset, length)
   const data = await source.read(offset, length)
-  if (data.length === length) return await port('blobs.write', { digest: source.digest, offset, data })
+  if (data.length === length) return await call('blobs.write', { digest: source.digest, offset, data })
   throw new SkeinError('ERR_SKEIN_PRECONDITION', 'it changed while it was sent; try again', { what: 'digest', reason: 'changed' })
 }
 

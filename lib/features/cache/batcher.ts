@@ -39,7 +39,7 @@ export interface CallLimits {
   readonly signal: AbortSignal | undefined
 }
 
-interface Waiting {
+interface PendingOp {
   readonly op: CacheOp
   readonly limits: CallLimits
   readonly resolve: (result: CacheResult) => void
@@ -64,7 +64,7 @@ const waitingMax = { ops: 100_000, bytes: 64 * 1024 * 1024 } as const
 export class CacheBatcher {
   readonly clock: Clock
   readonly #deps: BatcherDeps
-  #waiting: Waiting[] = []
+  #waiting: PendingOp[] = []
   #waitingBytes = 0
   #pass: { readonly id: string; readonly receivedMs: number } | undefined
   #tick = 0
@@ -110,12 +110,12 @@ export class CacheBatcher {
     this.#isDraining = false
   }
 
-  #nextBatch(): readonly Waiting[] {
-    const batch: Waiting[] = []
+  #nextBatch(): readonly PendingOp[] {
+    const batch: PendingOp[] = []
     const nowMs = this.clock.now()
     let bytes = 0
     for (const each of this.#waiting) {
-      this.#endIfOver(each, nowMs)
+      this.#settleIfExpired(each, nowMs)
       if (each.isSettled) continue
       bytes += bytesOf(each.op)
       if (batch.push(each) === batchOpsMax || bytes >= batchBytes || isScan(each.op)) break
@@ -123,9 +123,9 @@ export class CacheBatcher {
     return batch
   }
 
-  async #attempt(batch: readonly Waiting[]): Promise<void> {
+  async #attempt(batch: readonly PendingOp[]): Promise<void> {
     const [request, wereInDoubt] = [this.#requestOf(batch), batch.map(({ isInDoubt }) => isInDoubt)]
-    const notRun = (each: Waiting, at: number): void => {
+    const notRun = (each: PendingOp, at: number): void => {
       each.isInDoubt = wereInDoubt[at] === true
     }
     for (const each of batch) each.isInDoubt = true
@@ -148,7 +148,7 @@ export class CacheBatcher {
   }
 
   /** The first attempt of a `set` may have been applied and then overwritten. Repeating it would bring the old value back. */
-  #requestOf(batch: readonly Waiting[]): CacheBatch {
+  #requestOf(batch: readonly PendingOp[]): CacheBatch {
     const ops = batch.map(({ op, isInDoubt }): CacheOp => (op.op === 'set' && isInDoubt ? { op: 'delete', key: op.key } : op))
     if (this.#pass === undefined) return { ops }
     const endMs = Math.min(...batch.filter((_, at) => ops[at]?.op === 'set').map(({ limits }) => limits.endMs))
@@ -195,20 +195,20 @@ export class CacheBatcher {
     for (const each of this.#waiting) {
       const isSilent = this.#tick - Math.max(each.tick, this.#lastResponseTick) >= silentTicksMax
       if (isSilent && each.limits.isHasty && mayMiss(each.op)) settle(each, null)
-      this.#endIfOver(each, nowMs)
+      this.#settleIfExpired(each, nowMs)
     }
     this.#dropSettled()
   }
 
   /** Settles an operation that has timed out or was aborted. The caller of an aborted one has already been rejected. */
-  #endIfOver(waiting: Waiting, nowMs: number): void {
+  #settleIfExpired(waiting: PendingOp, nowMs: number): void {
     const { signal, endMs } = waiting.limits
     if (waiting.isSettled || (nowMs < endMs && !signal?.aborted)) return
     if (signal?.aborted || mayMiss(waiting.op)) settle(waiting, null)
-    else fail(waiting, this.#lateError(waiting))
+    else fail(waiting, this.#timeoutError(waiting))
   }
 
-  #lateError({ op: { op }, limits, isInDoubt }: Waiting): unknown {
+  #timeoutError({ op: { op }, limits, isInDoubt }: PendingOp): unknown {
     const cause = this.#failure
     if (isInDoubt && op !== 'keys') {
       const message = `cache.${op}: no leader responded within ${limits.deadlineMs} ms; the old value may still be readable, so try again`
@@ -234,12 +234,12 @@ function bytesOf(op: CacheOp): number {
   return 'value' in op ? op.value.length : 0
 }
 
-function settle(waiting: Waiting, result: CacheResult): void {
+function settle(waiting: PendingOp, result: CacheResult): void {
   waiting.isSettled = true
   waiting.resolve(result)
 }
 
-function fail(waiting: Waiting, error: unknown): void {
+function fail(waiting: PendingOp, error: unknown): void {
   waiting.isSettled = true
   waiting.reject(error)
 }

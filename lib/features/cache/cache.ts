@@ -72,12 +72,12 @@ export function createCache<Value = unknown>(
   const deps = holderOf(cluster)?.deps
   if (deps === undefined) throw invalidOption('cluster', 'createCache: expected a peer or a client; await it first', undefined)
   rejectUnknownOptions('createCache', defaults, writeOptions)
-  const usualLifetime = lifetimeOf('createCache', defaults)
-  return cacheOver(deps, checkedName('createCache', name), usualLifetime)
+  const defaultLifetime = lifetimeOf('createCache', defaults)
+  return cacheOver(deps, checkedName('createCache', name), defaultLifetime)
 }
 
 /** @internal */
-export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime: { readonly ttlMs?: number }): Cache<Value> {
+export function cacheOver<Value>(deps: BatcherDeps, name: string, defaultLifetime: { readonly ttlMs?: number }): Cache<Value> {
   const shared: Shared = sharedByDeps.get(deps) ?? { batcher: new CacheBatcher(deps), loads: new Map(), cohorts: new Map() }
   sharedByDeps.set(deps, shared)
   const { batcher } = shared
@@ -110,7 +110,7 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime:
     getMany: async (keys, o) => (await sendEach('get', keys, o)).map(read),
     async set(input, data, o) {
       const [key, limits] = [scope + checkedKey('cache.set', input), limitsOf('cache.set', o, writeOptions)]
-      const lifetime = { ...usualLifetime, ...lifetimeOf('cache.set', o) }
+      const lifetime = { ...defaultLifetime, ...lifetimeOf('cache.set', o) }
       const value = encodeCacheValue('cache.set', data)
       if (value !== undefined) return (await send({ op: 'set', key, value, ...lifetime }, limits)) === true
       await send({ op: 'delete', key }, limits)
@@ -119,7 +119,7 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime:
     async getOrSet(input, load, o) {
       const call = 'cache.getOrSet'
       const [key, limits] = [scope + checkedKey(call, input), limitsOf(call, o, writeOptions)]
-      const lifetime = { ...usualLifetime, ...lifetimeOf(call, o) }
+      const lifetime = { ...defaultLifetime, ...lifetimeOf(call, o) }
       if (typeof load !== 'function') throw invalidOption('load', `${call}: expected a function that loads the value`, undefined)
       const deadlineMs = o?.deadlineMs
       rejectGenerator(`${call}: load`, load)

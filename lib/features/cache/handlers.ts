@@ -20,7 +20,7 @@ export type CacheDeps = Pick<
 >
 
 const tidyEveryMs = 1_000
-const ofDefault: NamespaceRef = { id: '', name: defaultNamespace }
+const defaultNamespaceRef: NamespaceRef = { id: '', name: defaultNamespace }
 
 export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMethods> {
   const { clock, store } = deps
@@ -57,7 +57,7 @@ export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMetho
       if (term.aborted || !deps.leading()) throw deps.notLeader()
       if (!isOn()) return { results: batch.ops.map(() => null) }
       const owner =
-        namespace === defaultNamespace ? ofDefault : { id: findNamespace(store.view(), namespace).id, name: namespace }
+        namespace === defaultNamespace ? defaultNamespaceRef : { id: findNamespace(store.view(), namespace).id, name: namespace }
       current ??= open(term)
       return current.run(owner, batch, cacheBytes(), clock.now())
     },

@@ -190,7 +190,7 @@ async function inParts<Item, Result>(
   return results
 }
 
-interface OpenWrites {
+interface PendingWrites {
   readonly kind: 'set' | 'delete' | 'batch'
   /** The earlier writes that these wait for. */
   readonly before: Promise<unknown> | undefined
@@ -201,8 +201,8 @@ interface OpenWrites {
  * Returns a function that orders this process's writes to the same key. A delete reads first, and a batch takes several calls, so
  * either could otherwise undo a later write or miss an earlier one. Single writes of the same kind do not wait for each other.
  */
-function writeOrder(): <T>(keys: readonly string[], kind: OpenWrites['kind'], write: () => Promise<T>) => Promise<T> {
-  const open = new Map<string, OpenWrites>()
+function writeOrder(): <T>(keys: readonly string[], kind: PendingWrites['kind'], write: () => Promise<T>) => Promise<T> {
+  const open = new Map<string, PendingWrites>()
   return (keys, kind, write) => {
     const earlier = [...new Set(keys.flatMap((key) => open.get(key) ?? []))]
     const awaited = earlier.flatMap((last) => (last.kind === kind && kind !== 'batch' ? last.before : last.done) ?? [])

@@ -111,7 +111,7 @@ function namespaceSlot(name: string, logger: Pick<Logger, 'warn'>) {
 }
 
 /** Keys of any length must work, because they are often URLs. A long key is replaced by its digest, and stored with the value. */
-function storeOver(backend: KeyvBackend, usualTtlMs: number | undefined, slot: ReturnType<typeof namespaceSlot>): KeyvStore {
+function storeOver(backend: KeyvBackend, defaultTtlMs: number | undefined, slot: ReturnType<typeof namespaceSlot>): KeyvStore {
   const prefix = (): string => {
     const namespace = slot.use()
     return `${namespace.length <= partCharsMax && /^[\w.:@-]*$/.test(namespace) ? namespace : digestOf(namespace)}/`
@@ -120,7 +120,7 @@ function storeOver(backend: KeyvBackend, usualTtlMs: number | undefined, slot: R
   const unwrap = (key: string, stored: unknown) => (isPlain(key) ? stored : (stored as [string, unknown] | undefined)?.[1])
   const entryOf = (key: string, value: unknown, input: number | undefined): KeyvEntry & { readonly isExpired?: true } => {
     // Keyv 5 passes on a TTL that is a string, such as an environment variable, and does not enforce it.
-    const ttlMs = Number(input) || usualTtlMs
+    const ttlMs = Number(input) || defaultTtlMs
     if (input && Number.isNaN(Number(input))) throw invalidOption('ttl', 'keyvStore: ttl: expected milliseconds', input)
     if (ttlMs !== undefined && ttlMs < 0) return { key: keyOf(key), value: undefined, ttlMs: undefined, isExpired: true }
     // Keyv itself enforces a lifetime that is too long for skein.

@@ -27,7 +27,7 @@ import { countdown, headOf, rejectUnknownOptions } from '../../protocol/contract
 import type { List } from '../../protocol/contract/objects.js'
 import { callClockOf, type HolderDeps } from './deps.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpectedOptionError } from './duty-options.js'
-import { DutyRunner, holdForWork, runStopMs, type SingletonOffer } from './duty-runner.js'
+import { type DutyOffer, DutyRunner, holdForWork, runStopMs } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
 import { LeasePool } from './lease-pool.js'
 import { holderKey, type LeaseProvider } from './lease-provider.js'
@@ -37,7 +37,7 @@ import { RejectionQueue } from './rejection-queue.js'
 import { holdForSchedule } from './schedule.js'
 
 /** How long a stop waits for each response of the cluster. Without a response, the leases expire by themselves. */
-const farewellMs = 1_000
+const stopResponseTimeoutMs = 1_000
 const mayHaveKeys = (lease: HeldLease): boolean => lease.mayHaveKeys
 
 export class Coordinator {
@@ -72,7 +72,7 @@ export class Coordinator {
       stopped: this.#jobsFinished.signal,
       lease: (terms, pin) => this.#pool.get(terms, pin),
       enlist: (label, finish, handlers) => {
-        if (!this.#takesJobs) throw stopped(label)
+        if (!this.#takesJobs) throw stoppedError(label)
         this.#workers.set(finish, handlers)
         return () => this.#workers.delete(finish)
       },
@@ -224,8 +224,8 @@ export class Coordinator {
       void Promise.all([...jobs, ...runs]).then(unlisten)
     }
     if (jobs.length > 0) await Promise.all(jobs)
-    this.#jobsFinished.abort(stopped('queue'))
-    if (this.#runners.size === 0 && this.#pool.isEmpty) return await this.#pool.close(stopped('lease'))
+    this.#jobsFinished.abort(stoppedError('queue'))
+    if (this.#runners.size === 0 && this.#pool.isEmpty) return await this.#pool.close(stoppedError('lease'))
     const runners = [...this.#runners]
     const stop = (runner: DutyRunner) => runner.stop('this process is stopping')
     for (const runner of runners) if (runner.offer.wanted.kind !== 'schedule') void stop(runner)
@@ -237,18 +237,21 @@ export class Coordinator {
     if (theirs.length > 0) await Promise.all(theirs)
     if (this.#locks.holdsAny)
       for (const runner of [...runners, ...others.flatMap((each) => [...each.#runners])]) runner.assumeAbortSeen()
-    void this.#locks.abortHeld(stopped('lock'))
+    void this.#locks.abortHeld(stoppedError('lock'))
     await Promise.all(runners.map((runner) => runner.settled))
     // Aborted work may have needed a lock to finish. From here on, no lock is granted.
-    this.#locks.rejectFurther(stopped('lock'))
-    await this.#locks.abortHeld(stopped('lock'))
-    await this.#briefly(released, quorumGone)
-    await this.#briefly(this.#pool.close(stopped('lease')), quorumGone)
+    this.#locks.rejectFurther(stoppedError('lock'))
+    await this.#locks.abortHeld(stoppedError('lock'))
+    await this.#waitBriefly(released, quorumGone)
+    await this.#waitBriefly(this.#pool.close(stoppedError('lease')), quorumGone)
   }
 
-  async #briefly(response: Promise<unknown>, quorumGone: AbortSignal | undefined): Promise<void> {
+  async #waitBriefly(response: Promise<unknown>, quorumGone: AbortSignal | undefined): Promise<void> {
     const done = new AbortController()
-    await Promise.race([response, pause(this.#deps.clock, farewellMs, anySignal([done.signal, quorumGone ?? done.signal]))])
+    await Promise.race([
+      response,
+      pause(this.#deps.clock, stopResponseTimeoutMs, anySignal([done.signal, quorumGone ?? done.signal])),
+    ])
     done.abort()
   }
 
@@ -257,11 +260,11 @@ export class Coordinator {
     return await acquireLock(this.#deps, this.#pool, this.#locks, name, o)
   }
 
-  #register(work: unknown, offer: SingletonOffer): Registration {
+  #register(work: unknown, offer: DutyOffer): Registration {
     const [{ label }, { name, kind }] = [offer, offer.wanted]
     if (typeof work !== 'function') throw unexpectedOptionError(label, 'work', 'expected a function', work)
     rejectGenerator(`${label}: work`, work)
-    if (this.#stopped !== undefined) throw stopped(label)
+    if (this.#stopped !== undefined) throw stoppedError(label)
     this.#rejectTaken(label, name)
     const runner = new DutyRunner(this.#deps, this.#pool, this.#rejectionQueue, this.#locks.losses, offer)
     this.#runners.add(runner)
@@ -296,6 +299,6 @@ export class Coordinator {
   }
 }
 
-function stopped(what: string): SkeinError {
+function stoppedError(what: string): SkeinError {
   return new SkeinError('ERR_SKEIN_STOPPED', `${what}: this peer or client has stopped`, { what })
 }

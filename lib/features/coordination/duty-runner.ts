@@ -26,7 +26,7 @@ import { type ClaimSpec, OwnClaim } from './own-claim.js'
 import type { RejectionQueue } from './rejection-queue.js'
 import { WorkSignal } from './work-signal.js'
 
-export interface SingletonOffer {
+export interface DutyOffer {
   readonly label: string
   readonly wanted: ClaimSpec
   readonly terms: LeaseTerms
@@ -35,7 +35,7 @@ export interface SingletonOffer {
 }
 
 /** `interrupted`: the work returned, but may have returned early because it noticed an abort. */
-type Ending = 'returned' | 'interrupted' | { readonly error: unknown }
+type WorkOutcome = 'returned' | 'interrupted' | { readonly error: unknown }
 
 /** How long a handover waits for aborted work to settle. Supervisors commonly kill a process 10 s after SIGTERM. */
 export const settleMs = 5_000
@@ -44,7 +44,7 @@ export const runStopMs = 3_000
 const restartDelay = { firstMs: 200, maxMs: 30_000 }
 
 export class DutyRunner {
-  readonly offer: SingletonOffer
+  readonly offer: DutyOffer
   readonly handlers = new HandlerGroup()
   readonly deps: HolderDeps
   readonly #pool: LeasePool
@@ -62,7 +62,7 @@ export class DutyRunner {
   #work: Promise<unknown> = Promise.resolve()
   #settled: Promise<unknown> = Promise.resolve()
 
-  constructor(deps: HolderDeps, pool: LeasePool, rejectionQueue: RejectionQueue, locks: LockLosses, offer: SingletonOffer) {
+  constructor(deps: HolderDeps, pool: LeasePool, rejectionQueue: RejectionQueue, locks: LockLosses, offer: DutyOffer) {
     this.#locks = locks
     this.#rejectionQueue = rejectionQueue
     this.deps = deps
@@ -126,13 +126,13 @@ export class DutyRunner {
     // A schedule's claim can last for months. Each run gets its own signal, so that listeners do not pile up.
     const own = new AbortController()
     const unlisten = whenAborted(claim.signal, () => own.abort(claim.signal.reason))
-    const limit = this.#limit(own, timeoutMs)
+    const limit = this.#startTimeout(own, timeoutMs)
     const signal = new WorkSignal(() => claim.signal.aborted)
     whenAborted(own.signal, () => signal.abort(own.signal.reason))
     this.#signal = signal
     const turn = { signal: signal.signal, fence: BigInt(fence), node: this.deps.self().node }
     const mark = this.#locks.mark()
-    const afterReturn = (): Ending => {
+    const afterReturn = (): WorkOutcome => {
       if (signal.isSeen || (this.#locks.hasAnySince(mark) && !claim.lease.isLive())) return 'interrupted'
       const error = isScheduled ? this.#locks.ofLockTakenSince(mark) : undefined
       return error === undefined ? 'returned' : { error }
@@ -142,7 +142,7 @@ export class DutyRunner {
     this.#settled = settled.promise
     const ended = this.handlers
       .run(() => rejectGenerator('the work', work(turn)))
-      .then(afterReturn, (error: unknown): Ending => ({ error }))
+      .then(afterReturn, (error: unknown): WorkOutcome => ({ error }))
     this.#work = ended
     const outcome = await this.#unlessStuck(ended, own.signal)
     settled.resolve()
@@ -172,7 +172,7 @@ export class DutyRunner {
   }
 
   /** Aborts the run at its time limit. `end` returns the error if that happened. */
-  #limit(run: AbortController, timeoutMs: number | undefined): { end(): SkeinError | undefined } {
+  #startTimeout(run: AbortController, timeoutMs: number | undefined): { end(): SkeinError | undefined } {
     if (timeoutMs === undefined) return { end: () => undefined }
     let error: SkeinError | undefined
     const cancel = this.deps.clock.after(timeoutMs, () => {
@@ -193,8 +193,8 @@ export class DutyRunner {
    * Resolves with the outcome, or with `stuck` if the work still runs `settleMs` after an abort, or is waiting for its own stop.
    * @param aborted Must not be the signal that the work received. A listener on that one counts as the work noticing the abort.
    */
-  #unlessStuck(ended: Promise<Ending>, aborted: AbortSignal): Promise<Ending | 'stuck'> {
-    const result = deferred<Ending | 'stuck'>()
+  #unlessStuck(ended: Promise<WorkOutcome>, aborted: AbortSignal): Promise<WorkOutcome | 'stuck'> {
+    const result = deferred<WorkOutcome | 'stuck'>()
     void ended.then(result.resolve)
     let cancel: (() => void) | undefined
     const unlisten = whenAborted(aborted, () => {
@@ -282,7 +282,7 @@ export class DutyRunner {
  * Implements a turn of a singleton or `onLeader` callback, which is one call. Work that returns keeps the turn, so that no other
  * peer repeats it.
  */
-export function holdForWork(work: (turn: Turn) => unknown): SingletonOffer['hold'] {
+export function holdForWork(work: (turn: Turn) => unknown): DutyOffer['hold'] {
   return async (runner, claim, { fence }) => {
     const ended = deferred()
     whenAborted(claim.yielding, () => {

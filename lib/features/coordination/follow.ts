@@ -25,11 +25,11 @@ export async function followStream<Item>(
   for (let retries = 0; !signal.aborted; retries++) {
     const stream = new AbortController()
     const unlisten = whenAborted(signal, () => stream.abort())
-    let heardMs = clock.now()
-    const cancel = clock.every(queueMarkMs / 2, () => clock.now() - heardMs > silenceMs && stream.abort())
+    let lastItemMs = clock.now()
+    const cancel = clock.every(queueMarkMs / 2, () => clock.now() - lastItemMs > silenceMs && stream.abort())
     try {
       for await (const item of open(stream.signal)) {
-        heardMs = clock.now()
+        lastItemMs = clock.now()
         retries = 0
         take(item)
       }

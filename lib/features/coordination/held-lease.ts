@@ -35,21 +35,21 @@ export class HeldLease {
   /** The claims that the process still wants, by ticket. */
   readonly claims = new Map<string, ClaimListener>()
   readonly #deps: HolderDeps
-  readonly #upkeep: LeaseRenewal
+  readonly #renewer: LeaseRenewal
   readonly #shared: SharedLeaseState
   #keyWrites = 0
   #keyWrittenMs = Number.NEGATIVE_INFINITY
 
-  constructor(deps: HolderDeps, upkeep: LeaseRenewal, shared: SharedLeaseState) {
-    this.id = upkeep.id
+  constructor(deps: HolderDeps, renewer: LeaseRenewal, shared: SharedLeaseState) {
+    this.id = renewer.id
     this.#shared = shared
     this.#deps = deps
-    this.#upkeep = upkeep
+    this.#renewer = renewer
     setMaxListeners(0, this.signal)
   }
 
   start(): void {
-    this.#upkeep.start({
+    this.#renewer.start({
       granted: (grant) => {
         const claim = this.claims.get(grant.ticket)
         // A delayed request can add a claim after the process has dropped it.
@@ -68,24 +68,24 @@ export class HeldLease {
   }
 
   get signal(): AbortSignal {
-    return this.#upkeep.signal
+    return this.#renewer.signal
   }
 
   get ttlMs(): number {
-    return this.#upkeep.ttlMs
+    return this.#renewer.ttlMs
   }
 
   /** True if the cluster supports handing work back, which includes announcing a graceful stop. See `LeaseResponse`. */
   get hasHandBack(): boolean {
-    return this.#upkeep.renewal.hasHandBack === true
+    return this.#renewer.renewal.hasHandBack === true
   }
 
   /** How long ago the holder stopped trusting the lease. Negative until then. */
   get overdueMs(): number {
-    return this.#deps.clock.now() - this.#upkeep.renewal.untilMs
+    return this.#deps.clock.now() - this.#renewer.renewal.untilMs
   }
 
-  readonly follow: LeaseRenewal['follow'] = (...request) => this.#upkeep.follow(...request)
+  readonly follow: LeaseRenewal['follow'] = (...request) => this.#renewer.follow(...request)
 
   /**
    * Runs a write of ephemeral keys. `mayHaveKeys` then stays true until a renewal sent after the write reports that the lease has
@@ -102,16 +102,16 @@ export class HeldLease {
   }
 
   get mayHaveKeys(): boolean {
-    return this.#keyWrites > 0 || this.#upkeep.renewal.keylessMs <= this.#keyWrittenMs
+    return this.#keyWrites > 0 || this.#renewer.renewal.keylessMs <= this.#keyWrittenMs
   }
 
   isLive(): boolean {
-    return this.#upkeep.isLive()
+    return this.#renewer.isLive()
   }
 
   /** The leader's wall clock, slightly behind. All peers schedule by this clock, whatever their own clocks show. */
   wallMs(): number {
-    return Math.floor(this.#deps.clock.now() + this.#upkeep.renewal.wallOffsetMs)
+    return Math.floor(this.#deps.clock.now() + this.#renewer.renewal.wallOffsetMs)
   }
 
   /**
@@ -166,14 +166,14 @@ export class HeldLease {
 
   /** Aborts all claims, then informs the leader. Never rejects. */
   close(reason: unknown): Promise<void> {
-    return this.#upkeep.close(reason)
+    return this.#renewer.close(reason)
   }
 
   connectionBroke(): void {
-    void this.#upkeep.connectionBroke?.()
+    void this.#renewer.connectionBroke?.()
   }
 
   #lose(reason: string): void {
-    void this.close(leaseLost(reason, this.#upkeep.ttlMs))
+    void this.close(leaseLost(reason, this.#renewer.ttlMs))
   }
 }

@@ -78,8 +78,8 @@ export class LeasePool {
 
   async #openLease(terms: LeaseTerms): Promise<HeldLease> {
     const deps = this.#deps
-    const upkeep = await (deps.openLease?.(terms, deps.namespace) ?? openLease(deps, terms, this.#closed.signal))
-    return new HeldLease(deps, upkeep, this.#shared)
+    const renewer = await (deps.openLease?.(terms, deps.namespace) ?? openLease(deps, terms, this.#closed.signal))
+    return new HeldLease(deps, renewer, this.#shared)
   }
 
   #keep(key: string, entry: Entry, lease: HeldLease): HeldLease {

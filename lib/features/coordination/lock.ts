@@ -44,7 +44,7 @@ export async function acquireLock(
   )
   const endWait = own.waits(givenUp)
   let cancelTimer: (() => void) | undefined
-  const limit = (afterMs: number, timeoutMs: number, reason: Reason, message: string): void => {
+  const setDeadline = (afterMs: number, timeoutMs: number, reason: Reason, message: string): void => {
     cancelTimer?.()
     if (afterMs > timerMaxMs) return
     cancelTimer = clock.after(Math.max(0, afterMs), () =>
@@ -52,7 +52,7 @@ export async function acquireLock(
     )
   }
   const awaitResponse = (): void =>
-    limit(
+    setDeadline(
       responseTimeoutMs,
       responseTimeoutMs,
       'no-answer',
@@ -71,7 +71,7 @@ export async function acquireLock(
       if (isPatient) cancelTimer?.()
       const pending = claim.request({ name, kind: 'lock', ifFree: clock.now() >= endMs }, isPatient ? awaitResponse : undefined)
       await abortable(pending, givenUp.signal, label)
-      limit(
+      setDeadline(
         Math.ceil(endMs - clock.now()),
         waitMs,
         'held',
@@ -84,7 +84,7 @@ export async function acquireLock(
     }
   } catch (error) {
     void claim?.release(error)
-    throw givenUp.signal.aborted ? givenUp.signal.reason : explained(label, waitMs, responseTimeoutMs, error)
+    throw givenUp.signal.aborted ? givenUp.signal.reason : toLockError(label, waitMs, responseTimeoutMs, error)
   } finally {
     cancelTimer?.()
     unlisten()
@@ -107,7 +107,7 @@ function lockOf(name: string, fence: number, claim: OwnClaim, signal: AbortSigna
   return { name, fence: BigInt(fence), signal, release, [Symbol.asyncDispose]: release }
 }
 
-function explained(label: string, waitMs: number, responseTimeoutMs: number, error: unknown): unknown {
+function toLockError(label: string, waitMs: number, responseTimeoutMs: number, error: unknown): unknown {
   // The leader does not send ERR_SKEIN_TIMEOUT itself, because callers retry that code.
   if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'held') {
     const { holder } = error.detail

@@ -70,7 +70,7 @@ export class OwnLocks {
   async abortHeld(reason: Error): Promise<void> {
     const fresh = [...this.#held].filter(([, { awaited }]) => awaited === undefined)
     if (fresh.length > 0) {
-      const awaited = this.#await(fresh.map(([claim]) => claim))
+      const awaited = this.#awaitRelease(fresh.map(([claim]) => claim))
       for (const [claim, held] of fresh) {
         held.awaited = awaited
         claim.abort(reason)
@@ -79,7 +79,7 @@ export class OwnLocks {
     await Promise.all(new Set([...this.#held.values()].flatMap(({ awaited }) => awaited ?? [])))
   }
 
-  async #await(claims: readonly OwnClaim[]): Promise<void> {
+  async #awaitRelease(claims: readonly OwnClaim[]): Promise<void> {
     const { clock, logger } = this.#deps
     const left = (): HeldLock[] => claims.flatMap((claim) => this.#held.get(claim) ?? [])
     await settlesWithin(Promise.all(left().map(({ over }) => over)), clock, settleMs)

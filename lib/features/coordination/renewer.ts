@@ -21,17 +21,17 @@ const openDeadlineMs = 10_000
 /** An election can make one attempt outlast a short lease. If that keeps happening, the cluster is too slow for the lease. */
 const opensMax = 3
 /** The holder relies on the lease for this fraction of its duration. The rest allows for clock drift and late timers. */
-const trustedPart = 0.9
+const trustedFraction = 0.9
 /** Renewals also detect a stalled stream, so even a long lease is renewed this often. */
 const renewEveryMsMax = 2_000
 /** Limits the rate of attempts while a stream fails as soon as it opens. */
-const followAgainMs = 100
-const busyAgainMs = 50
+const streamRetryMs = 100
+const busyRetryMs = 50
 export const callDeadlineMs = 5_000
 /** The delay between attempts to tell the leader that the lease is closed. */
-const closeAgainMs = 200
+const closeRetryMs = 200
 
-interface Stream {
+interface GrantStream {
   readonly cancel: AbortController
   readonly sinceMs: number
   received: number
@@ -50,7 +50,7 @@ export async function openLease(deps: HolderDeps, terms: LeaseTerms, stopping: A
     const head = { requestId: makeId(random), deadlineMs: openDeadlineMs, ...(epoch !== undefined && { by: node }) }
     try {
       const response = await caller.call('leases.open', params, head)
-      if (clock.now() - sentMs < trustedPart * response.ttlMs) return new Renewer(deps, response, sentMs, stopping)
+      if (clock.now() - sentMs < trustedFraction * response.ttlMs) return new Renewer(deps, response, sentMs, stopping)
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) throw error
     }
@@ -69,12 +69,12 @@ class Renewer implements LeaseRenewal {
   #listener: LeaseRenewalListener | undefined
   /** When the last successful renewal was sent. The leader counts from its arrival, which is later. */
   #renewedMs: number
-  #stream: Stream | undefined
+  #stream: GrantStream | undefined
   /**
    * The streams opened by `follow`. They are reopened with the grant stream, because renewals detect a new leader long before
    * their own idle timeout does.
    */
-  readonly #followers = new Set<AbortController>()
+  readonly #followedStreams = new Set<AbortController>()
   #cancelExpiry: (() => void) | undefined
   #cancelRenewals: (() => void) | undefined
   #closed: Promise<void> | undefined
@@ -122,9 +122,9 @@ class Renewer implements LeaseRenewal {
     while (this.isLive() && !signal.aborted) {
       const over = new AbortController()
       const undo = [this.signal, signal].map((each) => whenAborted(each, () => over.abort()))
-      this.#followers.add(over)
+      this.#followedStreams.add(over)
       await followStream(this.#deps, over.signal, (open) => this.#deps.caller.stream(method, params, open), take).finally(() => {
-        this.#followers.delete(over)
+        this.#followedStreams.delete(over)
         for (const each of undo) each()
       })
     }
@@ -172,7 +172,7 @@ class Renewer implements LeaseRenewal {
       () => caller.call('leases.close', { lease: this.id, ...(isExpired && markIgnorable({ isExpired })) }, head),
       async (error) => {
         if (retryClassOf(error) === undefined) throw error
-        await pause(clock, closeAgainMs, this.#stopping)
+        await pause(clock, closeRetryMs, this.#stopping)
         this.#stopping.throwIfAborted()
       },
     ).catch(() => undefined) // the lease expires by itself
@@ -197,14 +197,14 @@ class Renewer implements LeaseRenewal {
       if (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY')) this.#lose(error.message)
       // After any other error the next renewal tries again. A manager before 0.5.0 refuses renewals along with the app's calls.
       if (!isSkeinError(error, 'ERR_SKEIN_BUSY')) return
-      await pause(clock, busyAgainMs, this.signal)
+      await pause(clock, busyRetryMs, this.signal)
       if (this.#renewedMs < firstMs && clock.now() < firstMs + this.#renewEveryMs) await this.#renew(caller, firstMs)
     }
   }
 
   #renewalOf({ wallMs, isKeyless, hasHandBack }: Omit<MethodResult<'leases.renew'>, 'sent'>): Renewal {
     return {
-      untilMs: this.#renewedMs + trustedPart * this.ttlMs,
+      untilMs: this.#renewedMs + trustedFraction * this.ttlMs,
       wallOffsetMs: wallMs - this.#deps.clock.now(),
       keylessMs: isKeyless ? this.#renewedMs : Number.NEGATIVE_INFINITY,
       ...(hasHandBack && { hasHandBack }),
@@ -229,7 +229,7 @@ class Renewer implements LeaseRenewal {
     const stream = { cancel: new AbortController(), sinceMs: clock.now(), received: 0, expected: 0, receivedBefore: 0 }
     this.#stream?.cancel.abort()
     this.#stream = stream
-    for (const follower of this.#followers) follower.abort()
+    for (const follower of this.#followedStreams) follower.abort()
     let isBroken = false
     try {
       for await (const grant of caller.stream('lease', { lease: this.id }, stream.cancel.signal)) {
@@ -241,7 +241,7 @@ class Renewer implements LeaseRenewal {
       if (isSkeinError(error, 'ERR_SKEIN_BUSY') && stream.received === 0) return
       isBroken = !isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')
     }
-    const earlyMs = stream.sinceMs + followAgainMs - clock.now()
+    const earlyMs = stream.sinceMs + streamRetryMs - clock.now()
     if (earlyMs > 0) await pause(clock, earlyMs, stream.cancel.signal)
     if (stream.cancel.signal.aborted) return
     this.#stream = undefined

@@ -11,7 +11,7 @@ import type { Timetable } from '../../model/apps/lease.js'
 import type { ScheduledTurn } from '../../protocol/contract/apps/leases.js'
 import type { HolderDeps } from './deps.js'
 import { latestTime } from './due-time.js'
-import type { SingletonOffer } from './duty-runner.js'
+import type { DutyOffer } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
 import { SkippedTimeTracker } from './skipped-times.js'
 
@@ -30,7 +30,7 @@ export interface OfferedSchedule {
 export function holdForSchedule(
   { timetable, timeoutMs, offeredMs }: OfferedSchedule,
   work: (turn: ScheduledTurn) => unknown,
-): SingletonOffer['hold'] {
+): DutyOffer['hold'] {
   const { missed } = timetable
   return async (runner, claim, { sinceMs, repeatMs, settledMs }) => {
     const [{ clock }, { lease, ticket }] = [runner.deps, claim]

@@ -37,7 +37,7 @@ export class WorkSignal {
 
   /** Treats the abort, if there was one, as noticed. Use it when the app may have learnt of it in another way. */
   assumeSeen(): void {
-    if (this.#isAborted) this.#see()
+    if (this.#isAborted) this.#markSeen()
   }
 
   abort(reason: unknown): void {
@@ -46,12 +46,12 @@ export class WorkSignal {
     const isFollowed = Object.getOwnPropertySymbols(this.signal).some(
       (key) => /depend[ae]nt/i.test(key.description ?? '') && Reflect.get(this.signal, key) !== undefined,
     )
-    if (isFollowed || getEventListeners(this.signal, 'abort').length > 0) this.#see()
+    if (isFollowed || getEventListeners(this.signal, 'abort').length > 0) this.#markSeen()
     this.#controller.abort(reason)
     this.#isAborted = true
   }
 
-  #see(): void {
+  #markSeen(): void {
     if (this.#isSeen) return
     this.#isSeen = true
     this.#onSeen?.()

@@ -17,7 +17,7 @@ export function isPinned({ image, localImage }: PinnedImageFields): boolean {
 }
 
 /** True if some engine has the image, and no engine got it from a registry or pushed it to one. */
-export function isHomemade(nodeImages: ImagesByNode): boolean {
+export function isLocallyBuilt(nodeImages: ImagesByNode): boolean {
   const local = [...nodeImages.values()]
   return local.some(({ id }) => id !== undefined) && local.every(({ digest }) => digest === undefined)
 }
@@ -89,13 +89,13 @@ export function choosePin(
   if (registry?.type === 'found') return { image: `${image}@${registry.digest}` }
   const local = [...nodeImages.values()].filter(({ id }) => id !== undefined)
   const running = digestOfTag(image, [was.image])
-  if (!isHomemade(nodeImages)) {
+  if (!isLocallyBuilt(nodeImages)) {
     // An engine's copy of the tag may be older than what runs. An outage of the registry must not cause a downgrade.
-    const isAway = registry === undefined || registry.type === 'unreachable'
+    const isRegistryUnavailable = registry === undefined || registry.type === 'unreachable'
     // The tasks of a bare tag run the engines' copy already, and a pin would only replace them.
-    if (isAway && local.length > 0 && was.image === image && !isPinned(was)) return { image }
+    if (isRegistryUnavailable && local.length > 0 && was.image === image && !isPinned(was)) return { image }
     const last = running ?? (registry === undefined || was.localImage?.name === image ? undefined : known)
-    if (isAway && last !== undefined) return { image: `${image}@${last}` }
+    if (isRegistryUnavailable && last !== undefined) return { image: `${image}@${last}` }
     if (running !== undefined)
       return local.length > 0 && local.every(({ digest }) => digest === running) ? { image: `${image}@${running}` } : undefined
   }

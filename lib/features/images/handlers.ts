@@ -7,7 +7,7 @@ import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
-import { rejectClosedBuild } from '../../control/manager/api/namespace-policy.js'
+import { rejectDisallowedBuild } from '../../control/manager/api/namespace-policy.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
 import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { slotsComingTo } from '../../control/orchestrator/volumes/targets.js'
@@ -33,7 +33,7 @@ import { lastBuild } from './stored-pin.js'
 export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<keyof typeof imageMethods> {
   const { engines, store } = deps
   /** Prefixes the build id with the namespace's scope, so that knowing an id gives no access to another namespace's build. */
-  const ofBuild = <Params extends { readonly build: string }>(params: Params, { namespace }: Visibility): Params => ({
+  const withScopedBuildId = <Params extends { readonly build: string }>(params: Params, { namespace }: Visibility): Params => ({
     ...params,
     build: scopeOf(scopedIn(store.view(), namespace)) + params.build,
   })
@@ -61,7 +61,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter
     },
     'builds.start': async ({ node: requested, settings, registries, store: mayStore }, { requestId, deadlineMs, namespace }) => {
       const owner = scopedIn(store.view(), namespace)
-      rejectClosedBuild(store.view(), namespace, settings)
+      rejectDisallowedBuild(store.view(), namespace, settings)
       const { registry, namesRegistry, digest } = parseImage(settings.image, 'image')
       if (digest !== undefined) throw invalidSpecError('image', 'a build cannot choose its digest; name a tag', settings.image)
       // `team/app` means Docker Hub, where a push needs a login.
@@ -87,10 +87,11 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter
       return { build, node: node.id, nodeName: node.name }
     },
     'builds.feed': ({ node, ...params }, context) =>
-      engines.call(node, 'feedBuild', ofBuild(params, context), context.deadlineMs, context.signal),
+      engines.call(node, 'feedBuild', withScopedBuildId(params, context), context.deadlineMs, context.signal),
     'builds.read': ({ node, ...params }, context) =>
-      engines.call(node, 'readBuild', ofBuild(params, context), context.deadlineMs, context.signal),
-    'builds.end': ({ node, ...params }, context) => engines.call(node, 'endBuild', ofBuild(params, context), context.deadlineMs),
+      engines.call(node, 'readBuild', withScopedBuildId(params, context), context.deadlineMs, context.signal),
+    'builds.end': ({ node, ...params }, context) =>
+      engines.call(node, 'endBuild', withScopedBuildId(params, context), context.deadlineMs),
     'registries.login': async ({ registry, ...credentials }, context) => {
       const id = parseRegistry(registry)
       const { username, password } = credentials

@@ -25,7 +25,7 @@ import {
   type DeployedDigest,
   digestOfTag,
   type ImagesByNode,
-  isHomemade,
+  isLocallyBuilt,
   isPinned,
   rebuiltDigests,
   sharedDigest,
@@ -64,13 +64,13 @@ export async function findImagePin(
   const { image } = task
   if (image === undefined) return { spec }
   const driver = driverOf(task)
-  const can = abilitiesOf(driver, declarationsIn(store.view().nodes()))
+  const abilities = abilitiesOf(driver, declarationsIn(store.view().nodes()))
   // If the driver declares no abilities, its image need not be in a registry.
-  if (!can.images || can.isAssumed) return { spec }
+  if (!abilities.images || abilities.isAssumed) return { spec }
   const { registry } = parseImage(image)
   const stored = storedPin(store.view(), namespace, spec.task, engines.nodes(spec.placement?.constraints, driver))
-  if (stored !== undefined && can.store) return { spec: { ...spec, task: stored } }
-  if (stored !== undefined && can.remote) {
+  if (stored !== undefined && abilities.store) return { spec: { ...spec, task: stored } }
+  if (stored !== undefined && abilities.remote) {
     // A remote driver cannot use the built-in registry, and an unrelated Docker Hub image of the same name must not run instead.
     const { path, why } = ownImageViolation(spec)
     throw invalidSpecError(path, why, image)
@@ -83,22 +83,22 @@ export async function findImagePin(
   const found = await engines.callAll(targets, 'findImage', { image, ...owner }, lookUpMs)
   const known = lastDeployed(store.view(), image, spec.name, namespace)
   // A driver that runs tasks on a remote system may reach a registry that the leader cannot.
-  const hasCopy = can.remote || known !== undefined || found.some(({ response }) => response.id !== undefined)
+  const hasCopy = abilities.remote || known !== undefined || found.some(({ response }) => response.id !== undefined)
   const local = new Map(found.map(({ node, response }) => [node.name, response]))
-  const withinMs = registryMs[isHomemade(local) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
+  const withinMs = registryMs[isLocallyBuilt(local) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
   const { nodeImages, response } = await lookUpImage(image, local, (reference) =>
     queryRegistry(
       deps,
       namespace,
       reference,
-      can.store ? found.map(({ node }) => node) : 'leader',
+      abilities.store ? found.map(({ node }) => node) : 'leader',
       Math.max(1, Math.min(withinMs, endMs - clock.now())),
     ),
   )
-  const was = store.view().serviceByName(spec.name, namespace)?.spec.task
+  const currentTask = store.view().serviceByName(spec.name, namespace)?.spec.task
   const rebuilt = known === undefined ? [] : rebuiltDigests(nodeImages, known)
-  const usable = suitable.length > 0 ? nodeImages : withoutStandIns(image, nodeImages, was)
-  const pin = choosePin(image, response, withoutDigests(usable, rebuilt), was, known?.digest)
+  const usable = suitable.length > 0 ? nodeImages : withoutStandIns(image, nodeImages, currentTask)
+  const pin = choosePin(image, response, withoutDigests(usable, rebuilt), currentTask, known?.digest)
   const pinned = { ...spec, task: { ...task, ...pin } }
   if (response?.type === 'found' || (response === undefined && (pin !== undefined || targets.length === 0)))
     return { spec: pinned }
@@ -106,14 +106,14 @@ export async function findImagePin(
     response === undefined
       ? 'no engine responds'
       : registryErrorMessage(registry, response, store.view().registry(registry, namespace))
-  if (pin === undefined && was !== undefined && isPinned(was) && !acceptMissingImage)
+  if (pin === undefined && currentTask !== undefined && isPinned(currentTask) && !acceptMissingImage)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${reason}`, {
       what: 'image',
       reason: 'image-unavailable',
     })
   const digest = pin?.image?.split('@')[1]
   const holders = Object.entries(pin?.localImage?.ids ?? {}).flatMap(([node, id]) => (id === '' ? [] : node))
-  const leavesDigest = holders.length > 0 && digestOfTag(image, [was?.image]) !== undefined
+  const leavesDigest = holders.length > 0 && digestOfTag(image, [currentTask?.image]) !== undefined
   if (digest === undefined && !leavesDigest) return { spec: pinned }
   const outcome =
     digest === undefined
@@ -138,9 +138,9 @@ export async function findLocalPin(deps: ImageDeps, spec: ServiceSpec, { namespa
   const digest = sharedDigest(found.map(({ response }) => response))
   if (digest === undefined) return spec
   const pinned = `${image}@${digest}`
-  const was = store.view().serviceByName(spec.name, namespace)?.spec.task
+  const currentTask = store.view().serviceByName(spec.name, namespace)?.spec.task
   const nodeImages = new Map(found.map(({ node, response }) => [node.name, response]))
-  const needsProof = was?.image !== pinned && unprovenDigests(nodeImages).length > 0
+  const needsProof = currentTask?.image !== pinned && unprovenDigests(nodeImages).length > 0
   // In containerd's image store, a locally built image has a digest too. Unless the registry confirms the digest, pinning is left
   // to `findImagePin`.
   const proof = needsProof ? await queryRegistry(deps, namespace, pinned, nodes, registryMs.pulled) : undefined
@@ -164,7 +164,7 @@ async function lookUpImage(
     local,
     digests.filter((_, at) => proofs[at]?.type === 'missing' || proofs[at]?.type === 'denied'),
   )
-  if (isHomemade(nodeImages)) return { nodeImages, response: undefined }
+  if (isLocallyBuilt(nodeImages)) return { nodeImages, response: undefined }
   return { nodeImages, response: proofs.find((proof) => proof?.type === 'unreachable') ?? (await lookUp(image)) }
 }
 

@@ -27,7 +27,7 @@ export async function pushImage(calls: ClientCalls, image: string, o: PushOption
       undefined,
     )
   const engine = new Engine(socket.replace(/^unix:\/\//, ''))
-  const ofEngine = (cause: unknown): never => {
+  const rethrowEngineError = (cause: unknown): never => {
     if (signal.aborted)
       throw new SkeinError('ERR_SKEIN_ABORTED', `image ${name}: the push was aborted`, { what: 'push' }, { cause })
     if (cause instanceof SkeinError && !isSkeinError(cause, 'ERR_SKEIN_UNREACHABLE')) return failureOf(`image ${name}`)(cause)
@@ -40,25 +40,25 @@ export async function pushImage(calls: ClientCalls, image: string, o: PushOption
   }
   const step = { ...signalOf(o), deadlineMs: 60_000 }
   try {
-    const found = await inspectImage(engine, name, signal).catch(ofEngine)
+    const found = await inspectImage(engine, name, signal).catch(rethrowEngineError)
     if (found === undefined) {
       const message = `image ${name}: the engine at ${socket} has none; build or pull it first`
       throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'image', ref: name })
     }
-    const misfitOf = async (platform: string): Promise<SkeinError | undefined> => {
+    const checkPlatform = async (platform: string): Promise<SkeinError | undefined> => {
       if (o.platform !== undefined) return wrongPlatform(name, platform, o.platform)
-      return await calls.call('images.fit', { name, platform }, step).then(() => undefined, misfitOrFailure(name))
+      return await calls.call('images.fit', { name, platform }, step).then(() => undefined, catchPlatformError(name))
     }
-    const misfit = await misfitOf(`${found.Os}/${found.Architecture}`)
+    const platformError = await checkPlatform(`${found.Os}/${found.Architecture}`)
     // containerd's store describes only this host's variant. Its archive has the others too.
-    if (misfit !== undefined && !(await hasContainerdStore(engine, signal).catch(ofEngine))) throw misfit
-    const saved = await saveImage(engine, name, tmpdir(), signal).catch(ofEngine)
+    if (platformError !== undefined && !(await hasContainerdStore(engine, signal).catch(rethrowEngineError))) throw platformError
+    const saved = await saveImage(engine, name, tmpdir(), signal).catch(rethrowEngineError)
     const chooseVariant = async (): Promise<SavedVariant> => {
-      for (const variant of await saved.variants()) if ((await misfitOf(variant.platform)) === undefined) return variant
-      throw misfit
+      for (const variant of await saved.variants()) if ((await checkPlatform(variant.platform)) === undefined) return variant
+      throw platformError
     }
     try {
-      const { digest, blobs } = misfit === undefined ? saved : await chooseVariant()
+      const { digest, blobs } = platformError === undefined ? saved : await chooseVariant()
       const sources = await Promise.all(blobs.map((blob) => sourceOfFile(blob.path, signal, blob)))
       const sentBytes = await uploadBlobs(calls, `image ${name}`, sources, o)
       return { ...(await calls.call('images.store', { name, digest, isBuilt: false }, step)), sentBytes }
@@ -77,7 +77,7 @@ function wrongPlatform(name: string, platform: string, wanted: string): SkeinErr
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'platform', reason: 'wrong-platform' })
 }
 
-function misfitOrFailure(name: string): (cause: unknown) => SkeinError {
+function catchPlatformError(name: string): (cause: unknown) => SkeinError {
   return (cause) => {
     if (isSkeinError(cause, 'ERR_SKEIN_PRECONDITION') && cause.detail.reason === 'wrong-platform') return cause
     if (isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) return failureOf(`image ${name}`)(cause)

@@ -80,7 +80,7 @@ export function kvOver(
     const head = headOf(name, o, putOptions, nextPutId)
     warnings.bareNumber(name, o, 'ttlMs')
     const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
-    const params = readParams('kv.put', { key, value: ownBytes(value), ...conditionOf(o) }, name)
+    const params = readParams('kv.put', { key, value: copyBytes(value), ...conditionOf(o) }, name)
     if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)
     checkPutWithLifetime(name, params, roundUpMs(ttlMs), ephemeral)
     const write = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
@@ -180,7 +180,7 @@ function checkOf(check: KeyCheck, at: number): unknown {
       `kv.transaction: ${path}: expected { key, version }, { key, version: 'absent' } or { key, value }`,
       undefined,
     )
-  return { key, version, value: value === undefined ? undefined : ownBytes(value) }
+  return { key, version, value: value === undefined ? undefined : copyBytes(value) }
 }
 
 function writeOf(write: KeyWrite, at: number): WireWrite {
@@ -197,7 +197,7 @@ function writeOf(write: KeyWrite, at: number): WireWrite {
     throw invalidOption(path, `kv.transaction: ${path}: expected { key, value } or { key, delete: true }`, undefined)
   if (typeof ephemeral !== 'boolean')
     throw invalidOption('ephemeral', `kv.transaction: ${path}.ephemeral: expected true or false`, ephemeral)
-  return { key, value: ownBytes(value), ...(ttlMs !== undefined && { ttlMs: roundUpMs(ttlMs) }) }
+  return { key, value: copyBytes(value), ...(ttlMs !== undefined && { ttlMs: roundUpMs(ttlMs) }) }
 }
 
 function isEphemeral(write: KeyWrite): boolean {
@@ -209,6 +209,6 @@ function conditionOf<T>(o: { readonly ifVersion?: T | undefined } | undefined): 
 }
 
 /** A call may be encoded late, or again for a retry, and the app may have reused its buffer by then. */
-function ownBytes(value: Uint8Array | string): Uint8Array {
+function copyBytes(value: Uint8Array | string): Uint8Array {
   return types.isUint8Array(value) ? Buffer.from(value) : toBytes(value)
 }

@@ -9,7 +9,7 @@ import { submissionOf } from '../../control/manager/api/writer.js'
 import { putRunsLevel, runAt } from '../../model/apps/put-run.js'
 import { levelOf } from '../../model/level.js'
 import { defaultNamespace, inNamespace } from '../../model/tenants/namespace.js'
-import { gatheredPutBytesMax } from '../../protocol/contract/apps/kv.js'
+import { batchedPutBytesMax } from '../../protocol/contract/apps/kv.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../protocol/contract/fingerprint.js'
 import { rejectionOf, type Store } from '../../protocol/store/store.js'
@@ -24,7 +24,7 @@ export async function submitPuts(store: Store, puts: readonly Put[], context: Ca
     context.namespace === defaultNamespace &&
     context.audit === undefined &&
     levelOf(store.view().cluster) >= putRunsLevel &&
-    puts.every(([, key, value]) => key.length + value.length <= gatheredPutBytesMax)
+    puts.every(([, key, value]) => key.length + value.length <= batchedPutBytesMax)
   const parts: Promise<readonly Settled[]>[] = []
   for (let at = 0; at < puts.length; ) {
     const run = mayShare ? runAt(puts, at) : undefined

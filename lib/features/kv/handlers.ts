@@ -73,7 +73,7 @@ export function kvHandlers(store: Store, writer: CommandWriter): Handlers<keyof 
       return null
     },
     'kv.list': async (params, context) => {
-      const { items, more } = pageOf(withoutOverdue(keysSeen(store.view(), context, params)), params.limit)
+      const { items, more } = pageOf(withoutOverdue(visibleKeys(store.view(), context, params)), params.limit)
       return { items: items.map(presentKey), version: store.view().version, stale: false, more }
     },
   }
@@ -90,7 +90,7 @@ function asPutIfOne({ writes }: Transaction, context: CallContext): CallContext 
   return { ...context, fingerprints: [...ofPut, ...(context.fingerprints ?? [])] }
 }
 
-function* keysSeen(
+function* visibleKeys(
   view: StoreView,
   visibility: Visibility,
   { prefix, after, afterIn, start }: MethodParams<'kv.list'>,

@@ -77,13 +77,13 @@ export class MachineCopy {
   #failed: (NonNullable<MachineCopyState['failed']> & { readonly error: SkeinError }) | undefined
   #results = new MachineResults()
   /** The asynchronous method of the app that is running. No command is applied meanwhile. */
-  #inside: 'snapshot' | 'restore' | undefined
+  #runningMethod: 'snapshot' | 'restore' | undefined
   #restoreBeganMs = 0
   #isAwake = false
   /** True if this replica may replay commands that unversioned code applied, because no manager runs that code any more. */
   #mayAdopt = false
   /** Why the last request for a checkpoint failed. */
-  #stuck: string | undefined
+  #checkpointFailure: string | undefined
   readonly #catchUp: CatchUp
   #digests = new MachineDigests(Number.POSITIVE_INFINITY)
   #compared: MachineDigest | undefined
@@ -113,7 +113,7 @@ export class MachineCopy {
 
   get state(): CopyReport['state'] {
     if (this.#source === undefined) return 'stopped'
-    if (this.#inside === 'restore' && this.#clock.now() - this.#restoreBeganMs >= briefRestoreMs) return 'restoring'
+    if (this.#runningMethod === 'restore' && this.#clock.now() - this.#restoreBeganMs >= briefRestoreMs) return 'restoring'
     const { type } = this.#nextStep(this.#source)
     return type === 'halt' ? 'stopped' : type === 'wait' ? 'waiting' : 'working'
   }
@@ -121,7 +121,7 @@ export class MachineCopy {
   /** Why this copy has stopped, or how it differs. */
   get fault(): string | undefined {
     const step = this.#source && this.#nextStep(this.#source)
-    if (step?.type === 'wait') return this.#stuck
+    if (step?.type === 'wait') return this.#checkpointFailure
     return (step?.type === 'halt' ? this.#haltError(step) : (this.#missingState ?? this.#difference))?.message
   }
 
@@ -164,7 +164,7 @@ export class MachineCopy {
     this.#source = source
     whenAborted(source.ended, () => {
       this.#source = undefined
-      this.#waiters.failAll(this.#stopped())
+      this.#waiters.failAll(this.#stoppedError())
     })
     this.wake()
   }
@@ -191,12 +191,12 @@ export class MachineCopy {
    * ERR_SKEIN_STOPPED, or what `action` throws
    */
   async at<T>(index: number, action: () => T, wait: WaitLimits): Promise<T> {
-    if (this.#source === undefined) throw this.#stopped()
-    const step = this.#inside === 'restore' ? undefined : this.#nextStep(this.#source)
+    if (this.#source === undefined) throw this.#stoppedError()
+    const step = this.#runningMethod === 'restore' ? undefined : this.#nextStep(this.#source)
     if (step?.type === 'halt') throw this.#haltError(step)
     if (step !== undefined && step.type !== 'restore' && step.index >= index) return action()
     if (step?.type === 'wait') this.wake()
-    return await this.#waiters.wait(index, action, wait, () => this.#late(wait.deadlineMs))
+    return await this.#waiters.wait(index, action, wait, () => this.#timeoutError(wait.deadlineMs))
   }
 
   /**
@@ -211,7 +211,7 @@ export class MachineCopy {
     for (;;) {
       await setImmediate()
       const source = this.#source
-      if (source === undefined || this.#inside !== undefined) break
+      if (source === undefined || this.#runningMethod !== undefined) break
       this.#compare(this.#record)
       const step = this.#nextStep(source)
       if (step.type === 'restore') await this.#restore(source, step)
@@ -252,7 +252,7 @@ export class MachineCopy {
       if (index === record.digest?.to) this.#compare(record)
       if (this.#failed !== undefined) return
       this.#waiters.releaseAt(index)
-      if (this.#inside !== undefined || this.#clock.now() >= untilMs) return
+      if (this.#runningMethod !== undefined || this.#clock.now() >= untilMs) return
     }
   }
 
@@ -282,7 +282,7 @@ export class MachineCopy {
       return
     }
     const failure = error ?? unreplayableError(record, this.version)
-    this.#stuck = thrownMessage(failure)
+    this.#checkpointFailure = thrownMessage(failure)
     this.#log('waits', failure)
     this.#waiters.failAll(failure)
   }
@@ -295,10 +295,10 @@ export class MachineCopy {
   }
 
   async #restore(source: MachineSource, { record, checkpoint }: Extract<MachineCopyStep, { type: 'restore' }>): Promise<void> {
-    this.#inside = 'restore'
+    this.#runningMethod = 'restore'
     this.#restoreBeganMs = this.#clock.now()
     const cancel = this.#clock.after(slowRestoreMs, () =>
-      this.#logger.warn({ machine: this.name }, this.#late(slowRestoreMs).message),
+      this.#logger.warn({ machine: this.name }, this.#timeoutError(slowRestoreMs).message),
     )
     const unwatch = whenAborted(source.ended, cancel)
     try {
@@ -310,31 +310,31 @@ export class MachineCopy {
       this.#results = results
       this.#digests = new MachineDigests(checkpoint.index)
       this.#position = { id: record.id, index: checkpoint.index }
-      this.#failed = this.#difference = this.#stuck = undefined
+      this.#failed = this.#difference = this.#checkpointFailure = undefined
     } catch (cause) {
       this.#fail(record, 'restore', `restore threw: ${thrownMessage(cause)}`, cause)
     }
     cancel()
     unwatch()
-    this.#inside = undefined
+    this.#runningMethod = undefined
     if (this.#failed === undefined) this.#waiters.releaseUpTo(checkpoint.index)
   }
 
   async #snapshot(): Promise<CapturedState> {
     const source = this.#source
     const record = source?.view().machines.get(this.name)
-    if (source === undefined || record === undefined) throw this.#stopped()
+    if (source === undefined || record === undefined) throw this.#stoppedError()
     if (this.#missingState !== undefined) throw this.#missingState
     // A new object gets no position here. It restores the first checkpoint, which another leader may write from another state.
     const index = this.#position?.index ?? record.id
-    this.#inside = 'snapshot'
+    this.#runningMethod = 'snapshot'
     try {
       return { index, pieces: await takeSnapshot(this.machine, this.#results, this.#clock, source.ended) }
     } catch (cause) {
-      if (source.ended.aborted) throw this.#stopped()
+      if (source.ended.aborted) throw this.#stoppedError()
       throw machineFailed(this.name, 'snapshot', `snapshot failed: ${thrownMessage(cause)}; ${restartHint}`, { cause })
     } finally {
-      this.#inside = undefined
+      this.#runningMethod = undefined
       this.wake()
     }
   }
@@ -357,18 +357,18 @@ export class MachineCopy {
     return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'machine', reason: 'machine-unavailable' })
   }
 
-  #late(timeoutMs: number): SkeinError {
+  #timeoutError(timeoutMs: number): SkeinError {
     const reason =
       this.state === 'waiting'
         ? "this manager's replica still waits for a checkpoint by the older version; allow a longer deadlineMs"
-        : this.#inside === undefined
+        : this.#runningMethod === undefined
           ? "this manager's replica is still behind the log; allow a longer deadlineMs"
-          : `its ${this.#inside}() has not finished; allow a longer deadlineMs, or if it hangs, ${restartHint}`
+          : `its ${this.#runningMethod}() has not finished; allow a longer deadlineMs, or if it hangs, ${restartHint}`
     const message = `machine ${plainName(this.name)}: after ${Math.round(timeoutMs)} ms, ${reason}`
     return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'machine', timeoutMs })
   }
 
-  #stopped(): SkeinError {
+  #stoppedError(): SkeinError {
     return new SkeinError('ERR_SKEIN_STOPPED', `machine ${plainName(this.name)}: this peer no longer runs as a manager`, {
       what: 'manager',
     })

@@ -51,7 +51,7 @@ export function handleOf(deps: MachineHandleDeps, name: string, codec: Codec<unk
       if (result?.type === 'value') return (copyPlain(result.value) as { readonly value: unknown }).value
       if (result?.type === 'local' && 'own' in result) return result.own
       if (result?.type === 'threw') throw machineFailed(name, 'apply', result.words, { cause: result.own, code: result.code })
-      if (answer.type !== 'missing') return opened(name, 'apply', answer)
+      if (answer.type !== 'missing') return unwrapResponse(name, 'apply', answer)
       const { requestId } = head
       const message = `machine ${name}: ${answer.words}. A retry with requestId ${requestId} does not apply it again`
       throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId })
@@ -59,7 +59,7 @@ export function handleOf(deps: MachineHandleDeps, name: string, codec: Codec<unk
     async query(message, o) {
       const head = headOf('query', o)
       const response = await caller.call('machines.query', { name, message: encodedQuery(name, message) }, head)
-      if (response.type !== 'missing') return opened(name, 'query', response)
+      if (response.type !== 'missing') return unwrapResponse(name, 'query', response)
       throw new SkeinError('ERR_SKEIN_TIMEOUT', response.words, { what: 'machine', timeoutMs: head.deadlineMs })
     },
     read: (look, o) => read(deps, name, look, o),
@@ -150,7 +150,11 @@ function encodedQuery(name: string, message: unknown): Uint8Array {
   throw invalidOption('message', `${text}; ${plainDataHint}`, undefined)
 }
 
-function opened(name: string, method: 'apply' | 'query', response: Exclude<MachineResponse, { type: 'missing' }>): unknown {
+function unwrapResponse(
+  name: string,
+  method: 'apply' | 'query',
+  response: Exclude<MachineResponse, { type: 'missing' }>,
+): unknown {
   if (response.type === 'value') return decodePlain(response.data)
   throw response.type === 'threw'
     ? machineFailed(name, method, response.words, { code: response.code })

@@ -46,8 +46,8 @@ export function nextStep(state: MachineCopyState, record: MachineRecord | undefi
   if (position !== undefined && !isSameMachine) return { type: 'halt', reason: 'removed' }
   const index = position?.index ?? record?.id ?? 0
   if (record === undefined || index >= record.lastIndex) return { type: 'rest', index }
-  const isFaithful = (record.version ?? 0) === own || (record.version === undefined && mayAdopt === true)
-  return { type: isFaithful ? 'apply' : 'wait', record, index }
+  const mayReplay = (record.version ?? 0) === own || (record.version === undefined && mayAdopt === true)
+  return { type: mayReplay ? 'apply' : 'wait', record, index }
 }
 
 /** The newest version that has shaped the state. */

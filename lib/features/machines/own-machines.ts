@@ -35,7 +35,7 @@ export interface ManagerAccess extends Pick<MachineSource, 'refresh'> {
 /** The objects that managers of this process apply commands to. Two copies with one object would apply each command twice. */
 const inUse = new WeakSet<object>()
 /** The objects of dropped copies. They hold the state of a removed machine, which must not become another's initial state. */
-const spent = new WeakSet<object>()
+const retiredObjects = new WeakSet<object>()
 
 interface Entry {
   readonly copy: MachineCopy
@@ -70,7 +70,7 @@ export class OwnMachines {
   get(name: string): MachineCopy | undefined {
     const entry = this.#entries.get(name)
     if (entry === undefined) return this.#make(name)
-    if (!entry.isMade || !this.#isOutlived(entry)) return entry.copy
+    if (!entry.isMade || !this.#isObsolete(entry)) return entry.copy
     this.#drop(entry)
     return this.#make(name)
   }
@@ -86,7 +86,7 @@ export class OwnMachines {
     }
     const [known, tenant] = [this.#entries.get(name), tenantOf(name)]
     if (known?.copy.machine === machine) return
-    if (known !== undefined && (tenant === undefined || !this.#isOutlived(known))) {
+    if (known !== undefined && (tenant === undefined || !this.#isObsolete(known))) {
       const message = `machine ${plainName(name)}: this peer has another object under this name; pass that object, or only { codec }`
       throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'machine', name: plainName(name) })
     }
@@ -96,10 +96,10 @@ export class OwnMachines {
       [...this.#entries].filter(([key, { isMade }]) => !isMade && (tenantOf(key) === undefined) === (tenant === undefined))
     const limit = tenant === undefined ? machinesMax : tenantsMachinesMax
     if (tenant !== undefined && peers().length >= limit)
-      for (const [, entry] of peers()) if (this.#isOutlived(entry)) this.#drop(entry)
+      for (const [, entry] of peers()) if (this.#isObsolete(entry)) this.#drop(entry)
     if (peers().length >= limit)
       throw invalidOption('name', `machine ${plainName(name)}: a peer names at most ${limit} machines`, plainName(name))
-    this.#enter(name, machine, { isMade: false })
+    this.#addEntry(name, machine, { isMade: false })
   }
 
   /**
@@ -110,7 +110,7 @@ export class OwnMachines {
     for (const { copy } of this.#entries.values()) if (inUse.has(copy.machine)) throw sharedObject(copy.name)
     this.#attached = replica
     for (const entry of this.#entries.values()) this.#start(entry, replica)
-    const unwatch = [this.#wakeWritten(replica.store), replica.store.onWrite(['namespace'], () => this.#dropOutlived())]
+    const unwatch = [this.#wakeWritten(replica.store), replica.store.onWrite(['namespace'], () => this.#dropObsolete())]
     this.#changes.releaseAt(0)
     return () => {
       if (this.#attached !== replica) return
@@ -137,7 +137,7 @@ export class OwnMachines {
       }
       for (const name of written) {
         const entry = this.#entries.get(name)
-        if (entry !== undefined && this.#isOutlived(entry) && entry.isMade) this.#drop(entry)
+        if (entry !== undefined && this.#isObsolete(entry) && entry.isMade) this.#drop(entry)
         const copy = machines.get(name) === undefined ? this.#entries.get(name)?.copy : this.get(name)
         copy?.wake()
       }
@@ -151,12 +151,12 @@ export class OwnMachines {
     }
   }
 
-  #dropOutlived(): void {
-    for (const entry of this.#entries.values()) if (this.#isOutlived(entry) && entry.isMade) this.#drop(entry)
+  #dropObsolete(): void {
+    for (const entry of this.#entries.values()) if (this.#isObsolete(entry) && entry.isMade) this.#drop(entry)
   }
 
   /** True if the copy has seen a machine or a namespace that was removed since. Also records the ids that it sees first. */
-  #isOutlived(entry: Entry): boolean {
+  #isObsolete(entry: Entry): boolean {
     const [view, { name }] = [this.#attached?.store.view(), entry.copy]
     if (view === undefined) return false
     const [namespaceId, machineId] = [view.namespace(tenantOf(name) ?? defaultNamespace)?.id, view.machines.get(name)?.id]
@@ -176,7 +176,7 @@ export class OwnMachines {
       if (dismissPromise(made)) throw new TypeError('it returned a promise; make it synchronous')
       const machine = checkMachine(`machines.${plainName(name)}`, made)
       this.#rejectShared(name, machine)
-      return this.#enter(name, machine, { isMade: true })
+      return this.#addEntry(name, machine, { isMade: true })
     } catch (error) {
       this.#deps.logger.error({ machine: name }, `machine ${name}: its function gave no usable object: ${thrownMessage(error)}`)
       return undefined
@@ -186,10 +186,10 @@ export class OwnMachines {
   #rejectShared(name: string, machine: AnyMachine): void {
     const isTaken =
       this.#attached === undefined ? [...this.#entries.values()].some(({ copy }) => copy.machine === machine) : inUse.has(machine)
-    if (isTaken || spent.has(machine)) throw sharedObject(name)
+    if (isTaken || retiredObjects.has(machine)) throw sharedObject(name)
   }
 
-  #enter(name: string, machine: AnyMachine, { isMade }: Pick<Entry, 'isMade'>): MachineCopy {
+  #addEntry(name: string, machine: AnyMachine, { isMade }: Pick<Entry, 'isMade'>): MachineCopy {
     this.warnOfVersion(plainName(name), machine.codec)
     const entry = { copy: new MachineCopy(name, machine, this.#deps), isMade }
     this.#entries.set(name, entry)
@@ -205,13 +205,13 @@ export class OwnMachines {
     setMaxListeners(0, ended)
     inUse.add(machine)
     ended.addEventListener('abort', () => inUse.delete(machine), { once: true })
-    this.#isOutlived(entry)
+    this.#isObsolete(entry)
     entry.copy.follow({ ...replica, view: () => replica.store.view(), ended })
   }
 
   #drop({ copy, ended }: Entry): void {
     this.#entries.delete(copy.name)
-    spent.add(copy.machine)
+    retiredObjects.add(copy.machine)
     ended?.abort()
   }
 
@@ -262,16 +262,16 @@ export class OwnMachines {
           0,
           () => undefined,
           { ...wait, deadlineMs: endMs - clock.now() },
-          () => late,
+          () => waitExpired,
         )
     } catch (error) {
-      if (error !== late) throw error
+      if (error !== waitExpired) throw error
     }
   }
 }
 
 /** Ends a wait. Callers never see this error. */
-const late = new SkeinError('ERR_SKEIN_TIMEOUT', 'the wait is over', { what: 'machine', timeoutMs: 0 })
+const waitExpired = new SkeinError('ERR_SKEIN_TIMEOUT', 'the wait is over', { what: 'machine', timeoutMs: 0 })
 
 function sharedObject(name: string): SkeinError {
   const message = `machine ${plainName(name)}: this object already serves another name or manager; make a new object for each, and for each namespace`

@@ -35,9 +35,9 @@ export async function takeSnapshot(
   // `AbortSignal.any` would leave an entry in the manager's signal for every checkpoint.
   const over = new AbortController()
   const unwatch = whenAborted(signal, () => over.abort())
-  let heardMs = clock.now()
+  let lastChunkMs = clock.now()
   const cancel = clock.every(snapshotSilenceMs / 10, () => {
-    if (clock.now() - heardMs >= snapshotSilenceMs) over.abort()
+    if (clock.now() - lastChunkMs >= snapshotSilenceMs) over.abort()
   })
   const collect = async (): Promise<void> => {
     const chunks: unknown = await machine.snapshot()
@@ -48,7 +48,7 @@ export async function takeSnapshot(
       if (writer.sizeBytes + lengthBytes + chunk.length > checkpointBytesMax)
         throw new Error(`the state is larger than ${checkpointBytesMax} bytes`)
       writer.add(chunk)
-      heardMs = clock.now()
+      lastChunkMs = clock.now()
     }
   }
   try {

@@ -45,7 +45,7 @@ export class PurgeController {
   async #purge(namespace: NamespaceRef): Promise<void> {
     const { clock, logger } = this.#deps
     const { signal } = this.loop
-    for (let [waitMs, errors] = [0, 0]; this.#isDue(namespace); ) {
+    for (let [waitMs, errors] = [0, 0]; this.#shouldContinue(namespace); ) {
       await pause(clock, waitMs, signal)
       try {
         waitMs = await abortable(this.#step(namespace), signal, 'purge')
@@ -57,14 +57,14 @@ export class PurgeController {
   }
 
   /** Compares ids, because a later namespace may have the same name. */
-  #isDue({ id, name }: NamespaceRef): boolean {
+  #shouldContinue({ id, name }: NamespaceRef): boolean {
     return !this.loop.signal.aborted && this.#deps.store.view().namespace(name)?.id === id
   }
 
   /** Resolves with the pause before the next step. */
   async #step(namespace: NamespaceRef): Promise<number> {
     const { store, clock } = this.#deps
-    const plan = () => (this.#isDue(namespace) ? nextPurgeOps(store.view(), namespace.name, clock.wallMs()) : 'wait')
+    const plan = () => (this.#shouldContinue(namespace) ? nextPurgeOps(store.view(), namespace.name, clock.wallMs()) : 'wait')
     const ops = plan()
     if (ops === 'wait') return pauseMs.least
     if (ops.length > 0) await this.loop.submit(ops)
@@ -99,7 +99,7 @@ export class PurgeController {
     )
     const failures: unknown[] = results.flatMap((response) => (response.status === 'rejected' ? response.reason : []))
     for (const { name, node = '' } of (await control.carryOut('volumes.list', {}, head())).items) {
-      if (!this.#isDue(namespace)) return
+      if (!this.#shouldContinue(namespace)) return
       const force = isDataAbandoned(store.view(), node, store.time.now())
       await control.carryOut('volumes.remove', { name, force }, head()).catch((error: unknown) => failures.push(error))
     }
@@ -107,6 +107,6 @@ export class PurgeController {
     if (failures.length > 0) throw failures[0]
     const [awaited] = awaitedNodes(store.view(), namespace.name, store.time.now())
     if (awaited !== undefined) throw new Error(`node ${awaited.name} still has some of its data`)
-    if (this.#isDue(namespace)) await store.submit([{ op: 'namespace.remove', name: namespace.name }], { by: 'leader' })
+    if (this.#shouldContinue(namespace)) await store.submit([{ op: 'namespace.remove', name: namespace.name }], { by: 'leader' })
   }
 }

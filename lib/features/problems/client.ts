@@ -10,11 +10,11 @@ import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
 
-const silences = ['ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_TIMEOUT'] as const
+const noResponseCodes = ['ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_TIMEOUT'] as const
 
 export function problemsClient(deps: ClientDeps): Pick<Cluster, 'problems' | 'webhook' | 'doctor' | 'bugReport'> {
   const { call, clock, caller } = deps
-  let silentSince: Date | undefined
+  let unreachableSince: Date | undefined
   let asOf: Date | undefined
   return {
     doctor: async (o) => await (await import('./doctor/doctor.js')).diagnose(deps, o),
@@ -33,13 +33,13 @@ export function problemsClient(deps: ClientDeps): Pick<Cluster, 'problems' | 'we
       const requestedAt = new Date(clock.wallMs())
       try {
         const list = await call('problems.list', {}, o, { name: 'problems' })
-        silentSince = undefined
+        unreachableSince = undefined
         asOf = list.asOf
         return list
       } catch (error) {
-        if (!isOneOf(error, silences) || caller.stopping?.aborted) throw error
-        silentSince ??= requestedAt
-        return { items: [unreachable(error, silentSince)], omitted: 0, stale: true, ...(asOf && { asOf }) }
+        if (!isOneOf(error, noResponseCodes) || caller.stopping?.aborted) throw error
+        unreachableSince ??= requestedAt
+        return { items: [unreachable(error, unreachableSince)], omitted: 0, stale: true, ...(asOf && { asOf }) }
       }
     },
   }

@@ -45,8 +45,8 @@ export class ProblemCollector {
   constructor(deps: CollectorDeps) {
     this.#deps = deps
     this.listeners = new ListenerWatch(deps)
-    this.#certificates = rationed(deps.clock, 100, () => deps.evaluateCertificates())
-    this.#findThrottled = rationed(deps.clock, 20, () => this.#find())
+    this.#certificates = cachedByCost(deps.clock, 100, () => deps.evaluateCertificates())
+    this.#findThrottled = cachedByCost(deps.clock, 20, () => this.#find())
     this.#leaderlessSinceMs = deps.clock.wallMs()
   }
 
@@ -79,7 +79,7 @@ export class ProblemCollector {
    * undefined.
    */
   unrecordedSilence(): ((node: Node) => boolean) | undefined {
-    return this.isLed ? undefined : this.#silence()
+    return this.isLed ? undefined : this.#unresponsivePredicate()
   }
 
   /** All problems, before they are filtered for a viewer and merged into their causes. */
@@ -120,7 +120,7 @@ export class ProblemCollector {
    * Returns a predicate for unresponsive nodes. A leader judges workers by their sessions, so the gossip failure detector is used
    * only when there is no leader.
    */
-  #silence(): (node: Node) => boolean {
+  #unresponsivePredicate(): (node: Node) => boolean {
     const { node: self, membership, voters } = this.#deps
     const [{ all, responsive }, { isLed }] = [voters(), this]
     return ({ id, raftId = 0 }) => {
@@ -132,7 +132,7 @@ export class ProblemCollector {
 
   #find(): readonly DatedProblem[] {
     const { clock, store, node: self, load, pendingReason, waitsFor, voters, usage } = this.#deps
-    const [view, nowMs, wallMs, isSilent] = [store.view(), store.time.peek(), clock.wallMs(), this.#silence()]
+    const [view, nowMs, wallMs, isSilent] = [store.view(), store.time.peek(), clock.wallMs(), this.#unresponsivePredicate()]
     const { all } = voters()
     // A link outlives a frozen peer for a while, so the count of links is too high.
     const silent = [...view.nodes()].filter((node) => all.includes(node.raftId ?? 0) && isSilent(node))
@@ -182,7 +182,7 @@ const freeMs = 10
  * Caches a result for about `factor` times as long as it took to compute, so that no number of callers can keep a manager busy. A
  * different `key` invalidates it.
  */
-function rationed<T>(clock: Clock, factor: number, compute: () => T): (key?: string) => T {
+function cachedByCost<T>(clock: Clock, factor: number, compute: () => T): (key?: string) => T {
   let last: { readonly value: T; readonly key: string; readonly untilMs: number } | undefined
   return (key = '') => {
     const startMs = clock.now()

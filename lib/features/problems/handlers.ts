@@ -23,7 +23,7 @@ const leaderResponseMs = 3_000
  * How many election timeouts a manager that reaches a majority waits for a leader, so that an ordinary election is not reported
  * as a problem.
  */
-const elections = 3
+const electionTimeoutsToWait = 3
 
 export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Handlers<keyof typeof problemMethods> {
   const [{ store }, { submit, once }] = [deps, deps.writer]
@@ -80,7 +80,7 @@ export function reportHandlers(
 async function callLeader(deps: FeatureDeps, context: CallContext): Promise<ProblemList | undefined> {
   const { clock, node, leaderNode } = deps
   const { requestId, principal, namespace, isClusterWide, signal } = context
-  const endMs = clock.now() + Math.min(context.deadlineMs / 2, elections * deps.electionMs)
+  const endMs = clock.now() + Math.min(context.deadlineMs / 2, electionTimeoutsToWait * deps.electionMs)
   for (;;) {
     const leader = leaderNode()
     if (leader === node) return undefined

@@ -11,7 +11,7 @@ import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { isProven } from '../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
 import type { TaskPort } from '../../model/traffic/port.js'
-import { routedIn } from '../../protocol/store/resources/service/port-wait.js'
+import { routeTargetPortsOf } from '../../protocol/store/resources/service/port-wait.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
 
@@ -23,7 +23,7 @@ export interface ListenerDeps {
 }
 
 /** The time until the next probe, by the result of the last one. */
-const restMs = { accepted: 15_000, unknown: 5_000, refused: 2_000 }
+const probeIntervalMs = { accepted: 15_000, unknown: 5_000, refused: 2_000 }
 const probesMax = { services: 20, tasks: 32 }
 
 export class ListenerWatch {
@@ -59,10 +59,10 @@ export class ListenerWatch {
 
   #isDue(view: StoreView, { id, specVersion }: Service, problems: ReadonlySet<string>): boolean {
     const [{ clock, usage }, { state, atMs }] = [this.#deps, this.of(id)]
-    if (this.#probing.has(id) || Math.abs(clock.wallMs() - atMs) < restMs[state]) return false
+    if (this.#probing.has(id) || Math.abs(clock.wallMs() - atMs) < probeIntervalMs[state]) return false
     // MySQL and sshd ban a host for empty connections, so a port without a route is tried only after a failure.
     const hasFailed = state === 'refused' || problems.has(`listener/${id}`) || (usage.lastRequests(id)?.atMs ?? 0) > atMs
-    return hasFailed || routedIn(view.spec(id, specVersion)).length > 0
+    return hasFailed || routeTargetPortsOf(view.spec(id, specVersion)).length > 0
   }
 
   async #probe(view: StoreView, id: string): Promise<void> {
@@ -79,7 +79,7 @@ export class ListenerWatch {
   }
 
   async #sendProbe(view: StoreView, task: Task): Promise<readonly NodeProxyResponse[]> {
-    const [node, ports] = [view.node(task.node ?? ''), visitedPorts(view.spec(task.service, task.specVersion))]
+    const [node, ports] = [view.node(task.node ?? ''), portsToProbe(view.spec(task.service, task.specVersion))]
     if (node === undefined || node.state === 'down' || isFailing(task)) return []
     return await Promise.all(ports.map((port) => this.#deps.proxies.call(node, { type: 'probe', task: taskId(task), port })))
   }
@@ -92,11 +92,11 @@ export class ListenerWatch {
 export function isWatched(view: StoreView, service: Service | undefined): boolean {
   if (service === undefined || service.spec.update?.skipPortCheck || service.spec.autoscale?.min === 0) return false
   const wasGood = isProven(service) || (service.kept ?? []).some(({ verdict }) => verdict === 'good')
-  return wasGood && visitedPorts(view.spec(service.id, service.specVersion)).length > 0
+  return wasGood && portsToProbe(view.spec(service.id, service.specVersion)).length > 0
 }
 
-function visitedPorts(spec: ResolvedServiceSpec | undefined): readonly TaskPort[] {
-  const routed = routedIn(spec)
+function portsToProbe(spec: ResolvedServiceSpec | undefined): readonly TaskPort[] {
+  const routed = routeTargetPortsOf(spec)
   if (routed.length > 0 || spec?.mode.job !== undefined) return routed
   return spec?.task.ports?.filter(({ protocol }) => protocol === 'tcp') ?? []
 }

@@ -24,7 +24,7 @@ const dayMs = 86_400_000
 /** For one slot, so that a large service is not listed for its size. The default task history holds five. */
 const crashesMin = 3
 
-export function ofCrashes({ view, nowMs }: ProblemContext, service: Service): FoundProblem | undefined {
+export function crashLoopProblem({ view, nowMs }: ProblemContext, service: Service): FoundProblem | undefined {
   const crashes = recentCrashes(view, service, nowMs)
   const [first, last] = [crashes[0], crashes.at(-1)]
   if (first === undefined || last === undefined || crashes.length < crashesMin) return undefined

@@ -10,16 +10,16 @@ import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import { dependentsOf, isMigration } from '../../protocol/store/resources/service/migrations.js'
 
 /** The default of `progressDeadlineMs`. A dependent service with a longer one expects a longer migration. */
-const usualMs = 60_000
+const defaultProgressDeadlineMs = 60_000
 
-export function ofMigration({ view, nowMs }: ProblemContext, service: Service): FoundProblem | undefined {
+export function slowMigrationProblem({ view, nowMs }: ProblemContext, service: Service): FoundProblem | undefined {
   if (view.runningOfService(service.id).size === 0 || !isMigration(view, service)) return undefined
   const sinceMs = Math.min(...startedTasksOf(view, service).map(({ observedAtMs }) => observedAtMs))
   const deadlines = dependentsOf(view, service).flatMap((other) => {
     const spec = view.spec(other.id, other.specVersion)
     return spec === undefined ? [] : policyOf(view, other, spec).progressDeadlineMs
   })
-  if (nowMs - sinceMs < (deadlines.length > 0 ? Math.max(...deadlines) : usualMs)) return undefined
+  if (nowMs - sinceMs < (deadlines.length > 0 ? Math.max(...deadlines) : defaultProgressDeadlineMs)) return undefined
   const { id, spec } = service
   return {
     id: `job/${id}`,

@@ -16,7 +16,13 @@ import {
 import { findLevel, softwareOf } from '../../model/level.js'
 import { closedPortRemedy, portsOf } from '../../model/nodes/dials.js'
 import { driverTroubles } from '../../model/nodes/driver-status.js'
-import { formatRoundedDuration, type HostMeasure, hostMeasures, isPast, listOf } from '../../model/nodes/host-measures.js'
+import {
+  formatRoundedDuration,
+  type HostMeasure,
+  hostMeasures,
+  listOf,
+  reachesThreshold,
+} from '../../model/nodes/host-measures.js'
 import { lockedOutRemedy, type Node, returnsUntilMs } from '../../model/nodes/node.js'
 import { nodeText } from '../../model/nodes/node-status.js'
 import { isLagging } from '../../model/nodes/overload.js'
@@ -32,13 +38,13 @@ const firstReportMs = 10_000
 export function findNodes(context: ProblemContext): ReadonlyMap<string, FoundProblem> {
   const found = new Map<string, FoundProblem>()
   for (const node of context.view.nodes()) {
-    const problem = ofNode(context, node)
+    const problem = nodeProblem(context, node)
     if (problem !== undefined) found.set(node.id, problem)
   }
   return found
 }
 
-function ofNode(context: ProblemContext, node: Node): FoundProblem | undefined {
+function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefined {
   const { id, name, state, stateAtMs } = node
   const isManager = node.role === 'manager'
   const common = { id: nodeProblemId(id), kind: 'node', severity: 'warning', node: id } as const
@@ -46,7 +52,7 @@ function ofNode(context: ProblemContext, node: Node): FoundProblem | undefined {
   const isSilent = context.isSilent(node)
   const isUnreported = state === 'unknown' && context.nowMs - stateAtMs < newLeaderMs
   if ((state === 'ready' || isUnreported) && !isSilent) {
-    if (isStalled(context.load(id))) return { ...common, ...ofStall(context, node) }
+    if (isStalled(context.load(id))) return { ...common, ...stalledDiskProblem(context, node) }
     const detail = driverTroubles(node)
     const remedy = `fix the cause on ${name}; skein doctor --host ${name} checks it again`
     const isWarning = Object.values(node.description?.driverStatus ?? {}).some(({ warning }) => warning === detail)
@@ -101,7 +107,7 @@ function ofNode(context: ProblemContext, node: Node): FoundProblem | undefined {
   }
 }
 
-function ofStall({ view, load, quorum, voterIds = [], isSilent }: ProblemContext, node: Node) {
+function stalledDiskProblem({ view, load, quorum, voterIds = [], isSilent }: ProblemContext, node: Node) {
   const votes = ({ raftId = 0 }: Node): boolean => voterIds.includes(raftId)
   const stalled = [...view.nodes()].filter((each) => votes(each) && !isSilent(each) && isStalled(load(each.id)))
   const margin = quorum.reachable - stalled.length - (Math.floor(quorum.voters / 2) + 1)
@@ -178,14 +184,14 @@ export function* findHosts(context: ProblemContext, nodeProblems: ReadonlyMap<st
       if (check === 'log' && isLagging(load)) continue
       const measure: HostMeasure = hostMeasures[check]
       const value = load && measure.value(load, context.wallMs)
-      if (load === undefined || value === undefined || !isPast(measure, value, 'watch')) continue
+      if (load === undefined || value === undefined || !reachesThreshold(measure, value, 'watch')) continue
       yield {
         ...about(check),
-        ...(isPast(measure, value, 'stop') && { severity: 'critical' }),
+        ...(reachesThreshold(measure, value, 'stop') && { severity: 'critical' }),
         title: measureTitles[check](name),
         detail: `${name} ${measure.describe(value, load)}`,
         remedy: measure.remedy,
-        ...(check === 'log' && { graceMs: slowLogMs[isPast(measure, value, 'stop') ? 'stop' : 'watch'] }),
+        ...(check === 'log' && { graceMs: slowLogMs[reachesThreshold(measure, value, 'stop') ? 'stop' : 'watch'] }),
         isLive: true,
       }
     }

@@ -27,7 +27,7 @@ const graceMs = 5_000
 type ClosedEverywhere = (name: string) => (ClosedPort & { readonly node: string; readonly nodeName: string }) | undefined
 
 /** The names of the ports at which visitors from outside reach the service. */
-export function entrancesOf({ spec, ports = [] }: PublicService): readonly string[] {
+export function ingressPortNamesOf({ spec, ports = [] }: PublicService): readonly string[] {
   return [
     ...(spec.routes ?? []).map(({ tls }) => (tls === undefined ? 'http' : 'https')),
     ...ports.flatMap(({ mode, published, protocol }) =>
@@ -73,7 +73,7 @@ export function endOfPorts(context: ProblemContext, subject: string): ProblemOut
     if (entry?.isIntended) return closedBecause(entry.why)
     if (ports === undefined || entry !== undefined || ports.length >= closedPortsMax)
       return unknownBecause(`${node.name} has not reported that port`)
-    const used = [...view.services()].flatMap((service) => entrancesOf(presentService(view, service)))
+    const used = [...view.services()].flatMap((service) => ingressPortNamesOf(presentService(view, service)))
     // The port for http also redirects to https.
     return name === everyPort || used.some((each) => each.startsWith(name))
       ? recovered
@@ -91,8 +91,8 @@ export function closedEverywhere(context: ProblemContext): ClosedEverywhere {
   return (name) => (known.has(name) ? known : known.set(name, find(name))).get(name)
 }
 
-export function ofReach(presented: PublicService, closedPorts: ClosedEverywhere): FoundProblem | undefined {
-  const port = entrancesOf(presented).map(closedPorts).find(Boolean)
+export function unreachableServiceProblem(presented: PublicService, closedPorts: ClosedEverywhere): FoundProblem | undefined {
+  const port = ingressPortNamesOf(presented).map(closedPorts).find(Boolean)
   if (port === undefined || isSwitchedOff(presented)) return undefined
   return {
     id: `reach/${presented.id}`,
@@ -108,7 +108,7 @@ export function ofReach(presented: PublicService, closedPorts: ClosedEverywhere)
   }
 }
 
-export function ofListener({ listeningOf }: ProblemContext, presented: PublicService): FoundProblem | undefined {
+export function notListeningProblem({ listeningOf }: ProblemContext, presented: PublicService): FoundProblem | undefined {
   const [{ id, name, running }, result] = [presented, listeningOf(presented.id)]
   if (result.state !== 'refused' || result.atMs - result.sinceMs < graceMs || running === 0) return undefined
   return {
@@ -135,7 +135,7 @@ export function endOfListener(context: ProblemContext, id: string, sinceMs: numb
 
 export function endOfReach(context: ProblemContext, id: string): ProblemOutcome {
   return serviceOutcome(context, id, (presented) => {
-    const [names, all] = [entrancesOf(presented), reports(context)]
+    const [names, all] = [ingressPortNamesOf(presented), reports(context)]
     if (names.length === 0) return closedBecause('the service no longer has a route or a published port')
     const isOpen = (name: string): boolean => all.some(({ ports }) => ports !== undefined && !entryFor(name, ports))
     return names.every(isOpen) ? recovered : unknownBecause('no node has reported its port as open')

@@ -26,12 +26,12 @@ import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { isPaused } from '../../protocol/store/resources/cluster/rebuild.js'
-import { ofCrashes } from './of-crashes.js'
-import { ofMigration } from './of-migrations.js'
-import { closedEverywhere, ofListener, ofReach } from './of-ports.js'
-import { endOfTasks, ofTasks } from './of-tasks.js'
-import { ofErrors } from './of-traffic.js'
-import { slotsForEach } from './slot-problems.js'
+import { crashLoopProblem } from './of-crashes.js'
+import { slowMigrationProblem } from './of-migrations.js'
+import { closedEverywhere, notListeningProblem, unreachableServiceProblem } from './of-ports.js'
+import { endOfTasks, tasksProblem } from './of-tasks.js'
+import { errorRateProblem } from './of-traffic.js'
+import { slotLimitPerService } from './slot-problems.js'
 
 /** A rollout may lack capacity for a moment, while a stopped task ends. */
 const stuckMs = 10_000
@@ -48,29 +48,29 @@ const replacedRunsMax = 3
 
 /** @param nodes The problems of nodes, by node id. */
 export function* findServices(context: ProblemContext, nodes: ReadonlyMap<string, FoundProblem>): Generator<FoundProblem> {
-  const [slotsMax, closedPorts] = [slotsForEach(context), closedEverywhere(context)]
+  const [slotsMax, closedPorts] = [slotLimitPerService(context), closedEverywhere(context)]
   for (const service of context.view.services()) {
     // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the start gate of its service.
     if (isOneOff(service.spec) || isPaused(context.view, service)) continue
     const presented = presentService(context.view, service)
-    const rollout = ofRollout(context, service, presented) ?? ofPort(service, presented)
+    const rollout = rolloutProblem(context, service, presented) ?? portCheckProblem(service, presented)
     const mayHaveTasks = presented.job === undefined ? presented.desired > 0 : presented.job.state === 'running'
-    const tasks = mayHaveTasks ? ofTasks(context, service, presented, nodes, slotsMax) : undefined
+    const tasks = mayHaveTasks ? tasksProblem(context, service, presented, nodes, slotsMax) : undefined
     const isFromRollout = rollout !== undefined && presented.rollout?.phase !== 'rolled-back' && tasks?.causes === undefined
     const found = [rollout, tasks && isFromRollout ? { ...tasks, causes: [rollout.id] } : tasks]
     const others = [
-      ofMigration(context, service) ?? ofJob(context, service, presented),
-      mayHaveTasks ? ofCrashes(context, service) : undefined,
-      ofNoNode(service, presented),
-      ofReach(presented, closedPorts),
-      ofListener(context, presented),
-      ofErrors(context, service, presented, nodes),
+      slowMigrationProblem(context, service) ?? jobProblem(context, service, presented),
+      mayHaveTasks ? crashLoopProblem(context, service) : undefined,
+      noMatchingNodeProblem(service, presented),
+      unreachableServiceProblem(presented, closedPorts),
+      notListeningProblem(context, presented),
+      errorRateProblem(context, service, presented, nodes),
     ]
     for (const each of [...found, ...others]) if (each !== undefined) yield each
   }
 }
 
-function about(service: Service, kind: 'rollout' | 'job' | 'tasks') {
+function commonFields(service: Service, kind: 'rollout' | 'job' | 'tasks') {
   return { id: `${kind}/${service.id}`, kind, severity: 'warning', scope: namespaceOf(service), service: service.id } as const
 }
 
@@ -85,12 +85,12 @@ function blockersOf(view: ProblemContext['view'], service: Service): readonly st
     .flatMap((name) => view.serviceByName(name, service.namespace)?.id ?? [])
 }
 
-function ofRollout(
+function rolloutProblem(
   { view, nowMs }: ProblemContext,
   service: Service,
   { name, rollout: presentedRollout, gate, why = '', running }: PublicService,
 ): FoundProblem | undefined {
-  const [common, subject, { rollout }] = [about(service, 'rollout'), qualifiedName(service, name), service]
+  const [common, subject, { rollout }] = [commonFields(service, 'rollout'), qualifiedName(service, name), service]
   const logsHint = (task: string | undefined): string =>
     task === undefined ? `see skein service ps ${name}` : `read the output with skein task logs ${task}`
   const isOut = running === 0 && service.spec.mode?.job === undefined
@@ -148,10 +148,10 @@ export function endOfRollout(context: ProblemContext, id: string): ProblemOutcom
 }
 
 /** Reports a failed port check directly, because a service's first version has no rollout that would fail. */
-function ofPort(service: Service, { name, portCheck, why = '' }: PublicService): FoundProblem | undefined {
+function portCheckProblem(service: Service, { name, portCheck, why = '' }: PublicService): FoundProblem | undefined {
   if (portCheck?.state !== 'failed') return undefined
   return {
-    ...about(service, 'rollout'),
+    ...commonFields(service, 'rollout'),
     severity: 'critical',
     title: `${qualifiedName(service, name)} does not serve its route`,
     detail: why,
@@ -161,9 +161,13 @@ function ofPort(service: Service, { name, portCheck, why = '' }: PublicService):
 }
 
 /** A failure stays until a later run succeeds. */
-function ofJob({ view }: ProblemContext, service: Service, { name, job, gate, why }: PublicService): FoundProblem | undefined {
+function jobProblem(
+  { view }: ProblemContext,
+  service: Service,
+  { name, job, gate, why }: PublicService,
+): FoundProblem | undefined {
   if (job === undefined || gate?.state === 'failed') return undefined
-  const [common, subject, { runs = [], skipped }] = [about(service, 'job'), qualifiedName(service, name), service]
+  const [common, subject, { runs = [], skipped }] = [commonFields(service, 'job'), qualifiedName(service, name), service]
   const failures = runs
     .slice(runs.findLastIndex(({ state }) => state === 'succeeded') + 1)
     .filter(({ state }) => state === 'failed' || state === 'timed-out')
@@ -207,11 +211,11 @@ export function endOfJob(context: ProblemContext, id: string, sinceMs: number): 
 }
 
 /** A global service that matches no node has zero desired tasks, so the check for missing tasks does not catch it. */
-function ofNoNode(service: Service, { name, desired, gate, job, why }: PublicService): FoundProblem | undefined {
+function noMatchingNodeProblem(service: Service, { name, desired, gate, job, why }: PublicService): FoundProblem | undefined {
   if (desired > 0 || why === undefined || gate !== undefined || job !== undefined || service.spec.autoscale) return undefined
   const title = `${qualifiedName(service, name)} runs on no node`
   return {
-    ...about(service, 'tasks'),
+    ...commonFields(service, 'tasks'),
     title,
     detail: why,
     remedy: "add a matching node, or change the service's placement rules",

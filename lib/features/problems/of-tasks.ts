@@ -44,7 +44,7 @@ const placementGraceMs = 1_000
 const outageMs = 7_000
 
 /** @param nodes The problems of nodes, by node id. */
-export function ofTasks(
+export function tasksProblem(
   context: ProblemContext,
   service: Service,
   presented: PublicService,
@@ -60,19 +60,19 @@ export function ofTasks(
   const unready = Math.max(notReady, slotProblems.filter(({ kind }) => kind === 'unhealthy').length)
   const running = [...view.runningOfService(service.id).values()].reduce((sum, count) => sum + count, 0) - away.count
   const isShort = isJob || running + finished < desired
-  const isOut = !isJob && desired > finished && running + away.mayServe <= notReady
+  const isDown = !isJob && desired > finished && running + away.mayServe <= notReady
   const counts = ({ kind, sinceMs = nowMs, task, isOnTrial }: SlotProblem): boolean => {
     if (isOnTrial) return away.count === 0
     if (kind === 'unhealthy' || kind === 'looping') return true
     if (kind === 'pending' && nowMs - sinceMs >= placementGraceMs && context.waitsFor(task) !== undefined) return isShort
-    if (kind === 'pending' || kind === 'starting') return isShort && nowMs - sinceMs >= (isOut ? startMs.alone : startMs.beside)
+    if (kind === 'pending' || kind === 'starting') return isShort && nowMs - sinceMs >= (isDown ? startMs.alone : startMs.beside)
     return isShort
   }
   const order = ({ kind, isOnTrial }: SlotProblem): number =>
     isOnTrial ? slotProblemKinds.length : slotProblemKinds.indexOf(kind)
   const worst = slotProblems.sort((a, b) => order(a) - order(b)).find(counts)
   const isAway = away.count > 0 && running < desired
-  if (worst === undefined && !isAway) return isOut || running === 0 ? ofOutage(context, service, presented) : undefined
+  if (worst === undefined && !isAway) return isDown || running === 0 ? outageProblem(context, service, presented) : undefined
   const isOfNodes = worst === undefined || worst.kind === 'node'
   const causes = [...new Set([...(worst?.node === undefined ? [] : [worst.node]), ...away.nodes])]
   const subject = qualifiedName(service, name)
@@ -84,7 +84,7 @@ export function ofTasks(
   const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(context, name, worst)
   const holds = worst === undefined ? [] : holdProblemIds(context, worst.task)
   const isLoopOfAll = slotProblems.filter(({ kind }) => kind === 'looping').length >= running
-  const failsClients = isOut && !isFirstStart(service, worst, nowMs)
+  const failsClients = isDown && !isFirstStart(service, worst, nowMs)
   return {
     id: tasksProblemId(service.id),
     kind: isJob ? 'job' : worst?.kind === 'data' ? 'volume' : 'tasks',
@@ -113,7 +113,7 @@ function remedyOfNodes({ view, nowMs }: ProblemContext, { id, specVersion }: Ser
 }
 
 /** The fallback when no cause is known: a service with a route or a port has no serving task. */
-function ofOutage(
+function outageProblem(
   { view }: ProblemContext,
   service: Service,
   { id, name, job, gate, why }: PublicService,

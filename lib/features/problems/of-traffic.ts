@@ -15,16 +15,16 @@ import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as PublicService } from '../../protocol/contract/service-state.js'
 import { servedMin } from '../usage/last-requests.js'
-import { entrancesOf } from './of-ports.js'
+import { ingressPortNamesOf } from './of-ports.js'
 
 /** Fewer errors are ignored: every site has some, and losing a task fails the requests that it was serving. */
 const errorsMin = 3
 const shareOfErrors = { warning: 0.05, critical: 0.5, ofFew: 0.25 } as const
 /** After this long without a request, earlier errors no longer reflect the current state. */
-const silentMs = 60_000
+const idleMs = 60_000
 
 /** @param nodeProblems The nodes that have a problem, by id. */
-export function ofErrors(
+export function errorRateProblem(
   context: ProblemContext,
   service: Service,
   presented: PublicService,
@@ -57,7 +57,7 @@ export function ofErrors(
     causes: [tasksProblemId(id), ...nodes.sort().map(nodeProblemId), ...undialled.sort().map((node) => `dial/${node}`)],
     asEffect: `${qualifiedName(service, spec.name)} failed ${numbers}`,
     isLive: true,
-    ...(agoMs >= silentMs && { unknown: `no request has come for ${formatRoundedDuration(agoMs)}; send a few to find out` }),
+    ...(agoMs >= idleMs && { unknown: `no request has come for ${formatRoundedDuration(agoMs)}; send a few to find out` }),
   }
 }
 
@@ -76,7 +76,7 @@ function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, presented: Publi
   const last = lastRequestsOf(presented.id)
   if (last === undefined || Math.round(last.failed) < errorsMin || Math.round(last.servedSince) > 0) return undefined
   const [requests, errors, agoMs] = [last.failed + last.served, last.failed, wallMs - last.atMs]
-  const retentionMs = last.isMixed || entrancesOf(presented).length === 0 ? silentMs : unknownMsMax
+  const retentionMs = last.isMixed || ingressPortNamesOf(presented).length === 0 ? idleMs : unknownMsMax
   return errors >= shareOfErrors.ofFew * requests && agoMs < retentionMs && !isSwitchedOff(presented)
     ? { requests, errors, agoMs }
     : undefined
@@ -89,11 +89,11 @@ export function endOfErrors(context: ProblemContext, id: string): ProblemOutcome
     const isLow = Math.round(errors) <= shareOfErrors.warning * requests
     // A busy site may never have a moment without any error.
     if (last && isLow && (Math.round(last.servedSince) >= servedMin || (last.isMixed && errors >= 1))) return recovered
-    if (entrancesOf(presented).length === 0 && !presented.ports?.length)
+    if (ingressPortNamesOf(presented).length === 0 && !presented.ports?.length)
       return closedBecause('the service no longer has a route or a port')
     if (last === undefined || last.failed === 0) return unknownBecause('this manager has seen too few of its requests')
     const [agoMs, hasSuccess] = [context.wallMs - last.atMs, last.isMixed || last.servedSince > 0]
-    if (agoMs < (hasSuccess || entrancesOf(presented).length === 0 ? silentMs : unknownMsMax))
+    if (agoMs < (hasSuccess || ingressPortNamesOf(presented).length === 0 ? idleMs : unknownMsMax))
       return unknownBecause('too few requests have succeeded since')
     return closedBecause(`too few requests have succeeded to tell, and none has come for ${formatRoundedDuration(agoMs)}`)
   })

@@ -41,13 +41,13 @@ export function findBrokenTunnels({ view }: ProblemContext): readonly FoundProbl
 export const endOfTunnel: ResolutionCheck = (context, pair) => {
   const { view } = context
   const [one, other] = headOf(pair)
-  const hears = (node: string, sender: string): boolean => view.routedNode(node)?.report.unreachable.includes(sender) === false
+  const reaches = (node: string, sender: string): boolean => view.routedNode(node)?.report.unreachable.includes(sender) === false
   const runsOn = (network: string, node: string): boolean => view.routedAddresses(network, node).some(isInUse)
   const isShared = view.routedNetworks().some(({ id }) => runsOn(id, one) && runsOn(id, other))
   if (!isShared) return closedBecause('the nodes no longer run tasks on the same routed network')
   return nodeOutcome(context, one, () =>
     nodeOutcome(context, other, () =>
-      hears(one, other) && hears(other, one) ? recovered : unknownBecause('the nodes have not reported since'),
+      reaches(one, other) && reaches(other, one) ? recovered : unknownBecause('the nodes have not reported since'),
     ),
   )
 }

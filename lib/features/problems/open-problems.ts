@@ -19,13 +19,13 @@ import { namespaceOf } from '../../model/tenants/namespace.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
 import { type DatedProblem, dateProblems } from './list.js'
 
-interface Open {
+interface OpenProblem {
   readonly problem: DatedProblem
   readonly foundAtMs: number
 }
 
 export class OpenProblems {
-  readonly #open = new Map<string, Open>()
+  readonly #open = new Map<string, OpenProblem>()
   readonly #ends = new Map<string, ProblemResolution>()
   readonly #endings: Record<ProblemTopic, ResolutionCheck>
   #sinceMs = new Map<string, number>()
@@ -55,7 +55,9 @@ export class OpenProblems {
     const { problems, sinceMs } = dateProblems(relevant, this.#sinceMs, context.nowMs)
     this.#sinceMs = sinceMs
     for (const problem of problems) this.#open.set(problem.id, { problem, foundAtMs: context.nowMs })
-    const doubted = [...this.#open.values()].flatMap((open) => (sinceMs.has(open.problem.id) ? [] : this.#follow(context, open)))
+    const doubted = [...this.#open.values()].flatMap((open) =>
+      sinceMs.has(open.problem.id) ? [] : this.#checkResolution(context, open),
+    )
     for (const id of this.#ends.keys()) if (!notices.has(id) || this.#open.has(id)) this.#ends.delete(id)
     return [...problems, ...doubted]
   }
@@ -79,7 +81,7 @@ export class OpenProblems {
     this.#sinceMs.set(id, sinceMs)
   }
 
-  #follow(context: ProblemContext, open: Open): readonly DatedProblem[] {
+  #checkResolution(context: ProblemContext, open: OpenProblem): readonly DatedProblem[] {
     const [{ problem }, outcome] = [open, outcomeFor(context, open, this.#endings)]
     if (outcome.is === 'unknown') {
       this.#sinceMs.set(problem.id, problem.sinceMs)
@@ -93,7 +95,7 @@ export class OpenProblems {
 
 function outcomeFor(
   context: ProblemContext,
-  { problem, foundAtMs }: Open,
+  { problem, foundAtMs }: OpenProblem,
   endings: Record<ProblemTopic, ResolutionCheck>,
 ): ProblemOutcome {
   const [[topic, subject], absentMs] = [headOf(problem.id), context.nowMs - foundAtMs]

@@ -50,7 +50,7 @@ const outlivedMs = 10_000
 /** A task that exits with 0 is assumed to repeat on purpose if it ran, or its restart is delayed, for at least this long. */
 const repeatMs = 10_000
 
-export function slotsForEach({ view }: ProblemContext): number {
+export function slotLimitPerService({ view }: ProblemContext): number {
   const unsettled = [...view.services()].filter(({ id }) => view.taskCounts(id).unsteady.size > slotsRead.least).length
   return Math.max(slotsRead.least, Math.min(slotsRead.most, slotsRead.all / Math.max(1, unsettled)))
 }
@@ -70,14 +70,14 @@ export function slotProblemsOf(
   for (const { slot, observedAtMs } of failures)
     if (context.nowMs - observedAtMs < loopMs && slots.add(slot).size >= slotsMax) break
   for (const slot of unsteady) if (slots.add(slot).size >= 2 * slotsMax) break
-  const all = [...slots].sort((a, b) => a - b).map((slot) => ofSlot(context, service, slot, hasProblem))
+  const all = [...slots].sort((a, b) => a - b).map((slot) => classifySlot(context, service, slot, hasProblem))
   return {
     slotProblems: all.filter((each) => typeof each === 'object'),
     finished: all.filter((each) => each === 'finished').length,
   }
 }
 
-function ofSlot(
+function classifySlot(
   { view, nowMs }: ProblemContext,
   service: Service,
   slot: number,

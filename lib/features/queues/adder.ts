@@ -26,16 +26,16 @@ export interface JobAddition extends RequestWeight {
 }
 
 /** True for a new job, or else the state of the job that has its id. False if that is not known. */
-type Newness = boolean | QueueJobState
+type JobAddOutcome = boolean | QueueJobState
 
 interface Added {
   /** One for each job. */
-  readonly news: readonly Newness[]
+  readonly news: readonly JobAddOutcome[]
   /** The index of the command, or 0 from a manager that does not report it. */
   readonly version: number
 }
 
-interface Pending extends RequestWeight {
+interface PendingAddition extends RequestWeight {
   readonly addition: JobAddition
   readonly endMs: number
   /** The removals of its ids that the app began earlier, and that have not settled. */
@@ -51,9 +51,9 @@ export class JobAdder {
   /** The latest unsettled call of each kind, by the job's id. */
   readonly #additions = new Map<string, Promise<unknown>>()
   readonly #removals = new Map<string, Promise<unknown>>()
-  #pending: Pending[] = []
+  #pending: PendingAddition[] = []
   #isSending = false
-  #knowsReplace = false
+  #isReplaceSupported = false
 
   constructor(deps: HolderDeps, queue: string) {
     this.#deps = { ...deps, clock: callClockOf(deps) }
@@ -71,11 +71,11 @@ export class JobAdder {
     return tracked(this.#removals, [id], this.#additions.get(id)?.then(remove, remove) ?? remove())
   }
 
-  #enqueue(addition: JobAddition, after: Pending['after']): Promise<Added> {
+  #enqueue(addition: JobAddition, after: PendingAddition['after']): Promise<Added> {
     const [{ clock }, { items, bytes, isAlone, head }] = [this.#deps, addition]
     return new Promise((resolve, reject) => {
       let unlisten: (() => void) | undefined
-      const settle: Pending['settle'] = (outcome) => {
+      const settle: PendingAddition['settle'] = (outcome) => {
         pending.state = 'settled'
         cancel()
         unlisten?.()
@@ -83,9 +83,9 @@ export class JobAdder {
         else reject(outcome.error)
       }
       const endMs = clock.now() + head.deadlineMs
-      const pending: Pending = { addition, items, bytes, isAlone, endMs, after, state: 'unsent', settle }
-      const cancel = clock.after(head.deadlineMs, () => settle({ error: this.#late(pending) }))
-      if (head.signal !== undefined) unlisten = whenAborted(head.signal, () => settle({ error: this.#aborted(head) }))
+      const pending: PendingAddition = { addition, items, bytes, isAlone, endMs, after, state: 'unsent', settle }
+      const cancel = clock.after(head.deadlineMs, () => settle({ error: this.#timeoutError(pending) }))
+      if (head.signal !== undefined) unlisten = whenAborted(head.signal, () => settle({ error: this.#abortedError(head) }))
       if (after.length > 0) void Promise.allSettled(after).then(() => (pending.after = []))
       this.#pending.push(pending)
       if (this.#isSending) return
@@ -95,9 +95,9 @@ export class JobAdder {
   }
 
   async #sendAll(): Promise<void> {
-    const { after } = this.#pending[0] as Pending
+    const { after } = this.#pending[0] as PendingAddition
     if (after.length > 0) await Promise.allSettled(after)
-    const batch = this.#pending.splice(0, this.#nextLength()).filter(({ state }) => state === 'unsent')
+    const batch = this.#pending.splice(0, this.#nextBatchLength()).filter(({ state }) => state === 'unsent')
     if (batch.length > 0) await this.#send(batch)
     // Callers that have just been resolved may add more jobs. Waiting for their microtasks lets those join the next batch.
     if (this.#pending.length > 0) afterMicrotasks(() => void this.#sendAll())
@@ -108,20 +108,20 @@ export class JobAdder {
    * How many pending additions go into the next call. A manager of 0.5.0 rejects a whole call that uses `replace`, so other jobs
    * share such a call only after one has succeeded.
    */
-  #nextLength(): number {
+  #nextBatchLength(): number {
     const next = this.#pending.slice(0, countFitting(this.#pending))
     const waitingAt = next.findIndex(({ after }) => after.length > 0)
     const length = waitingAt < 0 ? next.length : waitingAt
-    if (this.#knowsReplace) return length
+    if (this.#isReplaceSupported) return length
     const kinds = this.#pending.slice(0, length).map(({ addition }) => addition.replaces.includes(true))
     return kinds.includes(!kinds[0]) ? kinds.indexOf(!kinds[0]) : length
   }
 
-  async #send(batch: readonly Pending[]): Promise<void> {
+  async #send(batch: readonly PendingAddition[]): Promise<void> {
     const { caller, clock, random } = this.#deps
     const commands = commandsOf(batch)
     const entries = commands.map((parts) => {
-      const { head, keys } = (parts[0] as Pending).addition
+      const { head, keys } = (parts[0] as PendingAddition).addition
       const jobs = parts.flatMap(({ addition }) => addition.jobs)
       const replace = positionsToReplace(parts)
       return {
@@ -139,29 +139,29 @@ export class JobAdder {
         { queue: this.#queue, entries },
         { requestId: makeId(random), deadlineMs },
       )
-      this.#knowsReplace ||= entries.some(({ replace }, at) => replace !== undefined && Array.isArray(responses[at]))
+      this.#isReplaceSupported ||= entries.some(({ replace }, at) => replace !== undefined && Array.isArray(responses[at]))
       const again = commands.flatMap((parts, at) => deliver(parts, responses[at] as MethodResult<'queues.add'>[number]))
       if (again.length > 0) this.#pending = [...again, ...this.#pending]
     } catch (error) {
       const isOpen = isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')
-      for (const pending of batch) pending.settle({ error: isOpen ? this.#unknown(pending, error) : error })
+      for (const pending of batch) pending.settle({ error: isOpen ? this.#outcomeUnknownError(pending, error) : error })
     }
   }
 
-  #late(pending: Pending): SkeinError {
-    if (pending.state === 'sent') return this.#unknown(pending)
+  #timeoutError(pending: PendingAddition): SkeinError {
+    if (pending.state === 'sent') return this.#outcomeUnknownError(pending)
     const timeoutMs = pending.addition.head.deadlineMs
     const message = `queue ${this.#queue}: add: earlier jobs were still being sent after ${timeoutMs} ms; nothing was added`
     return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'queues.add', timeoutMs })
   }
 
-  #unknown({ addition }: Pending, cause?: unknown): SkeinError {
+  #outcomeUnknownError({ addition }: PendingAddition, cause?: unknown): SkeinError {
     const { requestId } = addition.head
     const message = `queue ${this.#queue}: add: no response came; it may have happened. A retry with requestId ${requestId} is safe`
     return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId }, { cause })
   }
 
-  #aborted({ signal }: CallHead): SkeinError {
+  #abortedError({ signal }: CallHead): SkeinError {
     const cause: unknown = signal?.reason
     return new SkeinError('ERR_SKEIN_ABORTED', `queue ${this.#queue}: add: aborted`, { what: 'queues.add' }, { cause })
   }
@@ -177,14 +177,14 @@ function tracked<T>(calls: Map<string, Promise<unknown>>, ids: readonly string[]
   return call
 }
 
-function positionsToReplace(parts: readonly Pending[]): readonly number[] | undefined {
+function positionsToReplace(parts: readonly PendingAddition[]): readonly number[] | undefined {
   if (!parts.some(({ addition }) => addition.replaces.includes(true))) return undefined
   return parts.flatMap(({ addition }) => addition.replaces).flatMap((replaces, at) => (replaces ? at : []))
 }
 
 /** Groups consecutive additions into commands. One with `isAlone` gets its own. */
-function commandsOf(batch: readonly Pending[]): readonly (readonly Pending[])[] {
-  const commands: Pending[][] = []
+function commandsOf(batch: readonly PendingAddition[]): readonly (readonly PendingAddition[])[] {
+  const commands: PendingAddition[][] = []
   for (const pending of batch) {
     const last = commands.at(-1)
     if (last === undefined || pending.isAlone || last[0]?.isAlone) commands.push([pending])
@@ -197,13 +197,13 @@ function commandsOf(batch: readonly Pending[]): readonly (readonly Pending[])[] 
  * Settles the additions of one command, and returns those to send again. When a shared command is rejected, some of its additions
  * may still succeed alone.
  */
-function deliver(parts: readonly Pending[], response: MethodResult<'queues.add'>[number]): readonly Pending[] {
+function deliver(parts: readonly PendingAddition[], response: MethodResult<'queues.add'>[number]): readonly PendingAddition[] {
   if (!('code' in response)) {
     const last = response.at(-1)
     const version = typeof last === 'number' ? last : 0
     let at = 0
     for (const { addition, settle } of parts) {
-      settle({ news: response.slice(at, at + addition.jobs.length) as Newness[], version })
+      settle({ news: response.slice(at, at + addition.jobs.length) as JobAddOutcome[], version })
       at += addition.jobs.length
     }
     return []

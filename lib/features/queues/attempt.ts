@@ -79,7 +79,7 @@ export class JobAttempt {
   #keys: KeyChanges | undefined
   #activity: AttemptActivity | undefined
   #thrown: unknown
-  #watch: Stopwatch | undefined
+  #stopwatch: Stopwatch | undefined
   #timers: (() => void)[] | undefined
   #phase: 'new' | 'running' | 'over' = 'new'
   #revokedAs: Revocation[2] | undefined
@@ -125,7 +125,7 @@ export class JobAttempt {
 
   /** Call when the handler has returned, or has to wait for the first time. */
   started(): void {
-    this.#deps.starter.stopwatches.charge(this.#watch, 'start')
+    this.#deps.starter.stopwatches.charge(this.#stopwatch, 'start')
   }
 
   /** Hands the job back, unless its handler has started. */
@@ -171,7 +171,7 @@ export class JobAttempt {
   async #run(): Promise<void> {
     const [{ handler, starter, locks, queue, namespace }, [id, data, attempt, group, timeoutMs]] = [this.#deps, this.taken]
     const mark = locks.mark()
-    this.#watch = starter.stopwatches.begin(timeoutMs)
+    this.#stopwatch = starter.stopwatches.begin(timeoutMs)
     if (timeoutMs > 0) this.#timeOutAfter(timeoutMs)
     try {
       const job = {
@@ -179,7 +179,7 @@ export class JobAttempt {
         data: unpackData(data) as never,
         attempt,
         group: group === '' ? undefined : group,
-        commit: (...[checks, writes]: Parameters<Job['commit']>) => this.#stage({ checks, writes }),
+        commit: (...[checks, writes]: Parameters<Job['commit']>) => this.#stageCommit({ checks, writes }),
         progress: (value: unknown) => this.#setProgress(value),
         log: (line: string) => this.#openActivity()?.log(line),
         [signalOf]: () => this.#ownSignal(),
@@ -189,7 +189,7 @@ export class JobAttempt {
         () => ({ queue, namespace, id, data: job.data, attempt, group: job.group }),
         () => handler(Object.defineProperty(job, 'signal', lazySignal) as typeof job & Job<never>),
       )
-      starter.stopwatches.charge(this.#watch, 'unknown')
+      starter.stopwatches.charge(this.#stopwatch, 'unknown')
       // A handler that blocks the event loop returns before the timer can fire.
       const isOverdue = this.#leftMs() < 0
       if (isOverdue) this.#timeOut()
@@ -200,7 +200,7 @@ export class JobAttempt {
       if (isDone && lockLoss !== undefined) throw lockLoss
       this.#end(isDone ? this.#completion(value) : this.#abortedEnding())
     } catch (error) {
-      starter.stopwatches.charge(this.#watch, 'unknown')
+      starter.stopwatches.charge(this.#stopwatch, 'unknown')
       this.#end(this.#maySucceed() ? this.#failure(error) : this.#abortedEnding())
     }
   }
@@ -220,9 +220,9 @@ export class JobAttempt {
   }
 
   #leftMs(): number {
-    return this.#watch === undefined
+    return this.#stopwatch === undefined
       ? Number.POSITIVE_INFINITY
-      : this.taken[4] - this.#deps.starter.stopwatches.elapsedMs(this.#watch)
+      : this.taken[4] - this.#deps.starter.stopwatches.elapsedMs(this.#stopwatch)
   }
 
   #timeOutAfter(delayMs: number): void {
@@ -274,7 +274,7 @@ export class JobAttempt {
   }
 
   /** Implements `job.commit`: collects kv checks and writes, which are sent with the job's completion. */
-  #stage(changes: Parameters<typeof keyChangesOf>[1]): void {
+  #stageCommit(changes: Parameters<typeof keyChangesOf>[1]): void {
     const label = `queue ${this.#deps.queue}: commit`
     if (this.#phase === 'over' && (this.#aborted === undefined || this.#aborted.cause === 'over')) {
       const message = `${label}: the handler of job ${this.taken[0]} has already returned; await the work that calls commit`
@@ -314,7 +314,7 @@ export class JobAttempt {
 
   #end(ending: AttemptOutcome): void {
     if (this.#phase === 'over' && ending.outcome !== 'completed') return
-    if (this.#phase === 'running') this.#deps.starter.stopwatches.end(this.#watch)
+    if (this.#phase === 'running') this.#deps.starter.stopwatches.end(this.#stopwatch)
     this.#phase = 'over'
     if (this.#activity !== undefined) this.#sender.remove(this.#activity)
     if (this.#timers !== undefined) for (const cancel of this.#timers) cancel()

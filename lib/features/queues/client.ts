@@ -38,7 +38,7 @@ export function queuesClient({ call }: ClientCalls): Pick<Cluster, 'queues'> {
     },
     async retry(queue, o) {
       const ids = o?.ids
-      return await call('queues.retry', { queue, ...(ids !== undefined && { ids }) }, patient('queues.retry', o), {
+      return await call('queues.retry', { queue, ...(ids !== undefined && { ids }) }, bulkCallOptions('queues.retry', o), {
         own: ['ids'],
       })
     },
@@ -60,7 +60,7 @@ export function queuesClient({ call }: ClientCalls): Pick<Cluster, 'queues'> {
         ...(ids === undefined ? [] : (['waiting', 'delayed', 'blocked'] as const)),
       ]
       const params = { queue, states, ...(ids !== undefined && { ids }) }
-      return await call('queues.purge', params, patient('queues.purge', o), { own: ['ids', 'states'] })
+      return await call('queues.purge', params, bulkCallOptions('queues.purge', o), { own: ['ids', 'states'] })
     },
     pause: (queue, o) => configure('queues.pause', { queue, isPaused: true, settings: {} }, o),
     resume: (queue, o) => configure('queues.resume', { queue, isPaused: false, settings: {} }, o),
@@ -94,7 +94,7 @@ function withAllCounts(status: QueueStatus): QueueStatus {
  * Applies the long default timeout. Also rejects an id that is passed instead of the options, which would otherwise select all
  * jobs.
  */
-function patient(name: string, o: Call | undefined): Call {
+function bulkCallOptions(name: string, o: Call | undefined): Call {
   if (typeof o !== 'object' || Array.isArray(o)) rejectUnknownOptions(name, o === undefined ? o : String(o), ['ids'])
   return { ...o, deadlineMs: o?.deadlineMs ?? bulkDeadlineMs }
 }

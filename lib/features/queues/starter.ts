@@ -70,11 +70,11 @@ export class AttemptStarter {
       start.attempt.started()
       this.#sinceYieldMs += nowMs - beganMs
       if (this.#sinceYieldMs < yieldAfterMs) this.#next(nowMs)
-      else void this.#rest(start)
+      else void this.#yieldToEventLoop(start)
     })
   }
 
-  async #rest({ roundTrip }: AttemptStart): Promise<void> {
+  async #yieldToEventLoop({ roundTrip }: AttemptStart): Promise<void> {
     this.#enter('resting')
     this.#sinceRoundTripMs += this.#sinceYieldMs
     this.#sinceYieldMs = 0

@@ -32,12 +32,12 @@ export class Stopwatches {
 
   /** A handler begins. Only a handler with a limit gets a stopwatch. */
   begin(timeoutMs: number): Stopwatch | undefined {
-    this.#share()
+    this.#shareBlockedTime()
     this.#handlers++
     if (timeoutMs === 0) return undefined
     if (this.#watches++ === 0) {
       this.#checkedMs = this.#clock.now()
-      this.#cancelTicks = this.#clock.every(tickMs, () => this.#share())
+      this.#cancelTicks = this.#clock.every(tickMs, () => this.#shareBlockedTime())
     }
     return { startMs: this.#checkedMs, ownMs: this.#excusedMs }
   }
@@ -58,12 +58,12 @@ export class Stopwatches {
   }
 
   elapsedMs({ startMs, ownMs }: Stopwatch): number {
-    this.#share()
+    this.#shareBlockedTime()
     return this.#clock.now() - startMs - Math.min(this.#excusedMs - ownMs, excusedMsMax)
   }
 
   /** Accounts for blocking whose cause is unknown. Any running handler may have caused it, so each is charged an equal share. */
-  #share(): void {
+  #shareBlockedTime(): void {
     if (this.#watches > 0) this.#excusedMs += this.#blockedMs(2 * tickMs) * (1 - 1 / this.#handlers)
   }
 

@@ -210,7 +210,7 @@ export class WorkerSession {
 
   /** @param hasSlot An early take may bring more jobs than a retired session has asked for. */
   #start(job: TakenJob, turn: string, hasSlot: boolean): void {
-    const attempt = new JobAttempt(this.#deps, job, turn, this.lease, this.#sender, this.#ended)
+    const attempt = new JobAttempt(this.#deps, job, turn, this.lease, this.#sender, this.#onAttemptEnded)
     this.#running.add(attempt)
     this.#checkRevoked(attempt)
     if (this.#isClosing || !hasSlot || job[5] === 0) attempt.withdraw()
@@ -226,7 +226,7 @@ export class WorkerSession {
     })
   }
 
-  readonly #ended = (attempt: JobAttempt, ending: AttemptOutcome): void => {
+  readonly #onAttemptEnded = (attempt: JobAttempt, ending: AttemptOutcome): void => {
     const [id, { items, bytes }] = [attempt.taken[0], weightOfKeys(ending.keys)]
     const own = 3 * (id.length + (ending.error?.length ?? 0) + (ending.stack?.length ?? 0)) + (ending.result?.length ?? 0)
     this.#running.delete(attempt)

@@ -33,7 +33,7 @@ export interface JobWorkerSettings extends Pick<AttemptDeps, 'queue' | 'handler'
 }
 
 /** How long a stop waits for the response to its last report. Without a response, the jobs are freed when the lease ends. */
-const farewellMs = 1_000
+const lastReportTimeoutMs = 1_000
 /** Rate-limits warnings, because a thousand jobs may fail in a second. Their errors are stored with the jobs anyway. */
 const warnEveryMs = 1_000
 /**
@@ -46,10 +46,10 @@ export class JobWorker {
   /** The running calls of the handler and of `onFailed`. */
   readonly handlers = new HandlerGroup()
   readonly #holder: LeaseProvider
-  readonly #terms: JobWorkerSettings
+  readonly #settings: JobWorkerSettings
   readonly #stopping = new AbortController()
   readonly #gracefulStop: GracefulStop
-  readonly #choice: LeaseSelector
+  readonly #leaseSelector: LeaseSelector
   readonly #deps: WorkerSessionDeps
   /** By kind: the last warning, and how many were left out since. */
   readonly #warned = new Map<string, { readonly atMs: number; leftOut: number }>()
@@ -58,12 +58,12 @@ export class JobWorker {
   #work: Promise<void> = Promise.resolve()
   #lateReports: Promise<unknown> = Promise.resolve()
 
-  constructor(holder: LeaseProvider, terms: JobWorkerSettings) {
+  constructor(holder: LeaseProvider, settings: JobWorkerSettings) {
     this.#holder = holder
-    this.#terms = terms
+    this.#settings = settings
     this.#gracefulStop = new GracefulStop(holder.deps.clock)
-    this.#choice = new LeaseSelector(terms.lease, { hasThread: holder.deps.openLease !== undefined })
-    const { queue, handler, onFailed, concurrency } = terms
+    this.#leaseSelector = new LeaseSelector(settings.lease, { hasThread: holder.deps.openLease !== undefined })
+    const { queue, handler, onFailed, concurrency } = settings
     const { run } = this.handlers
     const deps = {
       ...holder.deps,
@@ -84,8 +84,8 @@ export class JobWorker {
   /** @throws {SkeinError} ERR_SKEIN_STOPPED */
   start(): void {
     const leave = this.#holder.enlist(
-      `queue ${this.#terms.queue}`,
-      (withinMs) => this.stop(Math.min(withinMs, this.#terms.stopMs)),
+      `queue ${this.#settings.queue}`,
+      (withinMs) => this.stop(Math.min(withinMs, this.#settings.stopMs)),
       this.handlers,
     )
     this.#work = this.#run()
@@ -103,13 +103,13 @@ export class JobWorker {
     await this.#gracefulStop.wait(running, Promise.race([this.#work, this.handlers.deadlocked.promise]), withinMs)
     const reason = new SkeinError('ERR_SKEIN_STOPPED', 'the worker has stopped', { what: 'worker' })
     for (const session of this.#sessions) session.abort(reason, 'stop')
-    await settlesWithin(this.#work, clock, graceMs + farewellMs)
+    await settlesWithin(this.#work, clock, graceMs + lastReportTimeoutMs)
   }
 
   async #run(): Promise<void> {
     const [{ deps, lease: leaseOf }, { signal }] = [this.#holder, this.#stopping]
     for (let failures = 0; !signal.aborted; ) {
-      const choice = this.#choice.next(deps.clock.now())
+      const choice = this.#leaseSelector.next(deps.clock.now())
       try {
         const lease = await abortable(leaseOf(choice.terms, this.#isUsing), signal, 'lease')
         // Otherwise this worker would take the jobs again that it has just completed.
@@ -118,24 +118,24 @@ export class JobWorker {
         failures = 0
       } catch (error) {
         if (signal.aborted) return
-        const isPassing = retryClassOf(error) !== undefined
-        if (!isPassing && choice.terms !== this.#terms.lease) this.#choice.onRejected(deps.clock.now())
-        else if (!isPassing) this.#warn('refused', undefined, `the worker gets no jobs, and keeps trying: ${messageOf(error)}`)
-        await pause(deps.clock, backoffMs(failures++, { firstMs: 100, maxMs: isPassing ? 1_000 : 30_000 }, deps.random), signal)
+        const isTransient = retryClassOf(error) !== undefined
+        if (!isTransient && choice.terms !== this.#settings.lease) this.#leaseSelector.onRejected(deps.clock.now())
+        else if (!isTransient) this.#warn('refused', undefined, `the worker gets no jobs, and keeps trying: ${messageOf(error)}`)
+        await pause(deps.clock, backoffMs(failures++, { firstMs: 100, maxMs: isTransient ? 1_000 : 30_000 }, deps.random), signal)
       }
     }
   }
 
   async #reportLate(ends: readonly EndedAttempt[], after = Promise.resolve()): Promise<void> {
     if (ends.length === 0) return
-    const [{ deps, stopped }, { queue }, earlier] = [this.#holder, this.#terms, this.#lateReports]
+    const [{ deps, stopped }, { queue }, earlier] = [this.#holder, this.#settings, this.#lateReports]
     const report = after.then(() => reportLateSuccess(deps, 'queues.endLate', { queue, ends }, stopped))
     this.#lateReports = report.then(() => earlier)
     await report
   }
 
   async #finishReports(): Promise<void> {
-    await Promise.all([settlesWithin(this.#lateReports, this.#deps.clock, farewellMs), this.#deps.failures.settled()])
+    await Promise.all([settlesWithin(this.#lateReports, this.#deps.clock, lastReportTimeoutMs), this.#deps.failures.settled()])
   }
 
   /** Resolves when the worker needs another lease, or when this one has ended or the worker stops, and its attempts are over. */
@@ -147,7 +147,7 @@ export class JobWorker {
     }
     const receive = (notice: WorkerNotice): void => {
       if (typeof notice === 'object' && notice.leaseMs !== undefined && session.mayBlock && session.free > 0) {
-        this.#choice.requestTtl(notice.leaseMs)
+        this.#leaseSelector.requestTtl(notice.leaseMs)
         retire()
       }
       session.receive(notice)
@@ -160,13 +160,13 @@ export class JobWorker {
 
   /** Passes the leader's notices on until the session is done. */
   async #follow(session: WorkerSession, { wasBlocked }: ChosenLease, receive: (notice: WorkerNotice) => void): Promise<void> {
-    const [{ deps }, { queue, concurrency }, { lease }, done] = [this.#holder, this.#terms, session, new AbortController()]
+    const [{ deps }, { queue, concurrency }, { lease }, done] = [this.#holder, this.#settings, session, new AbortController()]
     this.#sessions.add(session)
     // A worker that stops follows the leader until its jobs have ended, because they can still be cancelled.
     void session.done.then(() => done.abort())
     if (this.#stopping.signal.aborted) void session.close()
     const unlisten = whenAborted(lease.signal, () => {
-      if (session.size > 0 && lease.overdueMs > blockedMs) this.#choice.blocked(lease.ttlMs, deps.clock.now())
+      if (session.size > 0 && lease.overdueMs > blockedMs) this.#leaseSelector.blocked(lease.ttlMs, deps.clock.now())
     })
     const request = {
       queue,
@@ -189,7 +189,7 @@ export class JobWorker {
   }
 
   #warn(kind: string, id: string | undefined, message: string, stack?: string): void {
-    const [{ clock, logger }, { queue }] = [this.#holder.deps, this.#terms]
+    const [{ clock, logger }, { queue }] = [this.#holder.deps, this.#settings]
     const last = this.#warned.get(kind)
     // The level stays the same for days, so one warning about it is enough.
     if (last !== undefined && (kind === 'level' || clock.now() < last.atMs + warnEveryMs)) return void last.leftOut++

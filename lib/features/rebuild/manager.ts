@@ -34,7 +34,7 @@ export function rebuildManager(deps: FeatureDeps) {
       return run === undefined ? null : { run, waiting, isRehearsal: isRehearsal(view), ...(warning && { warning }) }
     },
     'rebuild.plan': async ({ archives }) => {
-      const machines = await machinesOf(deps)
+      const machines = await inspectHosts(deps)
       return planRebuild(store.view(), archives, machines)
     },
     'rebuild.start': ({ service: ref }, context) =>
@@ -46,7 +46,7 @@ export function rebuildManager(deps: FeatureDeps) {
   return managerFeature({ handlers, problems: { finders: [findRebuild], endings: { rebuild: () => recovered } } })
 }
 
-async function machinesOf({ store, engines }: FeatureDeps): Promise<ReadonlyMap<string, RebuildHost>> {
+async function inspectHosts({ store, engines }: FeatureDeps): Promise<ReadonlyMap<string, RebuildHost>> {
   const sources = [...new Set(lostBindings(store.view()).map(({ name }) => sourceOf(name)))]
   const nodes = sources.length === 0 ? [] : engines.nodes()
   const [inspections, surveys] = await Promise.all([

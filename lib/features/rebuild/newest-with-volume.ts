@@ -28,9 +28,9 @@ export async function openNewestWith(
   o: Parameters<typeof openRun>[1],
   wanted: Wanted,
 ): Promise<OpenedBackup> {
-  const usual = openRun(target, o)
-  if (o.run !== undefined) return await usual
-  const complete = await ifReadable(usual)
+  const defaultBackup = openRun(target, o)
+  if (o.run !== undefined) return await defaultBackup
+  const complete = await ifReadable(defaultBackup)
   const all = await listRuns(target, o.signal)
   const isShared = new Set(all.map(({ cluster }) => cluster)).size > 1
   const runs = all.filter(({ cluster }) => !isShared || cluster === wanted.cluster || cluster === complete?.manifest.cluster)
@@ -41,7 +41,7 @@ export async function openNewestWith(
     if (run !== undefined && wanted.holdsVolume(run.manifest)) return { ...run, passedOver: runs.slice(0, at) }
   }
   if (complete === undefined || wanted.holdsVolume(complete.manifest) || !wanted.wasDeleted?.(complete.manifest))
-    return await usual
+    return await defaultBackup
   for (const { name } of runs.filter((each) => each.name < complete.name && each.manifest && !each.objects.has(damagedName))) {
     const run = await ifReadable(openRun(target, { ...o, run: name }))
     if (run === undefined || !wanted.holdsVolume(run.manifest)) continue

@@ -6,7 +6,7 @@
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { ClientDeps } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
-import { isCalled, namedSourceOf, sourceOf, unscopedData } from '../../model/data/volume.js'
+import { matchesSourceName, namedSourceOf, sourceOf, unscopedData } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
@@ -38,7 +38,8 @@ export async function restoreVolume(
         .map(unscopedData)
         .some(
           (each) =>
-            (each === name || isCalled(each, name)) && !skipped?.includes(labelOf({ ...inNamespace(namespace), name: each })),
+            (each === name || matchesSourceName(each, name)) &&
+            !skipped?.includes(labelOf({ ...inNamespace(namespace), name: each })),
         ),
     onOlder: (run: string) => warn(`${name} is restored from the backup ${run}, because it had no data during the newer ones`),
   }
@@ -119,5 +120,5 @@ export function findVolume(
 }
 
 function isNamed(volume: ManifestVolume, name: string): boolean {
-  return importedAs(volume) === name || isCalled(volume.binding, name)
+  return importedAs(volume) === name || matchesSourceName(volume.binding, name)
 }

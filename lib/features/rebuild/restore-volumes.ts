@@ -49,7 +49,7 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
   if (!Number.isInteger(nodes) || nodes < 1) throw invalidOption('nodes', 'expected a whole number from 1', nodes)
   const flow = new Workflow<RebuildEvent>(deps, 'rebuild.restoreVolumes', { signal, onWarning, onProgress: onProgress as never })
   const endMs = flow.clock.now() + (deadlineMs ?? Number.POSITIVE_INFINITY)
-  const rest = async (ms: number): Promise<void> => {
+  const sleepWithinDeadline = async (ms: number): Promise<void> => {
     const leftMs = Math.max(0, endMs - flow.clock.now())
     await pause(flow.clock, Math.min(ms, leftMs), signal)
     if (ms < leftMs || signal?.aborted) return
@@ -67,7 +67,7 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
   const archives = (run?.manifest.volumes ?? []).flatMap(({ binding, nodeName, sizeBytes, archive, isUnchanged = false }) =>
     archive === undefined ? [] : { binding, nodeName, sizeBytes, isUnchanged },
   )
-  await awaitNodes(flow, run === undefined ? 0 : nodes, rest)
+  await awaitNodes(flow, run === undefined ? 0 : nodes, sleepWithinDeadline)
   const [restored, failures] = [[] as VolumePlacement[], new Map<string, Failure>()]
   for (let [lastProgress, idle, followsStacks] = ['', 0, false]; ; idle++) {
     const plan = await flow.calls.call('rebuild.plan', { archives }, { deadlineMs: planWithinMs, signal })
@@ -86,8 +86,8 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
     followsStacks = first.length > 0
     const awaited = [...steps.map(({ volume }) => volume), ...plan.volumes.filter(({ isLeftOver }) => wait || !isLeftOver)]
     if (run === undefined || awaited.length === 0) return restored
-    if (due.length === 0 && !wait) throw incomplete(awaited, failures)
-    if (due.length === 0) await rest(Math.min(pauseMs.most, pauseMs.first * 2 ** idle))
+    if (due.length === 0 && !wait) throw notRestoredError(awaited, failures)
+    if (due.length === 0) await sleepWithinDeadline(Math.min(pauseMs.most, pauseMs.first * 2 ** idle))
     else idle = 0
     const work = async (): Promise<void> => {
       for (let step = due.shift(); step !== undefined && !signal?.aborted; step = due.shift()) {
@@ -134,7 +134,7 @@ function stepsOf({ files, ...stack }: StackPlacement): readonly Step[] {
     const saved = run.manifest.files?.find(
       (each) => each.namespace === stack.namespace && each.stack === name && each.path === path,
     )
-    if (saved === undefined) throw lacking(path)
+    if (saved === undefined) throw notInBackupError(path)
     return (await restoreFiles(flow.calls, run, saved, { isNamed: false, signal: flow.call.signal })).isWritten
   }
   return files.map((path) => ({ volume: { ...stack, name: path }, restore }))
@@ -145,7 +145,7 @@ async function importVolume(flow: Workflow<RebuildEvent>, run: OpenedBackup, vol
   const { signal, onWarning } = flow.call
   const { volumes } = flow.cluster.namespace(namespaceOf(volume))
   const entry = run.manifest.volumes.find((each) => each.namespace === volume.namespace && importedAs(each) === name)
-  if (entry === undefined) throw lacking(name)
+  if (entry === undefined) throw notInBackupError(name)
   const onBytes = (doneBytes: number) => flow.emit({ type: 'bytes', volume, doneBytes, totalBytes: entry.sizeBytes })
   if (isShared) await volumes.remove(name, { force: true, signal, onWarning })
   // Without `force`, the import is rejected if the data has been restored meanwhile.
@@ -161,7 +161,7 @@ async function importVolume(flow: Workflow<RebuildEvent>, run: OpenedBackup, vol
   return true
 }
 
-function lacking(name: string): SkeinError {
+function notInBackupError(name: string): SkeinError {
   return new SkeinError('ERR_SKEIN_NOT_FOUND', `the backup lacks ${name}`, { kind: 'volume', ref: name })
 }
 
@@ -169,7 +169,7 @@ function keyOf(volume: Pick<VolumePlacement, 'name' | 'namespace'>): string {
   return qualifiedName(volume, volume.name)
 }
 
-function incomplete(volumes: readonly VolumePlacement[], failures: ReadonlyMap<string, Failure>): Error {
+function notRestoredError(volumes: readonly VolumePlacement[], failures: ReadonlyMap<string, Failure>): Error {
   const [failure] = volumes.flatMap((each) => failures.get(keyOf(each)) ?? [])
   const message = `not restored: ${listOf(volumes.map(keyOf))}; ${volumes[0]?.why}. Their tasks wait; fix the cause, and repeat the command`
   return failure?.error ?? new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rebuild', reason: 'transfer-failed' })

@@ -1,7 +1,7 @@
 import type { Node } from '../../model/nodes/node.js'
 
 /** Rounds in which all live nodes must confirm a challenge. After them, one listening node is enough. */
-const patientRounds = 5
+const roundsRequiringAllNodes = 5
 
 interface ChallengeResponse {
   readonly node: Pick<Node, 'id' | 'state'>
@@ -24,6 +24,6 @@ export function evaluateChallenge(
   const confirmed = live.filter(({ problem }) => problem === undefined)
   if (responses.every(({ node }) => node.state === 'down')) return 'again'
   if (confirmed.length === live.length) return 'published'
-  if (round < patientRounds) return 'again'
+  if (round < roundsRequiringAllNodes) return 'again'
   return confirmed.length > 0 ? 'published' : 'failed'
 }

@@ -67,7 +67,7 @@ export class AcmeController {
   readonly #deps: AcmeDeps
   readonly #failures = new Map<string, Failure>()
   /** The hosts that are due but whose namespace has used up its order quota, each with that namespace. */
-  readonly #spentOf = new Map<string, string>()
+  readonly #overQuotaHosts = new Map<string, string>()
   /** The hosts whose renewal a user has asked for. */
   readonly #requested = new Set<string>()
   /** The hosts whose certificate's authority this leader has checked. */
@@ -89,7 +89,7 @@ export class AcmeController {
 
   /** Why the last order for the host failed. */
   failureOf(host: string): string | undefined {
-    const namespace = this.#spentOf.get(host)
+    const namespace = this.#overQuotaHosts.get(host)
     return namespace === undefined ? this.#failures.get(host)?.reason : quotaMessage(namespace)
   }
 
@@ -105,7 +105,7 @@ export class AcmeController {
     const { notBeforeMs = 0 } = this.#failures.get(host) ?? {}
     if (notBeforeMs > nowMs) return `the certificate authority accepts no orders before ${new Date(notBeforeMs).toISOString()}`
     if (namespace !== undefined && this.#allowedMs(namespace) > nowMs) return quotaMessage(namespace)
-    const lack = lackOf(this.#deps.acme, host)
+    const lack = missingOptionMessage(this.#deps.acme, host)
     if (lack !== undefined) return lack
     this.#requested.add(host)
     this.loop.wake()
@@ -173,14 +173,14 @@ export class AcmeController {
   #planNext(): number {
     const nowMs = this.#deps.clock.wallMs()
     let nextMs = nowMs + hourMs
-    this.#spentOf.clear()
+    this.#overQuotaHosts.clear()
     for (const [host, namespace] of this.#hosts()) {
       const [dueMs, allowedMs] = [this.#dueMs(host), this.#allowedMs(namespace)]
-      if (namespace !== undefined && dueMs <= nowMs && allowedMs > nowMs) this.#spentOf.set(host, namespace)
+      if (namespace !== undefined && dueMs <= nowMs && allowedMs > nowMs) this.#overQuotaHosts.set(host, namespace)
       nextMs = Math.min(nextMs, Math.max(dueMs, allowedMs))
     }
     // The admin may raise a quota at any time.
-    return this.#spentOf.size > 0 ? Math.min(nextMs, nowMs + quotaPollMs) : nextMs
+    return this.#overQuotaHosts.size > 0 ? Math.min(nextMs, nowMs + quotaPollMs) : nextMs
   }
 
   #allowedMs(namespace: string | undefined): number {
@@ -243,7 +243,7 @@ export class AcmeController {
 
   async #order(host: string, signal: AbortSignal, limited: OrderDeps['limited']): Promise<string> {
     const { acme, clock, proxies } = this.#deps
-    const lack = lackOf(acme, host)
+    const lack = missingOptionMessage(acme, host)
     if (acme === undefined || lack !== undefined) throw new Error(lack)
     const stored = this.#read(acme.directory)
     const accountKey = stored ?? newKey()
@@ -316,7 +316,7 @@ export class AcmeController {
 }
 
 /** Returns a message if this manager lacks an option that it needs to order the host's certificate. */
-function lackOf(acme: AcmeOptions | undefined, host: string): string | undefined {
+function missingOptionMessage(acme: AcmeOptions | undefined, host: string): string | undefined {
   if (acme === undefined) return 'no authority is set; start every manager with --acme-directory, or the option acme'
   if (!isWildcard(host) || acme.dnsCommand !== undefined) return undefined
   return 'a wildcard needs a DNS command, and the leader has none; start every manager with --acme-dns-command, or the option acme.dnsCommand'

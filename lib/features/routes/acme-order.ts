@@ -72,8 +72,8 @@ async function placeOrder(acme: typeof import('acme-client'), host: string, deps
     await client.completeChallenge(challenge)
   }
   const [key, request] = await acme.crypto.createCsr({ altNames: [host] }, newKey())
-  await client.finalizeOrder(await reached('ready', client, order, deps), request)
-  return `${await client.getCertificate(await reached('valid', client, order, deps))}\n${String(key)}`
+  await client.finalizeOrder(await waitForStatus('ready', client, order, deps), request)
+  return `${await client.getCertificate(await waitForStatus('valid', client, order, deps))}\n${String(key)}`
 }
 
 async function load(): Promise<typeof import('acme-client')> {
@@ -89,7 +89,7 @@ async function load(): Promise<typeof import('acme-client')> {
  * Polls the order until it has this status. The library's own polling cannot be cancelled, and would keep a stopped peer's
  * process alive.
  */
-async function reached(status: Order['status'], client: Client, order: Order, deps: OrderDeps): Promise<Order> {
+async function waitForStatus(status: Order['status'], client: Client, order: Order, deps: OrderDeps): Promise<Order> {
   for (; ; await deps.pause()) {
     const latest = await client.getOrder(order)
     if (latest.status === status) return latest

@@ -6,7 +6,7 @@ import type { Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { routeOptionFields } from '../../model/traffic/route-option-fields.js'
-import { isOutside, type RateLimit, resolveRateLimit } from '../../model/traffic/route-options.js'
+import { isOutsideCluster, type RateLimit, resolveRateLimit } from '../../model/traffic/route-options.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
 import type { OwnedRoute } from '../../protocol/store/resources/service/http-routes.js'
 import type { StoreView } from '../../protocol/store/view.js'
@@ -41,7 +41,7 @@ function evaluateRateLimit(view: StoreView, limit: RateLimit): PathStep {
 }
 
 function evaluateForwardAuth(view: StoreView, requester: Service, url: URL): PathStep {
-  if (isOutside(url)) return step(`forward auth asks ${url.origin} about each request; that server is not checked here`)
+  if (isOutsideCluster(url)) return step(`forward auth asks ${url.origin} about each request; that server is not checked here`)
   const service = findService(view, requester, url.hostname)
   if (service === undefined)
     return step(`forward auth asks ${url.hostname}, and no service has that name; requests get 503`, 'broken')

@@ -7,8 +7,8 @@ import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../cont
 import { closedBecause, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import {
-  addressesBesides,
   addressesClash,
+  addressesOfOtherServices,
   ownedAddresses,
   pendingSwitches,
 } from '../../protocol/store/resources/service/served-addresses.js'
@@ -23,7 +23,7 @@ export function* findSwitches({ view }: ProblemContext): Generator<FoundProblem>
     const pending = pendingSwitches(view, service)
     // An address that this service keeps for a successor is reported with that successor, if there is one.
     const unwanted = ownedAddresses(view, service).filter(
-      (own) => own.state === 'held' && !addressesBesides(view, id).some((other) => addressesClash(own, other)),
+      (own) => own.state === 'held' && !addressesOfOtherServices(view, id).some((other) => addressesClash(own, other)),
     )
     const detail = joinNonEmpty(
       ...pending.map(

@@ -34,11 +34,11 @@ export async function tunnelSteps(
     if (nodeLevelOf(from) < dialLevel) return { node: from, problem: 'it runs an older release', isUnknown: true }
     return await proxies.call(from, { type: 'tunnel', task: taskOn.get(to) ?? '', port })
   }
-  const ways = await Promise.all(
+  const probes = await Promise.all(
     some(entries).flatMap((from) => some([...taskOn.keys()]).map(async (to) => ({ ...(await sendProbe(from, to)), to }))),
   )
-  const failed = ways.filter(({ problem, isUnknown }) => problem !== undefined && !isUnknown)
-  const named = failed.length > 0 ? failed : ways.filter(({ isUnknown }) => isUnknown)
+  const failed = probes.filter(({ problem, isUnknown }) => problem !== undefined && !isUnknown)
+  const named = failed.length > 0 ? failed : probes.filter(({ isUnknown }) => isUnknown)
   if (named.length === 0) return []
   const message = `${listOf(named.map(({ node, to }) => `from ${node.name} to ${to.name}`))}: ${named[0]?.problem}`
   if (failed.length === 0) return [{ step: 'tunnel', state: 'warning', unknown: true, text: `not checked ${message}` }]

@@ -53,7 +53,7 @@ interface Backend {
 
 const probedTasksMax = 32
 
-function found(step: PathStep['step'], state: PathStep['state'], what: string | LegacyPathStepReason): PathStep {
+function pathStep(step: PathStep['step'], state: PathStep['state'], what: string | LegacyPathStepReason): PathStep {
   return typeof what === 'string' ? { step, state, text: what } : { step, state, text: legacyPathStepText(what), reason: what }
 }
 
@@ -68,7 +68,7 @@ export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: read
   const inner = addresses.length === 0 && route?.host !== host ? namedBackend(view, seen, target) : undefined
   if (inner !== undefined)
     return [
-      found('name', 'ok', `${host} names service ${inner.service.spec.name}, for tasks and apps only`),
+      pathStep('name', 'ok', `${host} names service ${inner.service.spec.name}, for tasks and apps only`),
       ...(await walkTasks(
         deps,
         inner,
@@ -83,25 +83,25 @@ export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: read
     port,
     ...(published && { service: published.service.id }),
   })
-  const responses = visibility.namespace === defaultNamespace ? allResponses : allResponses.map(withoutHolder)
+  const responses = visibility.namespace === defaultNamespace ? allResponses : allResponses.map(withoutPortOwner)
   const reached = responses.filter((response) => addresses.some((address) => isAt(response, address)))
-  const doors = reached.length > 0 ? reached : responses
-  const entries = doors.flatMap(({ node, problem }) => (problem === undefined ? node : []))
-  const steps = [evaluateName(host, addresses, reached), markUnknown(evaluateListeners(port, doors), doors)]
+  const listeners = reached.length > 0 ? reached : responses
+  const entries = listeners.flatMap(({ node, problem }) => (problem === undefined ? node : []))
+  const steps = [evaluateName(host, addresses, reached), markUnknown(evaluateListeners(port, listeners), listeners)]
   if (published !== undefined) {
-    steps.push(found('route', 'ok', { code: 'published-port', port, service: published.service.spec.name }))
+    steps.push(pathStep('route', 'ok', { code: 'published-port', port, service: published.service.spec.name }))
     return [...steps, ...(await walkTasks(deps, published, published.port.mode === 'host' ? [] : entries))]
   }
   const pending = pendingRoute(deps, target)
   if (route === undefined)
     return [
       ...steps,
-      pending ? found('route', 'broken', pending) : missingRoute(target, [...index.ofHost(host), ...routes], visibility),
+      pending ? pathStep('route', 'broken', pending) : missingRoute(target, [...index.ofHost(host), ...routes], visibility),
     ]
   if (route.isClosed)
     return [
       ...steps,
-      found(
+      pathStep(
         'route',
         'broken',
         `${pending ?? `${route.host}${route.path} is changing hands`}; requests get 503 until then, because service ${route.service.spec.name} cannot apply its access rules`,
@@ -111,7 +111,7 @@ export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: read
   const { service, portIndex } = route
   const isRedirected = scheme === 'http' && fullIndex.redirects(host, route)
   steps.push(
-    found(
+    pathStep(
       'route',
       pending ? 'warning' : 'ok',
       `${route.host}${route.path} goes to service ${service.spec.name}${isRedirected ? ', after a redirect to HTTPS' : ''}${pending ? `; ${pending}` : ''}`,
@@ -153,23 +153,23 @@ function publishedBackend(view: StoreView, seen: NamespaceView, number: number):
 }
 
 /** Removes from a proxy's error the name of the service that occupies the port, which a tenant may not see. */
-function withoutHolder(response: NodeProxyResponse): NodeProxyResponse {
+function withoutPortOwner(response: NodeProxyResponse): NodeProxyResponse {
   return { ...response, problem: response.problem && withoutPublisher(response.problem) }
 }
 
 function evaluateListeners(port: number, responses: readonly NodeProxyResponse[]): PathStep {
   const count = responses.filter(({ problem }) => problem === undefined).length
-  if (count === 0) return found('listening node', 'broken', `no node listens on port ${port}: ${listProblems(responses)}`)
+  if (count === 0) return pathStep('listening node', 'broken', `no node listens on port ${port}: ${listProblems(responses)}`)
   const message = `port ${port} is open on ${count} of ${responses.length} nodes`
   return count === responses.length
-    ? found('listening node', 'ok', message)
-    : found('listening node', 'warning', `${message}; ${listProblems(responses)}`)
+    ? pathStep('listening node', 'ok', message)
+    : pathStep('listening node', 'warning', `${message}; ${listProblems(responses)}`)
 }
 
 function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRoute[], { namespace }: Visibility): PathStep {
   const known = [...new Set(others.map((route) => route.host + route.path))].slice(0, 5)
   const message = `no route matches ${host}${path}, and no service publishes port ${port}${namespace === defaultNamespace ? '' : ` in namespace ${namespace}`}`
-  return found('route', 'broken', known.length === 0 ? message : `${message}; there are routes for ${known.join(', ')}`)
+  return pathStep('route', 'broken', known.length === 0 ? message : `${message}; there are routes for ${known.join(', ')}`)
 }
 
 function evaluateCertificate(
@@ -177,23 +177,23 @@ function evaluateCertificate(
   host: string,
   routes: readonly ServedRoute[],
 ): PathStep {
-  if (!routes.some(({ tls }) => tls)) return found('certificate', 'broken', `${host} has no certificate; set tls on its route`)
+  if (!routes.some(({ tls }) => tls)) return pathStep('certificate', 'broken', `${host} has no certificate; set tls on its route`)
   const source = routes.find((route) => servedPemOf(view, route, open) !== undefined)
   const pem = source && servedPemOf(view, source, open)
   // Any client sees the certificate, but the errors of another namespace's orders are private.
   const failure = acmeFailure(routes.find(({ tls, service }) => tls === 'acme' && canSee(visibility, service))?.host ?? host)
   const isInterim = source?.service.served?.certificates?.some((each) => each.host === source.host)
   if (pem === undefined)
-    return found('certificate', 'broken', `${host} has no certificate yet: ${failure ?? 'it is being ordered'}`)
+    return pathStep('certificate', 'broken', `${host} has no certificate yet: ${failure ?? 'it is being ordered'}`)
   const fault = certificateFault(pem, host, wallMs)
   const message = `the certificate ${fault ?? `is valid until ${new Date(validityOf(pem).toMs).toISOString()}`}`
   if (isInterim)
-    return found(
+    return pathStep(
       'certificate',
       fault ? 'broken' : 'warning',
       `${message}, and serves until ACME has issued its replacement: ${failure ?? 'it is being ordered'}`,
     )
-  return found(
+  return pathStep(
     'certificate',
     fault ? 'broken' : failure ? 'warning' : 'ok',
     failure ? `${message}; its renewal failed: ${failure}` : message,
@@ -205,10 +205,10 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
   const { view, proxies, explain, hasLeader } = deps
   const { name } = service.spec
   if (service.stopped)
-    return [found('healthy task', 'broken', `service ${name} is stopped; start it with skein service start ${name}`)]
+    return [pathStep('healthy task', 'broken', `service ${name} is stopped; start it with skein service start ${name}`)]
   if (service.autoscaled?.replicas === 0)
     return [
-      found('healthy task', hasLeader ? 'ok' : 'broken', { code: 'asleep', service: service.spec.name, canWake: hasLeader }),
+      pathStep('healthy task', hasLeader ? 'ok' : 'broken', { code: 'asleep', service: service.spec.name, canWake: hasLeader }),
     ]
   const tasks = [...view.tasksOfService(service.id)]
   const canary = openCanaryOf(service)
@@ -224,7 +224,7 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
     const latest = unready ?? tasks.findLast(({ desired }) => desired === 'running') ?? tasks.at(-1)
     const reason =
       latest === undefined ? (presentMode(view, service).why ?? 'it has no tasks; scale it up') : await explain(latest)
-    return [found('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${reason}`)]
+    return [pathStep('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${reason}`)]
   }
   const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.call(node, { type: 'probe', task, port }))
   const responses = await Promise.all(probes)
@@ -235,21 +235,21 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
   const has = `service ${service.spec.name} has ${healthy.length}`
   return [
     unready === undefined
-      ? found('healthy task', 'ok', has)
-      : found('healthy task', 'warning', `${has}, and ${alsoUnready.length + 1} not ready: ${await explain(unready)}`),
+      ? pathStep('healthy task', 'ok', has)
+      : pathStep('healthy task', 'warning', `${has}, and ${alsoUnready.length + 1} not ready: ${await explain(unready)}`),
     markUnknown(evaluateProbes(responses), responses),
     ...(await tunnelSteps(deps, targets, accepting, port)),
-    ...(errors === undefined ? [] : [found('answer', 'warning', `${errors}; see skein status`)]),
+    ...(errors === undefined ? [] : [pathStep('answer', 'warning', `${errors}; see skein status`)]),
   ]
 }
 
 function evaluateProbes(responses: readonly NodeProxyResponse[]): PathStep {
   const count = responses.filter(({ problem }) => problem === undefined).length
-  if (count === 0) return found('port', 'broken', listProblems(responses.slice(0, 1)))
+  if (count === 0) return pathStep('port', 'broken', listProblems(responses.slice(0, 1)))
   const message = `${count} of ${responses.length} tasks accept a connection`
   return count === responses.length
-    ? found('port', 'ok', message)
-    : found('port', 'warning', `${message}; ${listProblems(responses)}`)
+    ? pathStep('port', 'ok', message)
+    : pathStep('port', 'warning', `${message}; ${listProblems(responses)}`)
 }
 
 /** Marks a failed step as unknown if its only failures are nodes that did not respond. */

@@ -29,7 +29,7 @@ import { rejectPartialDuring } from '../../model/stacks/release-conflicts.js'
 import { warningsOf } from '../../model/stacks/release-warnings.js'
 import { imageText } from '../../model/stacks/retained-service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
-import { memoryOf } from '../../model/stacks/stack-mode.js'
+import { stackModeInfoOf } from '../../model/stacks/stack-mode.js'
 import { runsOnce } from '../../model/tasks/short-runs.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { CheckedChange } from '../../protocol/contract/namespaces.js'
@@ -37,7 +37,7 @@ import type { releaseMethods, StackRelease } from '../../protocol/contract/relea
 import type { Op } from '../../protocol/store/command.js'
 import { servicesOfStack } from '../../protocol/store/resources/release/capture.js'
 import { rejectOutdated } from '../../protocol/store/resources/release/fence-ops.js'
-import { changedMeanwhile } from '../../protocol/store/resources/release/ops.js'
+import { concurrentDeployError } from '../../protocol/store/resources/release/ops.js'
 import { unfinishedRelease } from '../../protocol/store/resources/release/queries.js'
 import type { StackIdentity } from '../../protocol/store/resources/release/rows.js'
 import type { StoreView } from '../../protocol/store/view.js'
@@ -80,7 +80,7 @@ export function releaseHandlers(
     for (const endMs = clock.now() + context.deadlineMs / 2; ; await pause(clock, claimPollMs, context.signal)) {
       const last = view().releasesOf(deploy).at(-1)
       if (last === undefined || last.id === id || !isClaimed(last, store.time.peek())) return
-      if (clock.now() >= endMs || context.signal?.aborted) throw changedMeanwhile(last, since)
+      if (clock.now() >= endMs || context.signal?.aborted) throw concurrentDeployError(last, since)
     }
   }
   const begin = async (
@@ -93,7 +93,7 @@ export function releaseHandlers(
   ): Promise<void> => {
     await awaitTurn(op, context)
     const [last, nowMs] = [view().releasesOf(op).at(-1), store.time.peek()]
-    if (last !== undefined && last.version > op.since) throw changedMeanwhile(last, op.since)
+    if (last !== undefined && last.version > op.since) throw concurrentDeployError(last, op.since)
     const replaced = last
       ? finalReleaseResult(view(), last, nowMs)
       : evaluateExistingServices(view(), servicesOfStack(view(), op), nowMs)
@@ -116,7 +116,7 @@ export function releaseHandlers(
       const releases = releasesOf(stack, context)
       const target = targetOf(stack, releases, to)
       const scaled = new Set(releases.slice(releases.indexOf(target)).flatMap((each) => each.scaled))
-      const isNamesake = ({ kind, name, id }: Release['uses'][number]): boolean =>
+      const wasRecreated = ({ kind, name, id }: Release['uses'][number]): boolean =>
         kind !== 'network' && (view().payloadByName(kind, name, context.namespace)?.id ?? id) !== id
       return {
         number: target.number,
@@ -125,7 +125,7 @@ export function releaseHandlers(
         scaled: target.services.map(({ name }) => name).filter((name) => scaled.has(name)),
         // Secrets and configs that were removed and created again under the same name. Networks are left out: they hold no data,
         // and each `compose down` removes them.
-        namesakes: target.uses.filter(isNamesake).map(({ kind, name }) => ({ kind, name })),
+        namesakes: target.uses.filter(wasRecreated).map(({ kind, name }) => ({ kind, name })),
       }
     },
     'releases.enter': (_params, context) => submit([{ op: 'deploy.enter' }], context),
@@ -228,7 +228,7 @@ function presentRelease(view: StoreView, release: Release): StackRelease {
   const warnings = warningsOf(release).filter(({ about }) => about !== undefined)
   const names = (kind: string) => uses.filter((use) => use.kind === kind).map(({ name }) => name)
   const specs = specsOf(view, release)
-  const { mode, project } = memoryOf(specs)
+  const { mode, project } = stackModeInfoOf(specs)
   return {
     stack,
     ...inNamespace(release.namespace),

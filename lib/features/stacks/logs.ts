@@ -58,7 +58,7 @@ async function* follow(
   const signal = anySignal([over.signal, ...(options.signal ? [options.signal] : [])])
   setMaxListeners(0, signal) // each service adds a listener
   const lines = new Channel<StackLogLine>(waitingLinesMax, () => 1)
-  const followers = new Map<string, Follower>()
+  const followers = new Map<string, ServiceLogFollower>()
   const fail = (error: unknown): void => over.abort(error)
   const watch = async (): Promise<void> => {
     // `tail` applies only to the first poll. A service that appears later is shown from its first line.
@@ -66,7 +66,7 @@ async function* follow(
       try {
         const services = await list(signal)
         for (const service of services) {
-          const follower = followers.get(service.id) ?? new Follower(deps, { ...options, tail, signal }, lines, fail)
+          const follower = followers.get(service.id) ?? new ServiceLogFollower(deps, { ...options, tail, signal }, lines, fail)
           followers.set(service.id, follower)
           await follower.update(service)
         }
@@ -94,7 +94,7 @@ async function* follow(
 const retiredPollsMax = 30
 
 /** Follows one service. Its pre-deploy jobs come and go, so their output is read again whenever there may be more. */
-class Follower {
+class ServiceLogFollower {
   readonly #deps: LogDeps
   readonly #options: LogOptions
   readonly #lines: Channel<StackLogLine>

@@ -27,7 +27,7 @@ export function rejectedImagesOf(view: StoreView, of: StackIdentity, nowMs: numb
   return [
     ...rejectedImages.filter(({ image }) => !builtImages.some((built) => tagOf(built) === tagOf(image))),
     ...(hasFailed ? builtImages.map((image) => ({ image, release: last.number })) : []),
-  ].filter(({ image }) => !good.includes(image) && !wasPushed(view, of, image) && !works(view, of, image, nowMs))
+  ].filter(({ image }) => !good.includes(image) && !wasPushed(view, of, image) && !isRunningSuccessfully(view, of, image, nowMs))
 }
 
 export function lastGoodImagesOf(
@@ -48,7 +48,7 @@ function wasPushed(view: StoreView, { namespace }: StackIdentity, image: string)
 }
 
 /** A release can fail because of another image. Services that all run well on this one must not be downgraded. */
-function works(view: StoreView, of: StackIdentity, image: string, nowMs: number): boolean {
+function isRunningSuccessfully(view: StoreView, of: StackIdentity, image: string, nowMs: number): boolean {
   const users = servicesOfStack(view, of).filter(({ spec }) => tagOf(spec.task.image ?? '') === tagOf(image))
   return users.length > 0 && users.every(({ spec }) => imageText(spec.task) === image) && haveSucceeded(view, users, nowMs)
 }

@@ -6,7 +6,7 @@
 import type { ClientDeps } from '../../control/client/calls.js'
 import { goalAfter, type ServiceChangeKind } from '../../control/client/follow/goals.js'
 import { isUnconfirmedStop } from '../../control/client/follow/stop-wait.js'
-import { followAll, throwGravest } from '../../control/client/waiting/goals.js'
+import { followAll, throwMostSevere } from '../../control/client/waiting/goals.js'
 import { ServiceOutcomes } from '../../control/client/waiting/service-outcomes.js'
 import { cancellationText, stopGoals } from '../../control/client/waiting/stops.js'
 import { rejectNonBooleans, Workflow } from '../../control/client/workflow.js'
@@ -35,7 +35,7 @@ export async function stopStack(deps: ClientDeps, stack: string, o: Options): Pr
     const { chosen } = await read()
     const [wave, ...later] = removalWaves(chosen.filter(({ id }) => !done.has(id)))
     if (wave === undefined) {
-      throwGravest(flow, outcomes)
+      throwMostSevere(flow, outcomes)
       await warnOfRuns(flow, chosen)
       return { stack, changed, services: chosen }
     }
@@ -49,7 +49,7 @@ export async function stopStack(deps: ClientDeps, stack: string, o: Options): Pr
     if (outcomes.every(({ error }) => error === undefined || isUnconfirmedStop(error))) continue
     const left = later.flat().flatMap(({ name, stopped }) => (stopped ? [] : name))
     if (left.length > 0) flow.note('rollout', `not stopped yet: ${left.join(', ')}; run the command again`)
-    throwGravest(flow, outcomes)
+    throwMostSevere(flow, outcomes)
   }
 }
 

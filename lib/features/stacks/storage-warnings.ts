@@ -8,13 +8,13 @@ import { isKnownServer, repositoryOf } from '../../model/data/database-servers.j
 import type { ServiceSpec } from '../../model/spec/service.js'
 
 /** Mounts of settings, scripts, logs, sockets and dumps. The data directory is configurable, so any other mount may hold it. */
-const besideData =
+const nonDataMount =
   /^\/(?:(?:usr\/local\/)?etc|(?:var\/)?run|var\/log|dev|backups?|docker-entrypoint-initdb\.d)(?:\/|$)|\.(?:conf|cnf|json|sh|sql)$/
 
 export function storageWarnings(spec: ServiceSpec): readonly string[] {
   const { name, task } = spec
   if (task.image === undefined || spec.mode?.job !== undefined || !(isKnownServer(spec) || isRabbitMq(spec))) return []
-  const mounts = (task.mounts ?? []).filter(({ target, readOnly }) => !readOnly && !besideData.test(target))
+  const mounts = (task.mounts ?? []).filter(({ target, readOnly }) => !readOnly && !nonDataMount.test(target))
   const warnings: string[] = []
   if (mounts.length === 0 && !spec.backupModes?.length && !isInMemory(spec))
     warnings.push(

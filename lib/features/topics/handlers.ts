@@ -42,13 +42,13 @@ export function topicHandlers(
       return (await relays.ready()).send(namespace, params)
     },
     'topics.poll': async (params, { namespace, signal }) =>
-      fitted(await (await relays.ready()).poll(namespace, params, signal), params['bytesMax?']),
+      truncateAtOversized(await (await relays.ready()).poll(namespace, params, signal), params['bytesMax?']),
     'topics.handover': (params) => relays.page(params),
   }
 }
 
 /** Ends a page before a message that exceeds the subscriber's size limit. The next page skips that message, and reports a gap. */
-function fitted(page: TopicPage, bytesMax: number): TopicPage {
+function truncateAtOversized(page: TopicPage, bytesMax: number): TopicPage {
   const at = page.messages.findIndex(({ data }) => data.length > bytesMax)
   if (at === -1) return page
   const { index } = page.messages[Math.max(0, at - 1)] as RelayedMessage

@@ -57,7 +57,7 @@ export class TopicSender {
       await Promise.resolve() // messages sent in one turn share a batch
       const { items, last } = this.#unsent.batch(0, ({ isAbandoned }) => !isAbandoned)
       await this.#subscribed()
-      for (const run of runsOf(items)) await this.#sendBatch(run.filter(({ isAbandoned }) => !isAbandoned))
+      for (const run of splitBySize(items)) await this.#sendBatch(run.filter(({ isAbandoned }) => !isAbandoned))
       while (this.#unsent.gone < last) this.#unsent.shift()
     }
     this.#busy.delete(this)
@@ -72,7 +72,7 @@ export class TopicSender {
       await this.#caller.call('topics.send', { sender: this.#id, messages }, { requestId: nanoid(), deadlineMs })
       for (const { sent } of batch) sent.resolve()
     } catch (error) {
-      for (const { sent } of batch) sent.reject(batch.some(isLarge) ? explained(error) : error)
+      for (const { sent } of batch) sent.reject(batch.some(isLarge) ? asUpgradeError(error) : error)
     }
   }
 }
@@ -81,7 +81,7 @@ export class TopicSender {
  * Splits the messages, in order, into batches of only large or only small ones. Below feature level 8 large messages are
  * rejected, and small ones must not fail with them.
  */
-function runsOf(messages: readonly Unsent[]): readonly (readonly Unsent[])[] {
+function splitBySize(messages: readonly Unsent[]): readonly (readonly Unsent[])[] {
   const runs: Unsent[][] = []
   for (const message of messages) {
     const run = runs.at(-1)
@@ -92,7 +92,7 @@ function runsOf(messages: readonly Unsent[]): readonly (readonly Unsent[])[] {
 }
 
 /** A peer of an earlier release refuses a large message as an invalid parameter. */
-function explained(cause: unknown): unknown {
+function asUpgradeError(cause: unknown): unknown {
   if (!isSkeinError(cause, 'ERR_SKEIN_INVALID_OPTION') || !cause.detail.option.startsWith('messages.')) return cause
   const message = `${largeMessages.what}: this needs feature level ${largeMessages.level}, and a peer runs an earlier release; upgrade it`
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })

@@ -4,7 +4,7 @@ import type { StoreView } from '../../protocol/store/view.js'
 import type { RecordChange } from '../../protocol/store/watch/changes.js'
 
 /** The states of a task that ended by itself. One that was stopped by an update, a drain or a scale-down is `shutdown`. */
-const ownEnds: ReadonlySet<TaskState> = new Set(['complete', 'failed', 'rejected'])
+const selfExitStates: ReadonlySet<TaskState> = new Set(['complete', 'failed', 'rejected'])
 
 export class RestartCounter {
   readonly #counts = new Map<string, number>()
@@ -16,7 +16,8 @@ export class RestartCounter {
       if (change.kind !== 'task' || change.type !== 'set' || change.was !== undefined || change.object.generation === 1) continue
       const { service, slot, generation, specVersion } = change.object
       const before = [...view.tasksOfSlot(service, slot)].find((task) => task.generation === generation - 1)
-      if (before?.specVersion === specVersion && ownEnds.has(before.observed)) this.#counts.set(service, this.of(service) + 1)
+      if (before?.specVersion === specVersion && selfExitStates.has(before.observed))
+        this.#counts.set(service, this.of(service) + 1)
     }
   }
 

@@ -55,8 +55,8 @@ interface Measured {
 const seriesMax = { services: 5_000, nodes: 2_000 }
 const checkIntervalMs = 2_000
 /** How long the list of unreported nodes is cached, because planners ask for it once for each service. */
-const unreportedHoldsMs = 100
-const quiet: StepMetrics = { requestsPerSecond: 0, errorsPerSecond: 0 }
+const unreportedCacheMs = 100
+const zeroTraffic: StepMetrics = { requestsPerSecond: 0, errorsPerSecond: 0 }
 
 export class UsageWatch {
   readonly #deps: UsageWatchDeps
@@ -74,9 +74,9 @@ export class UsageWatch {
    */
   readonly #seen = new TimeSeries()
   readonly #listeners = new Set<(service: string) => void>()
-  #open = { step: 0, sinceMs: 0 }
+  #currentStep = { step: 0, sinceMs: 0 }
   #unreported: { readonly atMs: number; readonly nodes: readonly Node[] } | undefined
-  #undo: (() => void)[] = []
+  #unsubscribes: (() => void)[] = []
 
   constructor(deps: UsageWatchDeps) {
     this.#deps = deps
@@ -93,8 +93,8 @@ export class UsageWatch {
     }
     for (const row of usage.meters.rows()) sawMeter(row)
     for (const row of usage.rows.rows()) sawRow(row)
-    this.#open = { step: this.#step(), sinceMs: clock.now() }
-    this.#undo = [
+    this.#currentStep = { step: this.#step(), sinceMs: clock.now() }
+    this.#unsubscribes = [
       usage.meters.observe(sawMeter),
       usage.rows.observe(sawRow),
       usage.chores.every(checkIntervalMs, () => this.#check()),
@@ -102,7 +102,7 @@ export class UsageWatch {
   }
 
   stop(): void {
-    for (const undo of this.#undo.splice(0)) undo()
+    for (const undo of this.#unsubscribes.splice(0)) undo()
   }
 
   /** For planners and controllers. The cost follows the number of nodes that have metrics of the service. */
@@ -119,7 +119,7 @@ export class UsageWatch {
 
   /** A service's requests and errors in the last complete step and since, so within the last 10 to 20 s. */
   lately(service: string): { readonly requests: number; readonly errors: number } {
-    const last = this.#services.get(service)?.get(this.#open.step - 1)
+    const last = this.#services.get(service)?.get(this.#currentStep.step - 1)
     const since = this.#table.trafficSoFar(service, this.#deps.clock.now())
     const count = (rate: 'requestsPerSecond' | 'errorsPerSecond'): number => ((last?.[rate] ?? 0) * stepMs + since[rate]) / 1_000
     return { requests: count('requestsPerSecond'), errors: count('errorsPerSecond') }
@@ -147,7 +147,7 @@ export class UsageWatch {
   unreported(): readonly Node[] {
     const { clock, view } = this.#deps
     const atMs = clock.now()
-    if (this.#unreported === undefined || atMs - this.#unreported.atMs >= unreportedHoldsMs) {
+    if (this.#unreported === undefined || atMs - this.#unreported.atMs >= unreportedCacheMs) {
       const nodes = [...view().nodes()].filter(({ id, state }) => state !== 'down' && !this.#table.isReported(id, atMs))
       this.#unreported = { atMs, nodes }
     }
@@ -166,7 +166,7 @@ export class UsageWatch {
   /** The numbers of the last hour's complete steps, oldest first. */
   steps(): readonly number[] {
     // The step that has just ended is recorded at the next check, and must not pass for a gap until then.
-    const end = this.#step() === this.#open.step + 1 ? this.#open.step : this.#step()
+    const end = this.#step() === this.#currentStep.step + 1 ? this.#currentStep.step : this.#step()
     return Array.from({ length: stepsRetained }, (_, index) => end - stepsRetained + index)
   }
 
@@ -199,10 +199,10 @@ export class UsageWatch {
   }
 
   #check(): void {
-    const { step, sinceMs } = this.#open
+    const { step, sinceMs } = this.#currentStep
     if (this.#step() === step) return
     const nowMs = this.#deps.clock.now()
-    this.#open = { step: this.#step(), sinceMs: nowMs }
+    this.#currentStep = { step: this.#step(), sinceMs: nowMs }
     // A manager that was stalled has received nothing meanwhile, and leaves a gap.
     if (nowMs > sinceMs && nowMs - sinceMs < 2 * stepMs) this.#record(step, nowMs - sinceMs, nowMs)
     else this.#table.takeIntegrals(nowMs)
@@ -229,7 +229,7 @@ export class UsageWatch {
       ...definedFields({ cpus: cpus && cpus / spanMs, memoryBytes }),
       ...trafficMetricsOf(traffic && addTraffic(noTraffic, traffic, 1 / spanMs)),
     })
-    this.#seen.set(step, this.unreported().length === 0 ? quiet : {})
+    this.#seen.set(step, this.unreported().length === 0 ? zeroTraffic : {})
     this.#forgetRemoved(view, step, [...services.keys()].filter((id) => view.service(id) && !this.#measured.has(id)).length)
     for (const id of this.#last.keys()) if (view.service(id) === undefined) this.#last.delete(id)
     this.#nodes.keepOnly((id) => view.node(id) !== undefined)
@@ -245,7 +245,7 @@ export class UsageWatch {
     for (const node of view.nodes()) {
       if (node.state === 'down' && !nodes.has(node.id)) continue
       this.#nodes.set(node.id, step, {
-        ...(this.#table.isReported(node.id, nowMs) && quiet),
+        ...(this.#table.isReported(node.id, nowMs) && zeroTraffic),
         ...metricsOf(nodes.get(node.id), memory.nodes.get(node.id)),
         ...hostUsageOf(node, this.#deps.load(node.id)),
       })

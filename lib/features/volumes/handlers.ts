@@ -9,7 +9,7 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import type { CommandWriter } from '../../control/manager/api/writer.js'
 import { dataStatsOf } from '../../control/orchestrator/volumes/data-stats.js'
-import { holdsCopy } from '../../model/data/copy-volume.js'
+import { isCopyVolume } from '../../model/data/copy-volume.js'
 import { volumeNameForm } from '../../model/data/mount.js'
 import { isSlotVolume, withoutEngineName } from '../../model/data/slot-volume.js'
 import {
@@ -17,9 +17,9 @@ import {
   clusterLabel,
   dataOf,
   describeData,
-  isCalled,
   isPath,
   isRelative,
+  matchesSourceName,
   scopedData,
   shellName,
   sourceOf,
@@ -71,7 +71,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
   return {
     'volumes.list': async ({ loose }, context) => {
       const all = (await listVolumes(deps)).filter((volume) => canSee(context, volume) && (loose || volume.binding !== 'loose'))
-      return { items: all.map(present), version: view().version, stale: false }
+      return { items: all.map(withDisplayName), version: view().version, stale: false }
     },
     'volumes.plan': async ({ operation, services: refs, node }, context) => {
       const named = refs?.map((ref) => findService(namespaceView(view(), context), ref))
@@ -81,7 +81,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
     'volumes.get': async ({ name }, context) => {
       const volume = await findVolume(deps, bindingNamed(view(), context, name))
       const restorePoints = restorePointsOf(view(), volume.name)
-      return { ...present(volume), ...(restorePoints.length > 0 && { restorePoints }) }
+      return { ...withDisplayName(volume), ...(restorePoints.length > 0 && { restorePoints }) }
     },
     'volumes.remove': async ({ name: inputName, force }, context) => {
       let nodes: readonly string[] = []
@@ -108,7 +108,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
         )
         if (isReached) await deleteData(deps, submit, volume, context)
         else if (!force) {
-          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostDataMessage(view(), present(volume)), {
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostDataMessage(view(), withDisplayName(volume)), {
             what: 'node is down',
             reason: 'node-unavailable',
           })
@@ -141,7 +141,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
         const bind = await bindingFor(deps, name, node, { empty })
         await submit(rebindOps(view(), bind), context)
       })
-      return present(await findVolume(deps, name))
+      return withDisplayName(await findVolume(deps, name))
     },
     'volumes.reserve': async ({ specs }, context) => {
       const ops = await bindingsFor(deps, specs, context.namespace)
@@ -151,7 +151,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
     'volumes.holdDatabase': async ({ names }, context) => {
       const meant = (binding: string): boolean =>
         namespaceOfData(view(), binding) === context.namespace &&
-        names.some((inputName) => unscopedData(binding) === inputName || isCalled(binding, inputName))
+        names.some((inputName) => unscopedData(binding) === inputName || matchesSourceName(binding, inputName))
       const bindings = Array.from(view().volumes(), ({ name }) => name).filter(meant)
       return (await Promise.all(bindings.map((name) => holdsDatabase(deps, name)))).includes(true)
     },
@@ -209,7 +209,7 @@ export function bindingNamed(view: StoreView, { namespace }: Visibility, inputNa
   const isExact = !(isPath(inputName) || isRelative(inputName)) || view.volume(name) !== undefined
   const bound = isExact
     ? []
-    : [...view.volumes()].map((each) => each.name).filter((each) => isCalled(each, inputName) && isOwn(each))
+    : [...view.volumes()].map((each) => each.name).filter((each) => matchesSourceName(each, inputName) && isOwn(each))
   if (!isOwn(bound[0] ?? name)) throw noSuchVolume(inputName, inputName)
   if (bound.length <= 1) return bound[0] ?? name
   const names = bound.map(unscopedData)
@@ -218,7 +218,7 @@ export function bindingNamed(view: StoreView, { namespace }: Visibility, inputNa
 }
 
 /** Converts the internal binding name to the name that users see. */
-function present(volume: Volume): Volume {
+function withDisplayName(volume: Volume): Volume {
   return { ...volume, name: volume.namespace === undefined ? withoutEngineName(volume.name) : unscopedData(volume.name) }
 }
 
@@ -230,7 +230,7 @@ function present(volume: Volume): Volume {
 export async function rejectUnboundVolumes(deps: VolumeDeps, namespace: string): Promise<void> {
   const left = (await listVolumes(deps))
     .filter((volume) => volume.namespace === namespace && !volume.binding)
-    .map((volume) => present(volume).name)
+    .map((volume) => withDisplayName(volume).name)
   if (left.length === 0) return
   const message = `namespace ${namespace} is not empty (volumes: ${left.slice(0, 5).join(', ')}); its deployers or the cluster's admin can remove those`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace is not empty', reason: 'not-empty' })
@@ -340,7 +340,7 @@ async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<reado
       const isInherited = view.volume(name) === undefined && view.cluster?.restoredFrom?.includes(labels[clusterLabel] ?? '')
       // Hide snapshot volumes, except those with neither a record nor metadata. These may be incomplete, and an operator must
       // decide about them.
-      if ((!isOurs && !isAdopted && !isInherited) || (holdsCopy(name) && isDescribed(known, name, response))) continue
+      if ((!isOurs && !isAdopted && !isInherited) || (isCopyVolume(name) && isDescribed(known, name, response))) continue
       if (!copies.has(name)) copies.set(name, [])
       copies.get(name)?.push({ node: node.id, nodeName: node.name, driver, mountpoint, labels })
     }

@@ -7,7 +7,7 @@ import { type FoundProblem, joinNonEmpty, nodeProblemId, type ProblemContext } f
 import { closedBecause, type ProblemOutcome, recovered, unknownBecause } from '../../control/manager/problem-outcome.js'
 import { overdueCopies, type SlotSnapshotSchedule, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
 import { endsOf } from '../../control/orchestrator/volumes/work.js'
-import { isRunCopy } from '../../model/data/copy-volume.js'
+import { isBackupCopy } from '../../model/data/copy-volume.js'
 import { snapshotModesAdvice } from '../../model/data/restore-point.js'
 import { ageText, coversNames, isActive, sharesName, type Transfer } from '../../model/data/transfer.js'
 import { describeData, shellName } from '../../model/data/volume.js'
@@ -28,7 +28,15 @@ const failedTransferMs = 600_000
 const heldTransferMs = 5_000
 
 export const volumeProblems = {
-  finders: [findTransfers, findVolumes, findSnapshotCosts, findDisks, findUnmeasured, findEarlierData, findMissedData],
+  finders: [
+    findTransfers,
+    findUnreachableSnapshots,
+    findSnapshotCosts,
+    findDisks,
+    findUnmeasured,
+    findEarlierData,
+    findMissedData,
+  ],
   endings: {
     volume: endOfVolume,
     copies: endOfCopies,
@@ -44,7 +52,7 @@ export const volumeProblems = {
 function* findTransfers(context: ProblemContext): Generator<FoundProblem> {
   // Skip the temporary snapshots of off-site backups. A backup reports its own failures, and does not count as a scheduled
   // snapshot.
-  const transfers = [...context.view.transfers()].filter((each) => !isRunCopy(each))
+  const transfers = [...context.view.transfers()].filter((each) => !isBackupCopy(each))
   const schedules = schedulesOf(context.view)
   const explained = new Set<string>()
   for (const transfer of transfers) {
@@ -52,16 +60,20 @@ function* findTransfers(context: ProblemContext): Generator<FoundProblem> {
       later.startedAtMs > transfer.startedAtMs &&
       (transfer.kind === 'copy' ? coversNames : sharesName)(later, transfer) &&
       (transfer.kind === 'copy' ? later.kind === 'copy' && later.phase === 'done' : later.kind !== 'copy')
-    const problem = ofTransfer(context, transfer, schedules)
+    const problem = transferProblem(context, transfer, schedules)
     if (problem === undefined || transfers.some(isSuperseded)) continue
     if (problem.kind === 'copies') for (const name of transfer.names) explained.add(name)
     yield problem
   }
   for (const [name, schedule] of overdueCopies(context.view, context.wallMs))
-    if (!explained.has(name)) yield ofOverdue(context, name, schedule)
+    if (!explained.has(name)) yield overdueSnapshotProblem(context, name, schedule)
 }
 
-function ofOverdue({ view, nowMs }: ProblemContext, name: string, { service, node }: SlotSnapshotSchedule): FoundProblem {
+function overdueSnapshotProblem(
+  { view, nowMs }: ProblemContext,
+  name: string,
+  { service, node }: SlotSnapshotSchedule,
+): FoundProblem {
   const transfer = activeTransferOf(view, [name])
   return {
     id: `copies/${name}/overdue`,
@@ -81,7 +93,7 @@ function newestCopyMessage(view: ProblemContext['view'], name: string, nowMs: nu
   return newest === undefined ? 'there is no snapshot' : `the newest snapshot is ${ageText(nowMs - newest.atMs)} old`
 }
 
-function ofTransfer(
+function transferProblem(
   { view, nowMs }: ProblemContext,
   transfer: Transfer,
   schedules: readonly SlotSnapshotSchedule[],
@@ -131,7 +143,7 @@ function ofTransfer(
 }
 
 function newestTransfer({ view }: ProblemContext, name: string, kind: string): Transfer | undefined {
-  const all = [...view.transfers()].filter((each) => each.kind === kind && each.names.includes(name) && !isRunCopy(each))
+  const all = [...view.transfers()].filter((each) => each.kind === kind && each.names.includes(name) && !isBackupCopy(each))
   return all.sort((a, b) => a.startedAtMs - b.startedAtMs).at(-1)
 }
 
@@ -159,7 +171,7 @@ function endOfCopies(context: ProblemContext, subject: string, sinceMs: number):
 }
 
 /** Finds volumes whose snapshots are all on nodes that are down or gone. */
-function* findVolumes({ view }: ProblemContext): Generator<FoundProblem> {
+function* findUnreachableSnapshots({ view }: ProblemContext): Generator<FoundProblem> {
   const copied = new Set([...view.dataCopies()].flatMap(({ kind, names }) => (kind === 'copy' ? names : [])))
   for (const name of copied) {
     const [owner, copies] = [volumeOwnerOf(view, name), copiesOf(view, name)]

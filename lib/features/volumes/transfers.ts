@@ -64,14 +64,14 @@ export function transfersOver(calls: ClientCalls): VolumeTransfers {
     },
     exportFile: async (name, file, o) => (await archives()).exportFile(name, file, o),
     async import(name, archive, o) {
-      const chunks = Symbol.asyncIterator in archive ? begun(archive) : archive
+      const chunks = Symbol.asyncIterator in archive ? withEagerFirstChunk(archive) : archive
       return await (await archives()).import(name, chunks, o)
     },
   }
 }
 
 /** Reads the first chunk at once. Node drops the unread output of a child that exits, and crashes on an unread stream's error. */
-function begun(source: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+function withEagerFirstChunk(source: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   const rest = source[Symbol.asyncIterator]()
   const first = rest.next()
   first.catch(() => undefined) // the reader gets the error

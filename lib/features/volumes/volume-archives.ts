@@ -30,7 +30,7 @@ type Wait = (transfer: VolumeTransfer, o: TransferCall) => Promise<VolumeTransfe
 /** The timeout of each call. It is long because the last call of an import waits for the node's disk. */
 const stepMs = 600_000
 /** The magic bytes of unsupported formats, to give a clear error. */
-const otherPackers = { bzip2: /^425a68..3141/, xz: /^fd377a585a00/, zip: /^504b0304/, zstd: /^28b52ffd/ }
+const unsupportedFormats = { bzip2: /^425a68..3141/, xz: /^fd377a585a00/, zip: /^504b0304/, zstd: /^28b52ffd/ }
 
 export function archivesOver(
   { call, caller }: ClientCalls,
@@ -166,7 +166,9 @@ async function unzipped(
     }
   })()
   const { value: first = new Uint8Array() } = await counted.next()
-  const packer = Object.entries(otherPackers).find(([, magic]) => magic.test(Buffer.from(first.subarray(0, 10)).toString('hex')))
+  const packer = Object.entries(unsupportedFormats).find(([, magic]) =>
+    magic.test(Buffer.from(first.subarray(0, 10)).toString('hex')),
+  )
   const allChunks = (async function* () {
     if (packer !== undefined)
       throw new PermanentMirrorError(`the archive is packed with ${packer[0]}; give a plain or gzipped tar archive`)

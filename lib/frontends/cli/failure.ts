@@ -32,8 +32,8 @@ interface JsonFailure {
 }
 
 export function jsonFailure(error: unknown): JsonFailure {
-  const isOverloaded = error instanceof SkeinError && error.code in reasonsByCode
-  const reason = isOverloaded ? (error.detail as { readonly reason?: string } | undefined)?.reason : undefined
+  const hasReasons = error instanceof SkeinError && error.code in reasonsByCode
+  const reason = hasReasons ? (error.detail as { readonly reason?: string } | undefined)?.reason : undefined
   return { error: { code: codeOf(error), ...(reason !== undefined && { reason }), message: messageOf(error) } }
 }
 

@@ -34,7 +34,7 @@ function isWriteOnly(fdinfo: string | undefined): boolean {
   return /^flags:\s*[0-7]*([0-7])$/m.exec(fdinfo ?? '')?.[1] === '1'
 }
 
-export function tracesOfThisProcess(): HangupEvidence {
+export function readHangupEvidence(): HangupEvidence {
   return {
     own: textOf('/proc/self/status'),
     parent: textOf(`/proc/${process.ppid}/status`),

@@ -80,9 +80,9 @@ const options: ReadonlyMap<string, string> = new Map([
 ])
 
 /** The last command that the parser recognised, and its path. */
-function reached(command: Command, path: readonly string[] = []): { command: Command; path: readonly string[] } {
+function deepestCommand(command: Command, path: readonly string[] = []): { command: Command; path: readonly string[] } {
   const next = subcommandOf(command, command.args[0])
-  return next === undefined ? { command, path } : reached(next, [...path, next.name()])
+  return next === undefined ? { command, path } : deepestCommand(next, [...path, next.name()])
 }
 
 function subcommandOf(command: Command, word = ''): Command | undefined {
@@ -91,7 +91,7 @@ function subcommandOf(command: Command, word = ''): Command | undefined {
 
 /** A hint for the usage error that `program` is reporting, if there is one. */
 export function hintFor(program: Command, message: string): string | undefined {
-  const { command, path } = reached(program)
+  const { command, path } = deepestCommand(program)
   const find = (...words: readonly string[]) => commands.get([...path, ...words].join(' '))
   if (message.startsWith('error: too many arguments')) return suggest(find('ARGUMENT'))
   const [, kind, word = ''] = /^error: unknown (command|option) '([^'=]*)/.exec(message) ?? []
@@ -115,7 +115,7 @@ function suggest(meant: readonly string[] | undefined): string | undefined {
  * This returns the command line without the request for help, if `program` is about to do that.
  */
 export function unknownHelpTopic(program: Command): readonly string[] | undefined {
-  const { command, path } = reached(program)
+  const { command, path } = deepestCommand(program)
   const words = command.args.slice(command.args[0] === 'help' ? 1 : 0).filter((each) => each !== '--help' && each !== '-h')
   const [first = '-'] = words
   const isKnown = first.startsWith('-') || first === 'help' || subcommandOf(command, first) !== undefined

@@ -11,7 +11,7 @@ const soughtBytesMin = 12
 /** More at once would only queue at the leader. */
 const callsAtOnceMax = 16
 
-export function finderOf(secrets: readonly (string | Uint8Array)[]): (data: string | Uint8Array) => boolean {
+export function secretDetector(secrets: readonly (string | Uint8Array)[]): (data: string | Uint8Array) => boolean {
   const textOf = (data: string | Uint8Array) => Buffer.from(data).toString('latin1').trim()
   const values = secrets.map(textOf).filter((value) => value !== '')
   // A secret may be an env file, which the stack also reads with `env_file`.

@@ -2,13 +2,13 @@
 import type { ErrorCode } from '../../base/errors.js'
 
 /** Exit code of a peer that fails in the same way however often it is started. EX_CONFIG of sysexits.h, which systemd shows by name. */
-export const noRestartHelps = 78
+export const permanentFailureExitCode = 78
 
 /**
  * Errors that last until the directory, the join string or the program changes. Other errors may clear up by themselves: a port
  * or a name becomes free, a disk gets space, a clock is set.
  */
-const lasting: readonly ErrorCode[] = [
+const permanentErrors: readonly ErrorCode[] = [
   'ERR_SKEIN_BAD_JOIN_SECRET',
   'ERR_SKEIN_CORRUPT',
   'ERR_SKEIN_LOCKED',
@@ -20,5 +20,5 @@ const lasting: readonly ErrorCode[] = [
 
 export function deservesRestart(error: unknown): boolean {
   const code = error instanceof Error && 'code' in error ? error.code : undefined
-  return !lasting.some((each) => each === code)
+  return !permanentErrors.some((each) => each === code)
 }

@@ -14,7 +14,7 @@ export async function runCli(argv: readonly string[], deps: CliDeps): Promise<nu
   const forced = deferred<ExitCode>()
   /** Whether stdout is closed or unwritable. */
   let isUnread = false
-  const forget = deps.onSignal((signal, count) => {
+  const removeSignalHandler = deps.onSignal((signal, count) => {
     isUnread ||= signal === 'SIGPIPE' || signal === 'unwritable'
     if (count > 1 && signal !== 'unwritable') forced.resolve(exitCodes.interrupted)
   })
@@ -23,7 +23,7 @@ export async function runCli(argv: readonly string[], deps: CliDeps): Promise<nu
     // A closed pipe is not a failure. Other write errors have already been reported and have set the process's exit code.
     return isUnread && code === exitCodes.interrupted ? exitCodes.done : code
   } finally {
-    forget()
+    removeSignalHandler()
   }
 }
 

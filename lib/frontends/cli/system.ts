@@ -8,7 +8,7 @@ import { isHostStopping, ownStopTimeoutMs } from '../../base/systemd.js'
 import { findEngineSocket } from '../../runtime/drivers/docker/socket.js'
 import type { CliDeps, CliSignal, TextSink } from './deps.js'
 import { exitCodes } from './exit-codes.js'
-import { outlivesTerminal, tracesOfThisProcess } from './hangup.js'
+import { outlivesTerminal, readHangupEvidence } from './hangup.js'
 import { packageFile } from './package-files.js'
 import { isRedirected, openInput } from './typed-input.js'
 
@@ -24,22 +24,22 @@ export function systemCliDeps(): CliDeps {
   const listeners = new Set<SignalListener>()
   let count = 0
   let lastMs = Number.NEGATIVE_INFINITY
-  const hear = (signal: CliSignal): void => {
+  const dispatchSignal = (signal: CliSignal): void => {
     const nowMs = systemClock.now()
     if (nowMs - lastMs < sameSignalMs) return
     lastMs = nowMs
     count += 1
     for (const listener of [...listeners]) listener(signal, count)
   }
-  process.on('SIGINT', () => hear('SIGINT'))
-  process.on('SIGTERM', () => hear('SIGTERM'))
+  process.on('SIGINT', () => dispatchSignal('SIGINT'))
+  process.on('SIGTERM', () => dispatchSignal('SIGTERM'))
   // By default SIGHUP would kill this process and its tasks at once. Stop gracefully instead, or ignore it under `nohup`.
-  const goesOn = outlivesTerminal(tracesOfThisProcess())
-  process.on('SIGHUP', () => (goesOn ? undefined : hear('SIGTERM')))
+  const shouldIgnoreHangup = outlivesTerminal(readHangupEvidence())
+  process.on('SIGHUP', () => (shouldIgnoreHangup ? undefined : dispatchSignal('SIGTERM')))
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     // The reader has gone (`| head`). Stop as for a signal, instead of crashing in the middle of a write.
     if (error.code === 'EPIPE') {
-      hear('SIGPIPE')
+      dispatchSignal('SIGPIPE')
       return
     }
     if (process.exitCode !== undefined) return // already reported
@@ -73,7 +73,7 @@ export function systemCliDeps(): CliDeps {
     findEngine: findEngineSocket,
     shutdownTimeoutMs: async () => ((await isHostStopping()) ? await ownStopTimeoutMs() : undefined),
     createPeer: async (options) => (await import('../../peer/peer.js')).createPeer(options),
-    hasMemory: async () => (await import('../../peer/directory/control-file-location.js')).hasMemory(),
+    hasMemory: async () => (await import('../../peer/directory/control-file-location.js')).hasTmpfs(),
     runDemo: async (options) => (await import('./demo.js')).runDemo(options),
   }
 }

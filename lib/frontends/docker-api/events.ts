@@ -21,7 +21,7 @@ import { type ApiRequest, type ApiRoute, type DockerApiDeps, route, stream } fro
  * Attempts to read the history and a matching store version. If the history keeps changing, the last attempt is used, and an
  * event may be sent both as a past and as a live one.
  */
-const seamTries = 3
+const historyReadAttemptsMax = 3
 const retryEveryMs = 500
 
 export function eventRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
@@ -37,7 +37,7 @@ async function openEvents(deps: DockerApiDeps, { query, signal, call }: ApiReque
   const wants = (...types: string[]): boolean => filters.exact('type', ...types)
   const ids = new KnownIds(deps, call)
   // All this precedes the headers, so that a client gets every change that it makes after them.
-  const { history, version } = await readSeam(cluster, call)
+  const { history, version } = await readHistoryAndVersion(cluster, call)
   await Promise.all((['secret', 'config'] as const).filter((kind) => wants(kind)).map((kind) => ids.read(kind)))
 
   /** Retries a look-up after transient errors, so that the stream survives a leader election. */
@@ -94,7 +94,7 @@ async function openEvents(deps: DockerApiDeps, { query, signal, call }: ApiReque
  * Reads the event history, and the store version from which to watch. The two match if the history is the same before and after
  * the version is read.
  */
-async function readSeam(cluster: Cluster, call: Call) {
+async function readHistoryAndVersion(cluster: Cluster, call: Call) {
   const read = async (): Promise<readonly ClusterEvent[]> => {
     const events: ClusterEvent[] = []
     for await (const event of cluster.events(call)) events.push(event)
@@ -104,7 +104,7 @@ async function readSeam(cluster: Cluster, call: Call) {
   for (let tries = 1; ; tries++) {
     const { version } = await cluster.networks.list({ name: 'default' }, call)
     const history = await read()
-    if (history.at(-1)?.id === before.at(-1)?.id || tries === seamTries) return { history, version }
+    if (history.at(-1)?.id === before.at(-1)?.id || tries === historyReadAttemptsMax) return { history, version }
     before = history
   }
 }

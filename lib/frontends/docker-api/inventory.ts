@@ -17,7 +17,9 @@ export function inventoryRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
     route('GET /images/json', async ({ query, call }) => {
       const filters = query.filters(['reference', 'dangling', 'label'])
       const images = filters.flag('dangling') || !filters.labels('label', {}) ? [] : await imagesOf(deps, call)
-      return json(images.filter(({ RepoTags }) => filters.some('reference', (glob) => RepoTags.some((tag) => fits(glob, tag)))))
+      return json(
+        images.filter(({ RepoTags }) => filters.some('reference', (glob) => RepoTags.some((tag) => matchesReference(glob, tag)))),
+      )
     }),
     route('GET /volumes', async ({ query, call }) => {
       const filters = query.filters(['name', 'driver', 'label', 'dangling'])
@@ -64,7 +66,7 @@ async function imagesOf(deps: DockerApiDeps, call: Call) {
   }))
 }
 
-function fits(glob: string, tag: string): boolean {
+function matchesReference(glob: string, tag: string): boolean {
   const matches = compilePattern(`^${glob.replaceAll('.', '\\.').replaceAll('*', '[^/]*')}$`)
   return matches(tag) || matches(tag.replace(/:[^/]*$/, ''))
 }

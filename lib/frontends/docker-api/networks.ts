@@ -24,8 +24,8 @@ export function networkRoutes({ cluster, clock, reads }: DockerApiDeps): readonl
   /** A network of the cluster hides a predefined one of the same name. */
   async function all(): Promise<readonly DockerNetwork[]> {
     const { items } = await reads.get('networks', () => cluster.networks.list())
-    const foundedAt = items.find(({ name }) => name === defaultNetwork.name)?.createdAt ?? new Date(0)
-    const others = predefinedNetworks(foundedAt).filter(({ Name }) => !items.some(({ name }) => name === Name))
+    const defaultCreatedAt = items.find(({ name }) => name === defaultNetwork.name)?.createdAt ?? new Date(0)
+    const others = predefinedNetworks(defaultCreatedAt).filter(({ Name }) => !items.some(({ name }) => name === Name))
     return [...items.map(dockerNetworkOf), ...others]
   }
 

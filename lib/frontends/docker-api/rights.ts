@@ -3,7 +3,7 @@
  * operations that are not permitted.
  */
 import { isOneOf } from '../../base/errors.js'
-import { hiddenValue, isPrivateLabel, withoutValues as withoutSpecValues } from '../../model/tenants/hidden.js'
+import { hiddenValue, isPrivateLabel, redactValues as withoutSpecValues } from '../../model/tenants/hidden.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 
 export interface CallerPermissions {

@@ -74,7 +74,7 @@ export function swarmRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
       ServerVersion: serverVersion,
       Containers: running,
       ContainersRunning: running,
-      ...asOneEngine,
+      ...fixedEngineInfo,
       SystemTime: new Date(clock.wallMs()).toISOString(),
       KernelVersion: deps.node === undefined ? '' : release(),
       OSType: OS,
@@ -108,7 +108,7 @@ export function swarmRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
 }
 
 /** The fixed fields of `/info`. The docker CLI prints a warning for each kernel capability that is not reported as true. */
-const asOneEngine = {
+const fixedEngineInfo = {
   ContainersPaused: 0,
   ContainersStopped: 0,
   Images: 0,

@@ -12,7 +12,7 @@ import { type ExportParts, podTemplateOf } from './pod-template.js'
 import { scheduleOf } from './schedule.js'
 
 /** Kubernetes' default. Its delays add up to about five minutes, in which the job's dependencies can start. */
-const patientRetries = 6
+const defaultBackoffLimit = 6
 const cronJobNameCharsMax = 52
 const daySeconds = 86_400
 
@@ -23,9 +23,10 @@ export function addJob(parts: ExportParts, app: ExportedService): { kind: KubeKi
   if (mode.isGlobal) draft.note(app, 'mode', 'Kubernetes has no Job for every node, so the Job runs once')
   if (mode.job === undefined) draft.note(app, 'restart', 'the service is never restarted and has no port, so it becomes a Job')
   if (app.spec.update !== undefined) draft.note(app, 'update', 'a Job has no rollout')
-  const retries = restart.when === 'none' ? 0 : restart.attemptsMax * Math.max(1, mode.replicas) || patientRetries
-  const isEarly = schedule === undefined && (app.spec.dependsOn ?? []).length > 0 && retries < patientRetries
-  if (isEarly) draft.note(app, 'dependsOn', `the Job may start before its dependencies, so it is retried ${patientRetries} times`)
+  const retries = restart.when === 'none' ? 0 : restart.attemptsMax * Math.max(1, mode.replicas) || defaultBackoffLimit
+  const isEarly = schedule === undefined && (app.spec.dependsOn ?? []).length > 0 && retries < defaultBackoffLimit
+  if (isEarly)
+    draft.note(app, 'dependsOn', `the Job may start before its dependencies, so it is retried ${defaultBackoffLimit} times`)
   const unlessOne = (count: number) => (mode.isGlobal || count === 1 ? undefined : count)
   const isIndexed = !mode.isGlobal && mode.replicas > 1
   if (isIndexed)
@@ -34,7 +35,7 @@ export function addJob(parts: ExportParts, app: ExportedService): { kind: KubeKi
     completions: unlessOne(mode.replicas),
     completionMode: isIndexed ? 'Indexed' : undefined,
     parallelism: unlessOne(mode.job?.parallel ?? mode.replicas),
-    backoffLimit: isEarly ? patientRetries : retries,
+    backoffLimit: isEarly ? defaultBackoffLimit : retries,
     activeDeadlineSeconds: deadlineMs && toKubernetesSeconds(deadlineMs),
     template: podTemplateOf(parts, app, 'Never').template,
   }
@@ -64,7 +65,7 @@ export function addPreDeploy(parts: ExportParts, owner: ExportedService): void {
   const { resolved } = resolveServiceSpec(oneOffSpec({ id: owner.spec.name, spec: owner.spec }, command, env))
   const app = { ...owner, name: `${plainName(owner.name, 43)}-pre-deploy`, resolved, isJob: true }
   const spec = {
-    backoffLimit: patientRetries,
+    backoffLimit: defaultBackoffLimit,
     activeDeadlineSeconds: toKubernetesSeconds(timeoutMs),
     ttlSecondsAfterFinished: daySeconds,
     template: podTemplateOf(parts, app, 'Never', owner).template,

@@ -53,7 +53,7 @@ export function podTemplateOf(parts: ExportParts, app: ExportedService, restartP
   )
   const allVolumes = [...volumes, ...mounted.volumes]
   const group = storage.groupOf(owner)
-  const beside = group === undefined ? undefined : { ...draft.labels(), 'claim-group': group }
+  const claimGroupLabels = group === undefined ? undefined : { ...draft.labels(), 'claim-group': group }
   const checksum = payloads.checksum(
     allVolumes.flatMap(({ configMap }) => (configMap as { name: string } | undefined)?.name ?? []),
   )
@@ -74,7 +74,7 @@ export function podTemplateOf(parts: ExportParts, app: ExportedService, restartP
   reportNestedFiles(draft, owner, allVolumes, container.volumeMounts)
   const template = {
     metadata: {
-      labels: { ...draft.labels(app.name), ...beside },
+      labels: { ...draft.labels(app.name), ...claimGroupLabels },
       annotations: unlessEmpty({
         ...annotationsFrom(draft, app, task.container?.labels, 'task.container.labels'),
         'checksum/config': checksum,
@@ -87,7 +87,7 @@ export function podTemplateOf(parts: ExportParts, app: ExportedService, restartP
       volumes: unlessEmpty(allVolumes),
       ...settings,
       securityContext: { ...securityContext, ...claimAccessOf(draft, app, mounted.folders) },
-      ...placementOf(draft, app, apps, beside),
+      ...placementOf(draft, app, apps, claimGroupLabels),
     },
   }
   return { template, claimTemplates: mounted.templates }

@@ -89,7 +89,7 @@ export class StorageExporter {
       store.users.add(app)
       store.isShared ||= promise?.tie === 'shared'
     }
-    for (const store of this.#stores.values()) if (!store.isShared && !isForEachPod(store)) this.#join(store)
+    for (const store of this.#stores.values()) if (!store.isShared && !isForEachPod(store)) this.#groupOnOneNode(store)
   }
 
   /** The name of the group of pods that must run on one node with this service's pods. */
@@ -276,7 +276,7 @@ export class StorageExporter {
     return this.#draft.input.paths?.get(source)?.files
   }
 
-  #join({ users }: Store): void {
+  #groupOnOneNode({ users }: Store): void {
     const apps = [...users].filter(({ resolved }) => !resolved.mode.isGlobal)
     const [first] = apps
     if (first === undefined) return

@@ -55,9 +55,11 @@ export function variablesOf(
   for (const { name, value } of filled)
     if (name !== 'SKEIN_PAYLOAD' && hasTemplate(value))
       draft.note(app, `task.env.${name}`, 'Kubernetes has no value for this template')
-  const open = filled.filter(({ name, value }) => (value !== '' && looksSecret(name)) || /:\/\/[^\s/:@]*:[^\s/@]+@/.test(value))
-  if (open.length > 0) {
-    const names = open.map(({ name }) => name).join(', ')
+  const likelySecrets = filled.filter(
+    ({ name, value }) => (value !== '' && looksSecret(name)) || /:\/\/[^\s/:@]*:[^\s/@]+@/.test(value),
+  )
+  if (likelySecrets.length > 0) {
+    const names = likelySecrets.map(({ name }) => name).join(', ')
     draft.note(app, 'task.env', `${names}: the values appear in the manifests; move them to a Secret before you commit those`)
   }
   // A reference is expanded only if its variable comes earlier.

@@ -12,10 +12,10 @@ import { notifyListener } from '../../base/user-code.js'
 import { runWithOptions } from '../../model/call-warnings.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
-import { bringSoftware, configureServer, type InstallOptions, prepareInstall } from './carry-out.js'
+import { configureServer, type InstallOptions, installSoftware, prepareInstall } from './carry-out.js'
 import { isConfirmed } from './confirm.js'
 import { isMember, type ServerPlanInput } from './draft.js'
-import { addRules, checkVisitors, deleteRules, otherFirewalls, unreachableAddresses } from './firewall.js'
+import { addRules, checkPublicPorts, deleteRules, otherFirewalls, unreachableAddresses } from './firewall.js'
 import {
   changeRole,
   claimServers,
@@ -31,7 +31,7 @@ import {
 import { type InspectedServer, inspectServer } from './inspect.js'
 import { isManager, planServers, type ServerWork } from './plan.js'
 import { withTargets } from './records.js'
-import { type FoundingBackup, openFounding, type RestoreServersOptions } from './restore.js'
+import { type BootstrapBackup, openBootstrapBackup, type RestoreServersOptions } from './restore.js'
 import { hasRoutedNetwork } from './routing.js'
 import { serverError } from './ssh.js'
 import type { SkeinBuild } from './tarball.js'
@@ -88,7 +88,7 @@ async function addToCluster(given: AddOptions): Promise<ServerChange & { readonl
     ({ info }, at, all) => all.findIndex((each) => each.info.machine === info.machine) === at,
   )
   await claimServers(distinct)
-  const founding = o.restore && (await openFounding(o.restore, distinct, o.signal))
+  const founding = o.restore && (await openBootstrapBackup(o.restore, distinct, o.signal))
   // A server that responds under a new target replaces its old one.
   const hasMoved = (target: string) =>
     distinct.some(({ info }) => info.identity && info.identity.node === o.context?.nodes?.[target])
@@ -140,7 +140,7 @@ async function repairFirewalls(
 async function addTo(
   cluster: ServerPlanInput['cluster'],
   distinct: readonly InspectedServer[],
-  run: Prepared & { readonly founding: FoundingBackup | undefined; readonly failures: ReadonlyMap<string, unknown> },
+  run: Prepared & { readonly founding: BootstrapBackup | undefined; readonly failures: ReadonlyMap<string, unknown> },
   o: AddOptions,
 ) {
   const [{ build, planInput, founding, failures }, { targets, firewall = true }] = [run, o]
@@ -157,7 +157,7 @@ async function addTo(
   const absent = [...failures.values()]
   if (works.some(({ start }) => start === 'restart')) throwIfAny(absent) // they would keep the old settings
   throwIfAny(problems)
-  throwIfAny(await dialEachOther(jobs, ({ rules }) => rules.length === 0))
+  throwIfAny(await checkConnectivity(jobs, ({ rules }) => rules.length === 0))
   const use = `${o.context === undefined ? 'adopt' : 'join'} the cluster ${cluster?.id}`
   const plan = {
     summary: founding?.summary ?? (cluster === undefined ? 'bootstrap a new cluster' : use),
@@ -167,7 +167,7 @@ async function addTo(
   if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [], context: o.context }
   const shouldKeep = (target: string) => failures.has(target) || servers.some(({ info }) => info.target === target)
   const known = [...new Set([...(o.context?.targets ?? []), ...targets])].filter(shouldKeep)
-  const { context, warnings } = await carryOut(jobs, known, build, o, founding)
+  const { context, warnings } = await applyPlan(jobs, known, build, o, founding)
   return { plan, isApplied: true, context, warnings: [...skipped, ...warnings] }
 }
 
@@ -221,7 +221,7 @@ async function borrowKey({ shell, info: { target, dir } }: InspectedServer, o: A
  * Checks that each new server can connect to the managers, and that all servers can connect to each new one. Returns the
  * failures. `isDue` selects the destinations to check.
  */
-async function dialEachOther(jobs: readonly Job[], isDue: (work: ServerWork) => boolean): Promise<unknown[]> {
+async function checkConnectivity(jobs: readonly Job[], isDue: (work: ServerWork) => boolean): Promise<unknown[]> {
   const dial = async ({ shell, work: from }: Job) => {
     const isNeeded = (to: ServerWork) => to.isNew || (from.isNew && isManager(to))
     const addresses = jobs.flatMap(({ work }) => (work !== from && isDue(work) && isNeeded(work) && work.address) || [])
@@ -233,20 +233,20 @@ async function dialEachOther(jobs: readonly Job[], isDue: (work: ServerWork) => 
   return (await Promise.all(jobs.map(dial))).flat()
 }
 
-async function carryOut(
+async function applyPlan(
   jobs: readonly Job[],
   targets: readonly string[],
   build: SkeinBuild,
   o: AddOptions,
-  founding: FoundingBackup | undefined,
+  founding: BootstrapBackup | undefined,
 ) {
   const starting = (...starts: ServerWork['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
   const report = ({ info }: Job, text: string) => notifyListener('onProgress', o.onProgress, `${info.target}: ${text}`)
   await onEach(jobs, (job) => addRules(job.shell, job.work.rules))
   await onEach(jobs, (job) => deleteRules(job.shell, job.info.ufw ?? [], job.work.staleSources))
-  const [blocked] = await dialEachOther(jobs, ({ rules }) => rules.length > 0)
+  const [blocked] = await checkConnectivity(jobs, ({ rules }) => rules.length > 0)
   if (blocked !== undefined) throw blocked
-  await onEach(jobs, (job) => bringSoftware(job, job.work, build, o))
+  await onEach(jobs, (job) => installSoftware(job, job.work, build, o))
   const ofRestore: string[] = []
   await onEach(starting('found', 'resume', undefined), async (job) => {
     const { info, name, start } = job.work
@@ -328,7 +328,7 @@ async function createKey(manager: Job, o: AddOptions): Promise<string> {
  * `doctor` checks.
  */
 async function warningsOf(jobs: readonly Job[], client: Client, o: AddOptions): Promise<string[]> {
-  const visitors = await Promise.all(jobs.map(({ info, work }) => checkVisitors(info.target, work.webPorts, o)))
+  const visitors = await Promise.all(jobs.map(({ info, work }) => checkPublicPorts(info.target, work.webPorts, o)))
   const findings = jobs.some(({ work }) => work.isNew) ? (await client.doctor()).findings : []
   const checks = ['addresses', 'datagrams', 'rights', 'firewall', 'names']
   const found = findings.filter(({ check, state }) => state !== 'fine' && checks.includes(check))

@@ -80,7 +80,7 @@ async function checksumOf(node: string): Promise<string> {
 }
 
 /** Installs Docker, WireGuard, Node and skein as needed. A running peer is not affected yet. */
-export async function bringSoftware(
+export async function installSoftware(
   server: InspectedServer,
   work: ServerWork,
   build: SkeinBuild,

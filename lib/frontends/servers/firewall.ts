@@ -80,7 +80,7 @@ export async function unreachableAddresses(
 }
 
 /** Dials the server's ports from this machine, and returns a warning unless all respond. */
-export async function checkVisitors(target: string, ports: readonly number[], o: SshOptions): Promise<string[]> {
+export async function checkPublicPorts(target: string, ports: readonly number[], o: SshOptions): Promise<string[]> {
   const { stdout } = await promisify(execFile)('ssh', sshArguments(target, o, ['-G']))
   if (/^proxy(?:jump|command) /m.test(stdout))
     return [`${target}: its ports were not checked from here, because ssh uses a proxy`]

@@ -85,7 +85,7 @@ const identitySchema = v.object({
 /** A copy of a distribution's Node would break with the next upgrade of libnode. */
 const describeNode = `process.config.variables.node_shared ? '' : process.versions.node + ' ' + process.execPath`
 
-const hostQuestions = {
+const hostProbes = {
   machine: 'cat /etc/machine-id /proc/sys/kernel/random/boot_id; uname -n',
   hostname: 'uname -n',
   platform: 'uname -sm',
@@ -116,7 +116,7 @@ const hostQuestions = {
 /** @throws {SkeinError} ERR_SKEIN_SERVER, ERR_SKEIN_UNREACHABLE */
 export async function inspectServer(shell: Shell): Promise<ServerInfo> {
   const { target } = shell
-  const host = await query(shell, hostQuestions)
+  const host = await query(shell, hostProbes)
   const hostname = host.hostname.trim()
   const found = chooseUnit(target, host.units)
   const name = found?.name ?? 'skein.service'
@@ -140,7 +140,7 @@ export async function inspectServer(shell: Shell): Promise<ServerInfo> {
   const peer = await query(shell, {
     identity: commandText(['cat', `${dir}/identity.json`]),
     free: `for path in ${commandText([serverPaths.versions, dir])}; do until [ -e "$path" ]; do path=$(dirname "$path"); done; stat -fc '%a %S' "$path"; done`,
-    manual: found === undefined || host.current.trim() !== '' ? '' : manualQuestion(found.program, env.PATH),
+    manual: found === undefined || host.current.trim() !== '' ? '' : npmInstallProbe(found.program, env.PATH),
   })
   const [root = '', version = '', node] = linesOf(peer.manual)
   const [versions = 0, ofDir = 0] = linesOf(peer.free).map((line) => line.split(' ').reduce((all, each) => all * Number(each), 1))
@@ -210,7 +210,7 @@ function chooseUnit(target: string, text: string) {
 }
 
 /** A script that prints the folder, version and Node executable of a skein that npm installed. */
-function manualQuestion(program: readonly string[], path: string | undefined): string {
+function npmInstallProbe(program: readonly string[], path: string | undefined): string {
   const node = program.find((word) => word.endsWith('/node')) ?? 'node'
   return `set -e; set -- ${commandText([program.at(-1) ?? '', node, path ?? ''])}; PATH=$3\${3:+:}$PATH
     cli=$(readlink -e "$(command -v "$1" || echo "$1")"); root=\${cli%/dist/npm/cli.js}; [ "$root" != "$cli" ]; echo "$root"

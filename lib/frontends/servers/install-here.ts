@@ -7,7 +7,7 @@ import { runWithOptions } from '../../model/call-warnings.js'
 import { connect } from '../../peer/client/connect.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import { parseJoinString } from '../../protocol/security/join-token.js'
-import { bringSoftware, configureServer, type InstallOptions, prepareInstall } from './carry-out.js'
+import { configureServer, type InstallOptions, installSoftware, prepareInstall } from './carry-out.js'
 import { isConfirmed } from './confirm.js'
 import { type ServerChange, throwIfAny } from './fleet.js'
 import { inspectServer } from './inspect.js'
@@ -64,7 +64,7 @@ async function installOnThisHost(o: InstallServerOptions): Promise<ServerChange>
   const summary = isMember ? `keep the node ${work.name}` : `${found ? 'bootstrap a new' : 'join the'} cluster`
   const plan = { summary, servers, notes }
   if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [] }
-  await bringSoftware(server, work, build, o)
+  await installSoftware(server, work, build, o)
   await configureServer(server, work, join === undefined ? {} : { join: join.trim() })
   const ports = `${work.address?.port} (TCP and UDP) from the other servers, and ${work.webPorts.filter(Boolean).join(' and ')} from anywhere`
   const udpPort = work.routing.bootFile && wireGuardPort(work.flags, work.address?.port)

@@ -11,12 +11,12 @@ import { type Shell, serverError } from './ssh.js'
 import type { SkeinBuild, Tarball } from './tarball.js'
 import { serverPaths, type UnitSetup, unitFiles } from './unit.js'
 
-const part = `${serverPaths.versions}/.part`
+const stagingDir = `${serverPaths.versions}/.part`
 /** Takes a lock, because a script from an interrupted command may still be running. */
 const locked = 'exec 9>/run/skein.lock; flock 9'
 /** A folder is built in the staging directory, and renamed only when it is complete and synced to disk. */
-const inPart = `${locked}; mkdir -p ${part}; cd ${part}`
-const finishPart = `chmod -R u=rwX,go=rX .; sync -f .; cd /; [ -e "$1" ] || mv ${part} "$1"; rm -rf ${part}; sync -f "$1"`
+const enterStaging = `${locked}; mkdir -p ${stagingDir}; cd ${stagingDir}`
+const commitStaging = `chmod -R u=rwX,go=rX .; sync -f .; cd /; [ -e "$1" ] || mv ${stagingDir} "$1"; rm -rf ${stagingDir}; sync -f "$1"`
 
 /** On a new server, cloud-init or the daily upgrade may hold apt's locks. */
 const aptInstall = `dpkg --configure -a || true
@@ -90,8 +90,8 @@ export async function uploadRelease(
     download: `if command -v curl; then curl -fsSL --connect-timeout 20 --speed-time 60 --speed-limit 1000 -o node.file -- "$1"
       else /usr/lib/apt/apt-helper download-file "$1" node.file; fi || fail "cannot be downloaded; bring one with --node FILE"`,
   }[type]
-  const script = `${locked}; rm -rf ${part}; mkdir -p ${part}/bin; cd ${part}
-    from=$1; fail() { echo "Node from $from $1" >&2; rm -rf ${part}; exit 1; }
+  const script = `${locked}; rm -rf ${stagingDir}; mkdir -p ${stagingDir}/bin; cd ${stagingDir}
+    from=$1; fail() { echo "Node from $from $1" >&2; rm -rf ${stagingDir}; exit 1; }
     ${fetch}
     [ -z "$2" ] || echo "$2  node.file" | sha256sum -c --status || fail "does not have the SHA-256 $2"
     if [ "$(head -c 4 node.file | tail -c 3)" = ELF ]; then mv node.file bin/node
@@ -112,13 +112,13 @@ export async function uploadRelease(
  */
 export async function uploadAcme({ shell }: InspectedServer, acme: Tarball): Promise<void> {
   const modules = `${serverPaths.versions}/node_modules`
-  await shell.run(`${locked}; rm -rf ${part}; mkdir -p ${modules}`)
+  await shell.run(`${locked}; rm -rf ${stagingDir}; mkdir -p ${modules}`)
   await unpack(shell, acme, `${modules}/.${acme.name}`, ':')
   await link(shell, `.${acme.name}`, `${modules}/acme-client`)
 }
 
 async function unpack(shell: Shell, tarball: Tarball, folder: string, check: string): Promise<void> {
-  const script = `${inPart}; { tar -xzm --no-same-owner && ${check}; } || { rm -rf ${part}; exit 1; }; ${finishPart}`
+  const script = `${enterStaging}; { tar -xzm --no-same-owner && ${check}; } || { rm -rf ${stagingDir}; exit 1; }; ${commitStaging}`
   await shell.run(script, { args: [folder], input: tarball.archive() })
 }
 
@@ -129,13 +129,13 @@ async function link(shell: Shell, to: string, path: string): Promise<void> {
 /** Copies the package that npm has installed, with its neighbours and its Node. An upgrade can then switch back to it. */
 export async function adoptNpmInstall({ shell, info }: InspectedServer, folder: string): Promise<void> {
   const { root = '', node = '' } = info.unit?.manual ?? {}
-  const script = `${locked}; rm -rf ${part}; mkdir -p ${part}/bin ${part}/dist ${part}/node_modules; cd ${part}
+  const script = `${locked}; rm -rf ${stagingDir}; mkdir -p ${stagingDir}/bin ${stagingDir}/dist ${stagingDir}/node_modules; cd ${stagingDir}
     cp "$2/package.json" .; cp -r "$2/dist/npm" dist; cp "$3" bin/node
     for from in "$2/node_modules" "$(dirname "$2")"; do for package in "$from"/*; do
       case $package in */node_modules/npm | */node_modules/corepack | "$2") ;;
         */node_modules/*) [ -e "node_modules/\${package##*/}" ] || [ ! -e "$package" ] || cp -rH "$package" node_modules; esac
     done; done
-    bin/node --input-type=module -e "await import('classic-level')"; ${finishPart}`
+    bin/node --input-type=module -e "await import('classic-level')"; ${commitStaging}`
   await shell.run(script, { args: [`${serverPaths.versions}/${folder}`, root, node] })
 }
 

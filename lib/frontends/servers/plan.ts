@@ -25,7 +25,7 @@ export interface ServerWork extends ServerDraft {
 
 const megabyte = 1024 ** 2
 /** The disk space needed for Node and skein including Node's archive, for a new peer's log, and for Docker's packages. */
-const needed = { versions: 250 * megabyte, dir: 200 * megabyte, docker: 600 * megabyte }
+const neededBytes = { versions: 250 * megabyte, dir: 200 * megabyte, docker: 600 * megabyte }
 
 /** `works` are in the order of the servers. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for settings that a peer would refuse */
 export function planServers(planInput: ServerPlanInput) {
@@ -71,10 +71,11 @@ export function planServers(planInput: ServerPlanInput) {
 /** Returns an error if this node, which is on none of the inspected servers, blocks the plan. */
 function conflictWith({ name, role, address }: KnownNode, works: readonly ServerWork[]) {
   // While its old node still exists, a reinstalled server would get another name, and the dead node would keep its vote.
-  const heir = works.find((work) => work.isNew && work.address && formatHostPort(work.address) === address)?.info.target
-  if (heir !== undefined) {
-    const hint = `if you have reinstalled the server, first run ${commandText(['skein', 'server', 'rm', heir])}`
-    return serverError(heir, 'reinstalled', `the cluster still has the node ${name} at ${address}; ${hint}`)
+  const reinstalledTarget = works.find((work) => work.isNew && work.address && formatHostPort(work.address) === address)?.info
+    .target
+  if (reinstalledTarget !== undefined) {
+    const hint = `if you have reinstalled the server, first run ${commandText(['skein', 'server', 'rm', reinstalledTarget])}`
+    return serverError(reinstalledTarget, 'reinstalled', `the cluster still has the node ${name} at ${address}; ${hint}`)
   }
   // The leader's settings decide about certificates, so managers must not differ.
   if (role !== 'manager' || !works.some(({ start }) => start === 'restart')) return undefined
@@ -189,11 +190,11 @@ function* shortagesOf(work: ServerWork, { build }: ServerPlanInput) {
   }
   const isThere = skeinIn(folder) === build.skein ? info.folders.includes(folder) : work.adoptAs === undefined
   const disks = [
-    [serverPaths.versions, freeBytes.versions, isThere ? 0 : needed.versions],
+    [serverPaths.versions, freeBytes.versions, isThere ? 0 : neededBytes.versions],
     [
       info.dir,
       freeBytes.dir,
-      (work.isNew ? needed.dir : 0) + (work.needsDocker && info.docker === 'missing' ? needed.docker : 0),
+      (work.isNew ? neededBytes.dir : 0) + (work.needsDocker && info.docker === 'missing' ? neededBytes.docker : 0),
     ],
   ] as const
   for (const [path, free, bytes] of disks.filter(([, free, bytes]) => free < bytes))

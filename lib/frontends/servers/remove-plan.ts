@@ -44,7 +44,7 @@ export function removalBlockers(removal: ServerRemoval): unknown[] {
     const other = info && otherClusterOf(info, removal.cluster, isKnown)
     if (other) return [serverError(target, 'other-cluster', `it is a node of the cluster ${other}; use that cluster's context`)]
     const message = 'its cluster cannot be asked which data --purge would delete; start the managers, or add --force'
-    return isBlindPurge(removal) ? [serverError(target, 'data', message)] : boundData(leaver, removal)
+    return isBlindPurge(removal) ? [serverError(target, 'data', message)] : boundDataBlockers(leaver, removal)
   })
 }
 
@@ -68,7 +68,7 @@ function otherClusterOf(
   return isForeign ? identity?.cluster : undefined
 }
 
-function boundData({ target, node }: LeavingServer, { volumes, staying, force }: ServerRemoval): unknown[] {
+function boundDataBlockers({ target, node }: LeavingServer, { volumes, staying, force }: ServerRemoval): unknown[] {
   if (node === undefined || (force && (staying.length === 0 || node.state === 'down'))) return []
   const to = staying.find(({ state, availability }) => state === 'ready' && availability === 'active')
   const hintOf = ({ name, namespace }: ServerRemoval['volumes'][number]): string => {

@@ -60,8 +60,8 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const stored = context?.targets ?? []
   await using known = await openServers(stored, o)
   const lookedUp = await lookUpNodes(known.servers, o)
-  const stock = recordsOf({ ...context, targets: stored }, known.servers, lookedUp)
-  const named = [...new Set(o.targets.map((ref) => findRecord(ref, stock)?.target ?? ref))]
+  const storedRecords = recordsOf({ ...context, targets: stored }, known.servers, lookedUp)
+  const named = [...new Set(o.targets.map((ref) => findRecord(ref, storedRecords)?.target ?? ref))]
   const unstored = named.filter((target) => !stored.includes(target))
   await using further = await openServers(unstored, o)
   const servers = [...known.servers, ...further.servers]
@@ -69,14 +69,14 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const serverOf = (target: string) => servers.find(({ info }) => info.target === target)
   const recordsFor = (targets: readonly string[], nodes: readonly Node[]) => recordsOf({ ...context, targets }, servers, nodes)
   const leaving = recordsFor(named, lookedUp)
-  const rest = stock.filter((each) => !leaving.some((other) => isSameServer(each, other))).map(({ target }) => target)
+  const rest = storedRecords.filter((each) => !leaving.some((other) => isSameServer(each, other))).map(({ target }) => target)
   const stayers = rest.flatMap((target) => serverOf(target) ?? [])
   // An interrupted removal of the last servers leaves no cluster to connect to. Still try, because there may be managers that the
   // context does not list.
-  const mayBeOver = stored.length > 0 && rest.length === 0 && !hasQuorum(stored.map((target) => serverOf(target)?.info))
+  const mayBeDeleted = stored.length > 0 && rest.length === 0 && !hasQuorum(stored.map((target) => serverOf(target)?.info))
   const connecting = context && connectTo({ ...context, targets: stayers.length > 0 ? rest : stored }, o)
-  await using connected = await (mayBeOver ? connecting?.catch(() => undefined) : connecting)
-  const client = mayBeOver && !(await isLed(connected)) ? undefined : connected
+  await using connected = await (mayBeDeleted ? connecting?.catch(() => undefined) : connecting)
+  const client = mayBeDeleted && !(await hasLeader(connected)) ? undefined : connected
   const nodes = (await client?.nodes.list())?.items ?? []
   const unclaimed = nodes.filter(({ id }) => !known.servers.some(({ info }) => info.identity?.node === id))
   const leavers = recordsFor(named, nodes)
@@ -128,7 +128,7 @@ async function lookUpNodes(servers: readonly InspectedServer[], o: RemoveOptions
   }
 }
 
-async function isLed(client: Client | undefined): Promise<boolean> {
+async function hasLeader(client: Client | undefined): Promise<boolean> {
   const listed = await client?.nodes.list({ deadlineMs: 5_000 }).catch(() => undefined)
   return listed?.stale === false
 }

@@ -21,7 +21,7 @@ export interface RestoreServersOptions extends Omit<RunSource, 'signal'>, Pick<R
 }
 
 /** @internal */
-export type FoundingBackup = Awaited<ReturnType<typeof openFounding>>
+export type BootstrapBackup = Awaited<ReturnType<typeof openBootstrapBackup>>
 
 /**
  * Opens the backup before any server is changed. If the servers already belong to a cluster, it must come from an earlier attempt
@@ -29,7 +29,7 @@ export type FoundingBackup = Awaited<ReturnType<typeof openFounding>>
  * @throws {SkeinError} ERR_SKEIN_SERVER, and the errors of opening a backup
  * @internal
  */
-export async function openFounding(
+export async function openBootstrapBackup(
   o: RestoreServersOptions,
   servers: readonly InspectedServer[],
   signal: AbortSignal | undefined,

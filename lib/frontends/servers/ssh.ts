@@ -38,7 +38,7 @@ type Input = string | Uint8Array | AsyncIterable<Uint8Array>
 const targetForm = /^(?:ssh:\/\/)?(?:(\w[\w.@-]*)@)?(?:(?:(\w[\w.-]*)|\[([\w:.%]+)\])(?::(\d{1,5}))?|([\da-f]*:[\w:.%]+))$/i
 const targetLengthMax = 300
 /** A script prints this line first. Text before it comes from login files, and without it the script has not begun. */
-const begun = 'skein: the script has begun\n'
+const scriptStartMarker = 'skein: the script has begun\n'
 /** The only text that the login shell reads. It means the same in sh, csh and fish. The script is the first line of stdin. */
 const starter = `sh -c 'read -r s; s=$(echo "$s" | base64 -d); [ "$(id -u)" = 0 ] && exec sh -ec "$s"; LC_ALL=C exec sudo -n sh -ec "$s"'`
 
@@ -166,7 +166,7 @@ export function localShell(o: Pick<SshOptions, 'signal'>): Shell {
 function shellOf(target: string, start: () => ChildProcessWithoutNullStreams, { signal }: Pick<SshOptions, 'signal'>): Shell {
   const run: Shell['run'] = async (script, { args = [], input = '' } = {}) => {
     const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin'
-    const fullScript = `echo ${begun}export LC_ALL=C PATH=${path}; umask 022; cd /; set -- ${commandText(args)}\n${script}`
+    const fullScript = `echo ${scriptStartMarker}export LC_ALL=C PATH=${path}; umask 022; cd /; set -- ${commandText(args)}\n${script}`
     const child = start()
     child.stdin.write(`${Buffer.from(fullScript).toString('base64')}\n`)
     const source = Readable.from(typeof input === 'string' || input instanceof Uint8Array ? [input] : input)
@@ -175,10 +175,10 @@ function shellOf(target: string, start: () => ChildProcessWithoutNullStreams, { 
     source.destroy()
     signal?.throwIfAborted()
     if (source.errored) throw source.errored
-    const at = stdout.indexOf(begun)
+    const at = stdout.indexOf(scriptStartMarker)
     if (at < 0) throw sshFailure(target, stderr, stdout)
     if (code === 255) throw sshFailure(target, 'the connection was lost')
-    if (code === 0) return stdout.slice(at + begun.length)
+    if (code === 0) return stdout.slice(at + scriptStartMarker.length)
     throw serverError(target, 'script', stderr.trim().split('\n').slice(-15).join('\n') || `a command has exited with ${code}`)
   }
   return { target, run }

@@ -86,7 +86,7 @@ const upgradeGateMs = 150_000
 /**
  * How long a node may take to rejoin after its unit starts. After 60 s, the cluster replaces the containers that it left running.
  */
-const returnMs = 45_000
+const rejoinTimeoutMs = 45_000
 /** A peer that crashes within this time of rejoining counts as broken. */
 const trialMs = 5_000
 /** A version with its Node takes about 130 MiB, and its archives are unpacked on that disk. */
@@ -302,7 +302,7 @@ async function checkUpgradeGate(client: Client, { node }: Job, jobs: readonly Jo
 async function awaitReturn(client: Client, job: Job, o: UpgradeOptions): Promise<void> {
   const { pid } = await runningOn(job)
   const hasEnded = async () => pid === undefined || (await runningOn(job)).pid !== pid
-  await waitFor(job, 'return', 'it has not returned', returnMs, o, async () => {
+  await waitFor(job, 'return', 'it has not returned', rejoinTimeoutMs, o, async () => {
     if (await hasEnded()) return []
     const { state, description, raft } = await client.nodes.get(job.node.id, { deadlineMs: 10_000 })
     if (state !== 'ready' || description?.pid !== pid) return ['its new peer has not registered']

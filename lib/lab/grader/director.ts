@@ -12,7 +12,7 @@ import {
   idSpacing,
   type LivenessTrial,
 } from './actions.js'
-import { loyalTimeouts, replyWaitMs } from './reactions.js'
+import { leaderStickinessTimeouts, replyWaitMs } from './reactions.js'
 import type { GraderSimulation } from './simulation.js'
 import { performGraderAction } from './trials.js'
 
@@ -168,7 +168,7 @@ export class ScenarioDirector {
    */
   forgetLeader(ids: readonly number[]): void {
     const { preVoteMethod, timeoutMs } = this.sim.options
-    if (preVoteMethod !== undefined) for (const id of ids) this.wait(id, loyalTimeouts * timeoutMs)
+    if (preVoteMethod !== undefined) for (const id of ids) this.wait(id, leaderStickinessTimeouts * timeoutMs)
   }
 
   /** Delivers a request and its reply. */
@@ -204,7 +204,7 @@ export class ScenarioDirector {
     this.loseAll()
     for (let attempt = 0; attempt < 6 && !this.leads(id, voters); attempt++) {
       // Some Rafts refuse to vote if they have recently heard from a leader (§6).
-      if (attempt === 3) for (const voter of voters) this.wait(voter, loyalTimeouts * options.timeoutMs)
+      if (attempt === 3) for (const voter of voters) this.wait(voter, leaderStickinessTimeouts * options.timeoutMs)
       this.wake(id)
       this.flow(id, voters, { only, until: () => this.leads(id, voters) })
     }

@@ -4,7 +4,7 @@
  */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { endGroup } from './end-group.js'
+import { killProcessGroup } from './end-group.js'
 import type { StageJob } from './job.js'
 import { graderLimits } from './limits.js'
 import { failedWith, type RuleViolation, type StageRequest, type StageResult } from './report.js'
@@ -42,7 +42,7 @@ async function runJob(job: StageJob, signal: AbortSignal): Promise<StageResult> 
     result = message as StageResult
   })
   const end = (): void => {
-    if (child.pid !== undefined) endGroup(child.pid)
+    if (child.pid !== undefined) killProcessGroup(child.pid)
   }
   signal.addEventListener('abort', end)
   // Windows leaves no group behind, and may reuse the pid at once.

@@ -31,7 +31,7 @@ export const replyWaitMs = 25
  * A server may ignore candidates if it has recently heard from a leader (§6). After this many election timeouts, it no longer
  * may.
  */
-export const loyalTimeouts = 2
+export const leaderStickinessTimeouts = 2
 
 /** A duration that is shorter than any election timeout. */
 export function momentMs({ timeoutMs }: RaftBehavior): number {
@@ -45,7 +45,7 @@ const followAdvice = 'Take the newer term of every request and reply, also of on
 /** Checks how one server, from a start to a crash, reacts to what it receives: it takes newer terms, and resets its timer. */
 export class ReactionChecker {
   readonly #id: number
-  readonly #habits: RaftBehavior
+  readonly #behavior: RaftBehavior
   readonly #violations: RunViolations
   readonly #clock: { readonly nowMs: number }
   /** The message with the highest term that the server had to take. */
@@ -64,7 +64,7 @@ export class ReactionChecker {
   constructor(id: number, clock: { readonly nowMs: number }, habits: RaftBehavior, violations: RunViolations) {
     this.#id = id
     this.#clock = clock
-    this.#habits = habits
+    this.#behavior = habits
     this.#violations = violations
     this.#leaderSeenMs = clock.nowMs
   }
@@ -80,17 +80,17 @@ export class ReactionChecker {
   }
 
   sent(to: number, method: string, rpc: StudentRpc, cause: StudentActivity): void {
-    const { preVoteMethod, timeoutMs } = this.#habits
+    const { preVoteMethod, timeoutMs } = this.#behavior
     const isCandidacy = rpc.kind === 'requestVote' && rpc.term > this.#candidateTerm
     const beginsElection = preVoteMethod === undefined ? isCandidacy : rpc.kind === 'other' && method === preVoteMethod
     this.#awaited.set(to, { rpc, atMs: this.#clock.nowMs })
     if (beginsElection && cause === 'a timer') this.#checkTimer(rpc)
     if (isCandidacy) {
       this.#candidateTerm = rpc.term
-      if (rpc.term <= this.term) this.#overlooks(`starts an election for term ${rpc.term}`, replyWaitMs)
+      if (rpc.term <= this.term) this.#reportIgnoredTerm(`starts an election for term ${rpc.term}`, replyWaitMs)
     } else if (isFromLeader(rpc)) {
       this.#leaderSeenMs = this.#clock.nowMs
-      if (rpc.term < this.term) this.#overlooks(`still sends ${rpc.kind} of term ${rpc.term}`, timeoutMs)
+      if (rpc.term < this.term) this.#reportIgnoredTerm(`still sends ${rpc.kind} of term ${rpc.term}`, timeoutMs)
     }
   }
 
@@ -98,11 +98,11 @@ export class ReactionChecker {
   receivedRequest(message: GraderMessage): (term: number, isAccepting: boolean) => void {
     const { rpc } = message
     const receipt = { message, term: rpc.term, atMs: this.#clock.nowMs }
-    const mayBeLoyal = receipt.atMs - this.#leaderSeenMs < loyalTimeouts * this.#habits.timeoutMs
+    const mayIgnoreCandidates = receipt.atMs - this.#leaderSeenMs < leaderStickinessTimeouts * this.#behavior.timeoutMs
     this.#awaited.clear()
     this.#requestSeenMs = receipt.atMs
     if (isFromLeader(rpc)) this.#leaderSeenMs = receipt.atMs
-    if (isFromLeader(rpc) || !mayBeLoyal) this.#mustTake(receipt)
+    if (isFromLeader(rpc) || !mayIgnoreCandidates) this.#requireTerm(receipt)
     const newest = this.#newest
     return (term, isAccepting) => {
       const due = isAccepting && rpc.term > (newest?.term ?? 0) ? receipt : newest
@@ -122,11 +122,11 @@ export class ReactionChecker {
     this.#awaited.clear()
     if (isAccepting) this.#leaderSeenMs = atMs
     if (awaited?.rpc === rpc && awaited.atMs === atMs && rpc.term >= this.term && term > rpc.term)
-      this.#mustTake({ message, term, atMs })
+      this.#requireTerm({ message, term, atMs })
   }
 
   #repliedInTerm(receipt: Receipt, isAccepting: boolean): void {
-    this.#mustTake(receipt)
+    this.#requireTerm(receipt)
     this.#rejectsWinner = !isAccepting && receipt.term === this.#candidateTerm
     if (isFromLeader(receipt.message.rpc)) this.#reset = receipt
     // A repeated vote need not reset the timer again.
@@ -137,12 +137,12 @@ export class ReactionChecker {
     }
   }
 
-  #mustTake(receipt: Receipt): void {
+  #requireTerm(receipt: Receipt): void {
     if (receipt.term > this.term) this.#newest = receipt
   }
 
   /** For `graceMs`, a server may still send what it had prepared. */
-  #overlooks(deed: string, graceMs: number): void {
+  #reportIgnoredTerm(deed: string, graceMs: number): void {
     const newest = this.#newest
     if (newest === undefined || this.#clock.nowMs - newest.atMs <= graceMs) return
     const message = `S${this.#id} ${deed}, although it has received ${describe(newest)}`
@@ -154,7 +154,7 @@ export class ReactionChecker {
     const { message, term, atMs } = this.#reset
     const elapsedMs = this.#clock.nowMs - atMs
     const mayBeEarlier = rpc.kind === 'other' ? elapsedMs <= sendWaitMs : rpc.term <= term
-    if (mayBeEarlier || elapsedMs > momentMs(this.#habits)) return
+    if (mayBeEarlier || elapsedMs > momentMs(this.#behavior)) return
     const event = isFromLeader(message.rpc) ? `${message.method} from its leader` : 'its vote for'
     const text = `S${this.#id} starts an election ${elapsedMs} ms after ${event} S${message.from}`
     const advice =

@@ -3,7 +3,7 @@
  * and applying commands, and passes every message and applied command to the checkers. An optional `story` records the steps for
  * the failure report.
  */
-import { chanceFor } from '../sim/sim-plan.js'
+import { randomStreamFor } from '../sim/sim-plan.js'
 import type { CrashPoint, GraderAction, GraderMessage, GraderStep, MessageName } from './actions.js'
 import { CommitChecker } from './commits.js'
 import { runningNow, setRunning } from './globals.js'
@@ -225,7 +225,7 @@ export class GraderSimulation {
   #start(id: number, nowMs: number): void {
     const instance = new ServerInstance({
       nowMs,
-      random: chanceFor(this.options.seed, id + 8 * this.checker.of(id).restarts),
+      random: randomStreamFor(this.options.seed, id + 8 * this.checker.of(id).restarts),
       print: (values) => this.#print(id, values),
       reject: ({ property, message }) => this.violations.end(property, `S${id} ${message}`),
     })

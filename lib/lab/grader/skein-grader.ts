@@ -3,13 +3,13 @@
  * supervises a worker thread, which loads this same file and runs the student's code.
  */
 import { isMainThread, parentPort, workerData } from 'node:worker_threads'
-import { endGroup } from './end-group.js'
+import { killProcessGroup } from './end-group.js'
 import type { StageJob } from './job.js'
 import { runStudent } from './student-thread.js'
 import { supervise } from './supervise.js'
 
 if (isMainThread) {
-  const end = (): void => endGroup(process.pid)
+  const end = (): void => killProcessGroup(process.pid)
   process.on('disconnect', end)
   if (!process.connected) end()
   process.send?.(await supervise(new URL(import.meta.url), JSON.parse(process.argv[2] as string) as StageJob), end)

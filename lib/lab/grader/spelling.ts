@@ -7,7 +7,7 @@
 export function similarField(fields: object, name: string): string | undefined {
   const plain = (text: string): string => text.toLowerCase().replaceAll('_', '')
   if (Object.hasOwn(fields, name) || name.length < 4) return undefined
-  return Object.keys(fields).find((field) => isOneSlipApart(plain(field), plain(name)))
+  return Object.keys(fields).find((field) => isOneTypoApart(plain(field), plain(name)))
 }
 
 /** Reports reads of misspelt fields. Only a read of a missing field reaches the prototype. */
@@ -20,7 +20,7 @@ export function watchSpelling(fields: object, report: (advice: string) => void):
   Object.setPrototypeOf(fields, new Proxy({}, { get }))
 }
 
-function isOneSlipApart(one: string, other: string): boolean {
+function isOneTypoApart(one: string, other: string): boolean {
   let at = 0
   while (at < one.length && one[at] === other[at]) at++
   const [a, b] = [one.slice(at), other.slice(at)]

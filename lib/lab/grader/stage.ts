@@ -3,7 +3,7 @@
  * next seeds, and shrinks that to a short list of steps (the story). A "mistake" is a broken rule, such as voting twice. "Damage"
  * is a resulting safety violation, such as two leaders in one term.
  */
-import { chanceFor } from '../sim/sim-plan.js'
+import { randomStreamFor } from '../sim/sim-plan.js'
 import type { GraderAction } from './actions.js'
 import { type Scenario, ScenarioDirector } from './director.js'
 import { graderLimits } from './limits.js'
@@ -35,7 +35,12 @@ const shrinkCostMax = 300_000
 const longBacklog = 300
 const storyStepsMax = 60
 const traceStepsMax = 6_000
-const damages: readonly GradedProperty[] = ['election-safety', 'log-matching', 'leader-completeness', 'state-machine-safety']
+const safetyProperties: readonly GradedProperty[] = [
+  'election-safety',
+  'log-matching',
+  'leader-completeness',
+  'state-machine-safety',
+]
 
 interface Run {
   readonly sim: GraderSimulation
@@ -49,13 +54,13 @@ interface Run {
  */
 export function runStage(subject: StudentRaft, request: StageRequest, onFailure?: (result: StageResult) => void): StageResult {
   const { stage, seeds, isTraced } = request
-  let habits = measureHabits(subject, seeds.from)
+  let behavior = measureBehavior(subject, seeds.from)
   const play = (seed: number, story?: StoryWriter): Run => {
-    const run = playSeed(subject, stage, seed, habits, story)
-    if (habits.capsLeaderCommit !== undefined || clarity(run) === 0 || !run.sim.steps.some((step) => 'entriesOf' in step))
+    const run = playSeed(subject, stage, seed, behavior, story)
+    if (behavior.capsLeaderCommit !== undefined || clarity(run) === 0 || !run.sim.steps.some((step) => 'entriesOf' in step))
       return run
     // This takes as long as many seeds, so it waits until a result depends on it.
-    habits = { ...habits, capsLeaderCommit: capsLeaderCommit(run.sim.options) }
+    behavior = { ...behavior, capsLeaderCommit: capsLeaderCommit(run.sim.options) }
     return play(seed, story)
   }
   const story = new StoryWriter('whole')
@@ -89,7 +94,7 @@ export function runStage(subject: StudentRaft, request: StageRequest, onFailure?
 }
 
 /** Measures the election timeout and detects pre-vote, from when an isolated server sends a request and what it sends. */
-function measureHabits(subject: StudentRaft, seed: number): RaftBehavior {
+function measureBehavior(subject: StudentRaft, seed: number): RaftBehavior {
   const timeoutMs = 2_500
   const onCall: StudentRaft['onCall'] = (_, server, activity) => subject.onCall?.(seed, server, activity)
   const options = { seed: 0, size: 5, depth: 'terms', timeoutMs, endsAt: 'damage', hasCrashes: false } as const
@@ -109,7 +114,7 @@ function measureHabits(subject: StudentRaft, seed: number): RaftBehavior {
 /** Whether a leader tells a follower that is far behind less than it has committed. */
 function capsLeaderCommit(options: SimulationOptions): boolean {
   const sim = new GraderSimulation({ ...options, size: 3 })
-  const d = new ScenarioDirector(sim, chanceFor(0, 0), 0)
+  const d = new ScenarioDirector(sim, randomStreamFor(0, 0), 0)
   let isCapped = false
   untilEnded(sim, () => {
     d.install(1)
@@ -142,7 +147,7 @@ function playSeed(
     hasCrashes: stage === 'persistence' || stage === 'snapshots',
     ...(story && { story }),
   })
-  const director = new ScenarioDirector(sim, chanceFor(seed, 0), round)
+  const director = new ScenarioDirector(sim, randomStreamFor(seed, 0), round)
   untilEnded(sim, () => {
     scenario.play(director)
     director.settle()
@@ -165,7 +170,7 @@ function untilEnded(sim: GraderSimulation, run: () => void): void {
  */
 function clarity({ sim, scenario }: Run): number {
   const { mistake, ending } = sim.violations
-  if (ending !== undefined && (damages.includes(ending.property) || ending.property === 'election-timeout')) return 3
+  if (ending !== undefined && (safetyProperties.includes(ending.property) || ending.property === 'election-timeout')) return 3
   if (mistake !== undefined) return 2
   return ending === undefined || (scenario !== healthyStart && isErrorOfReplication(sim)) ? 0 : 1
 }
@@ -179,7 +184,7 @@ function isErrorOfReplication({ options, violations, messages, last, checker }: 
 
 function violationOf({ violations: { mistake, ending } }: GraderSimulation): RuleViolation {
   return (
-    mistake === undefined || (ending !== undefined && damages.includes(ending.property)) ? ending : mistake
+    mistake === undefined || (ending !== undefined && safetyProperties.includes(ending.property)) ? ending : mistake
   ) as RuleViolation
 }
 

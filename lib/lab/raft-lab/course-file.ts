@@ -92,7 +92,7 @@ function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
     }
     return { atMs, caption: moment.required('caption').text(charactersMax.text), only }
   })
-  const telling = (state: 'on' | 'off'): LessonRun => ({
+  const runWithRule = (state: 'on' | 'off'): LessonRun => ({
     link: formatLink(rule === undefined ? link : { ...link, off: toggleRule(link.off, rule, state) }),
     hasRule: state === 'on',
     story: required('story').text(charactersMax.text),
@@ -110,8 +110,8 @@ function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
     askedAtMs: readTime(optional('asked'), link.atMs, endMs) ?? endMs,
     question: optional('question')?.text(charactersMax.text) ?? '',
     answer: optional('answer')?.text(charactersMax.text) ?? '',
-    ...telling(startsOff ? 'off' : 'on'),
-    ...(rule !== undefined && { rule: raftRules[rule].title, contrast: telling(startsOff ? 'on' : 'off') }),
+    ...runWithRule(startsOff ? 'off' : 'on'),
+    ...(rule !== undefined && { rule: raftRules[rule].title, contrast: runWithRule(startsOff ? 'on' : 'off') }),
   }
 }
 

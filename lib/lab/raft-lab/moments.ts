@@ -21,7 +21,7 @@ const annotationsMax = 3
  * Returns the lesson's run that the link plays. Undefined once the user has changed the run, because the captions would then be
  * wrong.
  */
-export function tellingOf(lesson: Lesson, link: LabLink): LessonRun | undefined {
+export function lessonRunOf(lesson: Lesson, link: LabLink): LessonRun | undefined {
   const runOf = (each: LabLink) => formatLink({ ...each, atMs: 0, lesson: '', challenge: '', isPresenting: false })
   return [lesson, lesson.contrast].find((telling) => telling && runOf(parseLink(telling.link)) === runOf(link))
 }

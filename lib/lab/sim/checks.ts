@@ -7,7 +7,7 @@ import { compareBytes } from '../../base/bytes.js'
 import type { Message } from '../../raft/core/messages.js'
 import type { Ready } from '../../raft/core/ready.js'
 import type { ConfState, Entry, RaftId, Snapshot } from '../../raft/core/state.js'
-import { configFault, configText, hasQuorum, quorumsMeet } from './configurations.js'
+import { configFault, configText, hasQuorum, quorumsIntersect } from './configurations.js'
 import { NodeView } from './node-view.js'
 import type { SimDisk } from './sim-disk.js'
 
@@ -203,7 +203,7 @@ export class InvariantChecker {
     if (fault !== undefined) this.fail('configuration', `${view.id}: ${configText(config)} at ${index}: ${fault}`)
     const latest = this.#configs[this.#configs.length - 1]
     if (latest === undefined || index > latest.index) {
-      if (latest !== undefined && !quorumsMeet(latest.config, config)) {
+      if (latest !== undefined && !quorumsIntersect(latest.config, config)) {
         this.fail('configuration', `${view.id}: quorums of ${configText(latest.config)} and ${configText(config)} need not meet`)
       }
       this.#configs.push({ index, config, text: configText(config) })
@@ -278,13 +278,14 @@ export class InvariantChecker {
       this.fail('leader-append-only', `${view.id}: leads and overwrites ${first} of ${lastIndex}`)
     if (first <= view.commit) this.fail('log-matching', `${view.id}: overwrites committed entries from ${first}`)
     for (const entry of entries) {
-      this.#matches(view, entry)
-      if (entry.type !== 'EntryNormal' && view.role === 'StateLeader' && entry.term === view.term) this.#oneChange(view, entry)
+      this.#checkLogMatching(view, entry)
+      if (entry.type !== 'EntryNormal' && view.role === 'StateLeader' && entry.term === view.term)
+        this.#checkOnePendingChange(view, entry)
       view.log.put(entry)
     }
   }
 
-  #matches(view: NodeView, entry: Entry): void {
+  #checkLogMatching(view: NodeView, entry: Entry): void {
     const previousTerm = view.log.termAt(entry.index - 1)
     if (previousTerm === undefined) return
     const key = keyOf(entry.index, entry.term)
@@ -296,7 +297,7 @@ export class InvariantChecker {
     if (entry.term < previousTerm) this.fail('log-matching', `${view.id}: terms fall at ${entry.index}`)
   }
 
-  #oneChange(view: NodeView, { index }: Entry): void {
+  #checkOnePendingChange(view: NodeView, { index }: Entry): void {
     const before = view.log.confIndexBefore(index)
     if (before > view.applied) {
       this.fail('configuration', `${view.id}: leads and adds a change at ${index}, the one at ${before} is not applied`)
@@ -320,12 +321,12 @@ export class InvariantChecker {
     }
     for (let index = this.#lastCommitted; index > BOOT_INDEX; index--) {
       if ((this.#committedInTerm[index] as number) >= term) continue
-      this.#holds(view, index)
+      this.#checkHasCommitted(view, index)
       break // log matching covers the remaining entries
     }
   }
 
-  #holds(view: NodeView, index: number): void {
+  #checkHasCommitted(view: NodeView, index: number): void {
     const expected = this.#committed[index]?.term
     const term = view.log.termAt(index)
     if (term === expected || (term === undefined && index <= view.log.lastIndex)) return
@@ -350,7 +351,7 @@ export class InvariantChecker {
     }
     this.counts.commits += commit - this.#lastCommitted
     this.#lastCommitted = commit
-    for (const other of this.#views.values()) if (other.isLeader && other.term > view.term) this.#holds(other, commit)
+    for (const other of this.#views.values()) if (other.isLeader && other.term > view.term) this.#checkHasCommitted(other, commit)
   }
 
   #sendsVote(view: NodeView, { term, to }: Message): void {

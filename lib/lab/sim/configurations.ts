@@ -17,7 +17,7 @@ function hasMajority(voters: readonly RaftId[], agrees: (node: RaftId) => boolea
 }
 
 /** True if every quorum of one configuration intersects every quorum of the other. */
-export function quorumsMeet(one: ConfState, other: ConfState): boolean {
+export function quorumsIntersect(one: ConfState, other: ConfState): boolean {
   const nodes = [...new Set([...votersOf(one), ...votersOf(other)])]
   for (let side = 0; side < 1 << nodes.length; side++) {
     const isOnSide = (node: RaftId): boolean => (side & (1 << nodes.indexOf(node))) !== 0

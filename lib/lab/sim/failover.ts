@@ -11,7 +11,7 @@ import { RaftSim, type Verdict } from './raft-sim.js'
 import type { SimHooks } from './sim-context.js'
 import type { SimNode } from './sim-node.js'
 import { checkedOptions, oneOf } from './sim-options.js'
-import { chanceFor, type SimPlan, TICK, withoutFaults } from './sim-plan.js'
+import { randomStreamFor, type SimPlan, TICK, withoutFaults } from './sim-plan.js'
 
 /**
  * A single fault in an otherwise healthy group.
@@ -39,7 +39,7 @@ export interface FailoverOptions {
 
 /** Maximum ticks from a leader's death to the next leader's first commit. Usually two, more with late reports or split votes. */
 export const FAILOVER_TICKS_MAX = 12
-const PATIENT_TICKS = 100
+const LONG_ELECTION_TICKS = 100
 const ELECTIONS_WATCHED = 20
 /** Time units between two attempts to connect again. */
 const REDIAL_EVERY = 50
@@ -51,22 +51,22 @@ const FAILED_DIAL = 10
 export function simulateFailover({ seed, incident, hooks = {}, trace, hastyTimersRate = 1 }: FailoverOptions): Verdict {
   checkedOptions({ seed, hooks })
   oneOf('incident', [incident], incidents)
-  const random = chanceFor(seed, 8)
+  const random = randomStreamFor(seed, 8)
   const nodes = pick(random, [3, 3, 5]) ?? 3
   const adjust = (plan: SimPlan): SimPlan => steady(plan, nodes, incident)
   const sim = new RaftSim({ seed, hooks, adjust, ...(trace === undefined ? {} : { trace }) })
   try {
     for (const node of sim.nodes) node.start()
-    const leader = settled(sim)
+    const leader = runUntilSettled(sim)
     switch (incident) {
       case 'broken-link':
         breakLink(sim, leader, random)
         break
       case 'sleeper':
-        sleep(sim, leader, random, hastyTimersRate)
+        pauseFollowerRepeatedly(sim, leader, random, hastyTimersRate)
         break
       case 'leader-dies':
-        die(sim, leader)
+        killLeader(sim, leader)
     }
     return { outcome: 'held', seed, step: sim.step, counts: sim.checks.counts }
   } catch (error) {
@@ -79,12 +79,12 @@ export function simulateFailover({ seed, incident, hooks = {}, trace, hastyTimer
 function steady(plan: SimPlan, nodes: number, incident: Incident): SimPlan {
   const { core } = plan
   // Long enough that the death report triggers the election before any timeout does.
-  const electionTick = incident === 'leader-dies' ? PATIENT_TICKS : Math.max(core.electionTick, 5)
+  const electionTick = incident === 'leader-dies' ? LONG_ELECTION_TICKS : Math.max(core.electionTick, 5)
   return { ...withoutFaults(plan), nodes, core: { ...core, electionTick, preVote: true, checkQuorum: true, votePromise: 0 } }
 }
 
 /** Runs until all nodes follow one leader and have caught up. */
-function settled(sim: RaftSim): SimNode {
+function runUntilSettled(sim: RaftSim): SimNode {
   for (;;) {
     sim.next()
     const leader = sim.leader()
@@ -103,7 +103,7 @@ function breakLink(sim: RaftSim, leader: SimNode, random: Random): void {
   const notified = pick(random, ['one', 'far', 'both', 'nobody'] as const)
   sim.trace?.(`      link ${one}-${far} breaks ${way}, ${notified} told`)
   let nextDial = sim.now
-  watch(sim, leader, () => {
+  checkLeaderKept(sim, leader, () => {
     if (sim.now < nextDial) return
     nextDial = sim.now + REDIAL_EVERY
     if (notified === 'one' || notified === 'both') sim.after(random() * 5, { type: 'refused', node: one, by: far })
@@ -111,13 +111,13 @@ function breakLink(sim: RaftSim, leader: SimNode, random: Random): void {
   })
 }
 
-function sleep(sim: RaftSim, leader: SimNode, random: Random, hastyTimersRate: number): void {
+function pauseFollowerRepeatedly(sim: RaftSim, leader: SimNode, random: Random, hastyTimersRate: number): void {
   const sleeper = pick(
     random,
     sim.nodes.filter((node) => node !== leader),
   ) as SimNode
   let nextSleep = sim.now
-  watch(sim, leader, () => {
+  checkLeaderKept(sim, leader, () => {
     if (sim.now < nextSleep) return
     const span = (1 + random() * 4) * sim.plan.core.electionTick * TICK
     nextSleep = sim.now + 2 * span
@@ -128,7 +128,7 @@ function sleep(sim: RaftSim, leader: SimNode, random: Random, hastyTimersRate: n
 }
 
 /** Proposes entries for several election timeouts. Neither the leader nor any term may change. */
-function watch(sim: RaftSim, leader: SimNode, disturb: () => void): void {
+function checkLeaderKept(sim: RaftSim, leader: SimNode, disturb: () => void): void {
   const { term } = leader.view
   const end = sim.now + ELECTIONS_WATCHED * sim.plan.core.electionTick * TICK
   const before = sim.checks.lastCommitted
@@ -149,7 +149,7 @@ function watch(sim: RaftSim, leader: SimNode, disturb: () => void): void {
   if (sim.checks.lastCommitted === before) sim.checks.fail('leader-kept', `${leader.id} leads on and commits nothing`)
 }
 
-function die(sim: RaftSim, leader: SimNode): void {
+function killLeader(sim: RaftSim, leader: SimNode): void {
   const before = sim.checks.lastCommitted
   const { term } = leader.view
   const diedAt = sim.now

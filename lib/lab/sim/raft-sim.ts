@@ -16,8 +16,8 @@ import type { SimContext, SimEvent, SimHooks } from './sim-context.js'
 import { SimNetwork } from './sim-network.js'
 import { bootSnapshot, SimNode } from './sim-node.js'
 import { checkedOptions, type SimOptions } from './sim-options.js'
-import { chanceFor, planFor, type SimPlan, TICK, withoutFaults } from './sim-plan.js'
-import { canLose, chooseCore } from './survivors.js'
+import { planFor, randomStreamFor, type SimPlan, TICK, withoutFaults } from './sim-plan.js'
+import { canLose, chooseMinimalQuorum } from './survivors.js'
 import { describeEvent } from './trace.js'
 import { type SimGroup, Workload } from './workload.js'
 
@@ -88,11 +88,11 @@ export class RaftSim implements SimContext, SimGroup {
   readonly #queue = new EventQueue<SimEvent>()
   readonly #byId = new Map<RaftId, SimNode>()
   readonly #random: Random
-  readonly #evidence: Random
+  readonly #externalRandom: Random
   readonly #workload: Workload
   #isCalm = false
   /** The quorum that is healed in phase two. Undefined means all nodes. */
-  #core: ReadonlySet<RaftId> | undefined
+  #healedQuorum: ReadonlySet<RaftId> | undefined
   #sent = 0
 
   constructor({ seed, eventsMax = EVENTS_DEFAULT, without = [], skip = [], hooks = {}, adjust, trace }: SimOptions) {
@@ -102,10 +102,10 @@ export class RaftSim implements SimContext, SimGroup {
     this.plan = adjust === undefined ? plan : adjust(plan)
     this.hooks = hooks
     this.trace = trace && ((line) => notifyListener('trace', trace, line))
-    this.network = new SimNetwork(this.plan.network, chanceFor(seed, 1))
-    this.#random = chanceFor(seed, 2)
-    this.#evidence = chanceFor(seed, 9)
-    this.#workload = new Workload(this, chanceFor(seed, 3))
+    this.network = new SimNetwork(this.plan.network, randomStreamFor(seed, 1))
+    this.#random = randomStreamFor(seed, 2)
+    this.#externalRandom = randomStreamFor(seed, 9)
+    this.#workload = new Workload(this, randomStreamFor(seed, 3))
     const voters = Array.from({ length: this.plan.nodes }, (_, at) => at + 1)
     const boot = bootSnapshot(BOOT_INDEX, voters)
     this.checks = new InvariantChecker(new Set(skip), boot)
@@ -127,13 +127,13 @@ export class RaftSim implements SimContext, SimGroup {
   /** Phase two: only a quorum (the core) is healed. It must elect, commit and agree whatever the other nodes do. */
   runCore(): void {
     if (!this.plan.isRestBroken) return
-    const random = chanceFor(this.plan.seed, 5)
-    const core = chooseCore(random, this.checks.configs, this.nodes)
+    const random = randomStreamFor(this.plan.seed, 5)
+    const core = chooseMinimalQuorum(random, this.checks.configs, this.nodes)
     if (core === undefined) return
     this.trace?.(`      --- core ${[...core].join(',')}`)
     this.checks.counts.cores++
     this.#isCalm = true
-    this.#core = core
+    this.#healedQuorum = core
     const timeout = this.plan.core.electionTick * TICK
     const calm = withoutFaults(this.plan)
     this.network.heal() // an outside leader that reaches only part of the core could block progress forever
@@ -146,7 +146,7 @@ export class RaftSim implements SimContext, SimGroup {
     const longest = Math.max(...this.nodes.map((node) => node.view.log.lastIndex))
     const deadline = this.now + LIVENESS_TIMEOUTS_MAX * timeout + longest * CATCH_UP_TICKS * TICK
     this.#convergeCore(core, target, deadline)
-    this.#core = undefined
+    this.#healedQuorum = undefined
   }
 
   /** Phase three: all faults end, and the group must recover completely. */
@@ -184,8 +184,8 @@ export class RaftSim implements SimContext, SimGroup {
     const { refusalRate } = this.plan
     if (refusalRate === 0) return
     for (const node of this.nodes) {
-      if (node.id === id || this.#evidence() >= refusalRate) continue
-      if (this.network.isOpen(id, node.id)) this.after(this.#evidence() * 5, { type: 'refused', node: node.id, by: id })
+      if (node.id === id || this.#externalRandom() >= refusalRate) continue
+      if (this.network.isOpen(id, node.id)) this.after(this.#externalRandom() * 5, { type: 'refused', node: node.id, by: id })
     }
   }
 
@@ -195,7 +195,7 @@ export class RaftSim implements SimContext, SimGroup {
 
   /** A random number for events outside the nodes. */
   chance(): number {
-    return this.#evidence()
+    return this.#externalRandom()
   }
 
   leader(): SimNode | undefined {
@@ -270,7 +270,7 @@ export class RaftSim implements SimContext, SimGroup {
 
   #handleAt(node: SimNode, event: Extract<SimEvent, { type: NodeEvent }>): void {
     if (event.type === 'restart') {
-      if (!this.#isCalm || this.#core?.has(node.id)) this.#restart(node)
+      if (!this.#isCalm || this.#healedQuorum?.has(node.id)) this.#restart(node)
       return
     }
     if (!node.isUp || node.incarnation !== event.incarnation) return
@@ -392,7 +392,7 @@ export class RaftSim implements SimContext, SimGroup {
       const ours = this.nodes.filter(({ id }) => core.has(id) && members.includes(id))
       if (ours.length > 0 && ours.every(({ applied, leader }) => applied >= target && leader !== 0)) return
       if (this.now > deadline) {
-        this.checks.fail('liveness', `core ${[...core].join(',')} makes no progress to ${target}: ${this.#picture()}`)
+        this.checks.fail('liveness', `core ${[...core].join(',')} makes no progress to ${target}: ${this.#describeNodes()}`)
         return
       }
       const proposer = this.leader()
@@ -440,7 +440,7 @@ export class RaftSim implements SimContext, SimGroup {
     // wait forever.
     const { preVote, checkQuorum } = this.plan.core
     if (!preVote && !checkQuorum) return
-    this.checks.fail('liveness', `no convergence within ${LIVENESS_TIMEOUTS_MAX} timeouts: ${this.#picture()}`)
+    this.checks.fail('liveness', `no convergence within ${LIVENESS_TIMEOUTS_MAX} timeouts: ${this.#describeNodes()}`)
   }
 
   /** A group with nothing to do keeps its leader and sends heartbeats and their responses only. */
@@ -458,7 +458,7 @@ export class RaftSim implements SimContext, SimGroup {
     if (sent > sentMax) this.checks.fail('liveness', `${sent} messages while idle, expected at most ${sentMax}`)
   }
 
-  #picture(): string {
+  #describeNodes(): string {
     return this.nodes
       .map(
         ({ id, isUp, view, applied }) =>

@@ -27,7 +27,7 @@ export type Damage =
   /** The record for `index` overwrote the record for `place`, leaving its own position empty. */
   | { readonly type: 'misdirected'; readonly index: number; readonly place: number }
 
-const nothingYet: HardState = { term: 0, vote: 0, commit: 0 }
+const emptyHardState: HardState = { term: 0, vote: 0, commit: 0 }
 
 /**
  * A disk that runs one sync at a time. Writes that arrive meanwhile form the next batch (group commit). `storage` holds the
@@ -56,7 +56,7 @@ export class SimDisk {
   }
 
   get hardState(): HardState {
-    return this.#storage.initialState().hardState ?? nothingYet
+    return this.#storage.initialState().hardState ?? emptyHardState
   }
 
   /** Switches to `plan` when the simulation stops injecting faults. */

@@ -13,7 +13,7 @@ export class SimNetwork {
   readonly #cut = new Set<number>()
   #plan: NetworkPlan
   /** For each path: the number of messages in flight, and the time until which the path is clogged. */
-  readonly #underWay = new Map<number, number>()
+  readonly #inFlight = new Map<number, number>()
   readonly #clogged = new Map<number, number>()
   /** The nodes between which the network is healed. Undefined when one plan applies everywhere. */
   #healed: { readonly nodes: ReadonlySet<RaftId>; readonly plan: NetworkPlan } | undefined
@@ -29,30 +29,30 @@ export class SimNetwork {
     const { lossRate, duplicateRate, pathCapacity } = plan
     if (!this.isOpen(sender, message.to)) return false
     if (lossRate > 0 && this.#random() < lossRate) return false
-    const path = linkOf(sender, message.to)
-    const underWay = this.#underWay.get(path) ?? 0
-    if (underWay >= pathCapacity) return false
+    const path = pathKey(sender, message.to)
+    const inFlight = this.#inFlight.get(path) ?? 0
+    if (inFlight >= pathCapacity) return false
     const wait = Math.max(0, (this.#clogged.get(path) ?? 0) - now)
     carry(wait + this.#delay(plan), message)
     const isDoubled = duplicateRate > 0 && this.#random() < duplicateRate
     if (isDoubled) carry(wait + this.#delay(plan), message)
-    this.#underWay.set(path, underWay + (isDoubled ? 2 : 1))
+    this.#inFlight.set(path, inFlight + (isDoubled ? 2 : 1))
     return true
   }
 
   /** Records that a message is no longer in flight, which frees capacity on its path. */
   arrived(sender: RaftId, to: RaftId): void {
-    const path = linkOf(sender, to)
-    this.#underWay.set(path, (this.#underWay.get(path) ?? 1) - 1)
+    const path = pathKey(sender, to)
+    this.#inFlight.set(path, (this.#inFlight.get(path) ?? 1) - 1)
   }
 
   /** Nothing that is sent from now on along one path arrives before `until`. */
   clog(from: RaftId, to: RaftId, until: number): void {
-    this.#clogged.set(linkOf(from, to), until)
+    this.#clogged.set(pathKey(from, to), until)
   }
 
   isOpen(from: RaftId, to: RaftId): boolean {
-    return this.#cut.size === 0 || !this.#cut.has(linkOf(from, to))
+    return this.#cut.size === 0 || !this.#cut.has(pathKey(from, to))
   }
 
   /** Randomly decides whether the sender of a lost message is notified. */
@@ -101,7 +101,7 @@ export class SimNetwork {
   /** Unclogs the paths between `nodes`, and applies `plan` to those paths only. Partitions remain. */
   calmBetween(nodes: ReadonlySet<RaftId>, plan: NetworkPlan): void {
     this.#healed = { nodes, plan }
-    for (const from of nodes) for (const to of nodes) this.#clogged.delete(linkOf(from, to))
+    for (const from of nodes) for (const to of nodes) this.#clogged.delete(pathKey(from, to))
   }
 
   /** Cuts every path from one node to the others. */
@@ -126,7 +126,7 @@ export class SimNetwork {
   }
 
   #sever(from: readonly RaftId[], to: readonly RaftId[]): void {
-    for (const a of from) for (const b of to) if (a !== b) this.#cut.add(linkOf(a, b))
+    for (const a of from) for (const b of to) if (a !== b) this.#cut.add(pathKey(a, b))
   }
 
   #delay({ delayMin, delayMean, strayRate }: NetworkPlan): number {
@@ -136,6 +136,6 @@ export class SimNetwork {
 }
 
 /** Packs two ids into one map key. Simulated Raft ids are below 1024. */
-function linkOf(from: RaftId, to: RaftId): number {
+function pathKey(from: RaftId, to: RaftId): number {
   return from * 1024 + to
 }

@@ -18,7 +18,7 @@ import type { NodeView } from './node-view.js'
 import { SimClock } from './sim-clock.js'
 import type { SimContext, SimCore, SimCoreConfig } from './sim-context.js'
 import { type Damage, type DiskWrite, SimDisk } from './sim-disk.js'
-import { chanceFor, TICK } from './sim-plan.js'
+import { randomStreamFor, TICK } from './sim-plan.js'
 import { describeMessage } from './trace.js'
 
 /** The state machine: a hash of all applied entries, and the membership at the applied index. A crash loses it. */
@@ -30,10 +30,10 @@ interface App {
 }
 
 /** Each node owns this many random streams: one for the node, and one for each start of its core. */
-const NODE_CONCERN = 1_000
+const STREAMS_PER_NODE = 1_000
 const READIES_MAX = 10_000
 /** Faults use a separate random stream, so that disabling them does not change the node's other choices. */
-const FAULTS_CONCERN = 999
+const FAULT_STREAM_OFFSET = 999
 /** Time units after which a deliberately faulty node treats an unsynced write as durable. */
 const FALSE_SYNC_AFTER = 60
 /** Time units between the campaigns of a dead leader's possible successors. */
@@ -59,9 +59,9 @@ export class SimNode {
   #app: App
   #applyQueue: Message[] = []
   /** Responses waiting for a write to become durable. */
-  readonly #unanswered = new Set<readonly Message[]>()
+  readonly #pendingResponses = new Set<readonly Message[]>()
   #isFlushDue = false
-  #isDoomed = false
+  #crashesOnNextReady = false
   /** The length of this node's tick in time units, including its clock skew. */
   #tickLength: number
   readonly #clock: SimClock
@@ -73,8 +73,8 @@ export class SimNode {
   constructor(id: RaftId, sim: SimContext, boot: Snapshot | undefined) {
     this.id = id
     this.#sim = sim
-    this.#random = chanceFor(sim.plan.seed, NODE_CONCERN * id)
-    const faults = chanceFor(sim.plan.seed, NODE_CONCERN * id + FAULTS_CONCERN)
+    this.#random = randomStreamFor(sim.plan.seed, STREAMS_PER_NODE * id)
+    const faults = randomStreamFor(sim.plan.seed, STREAMS_PER_NODE * id + FAULT_STREAM_OFFSET)
     this.disk = new SimDisk(sim.plan.disk, this.#random, faults)
     const tickLength = TICK * (1 + (faults() * 2 - 1) * sim.plan.skewMax)
     this.#tickLength = sim.hooks.tickLength?.(tickLength, id) ?? tickLength
@@ -120,7 +120,7 @@ export class SimNode {
     this.#incarnation++
     this.#app = appOf(storage.snapshot())
     this.view.restart()
-    const random = chanceFor(plan.seed, NODE_CONCERN * this.id + this.#incarnation)
+    const random = randomStreamFor(plan.seed, STREAMS_PER_NODE * this.id + this.#incarnation)
     const createCore = hooks.createCore ?? ((config: SimCoreConfig) => new RawNode(config))
     this.#core = createCore({ ...plan.core, id: this.id, storage, applied: this.#app.applied, random })
     this.#succession = new Succession(this.#core)
@@ -133,9 +133,9 @@ export class SimNode {
     this.#core = undefined
     this.#applyQueue = []
     this.#leaseReads = []
-    this.#unanswered.clear()
+    this.#pendingResponses.clear()
     this.#isFlushDue = false
-    this.#isDoomed = false
+    this.#crashesOnNextReady = false
     this.#restoringIndex = 0
     this.disk.crash((start) => hooks.found?.(start, this.id) ?? start)
     this.view.crash()
@@ -175,7 +175,7 @@ export class SimNode {
     else {
       this.#leaseReads.push({ request, index })
       this.#serveLeaseReads(core)
-      this.#settle(core)
+      this.#flushNowOrLater(core)
     }
   }
 
@@ -201,7 +201,7 @@ export class SimNode {
     this.#tickLength = TICK
     this.disk.calm(this.#sim.plan.disk)
     if (this.isRetired) return
-    if (this.#isDoomed) this.crash()
+    if (this.#crashesOnNextReady) this.crash()
     if (!this.isUp) this.start()
   }
 
@@ -218,7 +218,7 @@ export class SimNode {
    */
   doom(): void {
     if (this.#sim.plan.core.asyncStorageWrites) this.crash()
-    else this.#isDoomed = true
+    else this.#crashesOnNextReady = true
   }
 
   /** Gives the core one input and processes its output. Errors for dropped proposals and unknown peers are ignored. */
@@ -226,7 +226,7 @@ export class SimNode {
     const core = this.#core
     if (core === undefined) return
     this.#feed(core, input)
-    this.#settle(core)
+    this.#flushNowOrLater(core)
   }
 
   tick(): void {
@@ -269,16 +269,16 @@ export class SimNode {
     for (const record of durable) {
       if (record.snapshot !== undefined) this.#restore(record.snapshot)
       if (record.mark !== undefined) this.disk.compact(record.mark.index - this.#sim.plan.trailingEntries)
-      if (this.#unanswered.delete(record.responses)) this.#respond(core, record.responses)
+      if (this.#pendingResponses.delete(record.responses)) this.#respond(core, record.responses)
     }
-    this.#settle(core)
+    this.#flushNowOrLater(core)
   }
 
   /** Injected bug: sends the responses without waiting any longer for the sync. */
   impatient(responses: readonly Message[]): void {
-    if (this.#core === undefined || !this.#unanswered.delete(responses)) return
+    if (this.#core === undefined || !this.#pendingResponses.delete(responses)) return
     this.#respond(this.#core, responses)
-    this.#settle(this.#core)
+    this.#flushNowOrLater(this.#core)
   }
 
   /** With asynchronous storage: applies the oldest queued batch of committed entries. */
@@ -291,7 +291,7 @@ export class SimNode {
     this.#apply(core, work.entries)
     this.#respond(core, work.responses)
     if (this.#applyQueue.length > 0) this.#scheduleApply()
-    this.#settle(core)
+    this.#flushNowOrLater(core)
   }
 
   #feed(core: SimCore, input: (core: SimCore) => void): void {
@@ -303,7 +303,7 @@ export class SimNode {
     }
   }
 
-  #settle(core: SimCore): void {
+  #flushNowOrLater(core: SimCore): void {
     const { lateFlushRate } = this.#sim.plan
     if (lateFlushRate > 0 && this.#random() < lateFlushRate) {
       if (this.view.isLeader) this.#sim.checks.commit(this.view, core.basicStatus().commit, this.#app.config)
@@ -320,15 +320,15 @@ export class SimNode {
       const ready = core.ready()
       if (this.#sim.plan.core.votePromise > 0) core.heartbeatsLeave(this.#clock.at(this.#sim.now))
       this.#sim.checks.ready(this.view, ready, this.#app.config)
-      if (this.#isDoomed) {
+      if (this.#crashesOnNextReady) {
         this.#crashInside(ready)
         return
       }
       for (const { index, requestCtx } of ready.readStates) {
         this.#sim.checks.readServed(this.view, bytesToNumber(requestCtx), index)
       }
-      if (this.#sim.plan.core.asyncStorageWrites) this.#handOut(core, ready)
-      else if (!this.#carryOut(core, ready)) return
+      if (this.#sim.plan.core.asyncStorageWrites) this.#handleReadyAsync(core, ready)
+      else if (!this.#handleReadySync(core, ready)) return
     }
   }
 
@@ -340,7 +340,7 @@ export class SimNode {
   }
 
   /** With asynchronous storage: routes each message to its queue. Storage sends the responses later. */
-  #handOut(core: SimCore, ready: Ready): void {
+  #handleReadyAsync(core: SimCore, ready: Ready): void {
     for (const message of ready.messages) {
       if (message.to === APPEND_THREAD) this.#append(core, message)
       else if (message.to === APPLY_THREAD) {
@@ -351,7 +351,7 @@ export class SimNode {
   }
 
   /** With synchronous storage: persists, sends, applies and advances. Returns false if a failed sync stopped the node. */
-  #carryOut(core: SimCore, ready: Ready): boolean {
+  #handleReadySync(core: SimCore, ready: Ready): boolean {
     const isFailing = this.disk.isSyncFailing()
     if (isFailing && this.#sim.hooks.syncFailure !== 'goes-unnoticed') {
       this.disk.tear([recordOf(ready)])
@@ -390,7 +390,7 @@ export class SimNode {
       this.#respond(core, responses)
       return
     }
-    this.#unanswered.add(responses)
+    this.#pendingResponses.add(responses)
     if (diskAnswers === 'after-a-while') {
       this.#sim.after(FALSE_SYNC_AFTER, { type: 'impatient', node: this.id, incarnation: this.#incarnation, responses })
     }

@@ -141,7 +141,7 @@ export interface DiskPlan {
 }
 
 /** A separate random stream for each concern, so that omitting one ingredient barely affects the others. */
-export function chanceFor(seed: number, concern: number): Random {
+export function randomStreamFor(seed: number, concern: number): Random {
   return seededRandom(Math.imul(seed, 0x9e3779b1) ^ Math.imul(concern + 1, 0x85ebca6b))
 }
 
@@ -171,13 +171,13 @@ export function withoutFaults(plan: SimPlan): SimPlan {
  * others.
  */
 export function planFor(seed: number, eventsMax: number, without: ReadonlySet<Ingredient>): SimPlan {
-  const random = chanceFor(seed, 0)
+  const random = randomStreamFor(seed, 0)
   const one = <T>(items: readonly [T, ...T[]]): T => pick(random, items) as T
   const some = (ingredient: Ingredient, chance: number, value: number, otherwise = 0): number =>
     random() < chance && !without.has(ingredient) ? value : otherwise
   const weight = (ingredient: Ingredient, value: number): number => (without.has(ingredient) ? 0 : value)
   const rough = random() < 0.6 // the other runs have few faults
-  const guarded = random() < 0.7 // the default settings
+  const usesDefaults = random() < 0.7 // the default settings
   const hasSmallLimits = some('small-limits', 0.5, 1) === 1
   const limited = (small: number, usual: number): number => (hasSmallLimits ? small : usual)
   const isChurning = some('churn', 0.15, 1) === 1
@@ -188,8 +188,8 @@ export function planFor(seed: number, eventsMax: number, without: ReadonlySet<In
     core: {
       electionTick: 3 + randomBelow(random, 6),
       heartbeatTick: 1,
-      preVote: random() < 0.3 || guarded,
-      checkQuorum: random() < 0.3 || guarded,
+      preVote: random() < 0.3 || usesDefaults,
+      checkQuorum: random() < 0.3 || usesDefaults,
       votePromise: 0,
       asyncStorageWrites: random() < 0.7,
       stepDownOnRemoval: random() < 0.8,
@@ -249,12 +249,15 @@ export function planFor(seed: number, eventsMax: number, without: ReadonlySet<In
     },
     trailingEntries: one([0, 2, 10, 50]),
   }
-  return withExitReports(trusting(worsened(isChurning ? churned(plan, random) : plan, without), without), without)
+  return withExitReports(
+    withLeaseReads(withRareFaults(isChurning ? withElectionChurn(plan, random) : plan, without), without),
+    without,
+  )
 }
 
 /** Adds rare disk, network and clock faults. A separate random stream leaves the rest of the plan unchanged. */
-function worsened(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
-  const random = chanceFor(plan.seed, 4)
+function withRareFaults(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
+  const random = randomStreamFor(plan.seed, 4)
   const some = (ingredient: Ingredient, chance: number, value: number, otherwise = 0): number =>
     random() < chance && !without.has(ingredient) ? value : otherwise
   const { core, network, disk, trouble } = plan
@@ -281,7 +284,7 @@ function worsened(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
 
 /** Adds reports of dead processes, some of them false. Uses a separate random stream. */
 function withExitReports(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
-  const random = chanceFor(plan.seed, 7)
+  const random = randomStreamFor(plan.seed, 7)
   const isWanted = random() < 0.4
   const [refusalRate, reset] = [0.3 + random() * 0.7, 1 + random() * 2]
   if (!isWanted || without.has('refusal')) return plan
@@ -292,8 +295,8 @@ function withExitReports(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPl
 const TRUSTED_SKEW = 0.05
 
 /** Adds lease reads, and limits clock skew to what leases tolerate. Uses a separate random stream. */
-function trusting(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
-  const random = chanceFor(plan.seed, 6)
+function withLeaseReads(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
+  const random = randomStreamFor(plan.seed, 6)
   const isWanted = random() < 0.35
   const suspendRate = random() < 0.5 && !without.has('suspend') ? random() : 0
   const electionTick = plan.core.electionTick + 2 + randomBelow(random, 5)
@@ -308,7 +311,7 @@ function trusting(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
 }
 
 /** Combines a fast network, a slow disk and constant elections, so that writes complete several terms late. */
-function churned(plan: SimPlan, random: Random): SimPlan {
+function withElectionChurn(plan: SimPlan, random: Random): SimPlan {
   return {
     ...plan,
     core: { ...plan.core, asyncStorageWrites: true },

@@ -28,13 +28,17 @@ export function configsInPlay(history: ConfHistory, nodes: readonly SimNode[]): 
 
 /** True if, without `node`, the nodes with intact logs still form a quorum of every configuration in play. */
 export function canLose(node: SimNode, history: ConfHistory, nodes: readonly SimNode[]): boolean {
-  const sound = new Set(nodes.filter((other) => other !== node && !other.isRetired).map(({ id }) => id))
+  const intact = new Set(nodes.filter((other) => other !== node && !other.isRetired).map(({ id }) => id))
   const configs = configsInPlay(history, nodes)
-  return configs?.every((config) => hasQuorum(config, (id) => sound.has(id))) ?? false
+  return configs?.every((config) => hasQuorum(config, (id) => intact.has(id))) ?? false
 }
 
 /** A minimal set of intact nodes that is a quorum of every configuration in play. Undefined if unknown or if all are needed. */
-export function chooseCore(random: Random, history: ConfHistory, nodes: readonly SimNode[]): ReadonlySet<RaftId> | undefined {
+export function chooseMinimalQuorum(
+  random: Random,
+  history: ConfHistory,
+  nodes: readonly SimNode[],
+): ReadonlySet<RaftId> | undefined {
   const configs = configsInPlay(history, nodes)
   if (configs === undefined) return undefined
   const core = new Set(nodes.filter(({ isRetired }) => !isRetired).map(({ id }) => id))

@@ -52,7 +52,7 @@ export class Workload {
   /** Performs one random client or operator request. */
   work(): void {
     const group = this.#group
-    const action = draw(this.#random, group.plan.work)
+    const action = pickWeighted(this.#random, group.plan.work)
     const node = this.#someNode()
     if (action === undefined || node === undefined) return
     group.trace?.(`      ${action} at ${node.id}`)
@@ -104,7 +104,7 @@ export class Workload {
   /** Injects or heals one fault. */
   trouble(): void {
     const { plan, nodes, network, trace } = this.#group
-    const action = draw(this.#random, plan.trouble)
+    const action = pickWeighted(this.#random, plan.trouble)
     const ids = nodes.map((node) => node.id)
     const node = pick(this.#random, nodes)
     if (action === undefined || node === undefined) return
@@ -183,8 +183,8 @@ export class Workload {
   #crash(node: SimNode): void {
     if (!node.isUp) return
     node.doom()
-    const restTime = this.#random() < 0.5 ? 5 : 400
-    this.#group.after(1 + this.#random() * restTime, { type: 'restart', node: node.id })
+    const downtimeMax = this.#random() < 0.5 ? 5 : 400
+    this.#group.after(1 + this.#random() * downtimeMax, { type: 'restart', node: node.id })
   }
 
   #someNode(): SimNode | undefined {
@@ -248,14 +248,14 @@ export class Workload {
 
   /** A node that has never been in a configuration: raft ids are not used again. */
   #newcomer(config: ConfState): RaftId | undefined {
-    return (pick(this.#random, this.#unknown(config)) ?? this.#group.addNode())?.id
+    return (pick(this.#random, this.#unusedNodes(config)) ?? this.#group.addNode())?.id
   }
 
   #standby(config: ConfState): RaftId | undefined {
-    return (this.#unknown(config)[0] ?? this.#group.addStandby())?.id
+    return (this.#unusedNodes(config)[0] ?? this.#group.addStandby())?.id
   }
 
-  #unknown(config: ConfState): readonly SimNode[] {
+  #unusedNodes(config: ConfState): readonly SimNode[] {
     const known = new Set(this.#group.checks.configs.flatMap((past) => membersOf(past.config)))
     for (const id of membersOf(config)) known.add(id)
     return this.#group.nodes.filter((node) => !known.has(node.id) && !node.isRetired)
@@ -266,7 +266,7 @@ function single(type: 'v' | 'l' | 'r' | 'u', nodeId: RaftId | undefined): ConfCh
   return nodeId === undefined ? undefined : { type, nodeId }
 }
 
-function draw<Name extends Work | Trouble>(random: Random, weights: Readonly<Record<Name, number>>): Name | undefined {
+function pickWeighted<Name extends Work | Trouble>(random: Random, weights: Readonly<Record<Name, number>>): Name | undefined {
   let total = 0
   for (const name in weights) total += weights[name]
   let rest = random() * total

@@ -57,7 +57,7 @@ const longMs = 60_000
 const shortMs = 50
 /** The exit code of a task that was killed: 128 + SIGKILL. See `UnitEnd.code`. */
 const forcedCode = 137
-const never = new AbortController().signal
+const neverAborted = new AbortController().signal
 
 /**
  * What every RuntimeDriver must do. Times are never asserted; a driver that hangs fails by the runner's timeout.
@@ -74,7 +74,10 @@ const never = new AbortController().signal
 export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverSuite): Promise<void> {
   const t = suiteTestOf(runner)
   const { commands } = suite
-  const check = (name: string, body: (t: SuiteTest, make: Make, driver: RuntimeDriver) => Promise<void>): PromiseLike<unknown> =>
+  const check = (
+    name: string,
+    body: (t: SuiteTest, make: PrepareUnit, driver: RuntimeDriver) => Promise<void>,
+  ): PromiseLike<unknown> =>
     t.test(`${suite.name}: ${name}`, async (t) => {
       const driver = await suite.make()
       const units: Unit[] = []
@@ -82,7 +85,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
         await body(
           t,
           async (command, more) => {
-            const unit = await driver.prepare(assigned(suite, command, more), never)
+            const unit = await driver.prepare(makeAssignment(suite, command, more), neverAborted)
             units.push(unit)
             return unit
           },
@@ -116,7 +119,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
   for (const code of [0, 1, 42]) {
     await check(`reports exit code ${code}`, async (t, make) => {
       const unit = await make(commands.exit(code))
-      await unit.start(never)
+      await unit.start(neverAborted)
       t.equal((await unit.wait()).code, code)
       t.equal((await unit.wait()).code, code, 'and again when asked again')
     })
@@ -177,7 +180,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
 
   await check('gives the task the environment of its spec', async (t, make) => {
     const unit = await make(commands.printEnv('GREETING'), { env: { GREETING: 'hello from the spec' } })
-    await unit.start(never)
+    await unit.start(neverAborted)
     await unit.wait()
     t.equal((await linesOf(unit))[0]?.text, 'hello from the spec')
   })
@@ -186,7 +189,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     const texts = ['one', '', 'two words', 'ünïcödé ✓', '  spaces  ']
     const printed = texts.map((text) => ({ stream: 'stdout' as const, text }))
     const unit = await make(commands.print([...printed, { stream: 'stderr', text: 'oops' }]))
-    await unit.start(never)
+    await unit.start(neverAborted)
     await unit.wait()
     const lines = await linesOf(unit)
     const isMerged = suite.mergesStreams === true
@@ -214,7 +217,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
         { stream: 'stdout', text: 'last' },
       ]),
     )
-    await unit.start(never)
+    await unit.start(neverAborted)
     await unit.wait()
     for (const options of [{}, { follow: true }]) t.equal(textsOf(await linesOf(unit, options), 'stdout'), 'first\nlast')
     await unit.remove()
@@ -224,7 +227,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
   await check('follows a log until the unit ends', async (t, make) => {
     const unit = await make(commands.sleep)
     const followed = linesOf(unit, { follow: true })
-    await unit.start(never)
+    await unit.start(neverAborted)
     await firstLine(unit)
     await unit.stop(longMs)
     t.equal((await followed)[0]?.text, 'ready')
@@ -245,7 +248,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     const lineBytes = 1000
     const lines = Math.ceil((suite.logBytesMax * 4) / lineBytes)
     const unit = await make(commands.flood(lines, lineBytes))
-    await unit.start(never)
+    await unit.start(neverAborted)
     t.equal((await unit.wait()).code, 0)
     const retained = await linesOf(unit)
     const retainedBytes = retained.reduce((sum, { text }) => sum + Buffer.byteLength(text), 0)
@@ -260,9 +263,9 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
       `${suite.name}: keeps the lines of ended tasks for the next driver, until it is told to remove them`,
       async (t) => {
         const first = await suite.make()
-        const task = assigned(suite, commands.print([{ stream: 'stderr', text: 'why it ended' }]), { id: 'kept/1.1' })
-        const unit = await first.prepare(task, never)
-        await unit.start(never)
+        const task = makeAssignment(suite, commands.print([{ stream: 'stderr', text: 'why it ended' }]), { id: 'kept/1.1' })
+        const unit = await first.prepare(task, neverAborted)
+        await unit.start(neverAborted)
         await unit.wait()
         await first.close?.()
         const next = await suite.make()
@@ -284,21 +287,21 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
 
   await check('answers a ping while a unit runs, if it has this method', async (t, make, driver) => {
     await running(make, commands.sleep)
-    t.equal(await driver.ping?.(never), undefined)
+    t.equal(await driver.ping?.(neverAborted), undefined)
   })
 
   await check('runs many units side by side', async (t, make) => {
     const units = await Promise.all([3, 4, 5].map((code) => make(commands.exit(code), { id: `many.${code}` })))
-    await Promise.all(units.map((unit) => unit.start(never)))
+    await Promise.all(units.map((unit) => unit.start(neverAborted)))
     const ends = await Promise.all(units.map((unit) => unit.wait()))
     t.equal(ends.map(({ code }) => code).join(), '3,4,5')
   })
 }
 
-async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: Make, driver: RuntimeDriver): Promise<void> {
+async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: PrepareUnit, driver: RuntimeDriver): Promise<void> {
   const { commands, mount } = suite
   const can = (ability: DriverAbility): boolean => driver.abilities?.includes(ability) === true
-  const specOf = (command: readonly string[]): Assigned['spec'] => assigned(suite, command).spec
+  const specOf = (command: readonly string[]): Assigned['spec'] => makeAssignment(suite, command).spec
   t.equal(driver.abilities?.filter((ability) => !driverAbilities.includes(ability)).join(), '', 'it declares no unknown ability')
   // A driver whose tasks end with their peer may have the method too, to clean up after them.
   if (can('recover')) t.ok(driver.recover, 'recover: the driver has this method')
@@ -309,9 +312,9 @@ async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: Make, driv
   const unit = await running(make, commands.sleep)
   if (hasOwnAddress(spec)) t.ok(unit.host ?? unit.forwardedPorts, 'images: a container has an address')
   t.equal(unit.exec !== undefined, can('exec'), 'exec: declared if a unit has this method')
-  if (unit.exec) t.equal(await unit.exec(specOf(commands.exit(3)).command, { signal: never }), 3, 'exec: the exit code')
+  if (unit.exec) t.equal(await unit.exec(specOf(commands.exit(3)).command, { signal: neverAborted }), 3, 'exec: the exit code')
   t.equal(unit.stats !== undefined, can('stats'), 'stats: declared if a unit has this method')
-  if (unit.stats) t.ok((await unit.stats(never)).memoryBytes >= 0, 'stats: a measurement')
+  if (unit.stats) t.ok((await unit.stats(neverAborted)).memoryBytes >= 0, 'stats: a measurement')
 
   // On a host where it cannot enforce a limit, a driver that declares limits rejects the task.
   const { limits } = await driver.describe()
@@ -326,7 +329,7 @@ async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: Make, driv
   let printed = ''
   for (const command of [commands.writeFile(path, 'kept'), commands.printFile(path)]) {
     const user = await make(command, { mounts: [mount] })
-    await user.start(never)
+    await user.start(neverAborted)
     await user.wait()
     printed = textsOf(await linesOf(user), 'stdout')
     await user.remove()
@@ -334,14 +337,14 @@ async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: Make, driv
   t.equal(printed, 'kept', 'mounts: a task reads what an earlier task wrote')
 }
 
-type More = Partial<Assigned['spec']> & { readonly id?: string }
-type Make = (command: readonly string[], more?: More) => Promise<Unit>
+type SpecOverrides = Partial<Assigned['spec']> & { readonly id?: string }
+type PrepareUnit = (command: readonly string[], more?: SpecOverrides) => Promise<Unit>
 
-let made = 0
+let taskCount = 0
 
-function assigned(suite: DriverSuite, command: readonly string[], { id, ...more }: More = {}): Assigned {
+function makeAssignment(suite: DriverSuite, command: readonly string[], { id, ...more }: SpecOverrides = {}): Assigned {
   return {
-    id: id ?? `suite.${++made}.1`,
+    id: id ?? `suite.${++taskCount}.1`,
     service: 'suite',
     slot: '1',
     spec: { ...plainTask, driver: '', command, stopGraceMs: longMs, ...more, ...suite.spec?.(command) },
@@ -359,9 +362,9 @@ async function succeeds(call: () => unknown): Promise<boolean> {
   }
 }
 
-async function running(make: Make, command: readonly string[]): Promise<Unit> {
+async function running(make: PrepareUnit, command: readonly string[]): Promise<Unit> {
   const unit = await make(command)
-  await unit.start(never)
+  await unit.start(neverAborted)
   await firstLine(unit)
   return unit
 }

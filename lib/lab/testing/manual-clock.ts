@@ -10,7 +10,7 @@ interface Timer {
 /** A clock that moves only when a test advances it. Timers fire in order of due time, then of creation. */
 export class ManualClock implements Clock {
   #nowMs = 0
-  #made = 0
+  #timersCreated = 0
   readonly #wallStartMs: number
   readonly #timers = new Set<Timer>()
 
@@ -27,11 +27,11 @@ export class ManualClock implements Clock {
   }
 
   after(delayMs: number, callback: () => void): () => void {
-    return this.#add({ atMs: this.#nowMs + Math.max(0, delayMs), order: this.#made++, periodMs: undefined, callback })
+    return this.#add({ atMs: this.#nowMs + Math.max(0, delayMs), order: this.#timersCreated++, periodMs: undefined, callback })
   }
 
   every(periodMs: number, callback: () => void): () => void {
-    return this.#add({ atMs: this.#nowMs + periodMs, order: this.#made++, periodMs, callback })
+    return this.#add({ atMs: this.#nowMs + periodMs, order: this.#timersCreated++, periodMs, callback })
   }
 
   /** The number of pending timers, for leak checks. */

@@ -5,9 +5,9 @@ import {
   type CertifiedRole,
   Credentials,
   certificateLifetimes,
+  createInitialAccess,
   digestOf,
   formatKeyString,
-  foundAccess,
   issueFrom,
   issuingRoot,
   type KeyPair,
@@ -34,7 +34,7 @@ export class TestAuthority {
 
   static async make(cluster = 'testcluster0'): Promise<TestAuthority> {
     const dataKey = makeSealKey()
-    const access = await foundAccess({ cluster, dataKey, nowMs: Date.now() }, seededRandom(1))
+    const access = await createInitialAccess({ cluster, dataKey, nowMs: Date.now() }, seededRandom(1))
     return new TestAuthority(cluster, dataKey, access, await makeKeyPair())
   }
 

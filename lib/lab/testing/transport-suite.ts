@@ -18,7 +18,7 @@ export interface TransportSuite {
   open(): Promise<{ readonly client: Transport; readonly server: Transport; readonly listenAddress: string }>
 }
 
-const never = new AbortController().signal
+const neverAborted = new AbortController().signal
 
 /** What every Transport must do. */
 export async function testTransport(runner: SuiteTest | SuiteRunner, { name, open }: TransportSuite): Promise<void> {
@@ -49,7 +49,7 @@ export async function testTransport(runner: SuiteTest | SuiteRunner, { name, ope
 
   await check('what was sent before the other end listened is not lost', async (t, pair) => {
     const { client, listener } = pair
-    const early = await client.dial(listener.address, pair.credentials, never)
+    const early = await client.dial(listener.address, pair.credentials, neverAborted)
     const late = await pair.nextAccepted()
     early.send(filled(7))
     early.send(filled(8))
@@ -82,7 +82,7 @@ export async function testTransport(runner: SuiteTest | SuiteRunner, { name, ope
   })
 
   await check('each connection has its own binding', async (t, pair) => {
-    const another = await pair.client.dial(pair.listener.address, pair.credentials, never)
+    const another = await pair.client.dial(pair.listener.address, pair.credentials, neverAborted)
     t.ok(Buffer.compare(another.binding, pair.dialled.connection.binding) !== 0)
     const late = await pair.nextAccepted()
     another.destroy()
@@ -90,7 +90,7 @@ export async function testTransport(runner: SuiteTest | SuiteRunner, { name, ope
   })
 
   await check('a client without a certificate is accepted and presents none', async (t, pair) => {
-    const newcomer = await pair.client.dial(pair.listener.address, pair.authority.newcomer(), never)
+    const newcomer = await pair.client.dial(pair.listener.address, pair.authority.newcomer(), neverAborted)
     const late = await pair.nextAccepted()
     t.equal(late.certificate, undefined)
     t.equal(idOf(newcomer), 'acceptingone')
@@ -102,7 +102,7 @@ export async function testTransport(runner: SuiteTest | SuiteRunner, { name, ope
     'a client that asks for another cluster’s name is refused with ERR_SKEIN_OTHER_CLUSTER',
     async (t, { client, listener }) => {
       const other = (await TestAuthority.make('otherother00')).credentials('manager', 'otherothernd')
-      const error = await client.dial(listener.address, other, never).then(
+      const error = await client.dial(listener.address, other, neverAborted).then(
         () => undefined,
         (cause: unknown) => cause,
       )
@@ -139,7 +139,7 @@ export async function testTransport(runner: SuiteTest | SuiteRunner, { name, ope
     dialled.connection.destroy()
     await accepted.ended
     await closed
-    const error = await client.dial(address, credentials, never).then(
+    const error = await client.dial(address, credentials, neverAborted).then(
       () => undefined,
       (cause: unknown) => cause,
     )
@@ -191,7 +191,7 @@ async function connect(client: Transport, server: Transport, listenAddress: stri
     next = deferred()
     return connection
   }
-  const dialled = new Recorder(await client.dial(listener.address, credentials, never))
+  const dialled = new Recorder(await client.dial(listener.address, credentials, neverAborted))
   const accepted = new Recorder(await nextAccepted())
   const roundTrip = async (): Promise<void> => {
     dialled.connection.send(filled(1))
@@ -207,7 +207,7 @@ class Recorder {
   readonly connection: Connection
   readonly ended: Promise<ConnectionEnd>
   readonly #messages: Uint8Array[] = []
-  #wanted: (() => void) | undefined
+  #onMessage: (() => void) | undefined
   #onDrained: (() => void) | undefined
 
   constructor(connection: Connection) {
@@ -217,7 +217,7 @@ class Recorder {
     connection.open({
       message: (bytes) => {
         this.#messages.push(bytes)
-        this.#wanted?.()
+        this.#onMessage?.()
       },
       drained: () => this.#onDrained?.(),
       closed: (ended) => end.resolve(ended),
@@ -231,7 +231,7 @@ class Recorder {
   async take(count: number): Promise<Uint8Array[]> {
     while (this.#messages.length < count) {
       await new Promise<void>((resolve) => {
-        this.#wanted = resolve
+        this.#onMessage = resolve
       })
     }
     return this.#messages.splice(0, count)

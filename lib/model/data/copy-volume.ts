@@ -15,7 +15,7 @@ export function metadataVolumeOf(id: string): string {
   return copyVolumeOf(id) + metadataSuffix
 }
 
-export function holdsCopy(volume: string): boolean {
+export function isCopyVolume(volume: string): boolean {
   return volume.startsWith(copyPrefix)
 }
 
@@ -23,8 +23,8 @@ export function holdsCopy(volume: string): boolean {
  * The id prefix of a temporary snapshot that an off-site backup reads. It counts towards no quota, and lasts as long as its
  * reader.
  */
-export const runCopyPrefix = 'backup-'
+export const backupCopyPrefix = 'backup-'
 
-export function isRunCopy({ id }: { readonly id: string }): boolean {
-  return id.startsWith(runCopyPrefix)
+export function isBackupCopy({ id }: { readonly id: string }): boolean {
+  return id.startsWith(backupCopyPrefix)
 }

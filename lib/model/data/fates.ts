@@ -65,7 +65,7 @@ export interface DataFate {
 type Row = Readonly<Record<DataOperation, Fate>>
 
 /** For data with a binding: a record of which node has the data, which keeps the task on that node. */
-const bound: Row = {
+const boundDataFates: Row = {
   restart: 'kept',
   update: 'kept',
   'start-first': 'kept',
@@ -82,8 +82,8 @@ const bound: Row = {
   backup: 'kept',
 }
 
-const ofImage: Row = {
-  ...bound,
+const imageVolumeFates: Row = {
+  ...boundDataFates,
   'start-first': 'retired',
   'scale-down': 'retired',
   drain: 'named',
@@ -94,8 +94,8 @@ const ofImage: Row = {
 }
 
 /** For data on a node that has no binding. A replica returns to its last node if it can, and otherwise sees another node's data. */
-const ofNode: Row = {
-  ...bound,
+const nodeLocalFates: Row = {
+  ...boundDataFates,
   'start-first': 'named',
   drain: 'named',
   move: 'named',
@@ -105,23 +105,23 @@ const ofNode: Row = {
   backup: 'named',
 }
 
-const everywhere: Row = { ...always('kept'), remount: 'named', snapshot: 'named', backup: 'named' }
+const sharedStorageFates: Row = { ...always('kept'), remount: 'named', snapshot: 'named', backup: 'named' }
 
 const fates: Readonly<Record<PlaceKind, Row>> = {
-  volume: bound,
-  directory: { ...bound, purge: 'kept' },
-  image: ofImage,
-  database: { ...ofImage, 'start-first': 'kept', remount: 'waits', drain: 'waits', failover: 'waits' },
-  inner: { ...bound, 'start-first': 'retired', remove: 'retired' },
+  volume: boundDataFates,
+  directory: { ...boundDataFates, purge: 'kept' },
+  image: imageVolumeFates,
+  database: { ...imageVolumeFates, 'start-first': 'kept', remount: 'waits', drain: 'waits', failover: 'waits' },
+  inner: { ...boundDataFates, 'start-first': 'retired', remove: 'retired' },
   anonymous: { ...always('retired'), purge: 'erased', snapshot: 'named', backup: 'named' },
-  'compose-anonymous': { ...ofImage, update: 'retired', remount: 'retired', drain: 'retired', failover: 'retired' },
-  host: ofNode,
+  'compose-anonymous': { ...imageVolumeFates, update: 'retired', remount: 'retired', drain: 'retired', failover: 'retired' },
+  host: nodeLocalFates,
   'read-only-host': { ...always('kept'), snapshot: 'named', backup: 'named' },
-  project: { ...bound, remount: 'kept', purge: 'kept', snapshot: 'named' },
+  project: { ...boundDataFates, remount: 'kept', purge: 'kept', snapshot: 'named' },
   upload: { ...always('kept'), remove: 'erased', purge: 'erased' },
-  'per-node': { ...ofNode, purge: 'erased' },
-  shared: everywhere,
-  network: everywhere,
+  'per-node': { ...nodeLocalFates, purge: 'erased' },
+  shared: sharedStorageFates,
+  network: sharedStorageFates,
   process: { ...always('named'), restart: 'kept' },
   system: always('kept'),
   scratch: always('erased'),

@@ -94,7 +94,7 @@ const retriesMs = [60_000, 300_000, 1_500_000]
 /** A run may begin this late, as after an election. */
 const lateMs = 60_000
 /** A verification may delay a backup by this long. */
-const heldMs = 3_600_000
+const verificationDelayMs = 3_600_000
 
 /** An empty variable counts as unset. */
 export function s3From(env: Readonly<Record<string, string | undefined>>, input: S3Access = {}): S3Access {
@@ -128,7 +128,7 @@ export function nextRunMs(schedule: ScheduleRecord, { running, ended }: BackupHi
 export function isOverdue(schedule: ScheduleRecord, { running, succeeded }: BackupHistory, wallMs: number): boolean {
   const dueMs = timeAfter(schedule, succeeded?.atMs ?? 0)
   if (wallMs < dueMs + lateMs) return false
-  return wallMs >= lateMs + Math.min(timeAfter(schedule, dueMs), running ? Number.POSITIVE_INFINITY : dueMs + heldMs)
+  return wallMs >= lateMs + Math.min(timeAfter(schedule, dueMs), running ? Number.POSITIVE_INFINITY : dueMs + verificationDelayMs)
 }
 
 function timeAfter({ cron, timezone, sinceMs, isPaused }: ScheduleRecord, lastMs: number): number {

@@ -20,7 +20,7 @@ export function describeLocation({ kind, target, source }: StorageLocation): str
   return kind === 'process' || kind === 'unknown' || source.endsWith(` ${target}`) ? source : `${source} at ${target}`
 }
 
-const list = '`skein volume snapshot ls --retired` lists it'
+const listRetiredHint = '`skein volume snapshot ls --retired` lists it'
 
 /** @param node The name of the node that has the data. */
 export function dataOutcomeMessage(location: StorageLocation, fate: Exclude<Fate, 'kept'>, node: string): string {
@@ -28,8 +28,8 @@ export function dataOutcomeMessage(location: StorageLocation, fate: Exclude<Fate
   const messages: Record<typeof fate, string> = {
     moved: `${what} moves off ${node} with its task`,
     waits: `${what} stays on ${node}, and its task waits for that node${waitAdvice(location)}`,
-    named: `${what} stays on ${node}, and the next task starts without its data; ${location.data ? list : wayBackOf(location, node)}`,
-    retired: `${what} is kept on ${node} for 7 days, unless it is empty or disk space is short; ${list}`,
+    named: `${what} stays on ${node}, and the next task starts without its data; ${location.data ? listRetiredHint : recoveryAdvice(location, node)}`,
+    retired: `${what} is kept on ${node} for 7 days, unless it is empty or disk space is short; ${listRetiredHint}`,
     erased: `${what} on ${node} is deleted`,
   }
   return messages[fate]
@@ -40,7 +40,7 @@ export function idleJobMessage(location: StorageLocation, node: string): string 
 }
 
 export function shortRetirementMessage(location: StorageLocation, node: string): string {
-  return `${describeLocation(location)} is kept on ${node} for one day at most, because it is larger than a tenth of its disk; ${list}`
+  return `${describeLocation(location)} is kept on ${node} for one day at most, because it is larger than a tenth of its disk; ${listRetiredHint}`
 }
 
 function waitAdvice({ kind, data }: StorageLocation): string {
@@ -48,7 +48,7 @@ function waitAdvice({ kind, data }: StorageLocation): string {
   return `; drain with --move-volumes, or start empty with \`${bindCommand(data.name)} --empty\``
 }
 
-function wayBackOf({ kind }: StorageLocation, node: string): string {
+function recoveryAdvice({ kind }: StorageLocation, node: string): string {
   return kind === 'process'
     ? 'the node saves what it has written under tasks/code/written'
     : `copy it, or run the task on ${node} again`

@@ -14,7 +14,7 @@ export const safeguardsLevel = 6
  */
 export const undoRetentionMs = 86_400_000
 /** After a warning the tasks run for this long, so that the operator can read it and cancel. */
-export const warnedMs = 10_000
+export const warningGraceMs = 10_000
 
 const suffixes = { fetch: '-new', save: '-undo', write: '', revert: '-back' } as const
 

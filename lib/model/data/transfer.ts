@@ -169,12 +169,12 @@ export function isActive({ phase }: Pick<Transfer, 'phase'>): boolean {
 }
 
 /** True while no task that uses the transfer's data may start. */
-export function isHolding({ kind, phase }: Transfer): boolean {
+export function blocksTaskStarts({ kind, phase }: Transfer): boolean {
   return kind !== 'copy' && (phase === 'stopping' || phase === 'syncing')
 }
 
 /** True if the data is stored in a separate volume, and not under its usual name. */
-export function liesApart({ kind, isInPlace }: Pick<DataCopy, 'kind' | 'isInPlace'>): boolean {
+export function isStoredSeparately({ kind, isInPlace }: Pick<DataCopy, 'kind' | 'isInPlace'>): boolean {
   return kind === 'copy' || (kind === 'upload' && !isInPlace)
 }
 

@@ -150,7 +150,7 @@ export function isRelative(input: string): boolean {
 }
 
 /** True if the user's `input` names this binding's data. An uploaded folder also matches its relative path in the stack file. */
-export function isCalled(binding: string, input: string): boolean {
+export function matchesSourceName(binding: string, input: string): boolean {
   const source = namedSourceOf(binding)
   return source === (isRelative(input) ? copyPathOf(copyNameOf(source.split('/')[2] ?? '', input)) : input)
 }

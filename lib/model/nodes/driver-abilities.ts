@@ -91,11 +91,11 @@ export function isContainer({ image }: Pick<Needs, 'image'>): boolean {
 
 /** Why the driver cannot run the task, or undefined. A limit is no such reason: a driver without `limits` ignores it. */
 export function unmetNeed(task: Needs, can: Abilities): string | undefined {
-  return lacksOf(task, can)[0]?.why
+  return unmetNeeds(task, can)[0]?.why
 }
 
 /** Every reason why the driver cannot run the task, each with its key path in a spec. */
-export function lacksOf(task: Needs, can: Abilities): readonly { readonly path: string; readonly why: string }[] {
+export function unmetNeeds(task: Needs, can: Abilities): readonly { readonly path: string; readonly why: string }[] {
   const found: { path: string; why: string }[] = []
   const lacks = (key: string, message: string) =>
     found.push({ path: `task.${key}`, why: `the ${driverOf(task)} driver ${message}` })

@@ -91,7 +91,7 @@ export const hostMeasures = {
   },
 } as const satisfies Record<string, HostMeasure>
 
-export function isPast({ badness, limits }: HostMeasure, value: number, limit: 'watch' | 'stop'): boolean {
+export function reachesThreshold({ badness, limits }: HostMeasure, value: number, limit: 'watch' | 'stop'): boolean {
   return badness === 'high' ? value >= limits[limit] : value <= limits[limit]
 }
 

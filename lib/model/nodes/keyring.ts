@@ -37,7 +37,7 @@ export const rotationPeriodMs = 12 * 3_600_000
 export const removalPeriodMs = 30_000
 
 /** The first ring of a cluster. */
-export function foundKeyring([first, second]: readonly [Uint8Array, Uint8Array], atMs: number, removals = 0): Keyring {
+export function initialKeyring([first, second]: readonly [Uint8Array, Uint8Array], atMs: number, removals = 0): Keyring {
   const primary = { id: 0, secret: first, removals }
   return { previous: undefined, primary, next: { id: 1, secret: second, removals }, rotatedAtMs: atMs }
 }
@@ -64,7 +64,7 @@ export function keyOf({ previous, primary, next }: Keyring, id: number): Cluster
 }
 
 /** Reuses the key objects of `known` where the secrets are equal, because derived keys are cached by the secret's identity. */
-export function sameSecrets(ring: Keyring, known: Keyring | undefined): Keyring {
+export function reuseKnownKeys(ring: Keyring, known: Keyring | undefined): Keyring {
   const same = (key: ClusterKey): ClusterKey => {
     const before = known && keyOf(known, key.id)
     return before !== undefined && Buffer.compare(before.secret, key.secret) === 0 ? before : key

@@ -5,18 +5,20 @@
 import { parseNodeText } from '../legacy-text/nodes.js'
 import { describeNodeReason, type NodeReason, readNodeReason } from '../reasons/node.js'
 
-type Explained = { readonly message: string } | { readonly state?: string; readonly why: string; readonly reason?: NodeReason }
+type NodeWithReason =
+  | { readonly message: string }
+  | { readonly state?: string; readonly why: string; readonly reason?: NodeReason }
 
-export function nodeReason(node: Explained): NodeReason {
+export function nodeReason(node: NodeWithReason): NodeReason {
   if ('message' in node) return parseNodeText(node.message)
   return node.reason === undefined ? parseNodeText(node.why, node.state) : readNodeReason(node.reason, node.why)
 }
 
-export function hasNodeReason(node: Explained, ...codes: readonly NodeReason['code'][]): boolean {
+export function hasNodeReason(node: NodeWithReason, ...codes: readonly NodeReason['code'][]): boolean {
   return codes.includes(nodeReason(node).code)
 }
 
 /** The reason as a sentence for people. */
-export function nodeText(node: Explained): string {
+export function nodeText(node: NodeWithReason): string {
   return describeNodeReason(nodeReason(node))
 }

@@ -11,13 +11,13 @@ export function isRestoredNode({ isEphemeral, role, certificate }: Pick<Node, 'i
   return isEphemeral === true && role === 'worker' && certificate === undefined
 }
 
-interface Brought {
+interface NodeSettings {
   readonly availability: Availability
   readonly labels: Readonly<Record<string, string>>
 }
 
 /** Merges a joining node's settings with those of the old cluster's node. The node's labels win, and so does its availability unless `active`. */
-export function withRestored({ availability, labels }: Brought, known: Brought | undefined): Brought {
+export function withRestored({ availability, labels }: NodeSettings, known: NodeSettings | undefined): NodeSettings {
   if (known === undefined) return { availability, labels }
   return { availability: availability === 'active' ? known.availability : availability, labels: { ...known.labels, ...labels } }
 }

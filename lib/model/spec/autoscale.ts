@@ -88,7 +88,7 @@ interface Bounded {
 }
 
 /** The fewest replicas of a service that is awake. */
-export function leastAwake({ autoscale, availability }: Bounded): number {
+export function minReplicasAwake({ autoscale, availability }: Bounded): number {
   return Math.max(1, autoscale?.min ?? 0, availability?.minRunning ?? 0)
 }
 
@@ -107,7 +107,7 @@ export function hasTarget({ cpu, memory, requestsPerSecond, metric, queue }: Aut
 }
 
 /** The error for an attempt to scale an autoscaled service manually. */
-export function scalesByItself(name: string, { min, max }: Autoscale): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+export function manualScaleError(name: string, { min, max }: Autoscale): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   const message = `${name} scales by itself, from ${min} to ${max} replicas; change that with skein service autoscale ${name} --min N --max N, or end it with --off (the spec's autoscale)`
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'autoscale', reason: 'not-applicable' })
 }

@@ -3,7 +3,7 @@
  * so that a deploy is refused before it changes anything.
  */
 
-import { type Abilities, driverOf, lacksOf } from '../nodes/driver-abilities.js'
+import { type Abilities, driverOf, unmetNeeds } from '../nodes/driver-abilities.js'
 import type { PolicyViolation } from '../tenants/isolation.js'
 import type { InNamespace } from '../tenants/namespace.js'
 import { defaultNetwork } from '../traffic/network.js'
@@ -21,7 +21,7 @@ export function remoteDriverViolations(
   owner: InNamespace = {},
 ): PolicyViolation[] {
   const { task } = spec
-  const lacks = lacksOf({ ...task, ...owner, networks: task.networks?.map((name) => ({ name })) }, can)
+  const lacks = unmetNeeds({ ...task, ...owner, networks: task.networks?.map((name) => ({ name })) }, can)
   const unresolved = namesUsed(spec, others).map(({ path, name }) => ({
     path,
     why: `the ${driverOf(task)} driver does not resolve the service name ${name}; give the address of a route or a published port; or else ${exportHint}`,

@@ -2,7 +2,7 @@
 
 import { cronFault, defaultTimezone, timezoneFault } from '../apps/cron.js'
 import { invalidSpecError } from '../validate.js'
-import { scalesByItself } from './autoscale.js'
+import { manualScaleError } from './autoscale.js'
 import { modeName, type ResolvedMode, replicasMax, type ServiceMode } from './mode.js'
 import type { RestartPolicy, ServiceSpec } from './service.js'
 import { specFields } from './spec-fields.js'
@@ -64,7 +64,7 @@ export function rejectModeChange(was: ServiceSpec, spec: ServiceSpec): void {
 
 /** Scaling a job sets its completions, as in Swarm. */
 export function scaledMode({ name, mode, autoscale }: ServiceSpec, replicas: number): ServiceMode {
-  if (autoscale !== undefined) throw scalesByItself(name, autoscale)
+  if (autoscale !== undefined) throw manualScaleError(name, autoscale)
   if (typeof mode === 'string' || mode?.job === 'global') {
     throw invalidSpecError(
       'mode',

@@ -9,7 +9,7 @@ import { defaultNetwork, type NetworkRef } from '../traffic/network.js'
 import { resolvePorts } from '../traffic/resolve-ports.js'
 import { resolveRoutes } from '../traffic/resolve-routes.js'
 import { checkSchema, invalidSpecError, optional, plainData } from '../validate.js'
-import { leastAwake } from './autoscale.js'
+import { minReplicasAwake } from './autoscale.js'
 import { checkAutoscale } from './checks/check-autoscale.js'
 import { checkBackup } from './checks/check-backup.js'
 import { checkBackupModes } from './checks/check-backup-modes.js'
@@ -33,7 +33,7 @@ const specSchema = schemaOf(specFields)
  * The top-level fields that are copied into the resolved spec: `drainMs`, which proxies read from it, and those that
  * `spec-change` compares.
  */
-const resolvedUnchanged = new Set(
+const copiedFields = new Set(
   Object.entries(specFields).flatMap(([name, { change }]) =>
     name === 'drainMs' || change === 'replace' || change === 'version' ? name : [],
   ),
@@ -114,12 +114,12 @@ function fillDefaults(spec: ServiceSpec, idOf: IdFinder, namespace: string | und
   const { name, labels, task, mode, placement = {}, restart = {} } = withDefaults(specFields, spec)
   return {
     // Readers take every other field from the spec as the user gave it.
-    ...(Object.fromEntries(Object.entries(spec).filter(([key]) => resolvedUnchanged.has(key))) as Pick<ServiceSpec, 'drainMs'>),
+    ...(Object.fromEntries(Object.entries(spec).filter(([key]) => copiedFields.has(key))) as Pick<ServiceSpec, 'drainMs'>),
     name,
     labels,
-    task: { ...findTask(task, idOf), ...scopeFields(idOf, namespace) },
+    task: { ...resolveTask(task, idOf), ...scopeFields(idOf, namespace) },
     // The store replaces the count of an existing service by its present count.
-    mode: spec.autoscale === undefined ? resolveMode(mode) : { replicas: leastAwake(spec) },
+    mode: spec.autoscale === undefined ? resolveMode(mode) : { replicas: minReplicasAwake(spec) },
     placement: withDefaults(specFields.placement.fields, placement),
     restart: { ...withDefaults(specFields.restart.fields, restart), ...(mode?.job && jobRestart(restart)) },
   }
@@ -132,7 +132,7 @@ function scopeFields(idOf: IdFinder, namespace: string | undefined): Scoped | un
 }
 
 /** A field that is not named here reaches the worker as it was given. */
-function findTask(task: TaskTemplate, idOf: IdFinder): ResolvedServiceSpec['task'] {
+function resolveTask(task: TaskTemplate, idOf: IdFinder): ResolvedServiceSpec['task'] {
   const rows = specFields.task.fields
   const { localImage, mounts = [], resources, secrets = [], configs = [], networks = [], ...rest } = withDefaults(rows, task)
   const { cpus: reservedCpus, ...reserve } = withDefaults(rows.resources.fields.reserve.fields, resources?.reserve ?? {})
@@ -163,9 +163,11 @@ function payloadRefs(kind: PayloadKind, uses: readonly PayloadUse[], idOf: IdFin
   const taken = new Set<string>()
   return uses.map(({ name, target: input = name, ...access }, index) => {
     const target = input.replace(kind === 'secret' ? /^\/run\/secrets\// : /^\//, '')
-    const inTheWay = [...taken].find((each) => each === target || each.startsWith(`${target}/`) || target.startsWith(`${each}/`))
-    if (inTheWay !== undefined) {
-      const message = `another ${kind} is found under ${inTheWay} already; give this one a target of its own`
+    const conflicting = [...taken].find(
+      (each) => each === target || each.startsWith(`${target}/`) || target.startsWith(`${each}/`),
+    )
+    if (conflicting !== undefined) {
+      const message = `another ${kind} is found under ${conflicting} already; give this one a target of its own`
       throw invalidSpecError(`task.${kind}s[${index}]`, message, target)
     }
     taken.add(target)

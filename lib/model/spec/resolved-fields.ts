@@ -10,10 +10,10 @@ import { fileAccessFields, specFields } from './spec-fields.js'
 const { resources, secrets, configs, ...task } = specFields.task.fields
 const { cpus: _reserved, ...reserve } = resources.fields.reserve.fields
 const { cpus: _limited, ...limit } = resources.fields.limit.fields
-const first = { level: 1, change: 'replace' } as const
-const third = { level: 3, change: 'replace' } as const
-const payload = { ...fileAccessFields, id: first, target: first, uid: first, gid: first, mode: first }
-const engine = { internal: first, subnet: first, driverOptions: first, existing: first }
+const levelOne = { level: 1, change: 'replace' } as const
+const levelThree = { level: 3, change: 'replace' } as const
+const payload = { ...fileAccessFields, id: levelOne, target: levelOne, uid: levelOne, gid: levelOne, mode: levelOne }
+const engine = { internal: levelOne, subnet: levelOne, driverOptions: levelOne, existing: levelOne }
 
 /**
  * The level 3 fields inside `limit`, `secrets`, `configs` and `networks` concern only containers, whose `image` already requires
@@ -21,21 +21,24 @@ const engine = { internal: first, subnet: first, driverOptions: first, existing:
  */
 export const resolvedTaskFields: MetadataTable<ResolvedServiceSpec['task']> = {
   ...task,
-  ports: { ...third, fields: { name: third, target: third, published: third, protocol: third, address: third } },
-  usesImageStopSignal: third,
+  ports: {
+    ...levelThree,
+    fields: { name: levelThree, target: levelThree, published: levelThree, protocol: levelThree, address: levelThree },
+  },
+  usesImageStopSignal: levelThree,
   namespace: { level: 5, change: 'replace' },
   namespaceId: { level: 5, change: 'replace' },
-  reserve: { ...first, fields: { ...reserve, cpuNanos: first } },
-  limit: { ...first, fields: { ...limit, cpuNanos: first, pids: first } },
+  reserve: { ...levelOne, fields: { ...reserve, cpuNanos: levelOne } },
+  limit: { ...levelOne, fields: { ...limit, cpuNanos: levelOne, pids: levelOne } },
   secrets: { ...secrets, fields: payload },
   configs: { ...configs, fields: payload },
   networks: {
-    ...first,
+    ...levelOne,
     fields: {
-      id: first,
-      name: first,
-      routed: { ...first, fields: { subnet: first, address: first } },
-      engine: { ...first, fields: engine },
+      id: levelOne,
+      name: levelOne,
+      routed: { ...levelOne, fields: { subnet: levelOne, address: levelOne } },
+      engine: { ...levelOne, fields: engine },
     },
   },
 }

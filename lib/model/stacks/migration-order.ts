@@ -59,7 +59,7 @@ export class MigrationOrder {
 
   /** The migrations that must succeed before the service is written. A new service waits behind its start gate instead. */
   #blockersOf(name: string): ReadonlySet<string> {
-    return this.#closure(this.#blockers, name, ({ found, spec }) => {
+    return this.#memoised(this.#blockers, name, ({ found, spec }) => {
       const own = found && (this.#holdsAll || isScheduled(spec)) ? this.#needsOf(name) : []
       // It would pass its start gate with the old version of a service that is held back.
       const written = this.#holdsAll ? dependenciesOf(spec).filter((each) => this.#services.get(each)?.action === 'write') : []
@@ -69,7 +69,7 @@ export class MigrationOrder {
 
   /** The migrations that the service awaits, itself or through its dependencies. */
   #needsOf(name: string): ReadonlySet<string> {
-    return this.#closure(this.#needs, name, ({ spec }) => [
+    return this.#memoised(this.#needs, name, ({ spec }) => [
       ...this.#awaitedBy(spec).map(({ service }) => service),
       ...dependenciesOf(spec).flatMap((each) => [...this.#needsOf(each)]),
     ])
@@ -82,7 +82,7 @@ export class MigrationOrder {
     })
   }
 
-  #closure(
+  #memoised(
     known: Map<string, ReadonlySet<string>>,
     name: string,
     compute: (service: IntendedService & { readonly spec: ServiceSpec }) => readonly string[],

@@ -27,7 +27,7 @@ export function rejectTakenAddresses(planner: ReleasePlanner, stack: string, exi
   for (const [name, spec] of planner.specs) {
     if ((spec.ports ?? spec.routes) === undefined) continue
     const wanted = planner.wanted(name)
-    for (const other of [...staying.filter((each) => mayContest(wanted, each)), ...earlier]) {
+    for (const other of [...staying.filter((each) => mayConflict(wanted, each)), ...earlier]) {
       const holder = other.spec.name
       const claimed = planner.specs.has(holder) ? planner.wanted(holder) : claimsOf(other.spec, other.ports)
       if (!claimsConflict(wanted, claimed)) continue
@@ -48,7 +48,7 @@ export function rejectTakenAddresses(planner: ReleasePlanner, stack: string, exi
 }
 
 /** A cheap pre-filter, which avoids resolving the spec of every service in the namespace. */
-function mayContest({ routes, published, bound }: ServiceClaims, { spec, ports = [] }: Existing): boolean {
+function mayConflict({ routes, published, bound }: ServiceClaims, { spec, ports = [] }: Existing): boolean {
   if (spec.routes?.some((route) => routes.includes(routeKey(route)))) return true
   return [...published, ...bound].some(({ port }) => ports.some((each) => each.published === port || each.target === port))
 }

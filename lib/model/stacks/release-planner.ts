@@ -12,13 +12,13 @@ import {
   cannotRunTogether,
   claimsConflict,
   claimsOf,
-  givesGuard,
+  handoverExposesRoute,
   isSetAside,
   routesWanted,
   type ServiceClaims,
 } from '../traffic/handover.js'
 import { formatClaim } from '../traffic/port.js'
-import { finderOf } from '../traffic/route-guards.js'
+import { routeFinder } from '../traffic/route-guards.js'
 import { dependenciesOf, MigrationOrder } from './migration-order.js'
 import {
   type FoundService,
@@ -37,7 +37,7 @@ import {
 const noClaims: ServiceClaims = { routes: [], published: [], bound: [], volumes: [] }
 
 /** The services that hold an address which another service wants, grouped by how they give it up. */
-interface Roles {
+interface AddressHolders {
   /** Updated only after their addresses have switched to the new owners. */
   readonly late: readonly string[]
   /** Updated at once, because others depend on them or the deploy does not wait. */
@@ -91,9 +91,9 @@ export class ReleasePlanner {
     // A service that loses a path counts too, because its next version may no longer serve that path. The exception is a version
     // with a pre-deploy command, which the path's new owner may need.
     this.#givers = [...this.specs].flatMap(([name, { preDeploy }]) =>
-      this.#isInTheWay(name) || (this.#isSplit(name) && !preDeploy) ? name : [],
+      this.#holdsWantedAddress(name) || (this.#isSplit(name) && !preDeploy) ? name : [],
     )
-    this.#blockers = this.pruned.filter((name) => this.#isInTheWay(name))
+    this.#blockers = this.pruned.filter((name) => this.#holdsWantedAddress(name))
     this.takeovers = intent.services.flatMap((service) => this.#takeoverOf(service) ?? [])
   }
 
@@ -117,7 +117,7 @@ export class ReleasePlanner {
   /** The steps of a release in which nothing fails. */
   steps(): readonly ReleaseStep[] {
     const { isDetached, sharesAddresses } = this.intent
-    const roles = this.#roles()
+    const roles = this.#addressHolders()
     const { late, lenders, blockers, split, movesGuard } = roles
     const vacating = this.#vacateVolumes()
     const writes = this.#writes(roles, vacating)
@@ -145,7 +145,7 @@ export class ReleasePlanner {
   }
 
   /** The writes that come before the `prove` step. A rollback never waits for a migration before it writes. */
-  #writes({ late, waits }: Roles, vacating: readonly ReleaseAction[]): readonly ReleaseAction[] {
+  #writes({ late, waits }: AddressHolders, vacating: readonly ReleaseAction[]): readonly ReleaseAction[] {
     const { services, awaitsMigrations, isRollback } = this.intent
     const writes = new Map<string, readonly ReleaseAction[]>()
     for (const { name, action } of services) {
@@ -171,7 +171,7 @@ export class ReleasePlanner {
   restoringSteps(run: RunProgress, failure: RunFailure): readonly ReleaseStep[] {
     const end = { type: 'end', phase: 'done' } as const
     if (run.steps.slice(0, failure.at).some(({ type }) => type === 'prove')) return [end]
-    const { early, late } = this.#roles()
+    const { early, late } = this.#addressHolders()
     const begun = new Set(run.steps.slice(0, failure.at + 1).map((step) => 'name' in step && step.takeover))
     const stopped = this.takeovers.filter(
       ({ name }) => begun.has(name) || this.intent.inherited.some((each) => each.name === name),
@@ -214,7 +214,7 @@ export class ReleasePlanner {
    * step. A lender keeps declaring its route with access rules. That route would otherwise move as soon as its successor works,
    * even if the release then fails.
    */
-  #withServedAddresses({ early, late, lenders, blockers, split }: Roles, writes: readonly ReleaseAction[]): Handover {
+  #withServedAddresses({ early, late, lenders, blockers, split }: AddressHolders, writes: readonly ReleaseAction[]): Handover {
     const serve = (name: string, owners: readonly string[]): readonly ReleaseAction[] =>
       owners.some(
         (owner) => owner !== name && (claimsConflict(this.initialClaims(owner), this.wanted(name)) || this.#splits(owner, name)),
@@ -260,7 +260,7 @@ export class ReleasePlanner {
    * Plans the handover below feature level 7, where only one service may declare an address. Successors first get a temporary
    * spec without the contested addresses.
    */
-  #withInterimSpecs({ early, late, lenders, blockers }: Roles, writes: readonly ReleaseAction[]): Handover {
+  #withInterimSpecs({ early, late, lenders, blockers }: AddressHolders, writes: readonly ReleaseAction[]): Handover {
     const running = blockers.filter((name) => !this.#isStopped(name))
     const from = [...running, ...late, ...lenders]
     const first = writes.map((step): ReleaseAction => {
@@ -313,14 +313,14 @@ export class ReleasePlanner {
       ![...this.found].some(
         ([name, { pendingPaths }]) => this.initialClaims(name).routes.includes(key) && !pendingPaths?.includes(key),
       )
-    return this.wanted(taker).routes.some((key) => finderOf(routes)(key) !== undefined && isNew(key))
+    return this.wanted(taker).routes.some((key) => routeFinder(routes)(key) !== undefined && isNew(key))
   }
 
-  #roles(): Roles {
+  #addressHolders(): AddressHolders {
     const givers = this.#givers
     const guarding = givers.filter((name) => {
       const [found, spec] = [this.found.get(name), this.specs.get(name)]
-      return found && spec && givesGuard(found.spec, spec, this.wantedBesides(name))
+      return found && spec && handoverExposesRoute(found.spec, spec, this.wantedBesides(name))
     })
     const waits = !this.intent.isDetached || this.pruned.length > 0 || guarding.length > 0
     const needed = new Set(
@@ -344,7 +344,7 @@ export class ReleasePlanner {
     return this.intent.sharesAddresses && this.#takers.some((taker) => this.#splits(name, taker))
   }
 
-  #isInTheWay(name: string): boolean {
+  #holdsWantedAddress(name: string): boolean {
     if (!this.found.get(name)?.ports.length) return false
     return this.wantedBesides(name).some((wanted) => claimsConflict(this.initialClaims(name), wanted))
   }
@@ -380,13 +380,13 @@ export class ReleasePlanner {
       name !== owner &&
       mode?.job === undefined &&
       cannotRunTogether(claimed, this.wanted(name)) &&
-      !this.#ranBeside(claimed, name)
+      !this.#alreadyShares(claimed, name)
         ? name
         : [],
     )
   }
 
-  #ranBeside(claimed: ServiceClaims, name: string): boolean {
+  #alreadyShares(claimed: ServiceClaims, name: string): boolean {
     const found = this.found.get(name)
     return found !== undefined && !isSetAside(found.spec) && cannotRunTogether(claimed, this.initialClaims(name))
   }
@@ -490,7 +490,7 @@ export class ReleasePlanner {
       .filter((each) => this.found.has(each) && !untried.includes(each))
       .find(
         (each) =>
-          this.#ranBeside(this.initialClaims(name), each) ||
+          this.#alreadyShares(this.initialClaims(name), each) ||
           (written.has(each) && verdictOn(each)?.error?.code !== 'ERR_SKEIN_ROLLED_BACK'),
       )
     if (holder !== undefined)

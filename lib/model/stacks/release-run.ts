@@ -98,20 +98,20 @@ export type ReleaseAction =
       readonly type: 'wait'
       readonly until: 'converged' | 'removed'
       readonly names: readonly string[]
-      readonly migration?: Hold
+      readonly migration?: MigrationWait
     }
   | { readonly type: 'note' | 'warning'; readonly about: 'prune' | 'handover' | 'volume' | 'rollout'; readonly text: string }
   | { readonly type: 'end' }
 
 /** Marks a `wait` step as waiting for migrations. It is not a separate step type, so that clients of 0.7.0 can follow it. */
-interface Hold {
+interface MigrationWait {
   /** The services that stay unchanged until the migrations have succeeded. */
   readonly held: readonly string[]
   /** The migrations whose failure holds nothing back. */
   readonly optional: readonly string[]
 }
 
-export type MigrationStep = Extract<ReleaseAction, { type: 'wait' }> & { readonly migration: Hold }
+export type MigrationStep = Extract<ReleaseAction, { type: 'wait' }> & { readonly migration: MigrationWait }
 
 export function isMigrationStep(step: ReleaseAction | undefined): step is MigrationStep {
   return step?.type === 'wait' && step.migration !== undefined

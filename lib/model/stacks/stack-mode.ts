@@ -61,7 +61,7 @@ export interface StackModeInfo {
   readonly project?: string
 }
 
-export function memoryOf(specs: readonly { readonly labels?: Readonly<Record<string, string>> }[]): StackModeInfo {
+export function stackModeInfoOf(specs: readonly { readonly labels?: Readonly<Record<string, string>> }[]): StackModeInfo {
   const project = specs.map(({ labels }) => labels?.[modeLabels.project]).find(Boolean)
   return { mode: specs.some((spec) => modeOfService(spec) === 'compose') ? 'compose' : 'swarm', ...(project && { project }) }
 }

@@ -51,7 +51,7 @@ export function specOfStep(
     case 'yield':
       return yielded(step.keepsRoutes)
     case 'withdraw':
-      return current && withdrawing(current, step.addresses)
+      return current && withoutAddresses(current, step.addresses)
     case 'stop':
       return current && setAside(planner.intent.sharesAddresses ? current.spec : (yielded(false) ?? current.spec))
     case 'retry':
@@ -64,7 +64,7 @@ export function specOfStep(
 }
 
 /** Unlike `withoutClaimed`, this publishes no port in place of a route, because the namespace may have none. */
-function withdrawing({ spec, ports }: Pick<FoundService, 'spec' | 'ports'>, addresses: readonly string[]): ServiceSpec {
+function withoutAddresses({ spec, ports }: Pick<FoundService, 'spec' | 'ports'>, addresses: readonly string[]): ServiceSpec {
   const published = claimsOf(spec, ports).published.filter((claim) => addresses.includes(formatClaim(claim)))
   if (published.length > 0) return withoutClaimed(spec, [{ routes: addresses, published, bound: [], volumes: [] }])
   const retained = spec.routes?.filter((route) => !addresses.includes(routeKey(route))) ?? []
@@ -78,13 +78,13 @@ function withdrawing({ spec, ports }: Pick<FoundService, 'spec' | 'ports'>, addr
   if (first.target === undefined) return { ...next, ports: [...(spec.ports ?? []), first] }
   const { health, ready } = spec.task
   const probes = {
-    ...(health && { health: probing(health, first.target) }),
-    ...(ready && { ready: probing(ready, first.target) }),
+    ...(health && { health: withProbePort(health, first.target) }),
+    ...(ready && { ready: withProbePort(ready, first.target) }),
   }
   return { ...next, task: { ...spec.task, ...probes } }
 }
 
-function probing<Check extends Pick<HealthCheck, 'http' | 'tcp'>>(check: Check, port: number): Check {
+function withProbePort<Check extends Pick<HealthCheck, 'http' | 'tcp'>>(check: Check, port: number): Check {
   const { http, tcp } = check
   return { ...check, ...(http && { http: { port, ...http } }), ...(tcp && { tcp: { port, ...tcp } }) }
 }

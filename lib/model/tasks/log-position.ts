@@ -4,7 +4,7 @@
 const overlapMs = 30_000
 
 /** How far one stream of one task was read. */
-interface Reached {
+interface StreamPosition {
   atMs: number
   /** The number of lines read with the timestamp `atMs`. */
   count: number
@@ -23,7 +23,7 @@ interface LineOrigin {
 /** A reader's position in followed logs. */
 export class LogPosition<Request extends { readonly tail?: number; readonly sinceMs?: number }> {
   readonly #request: Request
-  readonly #reached = new Map<string, Reached>()
+  readonly #reached = new Map<string, StreamPosition>()
   #newestMs: number | undefined
 
   constructor(request: Request) {

@@ -33,7 +33,7 @@ export type ReportedTask = Pick<Task, 'node'> | Pick<Task, 'node' | 'service' | 
 /**
  * A new leader assumes that a node had reported until this long ago. By default, a node that is unresponsive for longer is down.
  */
-export const inheritedMs = 60_000
+export const assumedReportAgeMs = 60_000
 
 export const noGaps: ObservationGaps = new Map()
 

@@ -12,31 +12,31 @@ export function isPrivateLabel(name: string): boolean {
  * Logging and volume drivers cannot read secrets, so their options may contain credentials: `splunk-token`, `o=password=…`, or a
  * URL's user.
  */
-function isLogin(field: string | undefined, name: string, value: unknown): boolean {
+function isCredentialOption(field: string | undefined, name: string, value: unknown): boolean {
   if (!/^(?:options|driverOptions|Options|DriverOpts)$/.test(field ?? '') || typeof value !== 'string') return false
   return /pass|token|secret|key/i.test(name) || /(?:pass|token|secret|key)\w{0,16}=|:\/\/[^/@]*@/i.test(value)
 }
 
 /** Searches the whole response, so that no new method or field can hand out a spec with its values. */
-export function withoutValues(value: unknown, field?: string): unknown {
-  if (field === 'note' && typeof value === 'string') return noteWithoutLogins(value)
-  if (Array.isArray(value)) return value.map((item) => withoutValues(item))
+export function redactValues(value: unknown, field?: string): unknown {
+  if (field === 'note' && typeof value === 'string') return redactNote(value)
+  if (Array.isArray(value)) return value.map((item) => redactValues(item))
   if (typeof value !== 'object' || value === null || value instanceof Date || value instanceof Uint8Array) return value
   const redact = (name: string, inner: unknown): unknown =>
     field === 'env' ||
     field === 'requestHeaders' ||
     (field === 'task' && name === 'payload') ||
     isPrivateLabel(name) ||
-    isLogin(field, name, inner)
+    isCredentialOption(field, name, inner)
       ? hiddenValue
-      : withoutValues(inner, name)
+      : redactValues(inner, name)
   return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, redact(name, inner)]))
 }
 
 /** Release 0.5.0 stored what Docker clients sent in the spec's `note`, including credentials. */
-function noteWithoutLogins(note: string): string {
+function redactNote(note: string): string {
   try {
-    return /"(?:Options|DriverOpts)":/.test(note) ? JSON.stringify(withoutValues(JSON.parse(note))) : note
+    return /"(?:Options|DriverOpts)":/.test(note) ? JSON.stringify(redactValues(JSON.parse(note))) : note
   } catch {
     return note // another program wrote the note
   }

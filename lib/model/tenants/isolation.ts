@@ -10,11 +10,18 @@ import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
 import { specFields } from '../spec/spec-fields.js'
 import type { EngineNetwork } from '../traffic/network.js'
 import { claimsOfTask } from '../traffic/port.js'
-import { isOutside } from '../traffic/route-options.js'
+import { isOutsideCluster } from '../traffic/route-options.js'
 import { parsePorts } from '../traffic/short-ports.js'
 import { coversHost, coversPort, portRanges } from './grants.js'
 import type { Namespace } from './namespace.js'
-import { type GuardedSetting, guardedIn, isAllowed, type SettingGroup, type TenantRow, type TenantRows } from './tenant.js'
+import {
+  isAllowed,
+  type RestrictedSetting,
+  restrictedSettingsIn,
+  type SettingGroup,
+  type TenantRow,
+  type TenantRows,
+} from './tenant.js'
 import { tenantRules } from './tenant-rules.js'
 
 /** One setting that a namespace may not use. */
@@ -58,22 +65,25 @@ const violationsMax = 20
  * The spec's restricted settings. The default driver is filled in first, because a task without an image implicitly uses the
  * `process` driver.
  */
-function guardedInSpec(spec: ServiceSpec): readonly GuardedSetting[] {
-  return [...guardedIn({ ...spec, task: { ...spec.task, driver: driverOf(spec.task) } }, specFields)]
+function restrictedSettingsOfSpec(spec: ServiceSpec): readonly RestrictedSetting[] {
+  return [...restrictedSettingsIn({ ...spec, task: { ...spec.task, driver: driverOf(spec.task) } }, specFields)]
 }
 
 /** The groups that must be open for this spec. */
 export function groupsOfSpec(spec: ServiceSpec): readonly SettingGroup[] {
-  return [...new Set(guardedInSpec(spec).map(({ group }) => group))].sort()
+  return [...new Set(restrictedSettingsOfSpec(spec).map(({ group }) => group))].sort()
 }
 
 export function groupsOfNetwork(engine: EngineNetwork | undefined): readonly SettingGroup[] {
-  return Array.from(guardedIn(engine, networkRows), ({ group }) => group)
+  return Array.from(restrictedSettingsIn(engine, networkRows), ({ group }) => group)
 }
 
 export function specViolations(tenant: Tenant, spec: ServiceSpec, resolved: ResolvedServiceSpec): readonly PolicyViolation[] {
   const hint = (path: string) => (path === 'task.driver' && spec.task.driver === undefined ? 'a task without an image ' : '')
-  const settings = closedSettingViolations(tenant, guardedInSpec(spec)).map(({ path, why }) => ({ path, why: hint(path) + why }))
+  const settings = closedSettingViolations(tenant, restrictedSettingsOfSpec(spec)).map(({ path, why }) => ({
+    path,
+    why: hint(path) + why,
+  }))
   return [...settings, ...grantViolations(tenant, resolved, portIndexes(spec))]
 }
 
@@ -97,14 +107,17 @@ export function callerViolations(
 }
 
 export function networkViolations(tenant: Tenant, engine: EngineNetwork | undefined): readonly PolicyViolation[] {
-  return closedSettingViolations(tenant, guardedIn(engine, networkRows, 'engine'))
+  return closedSettingViolations(tenant, restrictedSettingsIn(engine, networkRows, 'engine'))
 }
 
 export function buildViolations(tenant: Tenant, settings: object): readonly PolicyViolation[] {
-  return closedSettingViolations(tenant, guardedIn(settings, buildRows))
+  return closedSettingViolations(tenant, restrictedSettingsIn(settings, buildRows))
 }
 
-export function closedSettingViolations({ name, allow }: Tenant, guarded: Iterable<GuardedSetting>): readonly PolicyViolation[] {
+export function closedSettingViolations(
+  { name, allow }: Tenant,
+  guarded: Iterable<RestrictedSetting>,
+): readonly PolicyViolation[] {
   return [...guarded]
     .filter(({ group }) => !isAllowed(group, allow))
     .map(({ path, group }) => ({
@@ -132,7 +145,7 @@ export function grantViolations(
     violations.set(`routes[${index}]`, host === '*' ? anyHost : foreign(`host ${host}`, hosts, `--host-add ${host}`))
   }
   for (const [index, { forwardAuth }] of (spec.routes ?? []).entries()) {
-    if (forwardAuth === undefined || !isOutside(new URL(forwardAuth.url))) continue
+    if (forwardAuth === undefined || !isOutsideCluster(new URL(forwardAuth.url))) continue
     const message = `namespace ${name} may ask only its own services; write http://SERVICE:PORT/PATH`
     violations.set(`routes[${index}].forwardAuth.url`, message)
   }

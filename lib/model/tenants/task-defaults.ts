@@ -19,13 +19,13 @@ const fallback = { cpuNanos: [1e8, 1e9], memoryBytes: [128 * mebibyte, 512 * meb
 
 export function resourcesIn({ quota = {}, defaults = {} }: NamespaceSettings, { reserve, limit }: TaskResources): TaskResources {
   const nanos = (cpus: number | undefined) => cpus && cpuNanosOf(cpus)
-  const [reservedNanos, limitNanos] = filled(
+  const [reservedNanos, limitNanos] = withDefaultAmounts(
     [reserve.cpuNanos || undefined, limit.cpuNanos],
     [nanos(defaults.reserveCpus), nanos(defaults.limitCpus)],
     [nanos(quota.cpus), nanos(quota.limitCpus)],
     fallback.cpuNanos,
   )
-  const [reservedBytes, limitBytes] = filled(
+  const [reservedBytes, limitBytes] = withDefaultAmounts(
     [reserve.memoryBytes || undefined, limit.memoryBytes],
     [defaults.reserveMemoryBytes, defaults.limitMemoryBytes],
     [quota.memoryBytes, quota.limitMemoryBytes],
@@ -39,7 +39,7 @@ export function resourcesIn({ quota = {}, defaults = {} }: NamespaceSettings, { 
 }
 
 /** A default yields to the task's own values, so that the limit is never below the reservation. */
-function filled(own: Amounts, defaults: Amounts, quota: Amounts, last: readonly [number, number]): Amounts {
+function withDefaultAmounts(own: Amounts, defaults: Amounts, quota: Amounts, last: readonly [number, number]): Amounts {
   const usualReserve = defaults[0] ?? (quota[0] === undefined ? undefined : last[0])
   const usualLimit = defaults[1] ?? (quota[1] === undefined ? quota[0] : last[1])
   const reserve = own[0] ?? (usualReserve && Math.min(usualReserve, own[1] ?? defaults[1] ?? usualReserve))

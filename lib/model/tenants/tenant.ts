@@ -38,16 +38,16 @@ export interface TenantRow {
 
 export type TenantRows = Readonly<Record<string, TenantRow>>
 
-export interface GuardedSetting {
+export interface RestrictedSetting {
   /** Such as `task.mounts[0].type`. */
   readonly path: string
   readonly group: SettingGroup
 }
 
 /** The settings of a value that need a group. The fields inside such a setting are not listed. */
-export function* guardedIn(value: unknown, rows: TenantRows, at = ''): Generator<GuardedSetting> {
+export function* restrictedSettingsIn(value: unknown, rows: TenantRows, at = ''): Generator<RestrictedSetting> {
   if (Array.isArray(value)) {
-    for (const [index, item] of value.entries()) yield* guardedIn(item, rows, `${at}[${index}]`)
+    for (const [index, item] of value.entries()) yield* restrictedSettingsIn(item, rows, `${at}[${index}]`)
     return
   }
   if (typeof value !== 'object' || value === null) return
@@ -57,7 +57,7 @@ export function* guardedIn(value: unknown, rows: TenantRows, at = ''): Generator
     const path = at === '' ? name : `${at}.${name}`
     const group = typeof tenant === 'function' ? tenant(field as never) : (tenant ?? 'all')
     if (group !== true) yield { path, group }
-    else if (fields !== undefined) yield* guardedIn(field, fields, path)
+    else if (fields !== undefined) yield* restrictedSettingsIn(field, fields, path)
   }
 }
 

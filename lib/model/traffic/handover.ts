@@ -11,7 +11,7 @@ import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
 import { type Route, routeKey } from './http-route.js'
 import { claimsOfTask, type PortClaim, portsCollide, type ResolvedPort } from './port.js'
 import { ingressClaims } from './resolve-ports.js'
-import { exposesGuardedRoute, finderOf, guardingSpellings } from './route-guards.js'
+import { exposesGuardedRoute, guardPlaceholderRoute, routeFinder } from './route-guards.js'
 
 /** What a service holds, or wants. */
 export interface ServiceClaims {
@@ -102,13 +102,13 @@ export function withRoutes(spec: ServiceSpec, routes: readonly Route[]): Service
  * True if giving up a route with access rules would expose its path. Until the successor has the route, a broader route of the
  * old or next spec would serve the path without those rules.
  */
-export function givesGuard(spec: ServiceSpec, next: ServiceSpec, others: readonly ServiceClaims[]): boolean {
+export function handoverExposesRoute(spec: ServiceSpec, next: ServiceSpec, others: readonly ServiceClaims[]): boolean {
   return [withoutClaimed(spec, others), next].some(({ routes }) => exposesGuardedRoute(routesWanted(spec, others), routes))
 }
 
 /** The next spec with the routes that have yet to move away. If a route's port is gone, it takes the port of the wider route. */
 export function withOutgoingRoutes(next: ServiceSpec, routes: readonly Route[]): ServiceSpec {
-  const findWider = finderOf(next.routes ?? [])
+  const findWider = routeFinder(next.routes ?? [])
   const served = routes.flatMap((route) => {
     if (withRoutes(next, [route]) !== undefined) return route
     const [{ port: _gone, ...rest }, wider] = [route, findWider(routeKey(route))]
@@ -147,7 +147,7 @@ export function specBeforeHandover(spec: ServiceSpec, holders: readonly ServiceC
   const own = spec.routes?.filter((route) => !awaited.includes(route))
   const standIns = awaited
     .filter((route) => exposesGuardedRoute([route], own))
-    .map((route) => guardingSpellings(route, spec.name))
+    .map((route) => guardPlaceholderRoute(route, spec.name))
   const interim = withoutClaimed(plusRoutes(spec, standIns), holders)
   const indexes = routedIndexesOf(resolveServiceSpec(spec).resolved)
   if (indexes.length === 0 || awaited.length === 0) return interim

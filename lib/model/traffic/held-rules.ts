@@ -10,7 +10,7 @@ import { hasLogin, isGuarded, type RouteOptions } from './route-options.js'
 /** The routes with the rules that an earlier version had for the same requests. A rule that both have keeps its present value. */
 export function withHeldRules(routes: readonly ResolvedRoute[], earlier: readonly ResolvedRoute[]): readonly ResolvedRoute[] {
   if (!earlier.some(isGuarded)) return routes
-  const old = [...earlier, ...renamed(routes, earlier)]
+  const old = [...earlier, ...possiblyRenamedRoutes(routes, earlier)]
   const [present, before] = [new RouteIndex(routes), new RouteIndex(old)]
   const hosts = [...new Set(routes.map(({ host }) => host))]
   const locations = old
@@ -47,7 +47,7 @@ export function withHeldRules(routes: readonly ResolvedRoute[], earlier: readonl
  * Copies removed routes to the host and path of each new route. A new route may be a renamed protected route, and then leads to
  * the same pages of the old tasks.
  */
-function renamed(routes: readonly ResolvedRoute[], earlier: readonly ResolvedRoute[]): readonly ResolvedRoute[] {
+function possiblyRenamedRoutes(routes: readonly ResolvedRoute[], earlier: readonly ResolvedRoute[]): readonly ResolvedRoute[] {
   const [present, before] = [new RouteIndex(routes), new RouteIndex(earlier)]
   const gone = earlier.filter(({ host, path }) => present.find(host, path) === undefined)
   return routes

@@ -106,7 +106,7 @@ export function exposesGuardedRoute(gone: readonly Route[], remaining: readonly 
  * variants of its path, but only within its own service. The placeholder is such a variant, so it stops this service's open `/`
  * from serving `/ADMIN`.
  */
-export function guardingSpellings<Kind extends Route>(route: Kind, service: string): Kind {
+export function guardPlaceholderRoute<Kind extends Route>(route: Kind, service: string): Kind {
   return { ...route, path: `${route.path?.replace(/\/$/, '') || '/'};${service}` }
 }
 
@@ -116,7 +116,7 @@ function byKey({ routes }: ServiceSpec): Map<string, Route> {
 
 function newOpenRoutes(was: readonly Route[] = [], now: readonly Route[] = []): readonly string[] {
   if (was.length === 0 || !was.every(isGuarded)) return []
-  const findBefore = finderOf(was)
+  const findBefore = routeFinder(was)
   return now.flatMap((route) => (isGuarded(route) || findBefore(routeKey(route)) ? [] : routeKey(route)))
 }
 
@@ -126,7 +126,7 @@ function narrowed({ stripPath: _stripPath, ...wider }: Route, { host, path }: Ro
 
 function guardChanges(was: readonly Route[] = [], now: readonly Route[] = []): readonly GuardChange[] {
   if (!was.some(isRestricted)) return []
-  const [findBefore, findAfter] = [finderOf(was), finderOf(now)]
+  const [findBefore, findAfter] = [routeFinder(was), routeFinder(now)]
   return [...new Set([...was, ...now].map(routeKey))].flatMap((key) => {
     const [before, after] = [findBefore(key), findAfter(key)]
     if (before === undefined || after === undefined) return []
@@ -135,7 +135,7 @@ function guardChanges(was: readonly Route[] = [], now: readonly Route[] = []): r
 }
 
 /** Finds the route that takes the requests for a route's key. */
-export function finderOf(routes: readonly Route[]): (key: string) => Route | undefined {
+export function routeFinder(routes: readonly Route[]): (key: string) => Route | undefined {
   const locationOf = (key: string) => ({ host: '*', path: '/', ...shortRoute(key) })
   const index = new RouteIndex(routes.map((route) => ({ ...locationOf(routeKey(route)), route })))
   return (key) => index.find(locationOf(key).host, locationOf(key).path)?.route

@@ -148,7 +148,7 @@ export function isRestricted(options: RouteOptions): boolean {
  * Whether forward auth leaves the cluster. A name of one or two labels, such as `auth.shop`, is always a service: if that service
  * were missing, DNS might find a stranger's host.
  */
-export function isOutside({ protocol, hostname }: URL): boolean {
+export function isOutsideCluster({ protocol, hostname }: URL): boolean {
   const isAddress = hostname === 'localhost' || hostname.startsWith('[') || isIP(hostname) !== 0
   return protocol !== 'http:' || isAddress || hostname.split('.').length > 2
 }

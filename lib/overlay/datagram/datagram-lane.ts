@@ -35,7 +35,7 @@ export type DatagramLaneOptions = PacketCipherOptions
  */
 export class DatagramLane implements AsyncDisposable {
   readonly #socket: DatagramSocket
-  readonly #sealing: PacketCipher
+  readonly #cipher: PacketCipher
   readonly #dropped = Object.fromEntries(dropReasons.map((reason) => [reason, 0])) as Record<PacketDropReason, number>
   #sent = 0
   #sentBytes = 0
@@ -47,7 +47,7 @@ export class DatagramLane implements AsyncDisposable {
   /** Takes ownership of the socket. */
   constructor(socket: DatagramSocket, options: DatagramLaneOptions) {
     this.#socket = socket
-    this.#sealing = new PacketCipher(options)
+    this.#cipher = new PacketCipher(options)
     socket.open((from, bytes) => this.#receive(from, bytes))
   }
 
@@ -63,7 +63,7 @@ export class DatagramLane implements AsyncDisposable {
 
   /** Id of the key that encrypts outgoing packets, or undefined while no key is known. */
   get keyId(): number | undefined {
-    return this.#sealing.keyId
+    return this.#cipher.keyId
   }
 
   get counters(): LaneCounters {
@@ -80,7 +80,7 @@ export class DatagramLane implements AsyncDisposable {
 
   /** Never throws or blocks. Returns false if the packet could not be encrypted or the address is unreachable from here. */
   send(address: string, payload: Uint8Array): boolean {
-    const packet = this.#sealing.seal(payload)
+    const packet = this.#cipher.seal(payload)
     if (packet === undefined) {
       this.#unsealed++
       return false
@@ -107,7 +107,7 @@ export class DatagramLane implements AsyncDisposable {
   }
 
   #receive(from: string, bytes: Uint8Array): boolean {
-    const opened = this.#sealing.open(bytes)
+    const opened = this.#cipher.open(bytes)
     if (!opened.ok) {
       this.#dropped[opened.reason]++
       return false

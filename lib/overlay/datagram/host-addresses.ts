@@ -11,12 +11,12 @@ interface Entry {
 }
 
 /** Cache lifetimes of successful and of failed lookups. */
-const knownMs = 15_000
-const unknownMs = 5_000
+const positiveTtlMs = 15_000
+const negativeTtlMs = 5_000
 /** Concurrent lookups. Node's thread pool has four threads by default, and disk writes share them. */
 const lookupsMax = 2
 /** Source addresses remembered. Bounds the memory that a flood of forged addresses can take. */
-const heardMax = 16_384
+const recentSourcesMax = 16_384
 /** Host names cached. Other members supply the names, so beyond this limit the least recently resolved name is evicted. */
 const namesMax = 16_384
 
@@ -28,12 +28,12 @@ export class HostAddresses {
   readonly #lookup: LookupHost
   readonly #nowMs: () => number
   readonly #entries = new Map<string, Entry>()
-  #underWay = 0
+  #pendingLookups = 0
   /**
    * Recent source addresses in two generations: since `#generationStartMs`, and in the period of at least `positiveTtlMs` before.
    */
-  #heard: [now: Set<string>, before: Set<string>] = [new Set(), new Set()]
-  #heardSinceMs = 0
+  #recentSources: [now: Set<string>, before: Set<string>] = [new Set(), new Set()]
+  #generationStartMs = 0
 
   constructor(lookup: LookupHost, nowMs: () => number) {
     this.#lookup = lookup
@@ -43,20 +43,20 @@ export class HostAddresses {
   /** Records a packet from this address. `find` prefers such an address when a name has several. */
   recordContact(address: string): void {
     const nowMs = this.#nowMs()
-    if (nowMs - this.#heardSinceMs > knownMs) {
-      this.#heard = [new Set(), this.#heard[0]]
-      this.#heardSinceMs = nowMs
+    if (nowMs - this.#generationStartMs > positiveTtlMs) {
+      this.#recentSources = [new Set(), this.#recentSources[0]]
+      this.#generationStartMs = nowMs
     }
-    if (this.#heard[0].size < heardMax) this.#heard[0].add(address)
+    if (this.#recentSources[0].size < recentSourcesMax) this.#recentSources[0].add(address)
   }
 
   /** Returns an address of the host that sent a packet recently, or else each address in turn. Undefined while unresolved. */
   find(host: string): string | undefined {
     const entry = this.#entries.get(host)
     const ageMs = entry === undefined ? Number.POSITIVE_INFINITY : this.#nowMs() - entry.requestedMs
-    const isStale = ageMs > (entry === undefined || entry.addresses.length === 0 ? unknownMs : knownMs)
+    const isStale = ageMs > (entry === undefined || entry.addresses.length === 0 ? negativeTtlMs : positiveTtlMs)
     const address = entry && this.#oneOf(entry)
-    if (isStale && entry?.isPending !== true && this.#underWay < lookupsMax) void this.#lookUp(host, entry)
+    if (isStale && entry?.isPending !== true && this.#pendingLookups < lookupsMax) void this.#lookUp(host, entry)
     return address
   }
 
@@ -64,7 +64,7 @@ export class HostAddresses {
     const { addresses } = entry
     if (addresses.length < 2) return addresses[0]
     // Only arriving packets rotate the generations, so both are stale after a long silence.
-    const [now, before] = this.#nowMs() - this.#heardSinceMs > 2 * knownMs ? [] : this.#heard
+    const [now, before] = this.#nowMs() - this.#generationStartMs > 2 * positiveTtlMs ? [] : this.#recentSources
     return addresses.find((each) => now?.has(each) || before?.has(each)) ?? addresses[entry.cursor++ % addresses.length]
   }
 
@@ -80,13 +80,13 @@ export class HostAddresses {
     this.#entries.set(host, entry)
     const [oldest] = this.#entries.keys()
     if (this.#entries.size > namesMax && oldest !== undefined) this.#entries.delete(oldest)
-    this.#underWay++
+    this.#pendingLookups++
     try {
       entry.addresses = await this.#lookup(host)
     } catch {
       // Keep the cached addresses: a resolver outage does not mean that they changed.
     }
-    this.#underWay--
+    this.#pendingLookups--
     entry.isPending = false
   }
 }

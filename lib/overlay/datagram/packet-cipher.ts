@@ -166,7 +166,7 @@ export class PacketCipher {
     const payload = this.#unseal(packet, senderKey.derived)
     if (payload === undefined) return dropped('bad-seal')
     const sender = known ?? { id, keys: new Map() }
-    if (used === undefined) keep(sender, key.secret, senderKey, ring)
+    if (used === undefined) storeSenderKey(sender, key.secret, senderKey, ring)
     this.#remember(packed, sender, senderKey, epoch, counter)
     return { ok: true, sender: id, epoch, payload }
   }
@@ -203,7 +203,7 @@ export class PacketCipher {
     const known = this.#own.keys.get(secret)
     if (known !== undefined) return known
     const made = this.#derive(this.#own.id, secret)
-    keep(this.#own, secret, made, ring)
+    storeSenderKey(this.#own, secret, made, ring)
     return made
   }
 
@@ -230,7 +230,7 @@ export class PacketCipher {
 }
 
 /** Stores a sender's key and drops those that have left the keyring. They decrypt no more packets, so they need no replay state. */
-function keep(sender: Sender, secret: Uint8Array, key: SenderKey, ring: Keyring): void {
+function storeSenderKey(sender: Sender, secret: Uint8Array, key: SenderKey, ring: Keyring): void {
   const live = [ring.previous, ring.primary, ring.next].map((each) => each?.secret)
   for (const old of sender.keys.keys()) if (!live.includes(old)) sender.keys.delete(old)
   sender.keys.set(secret, key)

@@ -28,7 +28,7 @@ export class UdpSocket implements DatagramSocket {
   readonly #family: Family
   readonly #hosts: HostAddresses
   /** True for an IPv6 socket, including a dual-stack socket. */
-  readonly #isSix: boolean
+  readonly #isIPv6: boolean
   /** Caches parsed addresses that are IP literals without an IPv6 zone, and so never change. */
   readonly #literals = new Map<string, HostPort>()
   #closed: Promise<void> | undefined
@@ -36,7 +36,7 @@ export class UdpSocket implements DatagramSocket {
   private constructor(socket: Socket, host: string) {
     const { address, family, port } = socket.address()
     this.#socket = socket
-    this.#isSix = family === 'IPv6'
+    this.#isIPv6 = family === 'IPv6'
     this.#family = familyOf(address)
     this.#hosts = new HostAddresses(
       async (name) => (await lookup(name, { family: this.#family, all: true })).map(({ address }) => address),
@@ -74,7 +74,7 @@ export class UdpSocket implements DatagramSocket {
 
   open(read: DatagramReader): void {
     this.#socket.on('message', (bytes, from) => {
-      const host = plain(from.address)
+      const host = unmapIPv4(from.address)
       if (read(formatHostPort({ host, port: from.port }), bytes)) this.#hosts.recordContact(host)
     })
   }
@@ -100,10 +100,10 @@ export class UdpSocket implements DatagramSocket {
     // Resolve names through the cache. The socket would look them up for every packet, in the thread pool that disk writes use.
     const found = isIP(target.host) === 0 ? this.#hosts.find(target.host) : target.host
     if (found === undefined) return undefined
-    const host = plain(found)
-    const isFour = isIP(host) === 4
-    if (this.#family === (isFour ? 6 : 4)) return undefined
-    const converted = { host: isFour && this.#isSix ? `::ffff:${host}` : host, port: target.port }
+    const host = unmapIPv4(found)
+    const isIPv4Target = isIP(host) === 4
+    if (this.#family === (isIPv4Target ? 6 : 4)) return undefined
+    const converted = { host: isIPv4Target && this.#isIPv6 ? `::ffff:${host}` : host, port: target.port }
     if (found === target.host && !found.includes('%') && this.#literals.size < literalsMax) this.#literals.set(address, converted)
     return converted
   }
@@ -117,10 +117,10 @@ export class UdpSocket implements DatagramSocket {
 /** A socket bound to one IPv6 address cannot reach IPv4. A socket bound to `::` reaches both families. */
 function familyOf(bound: string): Family {
   if (bound === '::') return 0
-  return isIP(plain(bound)) === 4 ? 4 : 6
+  return isIP(unmapIPv4(bound)) === 4 ? 4 : 6
 }
 
-function plain(host: string): string {
+function unmapIPv4(host: string): string {
   return mapped.exec(host)?.[1] ?? host
 }
 

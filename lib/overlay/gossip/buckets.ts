@@ -37,12 +37,12 @@ export function summaryHash(owner: string, summary: OwnerProgress): Hash64 {
 
 /** One 8-byte hash over all owners, independent of their order. */
 export function fingerprintOf(owners: Iterable<OwnerHash>): Uint8Array {
-  return sums(owners, 1, () => 0)
+  return xorHashes(owners, 1, () => 0)
 }
 
 /** 8 bytes for each bucket; the order of the owners does not matter. */
 export function bucketHashes(owners: Iterable<OwnerHash>): Uint8Array {
-  return sums(owners, bucketCount, bucketOf)
+  return xorHashes(owners, bucketCount, bucketOf)
 }
 
 /** Numbers of the buckets that differ, ascending. */
@@ -55,7 +55,7 @@ export function differingBuckets(a: Uint8Array, b: Uint8Array): number[] {
   return found
 }
 
-function sums(owners: Iterable<OwnerHash>, count: number, positionOf: (owner: string) => number): Uint8Array {
+function xorHashes(owners: Iterable<OwnerHash>, count: number, positionOf: (owner: string) => number): Uint8Array {
   const words = new Uint32Array(count * 2)
   for (const { owner, hash } of owners) {
     const at = positionOf(owner) * 2

@@ -51,18 +51,18 @@ export class DigestComparison {
   onFingerprint(from: string, hash: Uint8Array): readonly GossipMessage[] {
     const { ownerTable, rights } = this.#deps
     if (rights.part === 'author' || Buffer.compare(hash, ownerTable.fingerprint()) === 0) return []
-    return [this.#isCrowded ? this.#buckets() : this.#digest(from, { of: 'all' }, 'wants-answer')]
+    return [this.#exceedsOneDigest ? this.#buckets() : this.#digest(from, { of: 'all' }, 'wants-answer')]
   }
 
   onBuckets(from: string, hashes: Uint8Array): readonly GossipMessage[] {
     const { ownerTable, rights, random } = this.#deps
     if (rights.part === 'author') return []
-    const wrong = differingBuckets(hashes, ownerTable.bucketHashes())
-    if (wrong.length === 0) return []
+    const differing = differingBuckets(hashes, ownerTable.bucketHashes())
+    if (differing.length === 0) return []
     // Choose as many buckets as fit one digest, and at least one. Shuffle them so that no bucket starves.
     const sizes = ownerTable.bucketSizes()
     let remaining = 2 * ownersPerDigest
-    const chosen = shuffle(random, wrong).filter((bucket, index) => {
+    const chosen = shuffle(random, differing).filter((bucket, index) => {
       const size = sizes[bucket] ?? 0
       if (index > 0 && size > remaining) return false
       remaining -= size
@@ -86,15 +86,15 @@ export class DigestComparison {
   /** Requests all rows of these owners that are newer than the local versions. */
   requestFor(owners: Iterable<string>): GossipMessage {
     const { ownerTable } = this.#deps
-    const stands = [...new Set(owners)].map((owner) => ({ owner, ...ownerTable.standOf(owner) }))
-    return this.#digestOf({ of: 'listed' }, 'is-answer', stands)
+    const summaries = [...new Set(owners)].map((owner) => ({ owner, ...ownerTable.standOf(owner) }))
+    return this.#digestOf({ of: 'listed' }, 'is-answer', summaries)
   }
 
   /** Requests the rest of a truncated reply. The rest of a listed range is not remembered, so a new comparison finds it. */
   requestForRest(to: string, range: DigestRange, sent: readonly string[]): GossipMessage {
     // A node that sent only its own rows may be an author, and authors ignore bucket hashes.
     if (sent.every((owner) => owner === to)) return this.requestFor(sent)
-    return range.of === 'listed' || this.#isCrowded ? this.#buckets() : this.#digest(to, range, 'is-answer')
+    return range.of === 'listed' || this.#exceedsOneDigest ? this.#buckets() : this.#digest(to, range, 'is-answer')
   }
 
   /** Owners that this reader has and the holder did not list. A reader may name them, but may not send their rows. */
@@ -130,7 +130,7 @@ export class DigestComparison {
   }
 
   /** More owners than one digest holds. */
-  get #isCrowded(): boolean {
+  get #exceedsOneDigest(): boolean {
     return this.#deps.ownerTable.size > ownersPerDigest
   }
 

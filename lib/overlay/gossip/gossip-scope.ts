@@ -34,7 +34,7 @@ export interface GossipTiming {
   readonly hideMs: number
 }
 
-export const defaultSpaceTiming: GossipTiming = {
+export const defaultGossipTiming: GossipTiming = {
   flushMs: 100,
   syncMs: 1_000,
   fanout: 3,
@@ -74,13 +74,13 @@ const holderBackoffMax = 4
  * A node that is missing rows compares again early, at most this many times in a row and rarely after that. Without the limit,
  * constant writes would make every node compare without pause.
  */
-const hurriesMax = 16
+const earlyComparisonsMax = 16
 /** Readers compared per flush after a holder has caught up. Limited because they all request the same missing rows. */
-const owedAtOnce = 64
+const readersPerFlush = 64
 /**
  * How long the hidden rows of an owner reported as left are kept. Any member can report that, so the owner gets time to refute.
  */
-const objectionMs = 60_000
+const refutationGraceMs = 60_000
 /** Bytes of other owners' updates relayed per flush. Local updates go first and do not count. */
 const relayBytes = 64 * 1024
 /** Bytes relayed per owner and flush, on average. After a burst the owner skips flushes, and only its latest values are sent. */
@@ -97,7 +97,7 @@ const earlyAskersMax = 1_024
 const claimsMax = 1_024
 
 /** Push progress for one owner. Rows go to partners twice, because partners are picked at random, and to every reader once. */
-interface Hot {
+interface PushProgress {
   /** The epoch to which the versions below belong. */
   readonly epoch: number
   /** Rows up to this version were pushed twice. */
@@ -116,7 +116,7 @@ export class GossipScope {
   readonly #rights: GossipPermissions
   readonly #ownerTable: OwnerTable
   readonly #comparison: DigestComparison
-  readonly #hot = new Map<string, Hot>()
+  readonly #pendingPushes = new Map<string, PushProgress>()
   /** The number of owners dropped for exceeding the size limits. */
   overfull = 0
   #partners: readonly string[] = []
@@ -124,7 +124,7 @@ export class GossipScope {
   /** Nodes that requested a full comparison before they were readers. Each gets a comparison when it becomes a reader. */
   readonly #earlyAskers = new Set<string>()
   /** Nodes to compare with at the next tick. */
-  readonly #greeted = new Set<string>()
+  readonly #toCompare = new Set<string>()
   /** Owners whose missing rows were requested since the last comparison. */
   readonly #gapsRequested = new Set<string>()
   /** Owners that readers hold and this holder does not, with the latest epoch named. */
@@ -134,24 +134,24 @@ export class GossipScope {
   /** When the next comparison is due. */
   #dueMs = Number.NEGATIVE_INFINITY
   /** Something happened since the last tick. */
-  #stirred = false
+  #hadActivity = false
   /** Comparisons since something happened. */
   #quietRounds = 0
   /** More rows may be missing: a comparison brought many rows, or a requested gap is still open. */
   #isBehind = false
   /** The earliest time for the next early comparison. */
-  #hurriesFromMs = Number.NEGATIVE_INFINITY
+  #earlyComparisonFromMs = Number.NEGATIVE_INFINITY
   /** Rows received while catching up were not relayed, so the readers need a comparison afterwards. */
-  #owesReaders = false
+  #readersNeedComparison = false
   /** Readers waiting for a comparison. Each flush takes `readersPerFlush` of them. */
-  #owed: string[] = []
+  #waitingReaders: string[] = []
 
   constructor(options: GossipScopeOptions) {
     const { scope, self, epoch, random, timing } = options
     this.#scope = scope
     this.#self = self
     this.#random = random
-    this.#timing = { ...defaultSpaceTiming, ...timing }
+    this.#timing = { ...defaultGossipTiming, ...timing }
     this.#rights = new GossipPermissions(options)
     this.#ownerTable = new OwnerTable(self, epoch)
     this.#comparison = new DigestComparison({ scope, ownerTable: this.#ownerTable, rights: this.#rights, random })
@@ -163,8 +163,10 @@ export class GossipScope {
 
   /** When `tick` is next due. Lies in the past if there is work now. */
   get wakeAtMs(): number {
-    const hasUpdates = this.#hot.size > 0 && this.#hasListeners
-    return hasUpdates || this.#stirred || this.#greeted.size > 0 || this.#owed.length > 0 ? Number.NEGATIVE_INFINITY : this.#dueMs
+    const hasUpdates = this.#pendingPushes.size > 0 && this.#hasListeners
+    return hasUpdates || this.#hadActivity || this.#toCompare.size > 0 || this.#waitingReaders.length > 0
+      ? Number.NEGATIVE_INFINITY
+      : this.#dueMs
   }
 
   /** Owners whose rows are shown. */
@@ -195,7 +197,7 @@ export class GossipScope {
     const { own } = this.#ownerTable
     if (epoch <= own.summary.epoch) return
     own.beginAgain(epoch)
-    this.#heat(own, 0)
+    this.#queuePush(own, 0)
   }
 
   /** Writes a row that this node owns. */
@@ -205,7 +207,7 @@ export class GossipScope {
     const { own } = this.#ownerTable
     const { max } = own.summary
     own.write(table, key, value)
-    this.#heat(own, max)
+    this.#queuePush(own, max)
   }
 
   /** Removes a row that this node owns. */
@@ -213,7 +215,7 @@ export class GossipScope {
     const { own } = this.#ownerTable
     const { max } = own.summary
     own.remove(table, key, nowMs)
-    this.#heat(own, max)
+    this.#queuePush(own, max)
   }
 
   /** Sets the holders to gossip with, and compares at once with one of the new partners. */
@@ -225,7 +227,7 @@ export class GossipScope {
     )
     this.#partners = others
     if (added === undefined) return
-    this.#greeted.add(added)
+    this.#toCompare.add(added)
     this.#compareSoon()
   }
 
@@ -235,13 +237,13 @@ export class GossipScope {
 
   /** Sets the readers to which this holder pushes. A new reader that requested a comparison too early gets it now. */
   readers(nodes: readonly string[]): void {
-    for (const node of nodes) if (!this.#readers.has(node) && this.#earlyAskers.delete(node)) this.#greeted.add(node)
+    for (const node of nodes) if (!this.#readers.has(node) && this.#earlyAskers.delete(node)) this.#toCompare.add(node)
     this.#readers = new Set(nodes)
   }
 
   /** Schedules a comparison with a reader or partner, because a message to or from it may have been lost. */
   greet(node: string): void {
-    if (this.#readers.has(node) || this.isPartner(node)) this.#greeted.add(node)
+    if (this.#readers.has(node) || this.isPartner(node)) this.#toCompare.add(node)
   }
 
   /** Changes this node's role. Readers and authors stop relaying, and an author also discards other owners' rows. */
@@ -251,7 +253,7 @@ export class GossipScope {
     const others = (owner: string): boolean => owner !== this.#self
     if (part !== 'holder') {
       this.#readers = new Set()
-      for (const owner of [...this.#hot.keys()].filter(others)) this.#hot.delete(owner)
+      for (const owner of [...this.#pendingPushes.keys()].filter(others)) this.#pendingPushes.delete(owner)
     }
     if (part === 'author') for (const owner of this.#ownerTable.owners().filter(others)) this.#ownerTable.forget(owner)
     this.#compareSoon()
@@ -297,7 +299,7 @@ export class GossipScope {
       this.#drop(owner, bannedEpoch) // no higher epoch is left
     else {
       keyspace.retract()
-      this.#heat(keyspace, 0)
+      this.#queuePush(keyspace, 0)
     }
   }
 
@@ -309,7 +311,7 @@ export class GossipScope {
     }
     if (ownerState === 'unlisted') this.#ownerTable.pardon(owner)
     if (ownerState === 'failed') this.#ownerTable.hide(owner, nowMs)
-    if (ownerState === 'left') this.#ownerTable.hide(owner, nowMs - this.#timing.hideMs + objectionMs)
+    if (ownerState === 'left') this.#ownerTable.hide(owner, nowMs - this.#timing.hideMs + refutationGraceMs)
     if (ownerState === 'removed') this.#drop(owner, bannedEpoch)
   }
 
@@ -328,8 +330,8 @@ export class GossipScope {
       if (epoch === undefined) this.#ownerTable.forget(owner)
       else this.#drop(owner, epoch)
     }
-    if (this.#stirred) this.#dueMs = Math.min(this.#dueMs, nowMs + this.#delayMs(this.#mayHurry(nowMs)))
-    this.#stirred = false
+    if (this.#hadActivity) this.#dueMs = Math.min(this.#dueMs, nowMs + this.#delayMs(this.#mayCompareEarly(nowMs)))
+    this.#hadActivity = false
     if (nowMs - this.#agedMs >= hideMs / 24) {
       this.#agedMs = nowMs
       // After twice `hideMs` no node still holds the rows, so none can resend them.
@@ -337,25 +339,25 @@ export class GossipScope {
     }
     const sends = this.#flush()
     if (nowMs >= this.#dueMs) {
-      if (this.#mayHurry(nowMs)) this.#hurry(nowMs)
-      else if (this.#owesReaders && !this.#isBehind) {
-        this.#owesReaders = false
-        this.#owed = [...this.#readers]
+      if (this.#mayCompareEarly(nowMs)) this.#countEarlyComparison(nowMs)
+      else if (this.#readersNeedComparison && !this.#isBehind) {
+        this.#readersNeedComparison = false
+        this.#waitingReaders = [...this.#readers]
       }
       this.#dueMs = nowMs + this.#delayMs()
       this.#gapsRequested.clear()
       this.#quietRounds++
-      const to = this.#partners.some((partner) => this.#greeted.has(partner)) ? undefined : pick(this.#random, this.#partners)
-      if (to !== undefined) this.#greeted.add(to)
+      const to = this.#partners.some((partner) => this.#toCompare.has(partner)) ? undefined : pick(this.#random, this.#partners)
+      if (to !== undefined) this.#toCompare.add(to)
     }
-    for (const reader of this.#owed.splice(0, owedAtOnce)) this.#greeted.add(reader)
+    for (const reader of this.#waitingReaders.splice(0, readersPerFlush)) this.#toCompare.add(reader)
     /** A fingerprint scans every owner, so compute it once. Only an author's opening depends on the recipient. */
     let opening: GossipMessage | undefined
-    for (const to of this.#greeted) {
+    for (const to of this.#toCompare) {
       if (opening === undefined || this.#rights.part === 'author') opening = this.#comparison.opening(to)
       sends.push({ to, message: opening })
     }
-    this.#greeted.clear()
+    this.#toCompare.clear()
     return sends
   }
 
@@ -378,7 +380,7 @@ export class GossipScope {
         this.#recordClaims(from, message.owners)
         const responses = this.#comparison.onDigest(from, message)
         const own = message.answer === 'wants-answer' ? message.owners.find(({ owner }) => owner === this.#self) : undefined
-        if (own !== undefined) this.#meetOwnPast(from, own)
+        if (own !== undefined) this.#raiseEpochIfBehind(from, own)
         return responses
       }
       default:
@@ -410,9 +412,9 @@ export class GossipScope {
 
   /** Pushes local updates first, so that relaying never delays them (moby#50193). Then relays up to `relayBytes`. */
   #flush(): OutgoingGossip[] {
-    const own = this.#hot.get(this.#self)
-    const relayed = [...this.#hot].filter(([owner]) => owner !== this.#self)
-    if (this.#hot.size === 0 || !this.#hasListeners) return []
+    const own = this.#pendingPushes.get(this.#self)
+    const relayed = [...this.#pendingPushes].filter(([owner]) => owner !== this.#self)
+    if (this.#pendingPushes.size === 0 || !this.#hasListeners) return []
     const isHolder = this.#rights.part === 'holder'
     const to = isHolder ? shuffle(this.#random, this.#partners).slice(0, this.#timing.fanout) : this.#partners
     const deltas: Delta[] = []
@@ -422,7 +424,7 @@ export class GossipScope {
     for (const [owner, hot] of own === undefined ? relayed : [[this.#self, own] as const, ...relayed]) {
       if (bytes >= relayBytes) break
       if (hot.restsLeft-- > 0) continue
-      this.#hot.delete(owner)
+      this.#pendingPushes.delete(owner)
       const keyspace = this.#ownerTable.get(owner)
       if (keyspace?.isComplete !== true) continue
       const { epoch, max } = keyspace.summary
@@ -435,7 +437,7 @@ export class GossipScope {
       const first = keyspace.deltaSince(pushed, chunkBytes)
       firsts.push(first)
       const restsLeft = owner === this.#self ? 0 : Math.floor(deltaBytes(first) / pacedBytes)
-      this.#hot.set(owner, { epoch, from: pushed, pushed: max, restsLeft })
+      this.#pendingPushes.set(owner, { epoch, from: pushed, pushed: max, restsLeft })
     }
     const messages = deltaMessages(this.#scope, deltas, { push: true })
     return [...to.flatMap((node) => messages.map((message) => ({ to: node, message }))), ...this.#pushToReaders(firsts)]
@@ -455,26 +457,26 @@ export class GossipScope {
   }
 
   /** Whether the next comparison may run early. */
-  #mayHurry(nowMs: number): boolean {
-    return this.#isBehind && nowMs >= this.#hurriesFromMs
+  #mayCompareEarly(nowMs: number): boolean {
+    return this.#isBehind && nowMs >= this.#earlyComparisonFromMs
   }
 
   /** Counts an early comparison against the `earlyComparisonsMax` allowance. */
-  #hurry(nowMs: number): void {
-    const periodMs = this.#timing.syncMs * this.#crowd * backoffMax
-    this.#hurriesFromMs = Math.max(this.#hurriesFromMs, nowMs - hurriesMax * periodMs) + periodMs
+  #countEarlyComparison(nowMs: number): void {
+    const periodMs = this.#timing.syncMs * this.#readerIntervalFactor * backoffMax
+    this.#earlyComparisonFromMs = Math.max(this.#earlyComparisonFromMs, nowMs - earlyComparisonsMax * periodMs) + periodMs
     this.#isBehind = false
-    this.#owesReaders = true
+    this.#readersNeedComparison = true
   }
 
   /** Factor on a reader's comparison interval. Without it the holders' load would grow with readers × owners. */
-  get #crowd(): number {
+  get #readerIntervalFactor(): number {
     return this.#ownerTable.ownerCount / ownersPerReaderSync
   }
 
   #delayMs(isHurried = false): number {
     const { part } = this.#rights
-    const crowd = part === 'reader' && !isHurried ? this.#crowd : 1
+    const crowd = part === 'reader' && !isHurried ? this.#readerIntervalFactor : 1
     const backoff =
       part === 'holder' ? Math.min(holderBackoffMax, 2 ** (this.#quietRounds - 1)) : Math.min(backoffMax, 2 ** this.#quietRounds)
     return this.#timing.syncMs * Math.max(1, crowd, backoff) * (0.75 + this.#random() / 2)
@@ -483,18 +485,18 @@ export class GossipScope {
   #onDeltas(from: string, { deltas, push, more }: Extract<GossipMessage, { type: 'deltas' }>): readonly GossipMessage[] {
     const gaps: string[] = []
     /** Owners whose deltas were accepted. */
-    const heard: string[] = []
+    const accepted: string[] = []
     const updates: { readonly keyspace: Keyspace; readonly before: number }[] = []
     let rows = 0
     for (const delta of deltas) {
-      if (delta.owner === this.#self) this.#meetOwnPast(from, delta)
+      if (delta.owner === this.#self) this.#raiseEpochIfBehind(from, delta)
       if (!this.#rights.mayHear(from, delta)) continue
       if (delta.epoch <= (this.#ownerTable.rejectedEpoch(delta.owner) ?? -1)) continue
       this.#ownerTable.readmit(delta.owner)
       const keyspace = this.#ownerTable.get(delta.owner) ?? this.#ownerTable.open(delta.owner, emptySummary.epoch)
       const before = keyspace.summary
       const applied = keyspace.apply(delta)
-      if (applied !== 'old') heard.push(delta.owner)
+      if (applied !== 'old') accepted.push(delta.owner)
       if (keyspace.sizeBytes > ownerMaxBytes || keyspace.size > ownerMaxRows) {
         this.#reject(keyspace)
         continue
@@ -513,20 +515,20 @@ export class GossipScope {
     }
     // A node that is catching up does not relay, because the other nodes already have these rows.
     if (!push && rows > relayRowsMax) this.#fallBehind()
-    else if (this.#rights.part === 'holder') for (const { keyspace, before } of updates) this.#heat(keyspace, before)
-    if (updates.length > 0) this.#stir()
+    else if (this.#rights.part === 'holder') for (const { keyspace, before } of updates) this.#queuePush(keyspace, before)
+    if (updates.length > 0) this.#markActivity()
     for (const owner of gaps) this.#gapsRequested.add(owner)
     const responses = gaps.length === 0 ? [] : [this.#comparison.requestFor(gaps)]
     // If no delta was accepted, asking for more would fetch the same rows again.
-    return more === undefined || heard.length === 0
+    return more === undefined || accepted.length === 0
       ? responses
-      : [...responses, this.#comparison.requestForRest(from, more, heard)]
+      : [...responses, this.#comparison.requestForRest(from, more, accepted)]
   }
 
   /**
    * If an authorised peer knows a later epoch or version of this node, the local epoch was lost. Moves above the peer's epoch.
    */
-  #meetOwnPast(from: string, { epoch, max }: KeyspaceSummary): void {
+  #raiseEpochIfBehind(from: string, { epoch, max }: KeyspaceSummary): void {
     const { epoch: ownEpoch, max: ownMax } = this.#ownerTable.own.summary
     if (!this.#rights.mayHearOfSelf(from)) return
     if (epoch >= claimedEpochMax) return // this node was removed, or the epoch is invalid
@@ -535,22 +537,22 @@ export class GossipScope {
   }
 
   /** Queues the owner's rows after version `before` for the next push. */
-  #heat({ owner, summary: { epoch, max } }: Keyspace, before: number): void {
+  #queuePush({ owner, summary: { epoch, max } }: Keyspace, before: number): void {
     if (max <= before) return
     // An existing entry already covers the owner's latest version.
-    if (!this.#hot.has(owner)) this.#hot.set(owner, { epoch, from: before, pushed: before, restsLeft: 0 })
-    this.#stir()
+    if (!this.#pendingPushes.has(owner)) this.#pendingPushes.set(owner, { epoch, from: before, pushed: before, restsLeft: 0 })
+    this.#markActivity()
   }
 
   /** Schedules an early comparison. */
   #fallBehind(): void {
     this.#isBehind = true
-    this.#stir()
+    this.#markActivity()
   }
 
   /** Resets the idle backoff of comparisons, because pushes may be lost. */
-  #stir(): void {
-    this.#stirred = true
+  #markActivity(): void {
+    this.#hadActivity = true
     this.#quietRounds = 0
   }
 
@@ -562,6 +564,6 @@ export class GossipScope {
 
   #drop(owner: string, rejectedEpoch: number): void {
     this.#ownerTable.drop(owner, rejectedEpoch)
-    this.#hot.delete(owner)
+    this.#pendingPushes.delete(owner)
   }
 }

@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
 import type { Reader } from '../../base/wire/decode.js'
-import { defaultSpaceTiming, GossipScope, type GossipTiming, type OutgoingGossip, type OwnerState } from './gossip-scope.js'
+import { defaultGossipTiming, GossipScope, type GossipTiming, type OutgoingGossip, type OwnerState } from './gossip-scope.js'
 import { decodeGossip, encodeGossip, type GossipMessage, gossipMessageMaxBytes } from './messages.js'
 import type { GossipRole } from './permissions.js'
 import { ResponseBudget } from './response-budget.js'
@@ -73,7 +73,7 @@ export class Gossip implements AsyncDisposable {
   /** An epoch above all those used in scopes that were left. Versions may restart only in a new epoch. */
   #nextEpoch = 0
   /** When each owner's last update arrived, by the local clock. */
-  readonly #heardMs = new Map<string, number>()
+  readonly #lastUpdateMs = new Map<string, number>()
   /** Undefined while stopped. */
   #startedMs: number | undefined
   #timer: { readonly atMs: number; readonly cancel: () => void } | undefined
@@ -82,8 +82,8 @@ export class Gossip implements AsyncDisposable {
   #received = 0
   #unsent = 0
   #malformed = 0
-  #strange = 0
-  #overasked = 0
+  #unknownScope = 0
+  #rateLimited = 0
   readonly #budget = new ResponseBudget()
   #unreadable = 0
   /** The `overfull` count of scopes that were left. */
@@ -102,8 +102,8 @@ export class Gossip implements AsyncDisposable {
       received: this.#received,
       unsent: this.#unsent,
       malformed: this.#malformed,
-      strange: this.#strange,
-      overasked: this.#overasked,
+      strange: this.#unknownScope,
+      overasked: this.#rateLimited,
       overfull: [...this.#scopes.values()].reduce((sum, { space }) => sum + space.overfull, this.#overfull),
       unreadable: this.#unreadable,
     }
@@ -218,7 +218,7 @@ export class Gossip implements AsyncDisposable {
     const nowMs = this.#o.clock.now()
     const scopes = scope === undefined ? [...this.#scopes.keys()] : [scope]
     for (const each of scopes) this.#change(each, (space) => space.setOwnerState(owner, ownerState, nowMs))
-    if (ownerState === 'left' || ownerState === 'removed') this.#heardMs.delete(owner)
+    if (ownerState === 'left' || ownerState === 'removed') this.#lastUpdateMs.delete(owner)
   }
 
   /** Returns a table of a joined scope. The same name always gives the same instance. */
@@ -231,7 +231,7 @@ export class Gossip implements AsyncDisposable {
     const deps = {
       space,
       nowMs: () => this.#o.clock.now(),
-      written: () => this.#settle(joined),
+      written: () => this.#afterChange(joined),
       unread: () => {
         this.#unreadable++
       },
@@ -243,7 +243,7 @@ export class Gossip implements AsyncDisposable {
 
   /** Milliseconds since the owner's last update arrived, or undefined if none has. Uses the local clock only. */
   ageMs(owner: string): number | undefined {
-    const heardMs = this.#heardMs.get(owner)
+    const heardMs = this.#lastUpdateMs.get(owner)
     return heardMs === undefined ? undefined : this.#o.clock.now() - heardMs
   }
 
@@ -253,20 +253,20 @@ export class Gossip implements AsyncDisposable {
       const message = decodeGossip(bytes)
       const scope = this.#scopes.get(message.scope)
       if (scope === undefined) {
-        this.#strange++
+        this.#unknownScope++
         return
       }
       // Partners are managers, which are trusted and need every row, so they have no budget.
       const isBounded = !scope.space.isPartner(from)
       if (isBounded && this.#budget.isSpent(from, this.#o.clock.now())) {
-        this.#overasked++
+        this.#rateLimited++
         return
       }
       this.#received++
       const responses = scope.space.receive(from, message)
       const bytesSent = this.#send(scope.space, responses)
       if (isBounded && (message.type !== 'deltas' || responses.length > 0)) this.#budget.spend(from, bytesSent)
-      this.#settle(scope)
+      this.#afterChange(scope)
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
       this.#malformed++
@@ -277,11 +277,11 @@ export class Gossip implements AsyncDisposable {
     const joined = this.#scopes.get(scope)
     if (joined === undefined) return
     change(joined.space)
-    this.#settle(joined)
+    this.#afterChange(joined)
   }
 
   /** Notifies tables and sets the timer. Call after every change to a scope. */
-  #settle(scope: Scope): void {
+  #afterChange(scope: Scope): void {
     this.#notify(scope)
     this.#armFor(scope.space.wakeAtMs)
   }
@@ -296,7 +296,7 @@ export class Gossip implements AsyncDisposable {
   #armFor(wakeAtMs: number): void {
     const { clock, timing } = this.#o
     if (this.#startedMs === undefined || (this.#timer !== undefined && this.#timer.atMs <= wakeAtMs)) return
-    const flushMs = timing?.flushMs ?? defaultSpaceTiming.flushMs
+    const flushMs = timing?.flushMs ?? defaultGossipTiming.flushMs
     const nowMs = clock.now()
     const flushes = Math.max(
       Math.floor((nowMs - this.#startedMs) / flushMs) + 1,
@@ -342,7 +342,7 @@ export class Gossip implements AsyncDisposable {
 
   #notify({ space, tables }: Scope): void {
     for (const change of space.takeChanges()) {
-      if (change.next !== undefined) this.#heardMs.set(change.owner, this.#o.clock.now())
+      if (change.next !== undefined) this.#lastUpdateMs.set(change.owner, this.#o.clock.now())
       tables.get(change.table)?.changed(change)
     }
   }

@@ -87,8 +87,8 @@ export class Keyspace {
   #log: GossipRow[] = []
   #bytes = 0
   /** During a reset, the live rows that are not confirmed yet. They stay visible so that watchers see no flicker. */
-  #doubtful: Map<string, GossipRow> | undefined
-  #doubtfulBytes = 0
+  #unconfirmed: Map<string, GossipRow> | undefined
+  #unconfirmedBytes = 0
   /** The reset is over when this version is reached. */
   #unconfirmedUntil = 0
   /** When each tombstone was written. Kept only on the owner. */
@@ -107,17 +107,17 @@ export class Keyspace {
 
   /** False during a reset, or while catching up to the purged version. An incomplete copy must not be served to other nodes. */
   get isComplete(): boolean {
-    return this.#doubtful === undefined && this.#max >= this.#gc
+    return this.#unconfirmed === undefined && this.#max >= this.#gc
   }
 
   /** The size of all rows, including tombstones and rows that a reset has not confirmed yet. */
   get sizeBytes(): number {
-    return this.#bytes + this.#doubtfulBytes
+    return this.#bytes + this.#unconfirmedBytes
   }
 
   /** The number of rows that `sizeBytes` covers. */
   get size(): number {
-    return this.#rows.size + (this.#doubtful?.size ?? 0)
+    return this.#rows.size + (this.#unconfirmed?.size ?? 0)
   }
 
   get summary(): KeyspaceSummary {
@@ -134,7 +134,7 @@ export class Keyspace {
 
   /** True if there are no live rows. */
   get isEmpty(): boolean {
-    return this.#rows.size === this.#tombstones.size && (this.#doubtful?.size ?? 0) === 0
+    return this.#rows.size === this.#tombstones.size && (this.#unconfirmed?.size ?? 0) === 0
   }
 
   get(table: string, key: string): Uint8Array | undefined {
@@ -144,7 +144,7 @@ export class Keyspace {
   /** Live rows. */
   *rows(): Generator<GossipRow, void> {
     for (const row of this.#rows.values()) if (row.value !== undefined) yield row
-    if (this.#doubtful !== undefined) yield* this.#doubtful.values()
+    if (this.#unconfirmed !== undefined) yield* this.#unconfirmed.values()
   }
 
   /** Owner only. Writing an unchanged value does nothing. */
@@ -241,11 +241,11 @@ export class Keyspace {
     } else if (delta.reset && this.#max < delta.gc && this.#gc < delta.gc) this.#markUnconfirmed(delta.gc)
     else if (delta.from > this.#max || this.#missedTombstones(delta)) return 'gap'
     // A copy that starts empty never held the rows of the purged tombstones.
-    if (this.#max === 0 && this.#doubtful === undefined) this.#gc = Math.max(this.#gc, delta.gc)
+    if (this.#max === 0 && this.#unconfirmed === undefined) this.#gc = Math.max(this.#gc, delta.gc)
     const was = this.#max
     for (const row of delta.rows) if (row.version > was) this.#put(row)
     this.#max = Math.max(this.#max, delta.to)
-    if (this.#doubtful !== undefined) {
+    if (this.#unconfirmed !== undefined) {
       // A row overwritten during the reset arrives later, under its new version.
       this.#unconfirmedUntil = Math.max(this.#unconfirmedUntil, delta.max)
       if (this.#max >= this.#unconfirmedUntil) this.#sweep()
@@ -274,7 +274,7 @@ export class Keyspace {
     const name = nameOf(row.table, row.key)
     const prev = this.#visible(name)?.value
     this.#insert(row)
-    this.#believe(name)
+    this.#confirm(name)
     this.#max = Math.max(this.#max, row.version)
     this.#notify(row, prev, row.value)
   }
@@ -290,11 +290,11 @@ export class Keyspace {
     this.#compact()
   }
 
-  #believe(name: string): void {
-    const doubted = this.#doubtful?.get(name)
-    if (doubted === undefined) return
-    this.#doubtful?.delete(name)
-    this.#doubtfulBytes -= rowBytes(doubted)
+  #confirm(name: string): void {
+    const unconfirmedRow = this.#unconfirmed?.get(name)
+    if (unconfirmedRow === undefined) return
+    this.#unconfirmed?.delete(name)
+    this.#unconfirmedBytes -= rowBytes(unconfirmedRow)
   }
 
   #compact(): void {
@@ -337,8 +337,8 @@ export class Keyspace {
     this.#gc = 0
     this.#max = 0
     this.#forgetRows()
-    this.#doubtful = undefined
-    this.#doubtfulBytes = 0
+    this.#unconfirmed = undefined
+    this.#unconfirmedBytes = 0
     this.#deletedAtMs.clear()
   }
 
@@ -356,9 +356,9 @@ export class Keyspace {
       this.#bytes -= rowBytes(row)
     }
     // Repeated resets stay cheap: each moves only the rows received since the previous reset.
-    if (this.#doubtful === undefined) this.#doubtful = this.#rows
-    else for (const [name, row] of this.#rows) this.#doubtful.set(name, row)
-    this.#doubtfulBytes += this.#bytes
+    if (this.#unconfirmed === undefined) this.#unconfirmed = this.#rows
+    else for (const [name, row] of this.#rows) this.#unconfirmed.set(name, row)
+    this.#unconfirmedBytes += this.#bytes
     this.#forgetRows()
     this.#max = 0
     this.#gc = gc
@@ -366,14 +366,14 @@ export class Keyspace {
   }
 
   #sweep(): void {
-    const gone = this.#doubtful ?? new Map<string, GossipRow>()
-    this.#doubtful = undefined
-    this.#doubtfulBytes = 0
+    const gone = this.#unconfirmed ?? new Map<string, GossipRow>()
+    this.#unconfirmed = undefined
+    this.#unconfirmedBytes = 0
     for (const row of gone.values()) this.#notify(row, row.value, undefined)
   }
 
   #visible(name: string): GossipRow | undefined {
-    return this.#rows.get(name) ?? this.#doubtful?.get(name)
+    return this.#rows.get(name) ?? this.#unconfirmed?.get(name)
   }
 
   #notify({ table, key }: GossipRow, prev: Uint8Array | undefined, next: Uint8Array | undefined): void {

@@ -82,25 +82,25 @@ export function deltaMessages(
   deltas: readonly Delta[],
   { push, more }: { readonly push: boolean; readonly more?: DigestRange },
 ): readonly GossipMessage[] {
-  const parcels: Delta[][] = []
+  const batches: Delta[][] = []
   let bytes = 0
   for (const delta of deltas) {
     const size = deltaBytes(delta)
-    const last = parcels.at(-1)
+    const last = batches.at(-1)
     if (last === undefined || bytes + size > chunkBytes) {
-      parcels.push([delta])
+      batches.push([delta])
       bytes = size
     } else {
       last.push(delta)
       bytes += size
     }
   }
-  return parcels.map((each, index) => ({
+  return batches.map((each, index) => ({
     type: 'deltas',
     scope,
     deltas: each,
     push,
-    ...(more !== undefined && index === parcels.length - 1 && { more }),
+    ...(more !== undefined && index === batches.length - 1 && { more }),
   }))
 }
 

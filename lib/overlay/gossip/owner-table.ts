@@ -15,9 +15,9 @@ export class OwnerTable {
   readonly own: Keyspace
   readonly #owners = new Map<string, Keyspace>()
   /** Owners dropped, with the last epoch that is refused. */
-  readonly #gone = new Map<string, number>()
+  readonly #rejectedEpochs = new Map<string, number>()
   /** When `expireRejected` first saw each dropped owner. */
-  readonly #goneSinceMs = new Map<string, number>()
+  readonly #rejectedSinceMs = new Map<string, number>()
   /** Permanently banned owners. Digests omit them, because other nodes learn of a ban from the same source as this node. */
   readonly #banned = new Set<string>()
   readonly #hiddenSinceMs = new Map<string, number>()
@@ -29,7 +29,7 @@ export class OwnerTable {
 
   /** The length of a full digest: stored owners plus temporarily refused owners. */
   get size(): number {
-    return this.#owners.size + this.#gone.size
+    return this.#owners.size + this.#rejectedEpochs.size
   }
 
   /** Owners stored. */
@@ -97,18 +97,18 @@ export class OwnerTable {
     this.forget(owner)
     if (rejectedEpoch === bannedEpoch) {
       this.#banned.add(owner)
-      this.#gone.delete(owner)
-    } else this.#gone.set(owner, Math.max(rejectedEpoch, this.#gone.get(owner) ?? 0))
+      this.#rejectedEpochs.delete(owner)
+    } else this.#rejectedEpochs.set(owner, Math.max(rejectedEpoch, this.#rejectedEpochs.get(owner) ?? 0))
   }
 
   /** Forgets owners that have been refused for `ms`. Call periodically, or the list grows for as long as the process runs. */
   expireRejected(ms: number, nowMs: number): void {
-    for (const owner of this.#gone.keys()) {
-      const sinceMs = this.#goneSinceMs.get(owner) ?? nowMs
-      this.#goneSinceMs.set(owner, sinceMs)
-      if (nowMs - sinceMs >= ms) this.#gone.delete(owner)
+    for (const owner of this.#rejectedEpochs.keys()) {
+      const sinceMs = this.#rejectedSinceMs.get(owner) ?? nowMs
+      this.#rejectedSinceMs.set(owner, sinceMs)
+      if (nowMs - sinceMs >= ms) this.#rejectedEpochs.delete(owner)
     }
-    for (const owner of this.#goneSinceMs.keys()) if (!this.#gone.has(owner)) this.#goneSinceMs.delete(owner)
+    for (const owner of this.#rejectedSinceMs.keys()) if (!this.#rejectedEpochs.has(owner)) this.#rejectedSinceMs.delete(owner)
   }
 
   /** Forgets a ban once the cluster no longer lists the owner as removed. The id is never reused. */
@@ -118,12 +118,12 @@ export class OwnerTable {
 
   /** The last epoch of this owner that is refused. */
   rejectedEpoch(owner: string): number | undefined {
-    return this.#banned.has(owner) ? bannedEpoch : this.#gone.get(owner)
+    return this.#banned.has(owner) ? bannedEpoch : this.#rejectedEpochs.get(owner)
   }
 
   /** Accepts the owner's updates again, unless the owner is banned. */
   readmit(owner: string): void {
-    this.#gone.delete(owner)
+    this.#rejectedEpochs.delete(owner)
   }
 
   /** The summary to report for an owner. Refused owners get the highest version, so that no peer resends their rows. */
@@ -151,13 +151,13 @@ export class OwnerTable {
     for (const { owner, summary } of this.inRange(range, new Map([[this.own.owner, emptySummary]]))) yield { owner, ...summary }
     if (range.of === 'listed') return
     const isInRange = membership(range)
-    for (const owner of this.#gone.keys()) if (isInRange(owner)) yield { owner, ...this.standOf(owner) }
+    for (const owner of this.#rejectedEpochs.keys()) if (isInRange(owner)) yield { owner, ...this.standOf(owner) }
   }
 
   /** The number of digest entries in each bucket. */
   bucketSizes(): Uint32Array {
     const sizes = new Uint32Array(bucketCount)
-    for (const owners of [this.#owners, this.#gone]) {
+    for (const owners of [this.#owners, this.#rejectedEpochs]) {
       for (const owner of owners.keys()) {
         const bucket = bucketOf(owner)
         sizes[bucket] = (sizes[bucket] ?? 0) + 1

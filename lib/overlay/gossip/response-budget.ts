@@ -3,7 +3,7 @@
 /** Reply bytes per node and second. This is more than a link carries, even for the largest tables. */
 export const responsesMaxBytes = 16 * 1024 * 1024
 /** Fixed charge per request, which limits a node to a few hundred requests a second. */
-const questionBytes = 64 * 1024
+const requestCostBytes = 64 * 1024
 const periodMs = 1_000
 
 export class ResponseBudget {
@@ -22,6 +22,6 @@ export class ResponseBudget {
 
   /** Charges the node for one request and a reply of `bytes`. */
   spend(node: string, bytes: number): void {
-    this.#spentBytes.set(node, (this.#spentBytes.get(node) ?? 0) + questionBytes + bytes)
+    this.#spentBytes.set(node, (this.#spentBytes.get(node) ?? 0) + requestCostBytes + bytes)
   }
 }

@@ -38,7 +38,7 @@ export interface TableDeps {
  * The changes queued for one watcher. They are merged per row, so a slow watcher skips intermediate values but always gets the
  * latest.
  */
-class Pending {
+class PendingChanges {
   readonly #changes = new Map<string, RowChange>()
   #woken: Deferred<void> = deferred()
 
@@ -72,7 +72,7 @@ export class GossipTable<T> {
   readonly name: string
   readonly #deps: TableDeps
   readonly #reader: Reader<T>
-  readonly #pending = new Set<Pending>()
+  readonly #pending = new Set<PendingChanges>()
   readonly #observers = new Set<(changed: Pick<RowChange, 'owner' | 'key'>) => void>()
   /** Cache of decoded values. Encoded values are immutable. */
   readonly #known = new WeakMap<Uint8Array, T>()
@@ -115,13 +115,13 @@ export class GossipTable<T> {
    * value last yielded and the current value.
    */
   async *watch(signal: AbortSignal): AsyncGenerator<readonly TableChange<T>[], void> {
-    const pending = new Pending()
+    const pending = new PendingChanges()
     const onAbort = (): void => pending.wake()
     this.#pending.add(pending)
     signal.addEventListener('abort', onAbort, { once: true })
     try {
       while (!signal.aborted) {
-        const changes = pending.take().flatMap((change) => this.#present(change))
+        const changes = pending.take().flatMap((change) => this.#decodeChange(change))
         if (changes.length > 0) yield changes
         else await pending.wait()
       }
@@ -143,7 +143,7 @@ export class GossipTable<T> {
     for (const observer of this.#observers) observer(change)
   }
 
-  #present({ owner, key, prev, next }: RowChange): TableChange<T>[] {
+  #decodeChange({ owner, key, prev, next }: RowChange): TableChange<T>[] {
     const change = { owner, key, prev: this.#read(prev), next: this.#read(next) }
     return change.prev === undefined && change.next === undefined ? [] : [change]
   }

@@ -5,7 +5,7 @@
 import type { NodeId } from '../../base/ids.js'
 import { pick } from '../../base/random.js'
 import { TokenBucket } from '../../base/token-bucket.js'
-import { compareRecords, isHere, type MemberRecord, type MemberVersion } from './member.js'
+import { compareRecords, isAliveOrSuspect, type MemberRecord, type MemberVersion } from './member.js'
 import { bucketCount, bucketOf, finestCount, foldBuckets, isBucketing } from './member-table.js'
 import { briefOf, type MemberSummary } from './messages.js'
 import { briefBytes, headerBytes } from './record-bytes.js'
@@ -20,9 +20,9 @@ const syncDelayMs = 2000
 const responseMs = 150
 /** Minimum intervals between sync requests: normally, and while catching up. */
 const pauseMs = 1000
-const hotPauseMs = 250
+const catchUpPauseMs = 250
 /** This many changes make a burst, after which more records are probably missing. */
-const many = 8
+const burstChanges = 8
 /** A burst of updates is over after this much silence. */
 const quietMs = 70
 /** Rate limit for sync rounds after a burst of updates. */
@@ -47,12 +47,12 @@ const remindMs = 60_000
  */
 export class AntiEntropy {
   readonly #local: SwimState
-  readonly #settleOpposite: (death: MemberSummary) => boolean
+  readonly #resolveDeathConflict: (death: MemberSummary) => boolean
   #requestedMs = Number.NEGATIVE_INFINITY
   #isWaiting = false
   /** Until when incoming updates may postpone a sync. Undefined while the digests match. */
-  #patientUntilMs: number | undefined
-  #isHot = false
+  #postponeUntilMs: number | undefined
+  #isCatchingUp = false
   /** The size of the current burst of updates, and the time of its last update. */
   #burstCount = 0
   #burstMs = 0
@@ -68,7 +68,7 @@ export class AntiEntropy {
   /** @param settleOpposite handles a member that is dead in one table and alive in the other. Returns false to sync as usual. */
   constructor(local: SwimState, settleOpposite: (death: MemberSummary) => boolean) {
     this.#local = local
-    this.#settleOpposite = settleOpposite
+    this.#resolveDeathConflict = settleOpposite
   }
 
   /** Requests left unanswered because the budget was exhausted. */
@@ -81,16 +81,16 @@ export class AntiEntropy {
     const { nowMs, table } = this.#local
     if (digest === table.digest) {
       this.#changes = 0
-      this.#patientUntilMs = undefined
+      this.#postponeUntilMs = undefined
       return
     }
-    this.#patientUntilMs ??= nowMs + syncDelayMs * (1 + this.#local.random())
-    this.#remind(from)
-    if (!this.#isWaiting && nowMs - this.#requestedMs >= pauseMs) this.#settle(from, table.digest)
+    this.#postponeUntilMs ??= nowMs + syncDelayMs * (1 + this.#local.random())
+    this.#resendRumours(from)
+    if (!this.#isWaiting && nowMs - this.#requestedMs >= pauseMs) this.#syncAfterDelay(from, table.digest)
   }
 
   /** Resends recently finished rumours, which saves a sync if the member missed them. Skipped while other rumours are active. */
-  #remind(from: NodeId): void {
+  #resendRumours(from: NodeId): void {
     const { rumours, table, nowMs } = this.#local
     if (rumours.size > 0 || nowMs - rumours.completedMs > remindMs || !this.#responseBudget.hasPlenty(nowMs)) return
     const records = rumours.completed.filter((record) => {
@@ -101,14 +101,14 @@ export class AntiEntropy {
   }
 
   /** Waits for updates in flight, then syncs if the table has not changed or `#postponeUntilMs` has passed. */
-  #settle(from: NodeId, digest: number): void {
+  #syncAfterDelay(from: NodeId, digest: number): void {
     this.#isWaiting = true
     this.#local.after(settleMs, () => {
       this.#isWaiting = false
       const { nowMs, table } = this.#local
       // The wait is bounded: after thousands of members restart, rumours trickle in for a minute without filling the gaps.
-      if (table.digest !== digest && nowMs < (this.#patientUntilMs ?? Number.POSITIVE_INFINITY)) return
-      this.#patientUntilMs = undefined
+      if (table.digest !== digest && nowMs < (this.#postponeUntilMs ?? Number.POSITIVE_INFINITY)) return
+      this.#postponeUntilMs = undefined
       this.requestSync(from)
       // Any of a sync's four datagrams may be lost. Fall back to a neighbour, whose link is reliable.
       if (!this.#local.links.has(from)) this.#syncWithNeighbour(digest)
@@ -140,14 +140,14 @@ export class AntiEntropy {
     const count = theirs.length
     if (!isBucketing(count, bucketCount) || !this.#responseBudget.mayRespond(from, this.#local.nowMs)) return
     const ours = foldBuckets(this.#local.table.buckets, count)
-    const shelves = new Map<number, readonly MemberRecord[]>()
-    for (let at = 0; at < count; at++) if (ours[at] !== theirs[at]) shelves.set(at, this.#local.table.inBucket(at, count))
-    this.#sendBriefs(from, count, shelves)
+    const recordsByBucket = new Map<number, readonly MemberRecord[]>()
+    for (let at = 0; at < count; at++) if (ours[at] !== theirs[at]) recordsByBucket.set(at, this.#local.table.inBucket(at, count))
+    this.#sendBriefs(from, count, recordsByBucket)
   }
 
   /** Handles the peer's briefs of the differing buckets: pulls its newer records and sends ours. */
   onBriefs(from: NodeId, count: number, buckets: readonly number[], briefs: readonly (MemberSummary | MemberRecord)[]): void {
-    if (!isBucketing(count, finestCount) || !this.#takesFrom(from, buckets.length / count)) return
+    if (!isBucketing(count, finestCount) || !this.#acceptsBriefsFrom(from, buckets.length / count)) return
     const { table } = this.#local
     const [wanted, offered]: [NodeId[], MemberRecord[]] = [[], []]
     let known = 0
@@ -164,25 +164,25 @@ export class AntiEntropy {
         remote = byId.get(record.id)
       }
       if (remote === undefined) {
-        if (isHere(record)) offered.push(record)
+        if (isAliveOrSuspect(record)) offered.push(record)
         continue
       }
       known++
       const brief = briefOf(remote)
       const ourVersion = storedVersion(record)
-      if (isNewer(brief, brief.profileVersion, record, ourVersion) && !this.#leavesToAccused(brief, record)) wanted.push(brief.id)
-      if (isNewer(record, ourVersion, brief, brief.profileVersion) && !this.#leavesToAccused(record, brief)) offered.push(record)
+      if (isNewer(brief, brief.profileVersion, record, ourVersion) && !this.#resolvesByProbe(brief, record)) wanted.push(brief.id)
+      if (isNewer(record, ourVersion, brief, brief.profileVersion) && !this.#resolvesByProbe(record, brief)) offered.push(record)
     }
     // Do not pull unknown members that are dead or have left. Their tombstones would return each time they expired.
     if (known < briefs.length)
-      for (const brief of briefs) if (isHere(brief) && table.get(brief.id) === undefined) wanted.push(brief.id)
+      for (const brief of briefs) if (isAliveOrSuspect(brief) && table.get(brief.id) === undefined) wanted.push(brief.id)
     const requested = wanted.slice(0, pullMax)
     for (let at = 0; at < requested.length; at += idsPerPull) this.#pull(from, requested.slice(at, at + idsPerPull))
     this.#share(from, offered.slice(0, pullMax))
   }
 
   /** Accepts only as many briefs as we requested, so that a peer cannot force table scans. */
-  #takesFrom(from: NodeId, share: number): boolean {
+  #acceptsBriefsFrom(from: NodeId, share: number): boolean {
     const request = this.#requested.get(from)
     if (request === undefined || this.#owedBy(from) < share) return false
     request.owed -= share
@@ -195,8 +195,8 @@ export class AntiEntropy {
   }
 
   /** While a partition heals, a dead-or-alive conflict is settled by probing the member concerned. */
-  #leavesToAccused(death: MemberSummary, other: MemberSummary): boolean {
-    return death.state === 'dead' && other.state === 'alive' && death.epoch === other.epoch && this.#settleOpposite(death)
+  #resolvesByProbe(death: MemberSummary, other: MemberSummary): boolean {
+    return death.state === 'dead' && other.state === 'alive' && death.epoch === other.epoch && this.#resolveDeathConflict(death)
   }
 
   /** Pulls these members' records, except those requested within `responseMs`, whose reply is probably in flight. */
@@ -230,9 +230,9 @@ export class AntiEntropy {
   /** Counts the changes that a reply brought. Many changes trigger a further sync with a random member. */
   learned(changes: number): void {
     this.#changes += changes
-    if (this.#isHot || this.#changes < many) return
-    this.#isHot = true
-    this.#again()
+    if (this.#isCatchingUp || this.#changes < burstChanges) return
+    this.#isCatchingUp = true
+    this.#scheduleCatchUpSync()
   }
 
   /**
@@ -244,7 +244,7 @@ export class AntiEntropy {
     const { nowMs } = this.#local
     this.#burstCount = updates + (nowMs - this.#burstMs > quietMs ? 0 : this.#burstCount)
     this.#burstMs = nowMs
-    if (this.#burstCount < many) return
+    if (this.#burstCount < burstChanges) return
     this.#burstCount = 0
     this.#isAwaitingQuiet = true
     this.#awaitQuiet()
@@ -259,17 +259,17 @@ export class AntiEntropy {
         this.#awaitQuiet()
         return
       }
-      const others = digest !== requested && this.#rounds.take(nowMs) ? this.#local.someone(requestsAtOnce, isHere) : []
+      const others = digest !== requested && this.#rounds.take(nowMs) ? this.#local.someone(requestsAtOnce, isAliveOrSuspect) : []
       this.#isAwaitingQuiet = others.length > 0
       for (const { id } of others) this.requestSync(id)
       if (this.#isAwaitingQuiet) this.#awaitQuiet(digest)
     })
   }
 
-  #again(): void {
-    this.#local.after(hotPauseMs * (1 + this.#local.random()), () => {
-      this.#isHot = false
-      const [other] = this.#changes > 0 ? this.#local.someone(1, isHere) : []
+  #scheduleCatchUpSync(): void {
+    this.#local.after(catchUpPauseMs * (1 + this.#local.random()), () => {
+      this.#isCatchingUp = false
+      const [other] = this.#changes > 0 ? this.#local.someone(1, isAliveOrSuspect) : []
       this.#changes = 0
       if (other !== undefined) this.requestSync(other.id)
     })
@@ -283,7 +283,7 @@ export class AntiEntropy {
     else this.#responseBudget.spend(to, sizeBytes)
   }
 
-  #sendBriefs(to: NodeId, count: number, shelves: ReadonlyMap<number, readonly MemberRecord[]>): void {
+  #sendBriefs(to: NodeId, count: number, recordsByBucket: ReadonlyMap<number, readonly MemberRecord[]>): void {
     const payloadBytesMax = this.#local.options.packetBytesMax - headerBytes - 6
     let [buckets, briefs, remaining]: [number[], MemberRecord[], number] = [[], [], payloadBytesMax]
     // A newcomer knows only itself and the requester, and attaches its own record as an introduction.
@@ -293,7 +293,7 @@ export class AntiEntropy {
       ;[buckets, briefs, remaining] = [[], [], payloadBytesMax]
     }
     const tooLong = new Map<number, readonly MemberRecord[]>()
-    for (const [bucket, bucketRecords] of shelves) {
+    for (const [bucket, bucketRecords] of recordsByBucket) {
       // Never split a bucket across packets: the receiver infers missing records from a complete bucket.
       const sizeBytes = 2 + bucketRecords.length * briefBytes
       if (sizeBytes > payloadBytesMax && count < finestCount) {

@@ -26,7 +26,7 @@ export const coordinateMaxMs = 600_000
 const errorMax = 1.5
 const heightMinMs = 0.01
 /** How fast position and error follow one sample. @see Dabek et al., Vivaldi (SIGCOMM 2004) §3 */
-const follow = 0.25
+const gain = 0.25
 
 /** The round trip to be expected between two members. */
 export function roundTripMs(one: Coordinate, other: Coordinate): number {
@@ -37,10 +37,10 @@ export function roundTripMs(one: Coordinate, other: Coordinate): number {
 export function updateCoordinate(own: Coordinate, other: Coordinate, measuredMs: number, random: Random): Coordinate {
   const rttMs = Math.max(0.01, measuredMs)
   const expectedMs = roundTripMs(own, other)
-  const wrong = Math.abs(expectedMs - rttMs) / rttMs
+  const relativeError = Math.abs(expectedMs - rttMs) / rttMs
   const weight = own.error / Math.max(own.error + other.error, 1e-6)
-  const error = Math.min(errorMax, follow * weight * wrong + own.error * (1 - follow * weight))
-  const force = follow * weight * (rttMs - expectedMs)
+  const error = Math.min(errorMax, gain * weight * relativeError + own.error * (1 - gain * weight))
+  const force = gain * weight * (rttMs - expectedMs)
   const away = direction(own.position, other.position, random)
   const position = own.position.map((value, axis) => value + (away.unit[axis] as number) * force)
   const climb = away.length > 1e-6 ? ((own.heightMs + other.heightMs) * force) / away.length : 0

@@ -10,7 +10,7 @@ import type { SwimState } from './shared-state.js'
 export class Dialability {
   readonly #local: SwimState
   /** The address at which each member accepted a connection. */
-  readonly #takes = new Map<NodeId, string>()
+  readonly #acceptedAt = new Map<NodeId, string>()
   /** The address tested during each member's current link. */
   readonly #tried = new Map<NodeId, string>()
 
@@ -20,7 +20,7 @@ export class Dialability {
 
   /** Whether the member's current address is known to accept connections. */
   isDialable(id: NodeId): boolean {
-    const address = this.#takes.get(id)
+    const address = this.#acceptedAt.get(id)
     return address !== undefined && address === this.#addressOf(id)
   }
 
@@ -30,14 +30,14 @@ export class Dialability {
     const member = links.has(id) ? table.get(id) : undefined
     const address = member && addressOf(member)
     if (member === undefined || address === undefined) return
-    if (this.#takes.get(id) === address || this.#tried.get(id) === address) return
+    if (this.#acceptedAt.get(id) === address || this.#tried.get(id) === address) return
     this.#tried.set(id, address)
     this.#local.triage(member)
   }
 
   /** Records an accepted connection. A seed accepts before its advertised address is known. */
   accepted(id: NodeId, address = this.#addressOf(id)): void {
-    if (address !== undefined) this.#takes.set(id, address)
+    if (address !== undefined) this.#acceptedAt.set(id, address)
   }
 
   linkEnded(id: NodeId): void {
@@ -46,12 +46,12 @@ export class Dialability {
 
   /** The member is alive although our connection was refused, so its address does not currently lead to it. */
   refuted(id: NodeId): void {
-    this.#takes.delete(id)
+    this.#acceptedAt.delete(id)
   }
 
   prune(): void {
     const { table } = this.#local
-    for (const known of [this.#takes, this.#tried])
+    for (const known of [this.#acceptedAt, this.#tried])
       for (const id of known.keys()) if (table.get(id) === undefined) known.delete(id)
   }
 

@@ -28,11 +28,11 @@ interface Gossiper {
 }
 
 /** Updates wait this long so that they can be batched. */
-const gatherMs = 5
+const batchDelayMs = 5
 /** With at most this many urgent rumours, a new rumour triggers an early round. */
 const fewRumours = 8
 /** Rate limit for early rounds, so that constant updates cannot flood the network. */
-const [hasteMax, hastePerSecond] = [8, 5]
+const [earlyRoundsMax, earlyRoundsPerSecond] = [8, 5]
 /** Interval multiplier for rounds with only calm rumours, which would otherwise dominate the traffic of a forming group. */
 const calmFactor = 5
 
@@ -42,7 +42,7 @@ export class GossipRounds {
   #next: Timer | undefined
   /** A rumour was added since the last round. */
   #hasNewRumour = false
-  readonly #haste = new TokenBucket(hasteMax, hastePerSecond)
+  readonly #earlyRounds = new TokenBucket(earlyRoundsMax, earlyRoundsPerSecond)
 
   constructor(local: Gossiper) {
     this.#local = local
@@ -56,21 +56,21 @@ export class GossipRounds {
     this.#hasNewRumour = true
     if (this.#next !== undefined && (pace === 'calm' || !this.#mayHurry(this.#next))) return
     this.#local.timers.cancel(this.#next)
-    this.#next = this.#local.after(gatherMs, () => this.#round())
+    this.#next = this.#local.after(batchDelayMs, () => this.#round())
   }
 
   #mayHurry({ dueMs }: Timer): boolean {
     const { nowMs, rumours, options } = this.#local
     // The pending round was scheduled at the calm pace.
     if (dueMs > nowMs + options.gossipIntervalMs) return true
-    if (dueMs <= nowMs + gatherMs || rumours.pressing > fewRumours) return false
-    return this.#haste.take(nowMs)
+    if (dueMs <= nowMs + batchDelayMs || rumours.pressing > fewRumours) return false
+    return this.#earlyRounds.take(nowMs)
   }
 
   #round(): void {
     const { rumours, options, introductions } = this.#local
     this.#next = undefined
-    const audience = this.#audience()
+    const audience = this.#recipients()
     // Without recipients, rumours would stay queued forever (serf#78). A member that joins later does a full sync anyway.
     if (audience.length === 0) rumours.clear()
     for (const { id } of audience) if (rumours.size > 0) this.#local.send(id, { type: 'gossip' })
@@ -83,7 +83,7 @@ export class GossipRounds {
    * Picks a round's recipients. Random choice misses one member in twenty per round, so a new rumour also goes to the ring
    * successor. Without packet loss the first wave then reaches every member.
    */
-  #audience(): MemberRecord[] {
+  #recipients(): MemberRecord[] {
     const { table, id, options } = this.#local
     const [next] = this.#hasNewRumour ? table.successors(id, 1, isAlive) : []
     this.#hasNewRumour = false

@@ -14,9 +14,9 @@ interface Introducer {
 }
 
 /** The largest group that one member notifies directly. Larger groups learn of newcomers through rumours. */
-const tellableMax = 128
+const directAnnounceMax = 128
 /** Members that join within this interval are introduced together. */
-const betweenMs = 1000
+const announceIntervalMs = 1000
 /** Minimum delay, which lets the first newcomer's messages be processed completely. */
 const gatherMs = 5
 
@@ -28,7 +28,7 @@ const gatherMs = 5
 export class JoinAnnouncer {
   readonly #local: Introducer
   /** Peers that dialled us and have not sent their record yet. */
-  readonly #guests = new Set<NodeId>()
+  readonly #unknownPeers = new Set<NodeId>()
   #newcomers: MemberRecord[] = []
   /** Members that joined meanwhile through other nodes, which may not have known our newcomers yet. */
   #others: MemberRecord[] = []
@@ -40,38 +40,38 @@ export class JoinAnnouncer {
 
   /** True while the group is small enough for direct introductions, so that newcomers need no gossip rounds. */
   get reachAll(): boolean {
-    return this.#local.table.hereCount <= tellableMax
+    return this.#local.table.hereCount <= directAnnounceMax
   }
 
   /** An unknown peer opened a link to us. */
   came(peer: NodeId): void {
-    this.#guests.add(peer)
+    this.#unknownPeers.add(peer)
   }
 
   /** The link to this peer ended. */
   went(peer: NodeId): void {
-    this.#guests.delete(peer)
+    this.#unknownPeers.delete(peer)
   }
 
   /** Records a new member. Returns true if this node will introduce it. */
   take(newcomer: MemberRecord, from: NodeId): boolean {
-    const isOurs = newcomer.id === from && this.#guests.delete(from) && this.reachAll
+    const isOurs = newcomer.id === from && this.#unknownPeers.delete(from) && this.reachAll
     if (isOurs) {
       this.#newcomers.push(newcomer)
       if (this.#newcomers.length === 1) this.#announceSoon()
-    } else if (this.#newcomers.length > 0 && this.#others.length < tellableMax) this.#others.push(newcomer)
+    } else if (this.#newcomers.length > 0 && this.#others.length < directAnnounceMax) this.#others.push(newcomer)
     return isOurs
   }
 
   #announceSoon(): void {
-    this.#local.timers.at(Math.max(this.#local.nowMs + gatherMs, this.#announcedMs + betweenMs), () => this.#announce())
+    this.#local.timers.at(Math.max(this.#local.nowMs + gatherMs, this.#announcedMs + announceIntervalMs), () => this.#announce())
   }
 
   #announce(): void {
     const [newcomers, all] = [this.#newcomers, [...this.#newcomers, ...this.#others]]
     ;[this.#newcomers, this.#others, this.#announcedMs] = [[], [], this.#local.nowMs]
     const areNew = new Set(newcomers.map(({ id }) => id))
-    for (const { id } of this.#local.someone(tellableMax, isAlive))
+    for (const { id } of this.#local.someone(directAnnounceMax, isAlive))
       this.#local.sendAll(id, { type: 'gossip' }, areNew.has(id) ? all : newcomers)
   }
 }

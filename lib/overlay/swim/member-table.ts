@@ -6,7 +6,7 @@
 import { hashText } from '../../base/hash.js'
 import type { NodeId } from '../../base/ids.js'
 import { type Random, randomBelow } from '../../base/random.js'
-import { hashRecord, isDead, isHere, type MemberRecord } from './member.js'
+import { hashRecord, isAliveOrSuspect, isDead, type MemberRecord } from './member.js'
 
 /** The number of hash buckets. A differing record changes only its own bucket's hash. */
 export const bucketCount = 256
@@ -40,19 +40,20 @@ export class Roster {
 
   constructor(records: readonly MemberRecord[]) {
     this.records = [...records].sort((one, other) => (one.id < other.id ? -1 : 1))
-    const shelved = this.records.map((record, position) => ({ record, position, bucket: bucketOf(record.id) }))
-    shelved.sort((one, other) => one.bucket - other.bucket || one.position - other.position)
-    this.#slots = new Map(shelved.map(({ record }, slot) => [record.id, slot]))
-    this.ring = new Uint32Array(shelved.length)
+    const byBucket = this.records.map((record, position) => ({ record, position, bucket: bucketOf(record.id) }))
+    byBucket.sort((one, other) => one.bucket - other.bucket || one.position - other.position)
+    this.#slots = new Map(byBucket.map(({ record }, slot) => [record.id, slot]))
+    this.ring = new Uint32Array(byBucket.length)
     this.shelves = new Uint32Array(bucketCount + 1)
-    for (const [slot, { position, bucket }] of shelved.entries()) {
+    for (const [slot, { position, bucket }] of byBucket.entries()) {
       this.ring[position] = slot
       this.shelves[bucket + 1] = slot + 1
     }
     for (let at = 1; at <= bucketCount; at++)
       this.shelves[at] = Math.max(this.shelves[at] as number, this.shelves[at - 1] as number)
-    const pageCount = Math.ceil(shelved.length / (1 << pageBits))
-    const pageOf = (at: number): MemberRecord[] => shelved.slice(at << pageBits, (at + 1) << pageBits).map(({ record }) => record)
+    const pageCount = Math.ceil(byBucket.length / (1 << pageBits))
+    const pageOf = (at: number): MemberRecord[] =>
+      byBucket.slice(at << pageBits, (at + 1) << pageBits).map(({ record }) => record)
     this.pages = Array.from({ length: pageCount }, (_, at) => pageOf(at))
     this.buckets = new Uint32Array(bucketCount)
     let digest = 0
@@ -63,7 +64,7 @@ export class Roster {
       digest ^= hash
     }
     this.digest = digest >>> 0
-    this.gone = this.records.filter((record) => !isHere(record))
+    this.gone = this.records.filter((record) => !isAliveOrSuspect(record))
     this.hereCount = this.records.length - this.gone.length
     this.deadCount = this.records.filter(isDead).length
   }
@@ -95,7 +96,7 @@ export class MemberTable {
   readonly #addedSlots = new Map<NodeId, number>()
   /** Members added after the roster was built, sorted by id. */
   readonly #addedRing: NodeId[] = []
-  readonly #addedShelves = new Map<number, Set<NodeId>>()
+  readonly #addedByBucket = new Map<number, Set<NodeId>>()
   readonly #free: number[] = []
   readonly #buckets: Uint32Array
   #slotCount: number
@@ -145,19 +146,19 @@ export class MemberTable {
 
   get(id: NodeId): MemberRecord | undefined {
     const slot = this.#slotOf(id)
-    return slot === undefined ? undefined : this.#in(slot)
+    return slot === undefined ? undefined : this.#recordInSlot(slot)
   }
 
   at(position: number): MemberRecord | undefined {
     // For members added after the roster, position and slot are equal.
-    return this.#in(this.#roster.ring[position] ?? position)
+    return this.#recordInSlot(this.#roster.ring[position] ?? position)
   }
 
   /** Adds a member or replaces what was known of it. */
   set(record: MemberRecord): void {
     const slot = this.#slotOf(record.id)
-    const before = slot === undefined ? undefined : this.#in(slot)
-    this.#account(before, record)
+    const before = slot === undefined ? undefined : this.#recordInSlot(slot)
+    this.#updateHashesAndCounts(before, record)
     if (slot === undefined) this.#add(record)
     else this.#put(slot, record)
   }
@@ -165,13 +166,13 @@ export class MemberTable {
   /** Forgets a member altogether. */
   delete(id: NodeId): void {
     const slot = this.#slotOf(id)
-    const before = slot === undefined ? undefined : this.#in(slot)
+    const before = slot === undefined ? undefined : this.#recordInSlot(slot)
     if (slot === undefined || before === undefined) return
-    this.#account(before, undefined)
+    this.#updateHashesAndCounts(before, undefined)
     this.#put(slot, undefined)
     if (slot < this.#roster.records.length) return
     this.#addedSlots.delete(id)
-    this.#addedShelves.get(bucketOf(id))?.delete(id)
+    this.#addedByBucket.get(bucketOf(id))?.delete(id)
     this.#addedRing.splice(firstFrom(this.#addedRing, id), 1)
     this.#free.push(slot)
   }
@@ -200,12 +201,12 @@ export class MemberTable {
   }
 
   /** The next `count` members after `id` on the ring that satisfy `passes`. */
-  successors(id: NodeId, count: number, passes = isHere): MemberRecord[] {
+  successors(id: NodeId, count: number, passes = isAliveOrSuspect): MemberRecord[] {
     return this.#neighbours({ id, count, passes, step: 1 })
   }
 
   /** The nearest `count` members before `id` on the ring that satisfy `passes`. */
-  predecessors(id: NodeId, count: number, passes = isHere): MemberRecord[] {
+  predecessors(id: NodeId, count: number, passes = isAliveOrSuspect): MemberRecord[] {
     return this.#neighbours({ id, count, passes, step: -1 })
   }
 
@@ -232,19 +233,19 @@ export class MemberTable {
     for (let at = bucket; at < bucketCount; at += count) {
       const end = this.#roster.shelves[at + 1] as number
       for (let slot = this.#roster.shelves[at] as number; slot < end; slot++) {
-        const record = this.#in(slot)
+        const record = this.#recordInSlot(slot)
         if (record !== undefined) found.push(record)
       }
-      for (const id of this.#addedShelves.get(at) ?? []) found.push(this.get(id) as MemberRecord)
+      for (const id of this.#addedByBucket.get(at) ?? []) found.push(this.get(id) as MemberRecord)
     }
   }
 
-  #neighbours(stretch: Stretch): MemberRecord[] {
-    const { id, count, step } = stretch
-    const found = nearest(this.#roster.records.length, this.#roster.positionOf(id), stretch, (position) => this.at(position))
+  #neighbours(walk: RingWalk): MemberRecord[] {
+    const { id, count, step } = walk
+    const found = nearest(this.#roster.records.length, this.#roster.positionOf(id), walk, (position) => this.at(position))
     const ring = this.#addedRing
     if (ring.length === 0) return found
-    const added = nearest(ring.length, firstFrom(ring, id), stretch, (position) => this.get(ring[position] as NodeId))
+    const added = nearest(ring.length, firstFrom(ring, id), walk, (position) => this.get(ring[position] as NodeId))
     const isWrapped = (other: NodeId): boolean => (step === 1 ? other < id : other > id)
     const inOrder = (one: MemberRecord, other: MemberRecord): number =>
       Number(isWrapped(one.id)) - Number(isWrapped(other.id)) || (one.id < other.id ? -step : step)
@@ -255,7 +256,7 @@ export class MemberTable {
     return this.#roster.slotOf(id) ?? this.#addedSlots.get(id)
   }
 
-  #in(slot: number): MemberRecord | undefined {
+  #recordInSlot(slot: number): MemberRecord | undefined {
     return this.#pages[slot >> pageBits]?.[slot & pageMask]
   }
 
@@ -273,23 +274,24 @@ export class MemberTable {
     this.#put(slot, record)
     this.#addedRing.splice(firstFrom(this.#addedRing, record.id), 0, record.id)
     const bucket = bucketOf(record.id)
-    const shelf = this.#addedShelves.get(bucket)
-    if (shelf === undefined) this.#addedShelves.set(bucket, new Set([record.id]))
-    else shelf.add(record.id)
+    const bucketIds = this.#addedByBucket.get(bucket)
+    if (bucketIds === undefined) this.#addedByBucket.set(bucket, new Set([record.id]))
+    else bucketIds.add(record.id)
   }
 
-  #account(before: MemberRecord | undefined, after: MemberRecord | undefined): void {
+  #updateHashesAndCounts(before: MemberRecord | undefined, after: MemberRecord | undefined): void {
     const idHash = hashText(((after ?? before) as MemberRecord).id)
     const change = (before === undefined ? 0 : hashRecord(before, idHash)) ^ (after === undefined ? 0 : hashRecord(after, idHash))
     toggle(this.#buckets, idHash, change)
     this.#digest = (this.#digest ^ change) >>> 0
     this.#size += Number(after !== undefined) - Number(before !== undefined)
-    this.#hereCount += Number(after !== undefined && isHere(after)) - Number(before !== undefined && isHere(before))
+    this.#hereCount +=
+      Number(after !== undefined && isAliveOrSuspect(after)) - Number(before !== undefined && isAliveOrSuspect(before))
     this.#deadCount += Number(after !== undefined && isDead(after)) - Number(before !== undefined && isDead(before))
   }
 }
 
-interface Stretch {
+interface RingWalk {
   readonly id: NodeId
   readonly count: number
   readonly step: 1 | -1
@@ -300,7 +302,7 @@ interface Stretch {
 function nearest(
   size: number,
   first: number,
-  { id, count, step, passes }: Stretch,
+  { id, count, step, passes }: RingWalk,
   recordAt: (position: number) => MemberRecord | undefined,
 ): MemberRecord[] {
   const found: MemberRecord[] = []

@@ -87,7 +87,7 @@ export function reviseMember(record: MemberRecord, change: Partial<MemberRecord>
 }
 
 /** The record without its profile, for recipients that already have the profile. */
-export function inShort(record: MemberRecord): MemberRecord {
+export function withoutProfile(record: MemberRecord): MemberRecord {
   return record.profile === undefined ? record : reviseMember(record, { profile: undefined })
 }
 
@@ -96,7 +96,7 @@ export function addressOf({ profile }: Pick<MemberRecord, 'profile'>): string | 
   return profile?.address === '' ? undefined : profile?.address
 }
 
-export function isHere({ state }: Pick<MemberRecord, 'state'>): boolean {
+export function isAliveOrSuspect({ state }: Pick<MemberRecord, 'state'>): boolean {
   return state === 'alive' || state === 'suspect'
 }
 
@@ -160,6 +160,6 @@ function compareAccusations(one: Accusation, other: Accusation): number {
  * anyway.
  */
 export function hashRecord({ epoch, incarnation, state, profile }: MemberRecord, idHash: number): number {
-  if (!isHere({ state })) return 0
+  if (!isAliveOrSuspect({ state })) return 0
   return mixBits(mixBits(mixBits(idHash ^ epoch) ^ incarnation) ^ (4 * (profile === undefined ? 0 : profile.version + 1)))
 }

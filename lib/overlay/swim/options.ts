@@ -49,7 +49,7 @@ export type SupportedLanes = 'both' | 'stream'
 
 export type ResolvedSwimOptions = Required<SwimOptions>
 
-const lan: ResolvedSwimOptions = {
+const lanDefaults: ResolvedSwimOptions = {
   probeIntervalMs: 1000,
   pingTimeoutMinMs: 100,
   pingTimeoutMaxMs: 500,
@@ -73,9 +73,9 @@ const lan: ResolvedSwimOptions = {
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export function resolveSwimOptions(inputOptions: SwimOptions = {}): ResolvedSwimOptions {
-  const options = { ...lan, ...inputOptions }
+  const options = { ...lanDefaults, ...inputOptions }
   for (const [name, value] of Object.entries(options)) {
-    if (!Object.hasOwn(lan, name)) throw invalid(name, 'is not an option', value)
+    if (!Object.hasOwn(lanDefaults, name)) throw invalid(name, 'is not an option', value)
     if (name === 'lanes') continue
     const least = name === 'relays' || name === 'refusedWindowMs' ? 0 : 1
     if (typeof value !== 'number' || !Number.isFinite(value) || value < least)

@@ -6,7 +6,7 @@
 import type { NodeId } from '../../base/ids.js'
 import { pick, shuffle } from '../../base/random.js'
 import { type Coordinate, originCoordinate, updateCoordinate } from './coordinate.js'
-import { type FailureEvidence, inShort, isAlive, isDegraded, isHere, type MemberRecord } from './member.js'
+import { type FailureEvidence, isAlive, isAliveOrSuspect, isDegraded, type MemberRecord, withoutProfile } from './member.js'
 import type { PeerEvidence, SwimLane } from './messages.js'
 import type { SupportedLanes } from './options.js'
 import { ProbeOrder } from './probe-order.js'
@@ -22,9 +22,9 @@ const unansweredMax = 3
 const distrustMs = 60_000
 const coordinatesMax = 4096
 /** An unresponsive relay is probed at once only while fewer probes than this are open. */
-const pursuedMax = 4
+const relayChecksMax = 4
 /** Concurrent indirect pings for other members. Further requests get a nack. */
-const errandsMax = 1024
+const relayedPingsMax = 1024
 /** The longest time after its start for which a member postpones probing. */
 const quietMaxMs = 10_000
 /** Timeout of the first test datagram. Processes that start together respond late. */
@@ -53,7 +53,7 @@ interface Probe {
 export type ProbeDialMode = 'at once' | 'unheard'
 
 /** A ping that we send as a relay for another member. */
-interface Errand {
+interface RelayedPing {
   readonly requester: NodeId
   readonly seq: number
   readonly target: NodeId
@@ -79,16 +79,16 @@ export class Prober {
   readonly #trips = new PingRoundTrips()
   readonly #probes = new Map<number, Probe>()
   readonly #probed = new Map<NodeId, Probe>()
-  readonly #errands = new Map<number, Errand>()
+  readonly #relayedPings = new Map<number, RelayedPing>()
   readonly #misses = new Map<NodeId, Misses>()
   readonly #coordinates = new Map<NodeId, Coordinate>()
   /** Members reached only by link or relay since the last datagram ack. */
   readonly #unresponsive = new Set<NodeId>()
   #quietUntilMs: () => number = () => Number.NEGATIVE_INFINITY
   /** A datagram of ours was answered. */
-  #hasPassed = false
+  #hasDatagramAck = false
   /** A test datagram was sent. */
-  #isTried = false
+  #hasSentTestDatagram = false
   #isRingsTurn = false
   #triedMs = Number.NEGATIVE_INFINITY
   #seq: number
@@ -148,8 +148,8 @@ export class Prober {
   /** Cancels all open probes and indirect pings without a decision. */
   reset(): void {
     for (const probe of this.#probes.values()) this.#end(probe)
-    for (const { nack } of this.#errands.values()) this.#local.timers.cancel(nack)
-    this.#errands.clear()
+    for (const { nack } of this.#relayedPings.values()) this.#local.timers.cancel(nack)
+    this.#relayedPings.clear()
   }
 
   /** Extends the deadlines of open probes after a local stall, and discards their round-trip times. */
@@ -170,15 +170,15 @@ export class Prober {
     const { table } = this.#local
     const requester = table.get(from)
     // Notify a suspected member so that it can refute (Lifeguard's buddy system).
-    const records = requester !== undefined && requester.state !== 'alive' ? [inShort(requester)] : []
+    const records = requester !== undefined && requester.state !== 'alive' ? [withoutProfile(requester)] : []
     this.#local.send(from, { type: 'ack', seq, digest: table.digest, coordinate: this.coordinate }, { lane, records })
   }
 
   onAck(from: NodeId, seq: number, coordinate: Coordinate, lane: SwimLane): void {
     if (lane === 'datagram') this.#datagramPassed(from)
-    const errand = this.#errands.get(seq)
-    if (errand !== undefined && errand.target === from) {
-      this.#finishErrand(seq, errand)
+    const relayed = this.#relayedPings.get(seq)
+    if (relayed !== undefined && relayed.target === from) {
+      this.#finishRelayedPing(seq, relayed)
       return
     }
     const probe = this.#probes.get(seq)
@@ -208,7 +208,7 @@ export class Prober {
   /** Pings a target for another member. Sends a nack if no ack arrives within 80% of the requester's remaining time. */
   onPingReq(requester: NodeId, seq: number, target: NodeId, remainingMs: number): void {
     const member = this.#local.table.get(target)
-    if (member === undefined || this.#errands.size >= errandsMax) {
+    if (member === undefined || this.#relayedPings.size >= relayedPingsMax) {
       // Always reply, because the requester treats a silent relay as a sign of a network fault.
       this.#local.sendSurely(requester, { type: 'nack', seq })
       return
@@ -218,9 +218,9 @@ export class Prober {
     const nack = this.#local.after(leftMs * 0.8, () => {
       this.#local.sendSurely(requester, { type: 'nack', seq })
       // A late ack still helps, so keep the entry until the requester has given up.
-      this.#local.after(leftMs * 0.2, () => this.#errands.delete(own))
+      this.#local.after(leftMs * 0.2, () => this.#relayedPings.delete(own))
     })
-    this.#errands.set(own, { requester, seq, target, nack })
+    this.#relayedPings.set(own, { requester, seq, target, nack })
     this.#ping(member, own, this.#local.links.has(target) ? 'link' : undefined)
     if (this.#local.links.has(target) && this.#local.takesDatagrams(member)) this.#ping(member, own, 'datagram')
   }
@@ -245,17 +245,18 @@ export class Prober {
    * Postpones probing only if a test datagram succeeds. A member with blocked datagrams is suspected until it announces that, and
    * only its own probes reveal the block.
    */
-  #keepsQuiet(): boolean {
-    if (this.#hasPassed) this.#roundAfter(this.#quietUntilMs())
-    else if (!this.#isTried && this.#local.hasDatagrams && this.#pingLinked()) this.#local.after(trialMs, () => this.#round())
+  #postponeProbing(): boolean {
+    if (this.#hasDatagramAck) this.#roundAfter(this.#quietUntilMs())
+    else if (!this.#hasSentTestDatagram && this.#local.hasDatagrams && this.#pingLinked())
+      this.#local.after(trialMs, () => this.#round())
     else return false
-    this.#isTried = true
+    this.#hasSentTestDatagram = true
     return true
   }
 
   #round(): void {
     const { options, awareness, nowMs } = this.#local
-    if (nowMs < this.#quietUntilMs() && this.#keepsQuiet()) return
+    if (nowMs < this.#quietUntilMs() && this.#postponeProbing()) return
     const member = this.#nextMember()
     if (member !== undefined && !this.#probed.has(member.id)) this.#probe(member)
     this.#tryDatagrams()
@@ -270,7 +271,7 @@ export class Prober {
   #nextMember(): MemberRecord | undefined {
     const { table, id, hasDatagrams, links } = this.#local
     const fits = (member: MemberRecord | undefined): member is MemberRecord =>
-      member !== undefined && member.id !== id && isHere(member) && (hasDatagrams || links.has(member.id))
+      member !== undefined && member.id !== id && isAliveOrSuspect(member) && (hasDatagrams || links.has(member.id))
     this.#isRingsTurn = !this.#isRingsTurn
     if (this.#isRingsTurn) {
       const [next] = table.successors(id, 1, isAlive)
@@ -318,7 +319,7 @@ export class Prober {
   }
 
   #ping(member: MemberRecord, seq: number, lane: SwimLane | undefined): void {
-    const records = member.state === 'alive' ? [] : [inShort(member)]
+    const records = member.state === 'alive' ? [] : [withoutProfile(member)]
     const message = { type: 'ping', seq, digest: this.#local.table.digest } as const
     this.#local.send(member.id, message, lane === undefined ? { records } : { lane, records })
   }
@@ -337,7 +338,7 @@ export class Prober {
     const relays = this.#relaysTo(member)
     probe.relays = relays.length
     // Attach the suspicion. If our rumours do not spread, the suspect would otherwise ack the relay and never refute.
-    const suspicions = member.state === 'alive' ? [] : [inShort(member)]
+    const suspicions = member.state === 'alive' ? [] : [withoutProfile(member)]
     for (const { id } of relays) {
       probe.pendingRelays.add(id)
       this.#local.sendSurely(id, { type: 'ping-req', seq: probe.seq, target: probe.id, remainingMs }, suspicions)
@@ -360,7 +361,7 @@ export class Prober {
     const after = table.successors(id, options.observers, isAlive)
     const isLinkedOnly = profile?.lanes === 'stream'
     const near = isLinkedOnly
-      ? interleave(openFirst(shuffle(random, after)), openFirst(shuffle(random, before)))
+      ? interleave(datagramCapableFirst(shuffle(random, after)), datagramCapableFirst(shuffle(random, before)))
       : shuffle(random, [...before, ...after])
     const nearMax = isLinkedOnly ? options.relays : options.relays - 1
     const fits = (member: MemberRecord): boolean =>
@@ -397,7 +398,7 @@ export class Prober {
     if (isOurFault || isReplaced) return
     // A silent relay may have failed with the target. Probe it now, because random probing is slow to find all of a mass failure.
     const [silent] = pendingRelays
-    if (silent !== undefined && pendingRelays.size < relays && this.underWay < pursuedMax) this.check(silent)
+    if (silent !== undefined && pendingRelays.size < relays && this.underWay < relayChecksMax) this.check(silent)
     this.#onResult(probe.id, probe.triage === undefined || probe.triage === 'local' ? 'silent' : probe.triage)
   }
 
@@ -407,16 +408,16 @@ export class Prober {
     this.#probed.delete(probe.id)
   }
 
-  #finishErrand(own: number, { requester, seq, target, nack }: Errand): void {
+  #finishRelayedPing(own: number, { requester, seq, target, nack }: RelayedPing): void {
     this.#local.timers.cancel(nack)
-    this.#errands.delete(own)
+    this.#relayedPings.delete(own)
     const member = this.#local.table.get(target)
-    const records = member === undefined ? [] : [inShort(member)]
+    const records = member === undefined ? [] : [withoutProfile(member)]
     this.#local.sendSurely(requester, { type: 'heard', seq }, records)
   }
 
   #datagramPassed(from: NodeId): void {
-    this.#hasPassed = true
+    this.#hasDatagramAck = true
     this.#misses.delete(from)
     this.#unresponsive.clear()
     if (!this.#local.hasDatagrams) this.#lanesChanged('both')
@@ -427,7 +428,10 @@ export class Prober {
     const member = this.#local.table.get(id)
     if (!this.#local.takesDatagrams(member)) return
     this.#unresponsive.add(id)
-    const capable = this.#local.someone(unansweredMax, (other) => isHere(other) && this.#local.takesDatagrams(other)).length
+    const capable = this.#local.someone(
+      unansweredMax,
+      (other) => isAliveOrSuspect(other) && this.#local.takesDatagrams(other),
+    ).length
     if (this.#unresponsive.size >= capable && this.#isDatagramLess()) {
       this.#lanesChanged('stream')
       return
@@ -467,8 +471,8 @@ export class Prober {
    */
   #giveUpDatagrams(): void {
     if (this.#unresponsive.size === 0 || !this.#local.hasDatagrams) return
-    const [other] = this.#local.someone(1, isHere)
-    const [open] = this.#local.someone(1, (member) => isHere(member) && this.#local.takesDatagrams(member))
+    const [other] = this.#local.someone(1, isAliveOrSuspect)
+    const [open] = this.#local.someone(1, (member) => isAliveOrSuspect(member) && this.#local.takesDatagrams(member))
     // A lone member concludes nothing: the last peer to leave stopped listening before its links closed.
     if (other !== undefined && open === undefined) this.#lanesChanged('stream')
   }
@@ -484,7 +488,7 @@ export class Prober {
 }
 
 /** Puts members with working datagrams first. Two members without datagrams may both be undialable, and so have no link. */
-function openFirst(members: readonly MemberRecord[]): MemberRecord[] {
+function datagramCapableFirst(members: readonly MemberRecord[]): MemberRecord[] {
   const isOpen = ({ profile }: MemberRecord): boolean => profile?.lanes === 'both'
   return [...members.filter(isOpen), ...members.filter((member) => !isOpen(member))]
 }

@@ -13,8 +13,8 @@ export const headerBytes = 28
 
 /** The exact size of a record as `swim-codec` encodes it. */
 export function recordBytes({ accusations, profile }: MemberRecord): number {
-  const testimony = accusations.length * 9
-  return briefBytes + testimony + (profile === undefined ? 0 : 5 + Buffer.byteLength(profile.address) + profile.meta.length)
+  const accusationBytes = accusations.length * 9
+  return briefBytes + accusationBytes + (profile === undefined ? 0 : 5 + Buffer.byteLength(profile.address) + profile.meta.length)
 }
 
 /** The size of a packet before encryption. */

@@ -10,14 +10,14 @@ import {
   type Accusation,
   compareRecords,
   type FailureEvidence,
-  inShort,
+  isAliveOrSuspect,
   isDegraded,
-  isHere,
   type MemberProfile,
   type MemberRecord,
   numberMax,
   type ProfileChange,
   reviseMember,
+  withoutProfile,
 } from './member.js'
 import type { MemberSummary, SwimEvent } from './messages.js'
 import { Neighbours } from './neighbours.js'
@@ -28,7 +28,7 @@ import { Suspicions } from './suspicions.js'
 /** Minimum intervals between notices to a suspect, and to a degraded member, which is overloaded and also learns from pings. */
 const [resendMs, resendDegradedMs] = [500, 5000]
 /** Minimum interval between raises of our own epoch. */
-const outbidMs = 1000
+const epochRaiseIntervalMs = 1000
 /** Limit on the table size, tombstones included, because an attacker can invent ids for free. */
 const membersMax = 32_768
 /** Rate limit for probes that verify old reports. When a large partition heals, each member receives thousands of reports. */
@@ -38,7 +38,7 @@ const [checksMax, checksPerSecond] = [16, 16]
  * This is several times what healing takes. A flapping or lying member can prolong the state, and members then verify reports at
  * a limited rate.
  */
-const reunionMs = 60_000
+const partitionHealingMs = 60_000
 
 /** How a record arrived: as a rumour, in a small reply, or in a bulk reply of old records. */
 export type RecordOrigin = 'news' | 'answer' | 'history'
@@ -56,7 +56,7 @@ export class RecordUpdater {
   readonly #sentAtMs = new Map<NodeId, number>()
   readonly #checks = new TokenBucket(checksMax, checksPerSecond)
   #isLeaving = false
-  #outbidMs = Number.NEGATIVE_INFINITY
+  #epochRaisedMs = Number.NEGATIVE_INFINITY
   #returnedMs = Number.NEGATIVE_INFINITY
 
   constructor(local: SwimState, prober: Prober) {
@@ -77,18 +77,18 @@ export class RecordUpdater {
   /** Records a packet from a member. A packet from a member considered dead reveals a partition. */
   recordContact(from: NodeId, epoch: number): void {
     const current = this.#local.table.get(from)
-    if (current?.state === 'dead' && current.epoch === epoch) this.#divide()
+    if (current?.state === 'dead' && current.epoch === epoch) this.#recordPartition()
   }
 
   /** Records a partition and drops our death rumours. The other side would otherwise accept them for its own live members. */
-  #divide(): void {
+  #recordPartition(): void {
     this.#returnedMs = this.#local.nowMs
     this.#local.rumours.dropDead()
   }
 
   /** Merges a record from another member. Returns true if it changed something. */
   learn(record: MemberRecord, origin: RecordOrigin, from: NodeId): boolean {
-    if (record.id === this.#local.id) return this.#aboutUs(record, from)
+    if (record.id === this.#local.id) return this.#refute(record, from)
     if (this.removed.has(record.id)) return false
     const current = this.#local.table.get(record.id)
     if (current === undefined) {
@@ -98,8 +98,8 @@ export class RecordUpdater {
     }
     const order = compareRecords(record, current)
     if (order < 0) return this.#takeProfile(current, record, origin)
-    if (order === 0) return this.#takeTestimony(current, record, origin) || this.#takeProfile(current, record, origin)
-    if (record.state === 'dead' && isHere(current)) return this.#handleDeathReport(current, record, origin, from)
+    if (order === 0) return this.#addAccusations(current, record, origin) || this.#takeProfile(current, record, origin)
+    if (record.state === 'dead' && isAliveOrSuspect(current)) return this.#handleDeathReport(current, record, origin, from)
     return this.#accept(record, origin === 'history' ? 'history' : 'news')
   }
 
@@ -109,7 +109,7 @@ export class RecordUpdater {
       return this.#accept(reviseMember(death, { profile: death.profile ?? current.profile }), 'news')
     const accusations = this.suspicions.together(current.state === 'suspect' ? current.accusations : [], death.accusations)
     const proof = this.suspicions.proofOf(accusations)
-    if (origin !== 'news' && current.state === 'alive' && !(proof !== undefined && this.#isUndivided)) {
+    if (origin !== 'news' && current.state === 'alive' && !(proof !== undefined && this.#hasNoRecentPartition)) {
       this.#investigate(death)
       return false
     }
@@ -123,8 +123,8 @@ export class RecordUpdater {
    * True if no dead member returned recently. Old reports with witnesses are then accepted without a probe. Otherwise, after a
    * fifth of 10,000 members failed, each survivor would probe hundreds.
    */
-  get #isUndivided(): boolean {
-    return this.#local.nowMs - this.#returnedMs >= reunionMs
+  get #hasNoRecentPartition(): boolean {
+    return this.#local.nowMs - this.#returnedMs >= partitionHealingMs
   }
 
   /**
@@ -132,7 +132,7 @@ export class RecordUpdater {
    * so the member is probed and the report is not synced. Returns false if no partition is healing.
    */
   settleOpposite(death: MemberSummary): boolean {
-    if (this.#isUndivided) return false
+    if (this.#hasNoRecentPartition) return false
     this.#investigate(death)
     return true
   }
@@ -149,16 +149,16 @@ export class RecordUpdater {
   #learnSuspicion(current: MemberRecord, suspicion: MemberRecord): boolean {
     return compareRecords(suspicion, current) > 0
       ? this.#accept(suspicion, 'news')
-      : this.#takeTestimony(current, suspicion, 'news')
+      : this.#addAccusations(current, suspicion, 'news')
   }
 
-  #takeTestimony(current: MemberRecord, record: MemberRecord, origin: RecordOrigin): boolean {
+  #addAccusations(current: MemberRecord, record: MemberRecord, origin: RecordOrigin): boolean {
     if (current.state !== 'suspect') return false
     const accusations = this.suspicions.together(current.accusations, record.accusations)
     if (accusations === current.accusations) return false
     // Once there are enough confirmations, spread only stronger evidence.
     const isEnough =
-      current.accusations.length > this.#local.options.confirmations && !isHeavier(accusations, current.accusations)
+      current.accusations.length > this.#local.options.confirmations && !hasStrongerEvidence(accusations, current.accusations)
     const next = reviseMember(current, { accusations, profile: record.profile })
     return this.#accept(next, isEnough || origin === 'history' ? 'history' : 'news')
   }
@@ -170,8 +170,8 @@ export class RecordUpdater {
     const isComplete =
       compareRecords(record, current) === 0 && current.accusations.length === 0 && record.accusations.length === 0
     const profileVersion = Math.max(current.profileVersion, profile.version)
-    const isAsItCame = isComplete && profileVersion === record.profileVersion
-    const next = this.#local.share(isAsItCame ? record : reviseMember(current, { profile, profileVersion }))
+    const canReuseRecord = isComplete && profileVersion === record.profileVersion
+    const next = this.#local.share(canReuseRecord ? record : reviseMember(current, { profile, profileVersion }))
     this.#local.table.set(next)
     if (origin === 'news') this.#local.spread(next, current.profile === undefined ? 'calm' : 'pressing')
     this.suspicions.dialability.check(next.id)
@@ -198,21 +198,21 @@ export class RecordUpdater {
       this.suspicions.close(current, next)
     this.#local.table.set(next)
     const isCalm = current === undefined || origin === 'conclusion'
-    if (origin !== 'history') this.#local.spread(slim(record, current), isCalm ? 'calm' : 'pressing')
-    if (current?.state === 'dead' && current.epoch === next.epoch && isHere(next)) this.#divide()
-    if (!isHere(next)) this.#goneSince.set(next.id, Math.trunc(this.#local.nowMs))
-    else if (current !== undefined && !isHere(current)) this.#goneSince.delete(next.id)
+    if (origin !== 'history') this.#local.spread(recordToSpread(record, current), isCalm ? 'calm' : 'pressing')
+    if (current?.state === 'dead' && current.epoch === next.epoch && isAliveOrSuspect(next)) this.#recordPartition()
+    if (!isAliveOrSuspect(next)) this.#goneSince.set(next.id, Math.trunc(this.#local.nowMs))
+    else if (current !== undefined && !isAliveOrSuspect(current)) this.#goneSince.delete(next.id)
     if (next.state === 'suspect') this.suspicions.update(next)
     if (next.profile !== undefined && next.profile !== known) this.suspicions.dialability.check(next.id)
-    if (current !== undefined && isHere(next)) this.neighbours.moved(current, next)
+    if (current !== undefined && isAliveOrSuspect(next)) this.neighbours.moved(current, next)
     this.#announce(current, next)
     return true
   }
 
   #announce(current: MemberRecord | undefined, next: MemberRecord): void {
-    const wasHere = current !== undefined && isHere(current)
-    if (current === undefined && isHere(next)) this.neighbours.arrived()
-    else if (wasHere !== isHere(next)) this.neighbours.announce()
+    const wasHere = current !== undefined && isAliveOrSuspect(current)
+    if (current === undefined && isAliveOrSuspect(next)) this.neighbours.arrived()
+    else if (wasHere !== isAliveOrSuspect(next)) this.neighbours.announce()
     const isRestart = current !== undefined && current.epoch !== next.epoch
     switch (next.state) {
       case 'alive':
@@ -238,20 +238,20 @@ export class RecordUpdater {
   }
 
   /** Refutes a claim about this member by gossiping a higher incarnation. The sender and the accusers are notified directly. */
-  #aboutUs(record: MemberRecord, from: NodeId): boolean {
+  #refute(record: MemberRecord, from: NodeId): boolean {
     const { self } = this.#local
-    if (record.epoch > self.epoch) return this.#outbid(record.epoch, self.profile)
+    if (record.epoch > self.epoch) return this.#raiseEpochAbove(record.epoch, self.profile)
     const isOld = compareRecords(record, self) <= 0 && record.profileVersion <= self.profileVersion
     if (this.#isLeaving || record.epoch < self.epoch || isOld) return false
     // Being declared dead is direct evidence of a partition.
-    if (record.state === 'dead') this.#divide()
+    if (record.state === 'dead') this.#recordPartition()
     if (record.state !== 'alive') this.#local.awareness.add(1)
     const incarnation = Math.max(record.incarnation, record.profileVersion, self.incarnation) + 1
     // A forged record can exhaust the incarnation numbers. A new epoch resets them.
-    if (incarnation > numberMax) return this.#outbid(self.epoch, self.profile)
+    if (incarnation > numberMax) return this.#raiseEpochAbove(self.epoch, self.profile)
     if (record.profileVersion <= self.profileVersion) this.publish(reviseMember(self, { incarnation }))
     else this.publish(reviseMember(self, { incarnation, profileVersion: incarnation, profile: profileOf(self, incarnation) }))
-    const short = [inShort(this.#local.self)]
+    const short = [withoutProfile(this.#local.self)]
     const accusers = new Set([from, ...record.accusations.map(({ by }) => by)])
     for (const accuser of accusers) this.#local.send(accuser, { type: 'gossip' }, { records: short })
     return true
@@ -261,10 +261,10 @@ export class RecordUpdater {
    * Moves above a later epoch reported for this member. The cause is a forgery, a restored data directory or a second process
    * with our id. The link layer handles duplicates. Stopping here would let any member silence another.
    */
-  #outbid(epoch: number, profile: MemberProfile | undefined): boolean {
+  #raiseEpochAbove(epoch: number, profile: MemberProfile | undefined): boolean {
     const { nowMs, self } = this.#local
-    if (this.#isLeaving || epoch >= numberMax || nowMs - this.#outbidMs < outbidMs) return false
-    this.#outbidMs = nowMs
+    if (this.#isLeaving || epoch >= numberMax || nowMs - this.#epochRaisedMs < epochRaiseIntervalMs) return false
+    this.#epochRaisedMs = nowMs
     this.#local.emit({ type: 'outbid', epoch })
     const later = { ...(profile as MemberProfile), version: 1 }
     this.publish(reviseMember(self, { epoch: epoch + 1, incarnation: 1, profileVersion: 1, profile: later }))
@@ -278,7 +278,8 @@ export class RecordUpdater {
     const incarnation = self.incarnation + 1
     if (incarnation > numberMax) {
       const isPossible = !this.#isLeaving && self.epoch < numberMax
-      if (!this.#outbid(self.epoch, profile) && isPossible) this.#local.after(outbidMs, () => this.publishIncarnation(change))
+      if (!this.#raiseEpochAbove(self.epoch, profile) && isPossible)
+        this.#local.after(epochRaiseIntervalMs, () => this.publishIncarnation(change))
       return
     }
     const announced = { ...(profile as MemberProfile), version: incarnation }
@@ -294,7 +295,7 @@ export class RecordUpdater {
   publish(self: MemberRecord): void {
     const before = this.#local.self
     this.#local.table.set(self)
-    this.#local.spread(self.profile === before.profile ? inShort(self) : self)
+    this.#local.spread(self.profile === before.profile ? withoutProfile(self) : self)
   }
 
   /** Sends a member the record that we hold about it. Rate limited. */
@@ -303,7 +304,7 @@ export class RecordUpdater {
     const againMs = isDegraded(record) ? resendDegradedMs : resendMs
     if (nowMs - (this.#sentAtMs.get(id) ?? Number.NEGATIVE_INFINITY) < againMs) return
     this.#sentAtMs.set(id, nowMs)
-    this.#local.send(id, { type: 'gossip' }, { records: [inShort(record)] })
+    this.#local.send(id, { type: 'gossip' }, { records: [withoutProfile(record)] })
   }
 
   /** Announces that we leave. Claims about this member are no longer refuted. */
@@ -313,7 +314,7 @@ export class RecordUpdater {
     const { self } = this.#local
     const farewell = reviseMember(self, { incarnation: Math.min(self.incarnation + 1, numberMax), state: 'left' })
     this.#local.table.set(farewell)
-    this.#local.spread(inShort(farewell))
+    this.#local.spread(withoutProfile(farewell))
   }
 
   /** Forgets a member that was removed from the cluster, and ignores further records about it. */
@@ -325,7 +326,7 @@ export class RecordUpdater {
     this.suspicions.close(current, gone)
     this.#local.rumours.drop(id)
     this.#local.table.delete(id)
-    if (isHere(current)) this.event('left', gone)
+    if (isAliveOrSuspect(current)) this.event('left', gone)
     this.neighbours.announce()
   }
 
@@ -352,17 +353,17 @@ export class RecordUpdater {
 }
 
 /** Whether `next` has more refusals than `current`, or the first accepted connection. */
-function isHeavier(next: readonly Accusation[], current: readonly Accusation[]): boolean {
+function hasStrongerEvidence(next: readonly Accusation[], current: readonly Accusation[]): boolean {
   const count = (all: readonly Accusation[], seen: FailureEvidence): number => all.filter(({ saw }) => saw === seen).length
   return count(next, 'refused') > count(current, 'refused') || (count(next, 'accepting') > 0 && count(current, 'accepting') === 0)
 }
 
 /** The record to spread. Includes the profile only if it is new to us, and so probably to others. */
-function slim(record: MemberRecord, current: MemberRecord | undefined): MemberRecord {
+function recordToSpread(record: MemberRecord, current: MemberRecord | undefined): MemberRecord {
   if (record.profile === undefined) return record
   const isNew =
     current === undefined || current.epoch !== record.epoch || (current.profile?.version ?? 0) < record.profile.version
-  return isNew ? record : inShort(record)
+  return isNew ? record : withoutProfile(record)
 }
 
 function profileOf({ profile }: MemberRecord, version: number): MemberProfile {

@@ -23,7 +23,7 @@ interface Rumour {
 }
 
 /** An intrusive FIFO list. Each rumour changes lists about twenty times, and a move must not allocate. */
-class Shelf {
+class RumourList {
   #last: Rumour | undefined
   first: Rumour | undefined
 
@@ -63,7 +63,7 @@ export class Rumours {
   readonly #own: NodeId
   readonly #byMember = new Map<NodeId, Rumour>()
   /** [times sent × kinds + kind] → rumours, oldest first. */
-  readonly #shelves: Shelf[] = []
+  readonly #lists: RumourList[] = []
   #pressing = 0
   /** The number of rumours about dead members. */
   #dead = 0
@@ -95,26 +95,26 @@ export class Rumours {
     this.#count(record, pace, 1)
     if (known !== undefined) {
       // Most updates replace a queued rumour, so reuse the object to avoid garbage.
-      this.#shelf(known).delete(known)
+      this.#listOf(known).delete(known)
       this.#count(known.record, known.pace, -1)
       known.pace = pace
       known.record = record
       known.kind = kind
       known.sizeBytes = recordBytes(record)
       known.sent = 0
-      this.#shelf(known).add(known)
+      this.#listOf(known).add(known)
       return
     }
     if (this.size >= rumoursMax) this.#dropMostSent()
     const rumour: Rumour = { record, kind, sizeBytes: recordBytes(record), pace, sent: 0, before: undefined, after: undefined }
     this.#byMember.set(record.id, rumour)
-    this.#shelf(rumour).add(rumour)
+    this.#listOf(rumour).add(rumour)
   }
 
   drop(id: NodeId): void {
     const rumour = this.#byMember.get(id)
     if (rumour === undefined) return
-    this.#shelf(rumour).delete(rumour)
+    this.#listOf(rumour).delete(rumour)
     this.#remove(rumour)
   }
 
@@ -129,17 +129,17 @@ export class Rumours {
     this.#byMember.clear()
     this.#pressing = 0
     this.#dead = 0
-    this.#shelves.length = 0
+    this.#lists.length = 0
   }
 
   /** Returns the rumours that fit `availableBytes` and counts them as sent. A rumour finishes after `transmissions` sends. */
   take(nowMs: number, availableBytes: number, transmissions: number): MemberRecord[] {
     const taken = this.#choose(availableBytes)
     for (const rumour of taken) {
-      this.#shelf(rumour).delete(rumour)
+      this.#listOf(rumour).delete(rumour)
       rumour.sent++
       if (rumour.sent >= transmissions) this.#forget(rumour, nowMs)
-      else this.#shelf(rumour).add(rumour)
+      else this.#listOf(rumour).add(rumour)
     }
     return taken.map(({ record }) => record)
   }
@@ -164,8 +164,8 @@ export class Rumours {
   }
 
   #dropMostSent(): void {
-    for (let at = this.#shelves.length - 1; at >= 0; at--) {
-      const rumour = this.#shelves[at]?.first
+    for (let at = this.#lists.length - 1; at >= 0; at--) {
+      const rumour = this.#lists[at]?.first
       if (rumour === undefined) continue
       this.drop(rumour.record.id)
       return
@@ -175,7 +175,7 @@ export class Rumours {
   #choose(availableBytes: number): Rumour[] {
     const chosen: Rumour[] = []
     let [remaining, misses] = [availableBytes, 0]
-    for (const { first } of this.#shelves) {
+    for (const { first } of this.#lists) {
       for (let rumour = first; rumour !== undefined; rumour = rumour.after) {
         if (rumour.sizeBytes <= remaining) {
           remaining -= rumour.sizeBytes
@@ -187,9 +187,9 @@ export class Rumours {
     return chosen
   }
 
-  #shelf({ sent, kind }: Rumour): Shelf {
+  #listOf({ sent, kind }: Rumour): RumourList {
     const at = sent * kinds + kind
-    while (this.#shelves.length <= at) this.#shelves.push(new Shelf())
-    return this.#shelves[at] as Shelf
+    while (this.#lists.length <= at) this.#lists.push(new RumourList())
+    return this.#lists[at] as RumourList
   }
 }

@@ -26,7 +26,7 @@ export interface SwimSendOptions {
 const linkPacketBytesMax = 16_384
 
 /** The message types on which rumours are piggybacked. */
-const bearers: ReadonlySet<SwimMessage['type']> = new Set(['ping', 'ack', 'gossip'])
+const piggybackTypes: ReadonlySet<SwimMessage['type']> = new Set(['ping', 'ack', 'gossip'])
 
 export interface SwimStateConfig {
   readonly self: MemberRecord
@@ -115,7 +115,7 @@ export class SwimState {
     const packet = { to, from: this.id, epoch, incarnation, message, records }
     // Do not waste rumour transmissions on a member that may be gone. An ack is safe, because its recipient has just pinged us.
     const isInVain = records.length > 0 && member !== undefined && member.state !== 'alive' && message.type !== 'ack'
-    const carries = this.rumours.size > 0 && !isInVain && bearers.has(message.type)
+    const carries = this.rumours.size > 0 && !isInVain && piggybackTypes.has(message.type)
     if (best === 'datagram' || carries) {
       let availableBytes = this.options.packetBytesMax - packetBytes(packet)
       if (best === 'datagram' && availableBytes < 0) {

@@ -74,7 +74,7 @@ export function withGoneTimes({ members }: MemberSnapshot, before: GoneTimes, wa
 }
 
 /** Drops the members that have been gone for `tombstoneMs` or longer. */
-export function stillRemembered({ members }: MemberSnapshot, wallMs: number, tombstoneMs: number): MemberSnapshot {
+export function withoutExpiredMembers({ members }: MemberSnapshot, wallMs: number, tombstoneMs: number): MemberSnapshot {
   return { members: members.filter(({ goneMs }) => goneMs === undefined || wallMs - goneMs < tombstoneMs) }
 }
 

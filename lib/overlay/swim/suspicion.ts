@@ -44,9 +44,9 @@ export function deadAtMs(evidence: SuspicionState, options: ResolvedSwimOptions)
   }
   const { minMs, maxMs } = suspicionBounds(members, options)
   // A small group has fewer members that can confirm, and a group of two has none.
-  const hopedFor = Math.min(options.confirmations, members - 2)
-  const confirmations = Math.min(hopedFor, credible.length - 1)
-  const part = hopedFor <= 0 ? 1 : Math.log(confirmations + 1) / Math.log(hopedFor + 1)
+  const expectedConfirmations = Math.min(options.confirmations, members - 2)
+  const confirmations = Math.min(expectedConfirmations, credible.length - 1)
+  const part = expectedConfirmations <= 0 ? 1 : Math.log(confirmations + 1) / Math.log(expectedConfirmations + 1)
   const silentMs = sinceMs + (maxMs - (maxMs - minMs) * part) * (1 + localHealth / 4)
   return degradedMs === undefined ? silentMs : Math.max(silentMs, degradedMs + options.pauseToleranceMs)
 }

@@ -9,12 +9,12 @@ import { Dialability } from './dialability.js'
 import {
   type Accusation,
   type FailureEvidence,
-  inShort,
   isAlive,
   isDegraded,
   type MemberRecord,
   mergeAccusations,
   reviseMember,
+  withoutProfile,
 } from './member.js'
 import type { ProbeDialMode } from './prober.js'
 import type { SwimState } from './shared-state.js'
@@ -75,7 +75,7 @@ export class Suspicions {
   accuse(id: NodeId, saw: FailureEvidence): void {
     const current = this.#local.table.get(id)
     if (current === undefined || id === this.#local.id || current.state === 'left' || current.state === 'dead') return
-    const what = saw === 'refused' && !this.#isTelling(current) ? 'silent' : saw
+    const what = saw === 'refused' && !this.#isRefusalEvidence(current) ? 'silent' : saw
     const accusations = this.together(current.accusations, [{ by: this.#local.id, saw: what }])
     const hasChanged = accusations !== current.accusations
     if (hasChanged) this.#callbacks.publish(reviseMember(current, { state: 'suspect', accusations }))
@@ -88,7 +88,7 @@ export class Suspicions {
   /** A connection to this member was refused, outside of any probe. */
   refused(id: NodeId): void {
     const current = this.#local.table.get(id)
-    if (current !== undefined && this.#isTelling(current)) this.accuse(id, 'refused')
+    if (current !== undefined && this.#isRefusalEvidence(current)) this.accuse(id, 'refused')
   }
 
   /** Call when a member becomes suspect or gains an accusation. */
@@ -100,7 +100,7 @@ export class Suspicions {
       this.#open.set(member.id, suspicion)
       // Notify a linked suspect at once, so that it can refute in time. A degraded member has time to spare.
       if (this.#local.links.has(member.id) && !isDegraded(member))
-        this.#local.sendSurely(member.id, { type: 'gossip' }, [inShort(member)])
+        this.#local.sendSurely(member.id, { type: 'gossip' }, [withoutProfile(member)])
     }
     if (isDegraded(member) && !this.#isDegradedLately(member.id)) this.#degraded.set(member.id, nowMs)
     if (member.accusations.some(({ saw }) => saw === 'refused')) suspicion.refusedMs ??= Math.trunc(nowMs)
@@ -109,7 +109,7 @@ export class Suspicions {
     // A second refusal is decisive, so dial without waiting for the ping to time out.
     if (isWatcher && !member.accusations.some(({ by }) => by === own))
       this.#callbacks.check(member.id, this.#isRefusing(member) ? 'at once' : 'unheard')
-    this.#weigh(member.id, suspicion)
+    this.#scheduleDecision(member.id, suspicion)
   }
 
   /** Closes the suspicion of a member that refuted it, left or died. */
@@ -132,7 +132,7 @@ export class Suspicions {
     const suspicion = this.#open.get(id)
     if (suspicion === undefined) return
     suspicion.heardMs = Math.trunc(this.#local.nowMs)
-    this.#weigh(id, suspicion)
+    this.#scheduleDecision(id, suspicion)
   }
 
   /** `mergeAccusations` with this member's view of credibility. */
@@ -175,7 +175,7 @@ export class Suspicions {
   }
 
   /** Schedules the decision according to the current evidence. */
-  #weigh(id: NodeId, suspicion: Suspicion): void {
+  #scheduleDecision(id: NodeId, suspicion: Suspicion): void {
     const { nowMs, options, timers } = this.#local
     const member = this.#local.table.get(id)
     if (member === undefined) return
@@ -200,7 +200,7 @@ export class Suspicions {
       if (this.#open.size > 0) this.#watch()
       const soon = this.#local.nowMs + soonMs
       for (const [id, suspicion] of this.#open)
-        if (suspicion.timer === undefined && suspicion.dueMs <= soon) this.#weigh(id, suspicion)
+        if (suspicion.timer === undefined && suspicion.dueMs <= soon) this.#scheduleDecision(id, suspicion)
     })
   }
 
@@ -209,7 +209,7 @@ export class Suspicions {
     const [member, suspicion] = [this.#local.table.get(id), this.#open.get(id)]
     if (member?.state !== 'suspect' || suspicion === undefined) return
     suspicion.timer = undefined
-    if (this.#deadAtMs(member, suspicion) > this.#local.nowMs) this.#weigh(id, suspicion)
+    if (this.#deadAtMs(member, suspicion) > this.#local.nowMs) this.#scheduleDecision(id, suspicion)
     else
       this.#callbacks.conclude(
         reviseMember(member, { state: 'dead', accusations: this.#credible(member.accusations).slice(0, proofs) }),
@@ -256,7 +256,7 @@ export class Suspicions {
     const { table, options, id: own } = this.#local
     const member = table.get(id)
     if (member?.state !== 'suspect') return
-    const records = [inShort(member)]
+    const records = [withoutProfile(member)]
     const { observers } = options
     // Predecessors observe the suspect. Successors have the links that the suspect dialled, even if it cannot be dialled itself.
     for (const { id: observer } of [...table.predecessors(id, observers, isAlive), ...table.successors(id, observers, isAlive)])
@@ -277,7 +277,7 @@ export class Suspicions {
    * Whether a refusal indicates a dead process: the member accepted our connections before, or another member reports a refusal.
    * The second case covers a new group, where not every address has been tested.
    */
-  #isTelling(member: MemberRecord): boolean {
+  #isRefusalEvidence(member: MemberRecord): boolean {
     return this.dialability.isDialable(member.id) || this.#isRefusing(member)
   }
 

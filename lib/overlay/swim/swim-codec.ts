@@ -25,7 +25,7 @@ const version = 1
 /** The indexes in these three lists are sent on the wire, so their order must not change. */
 const types = ['ping', 'ack', 'ping-req', 'heard', 'nack', 'gossip', 'sync', 'briefs', 'pull', 'share'] as const
 const states: readonly MemberState[] = ['alive', 'suspect', 'dead', 'left']
-const seen: readonly FailureEvidence[] = ['silent', 'accepting', 'refused']
+const evidenceKinds: readonly FailureEvidence[] = ['silent', 'accepting', 'refused']
 
 const hasProfileBit = 0x04
 const isStreamBit = 0x01
@@ -50,8 +50,8 @@ export function encodePacket(packet: SwimPacket): Uint8Array {
 /** Decodes an untrusted packet. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function decodePacket(bytes: Uint8Array): SwimPacket {
   const reader = new ByteReader(bytes)
-  const spoken = reader.u8('swim.version')
-  if (spoken !== version) throw badMessage('swim.version', `version ${version}`, spoken)
+  const packetVersion = reader.u8('swim.version')
+  if (packetVersion !== version) throw badMessage('swim.version', `version ${version}`, packetVersion)
   const type = oneOf(types, reader.u8('swim.type'), 'swim.type')
   const to = reader.id('swim.to')
   const from = reader.id('swim.from')
@@ -141,8 +141,8 @@ function readMessage(reader: ByteReader, type: SwimMessage['type']): SwimMessage
 }
 
 function readCoordinate(reader: ByteReader): Coordinate {
-  const position = Array.from({ length: dimensions }, () => near(reader.f32('swim.coordinate'), 'swim.coordinate'))
-  const heightMs = Math.max(0, near(reader.f32('swim.coordinate.height'), 'swim.coordinate.height'))
+  const position = Array.from({ length: dimensions }, () => boundedCoordinate(reader.f32('swim.coordinate'), 'swim.coordinate'))
+  const heightMs = Math.max(0, boundedCoordinate(reader.f32('swim.coordinate.height'), 'swim.coordinate.height'))
   return { position, heightMs, error: Math.max(0, reader.f32('swim.coordinate.error')) }
 }
 
@@ -170,7 +170,7 @@ function writeRecord(writer: ByteWriter, record: MemberRecord): void {
   writeBrief(writer, brief, (profile === undefined ? 0 : hasProfileBit) | (accusations.length << 3))
   for (const { by, saw } of accusations) {
     writer.id(by)
-    writer.u8(seen.indexOf(saw))
+    writer.u8(evidenceKinds.indexOf(saw))
   }
   if (profile === undefined) return
   const address = Buffer.from(profile.address)
@@ -192,7 +192,7 @@ function readRecord(reader: ByteReader, path: string): MemberRecord {
 }
 
 function readAccusation(reader: ByteReader, path: string): Accusation {
-  return { by: reader.id(path) as NodeId, saw: oneOf(seen, reader.u8(path), path) }
+  return { by: reader.id(path) as NodeId, saw: oneOf(evidenceKinds, reader.u8(path), path) }
 }
 
 const addressBytesMax = 260
@@ -220,7 +220,7 @@ function positive(value: number, path: string): number {
   throw badMessage(path, 'a number from 1', value)
 }
 
-function near(value: number, path: string): number {
+function boundedCoordinate(value: number, path: string): number {
   if (Math.abs(value) <= coordinateMaxMs) return value
   throw badMessage(path, `at most ${coordinateMaxMs} ms`, value)
 }

@@ -11,14 +11,14 @@ import { AntiEntropy } from './anti-entropy.js'
 import type { Coordinate } from './coordinate.js'
 import {
   addressOf,
-  inShort,
+  isAliveOrSuspect,
   isDegraded,
-  isHere,
   type MemberProfile,
   type MemberRecord,
   metaBytesMax,
   type ProfileChange,
   type RecordInterner,
+  withoutProfile,
 } from './member.js'
 import { Roster } from './member-table.js'
 import type { PeerEvidence, SwimEffect, SwimLane, SwimPacket } from './messages.js'
@@ -37,7 +37,7 @@ const graceMs = 100
 const contactMs = 500
 const contactsAtOnce = 3
 /** How long to wait for a seed's sync request. A seed that sends none already knows us, or is busy. */
-const hostMs = 250
+const seedWaitMs = 250
 /** The group as a whole tries to contact each dead member about once in this time. */
 const healMs = 1000
 /** The share of pings to dead members that also dial. Dials cost more, and only a few need to succeed. */
@@ -83,7 +83,7 @@ export interface MemberView {
 export class SwimCore {
   readonly #local: SwimState
   readonly #prober: Prober
-  readonly #ledger: RecordUpdater
+  readonly #updater: RecordUpdater
   readonly #sync: AntiEntropy
   /** The roster already has our current epoch, so no announcement is needed. */
   readonly #isKnown: boolean
@@ -96,12 +96,12 @@ export class SwimCore {
   #nextContact: Timer | undefined
   /** The timer for the next attempt to reach a dead member, and the dead count when it was set. */
   #nextHeal: Timer | undefined
-  #healsFor = 0
-  #wasHeard = false
+  #deadCountAtSchedule = 0
+  #hasReceivedPacket = false
 
   /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE (`meta` over 512 bytes) */
   constructor(config: SwimConfig) {
-    const { id, epoch, address, meta = new Uint8Array(), options, random, roster = Roster.empty, share = asItIs } = config
+    const { id, epoch, address, meta = new Uint8Array(), options, random, roster = Roster.empty, share = noInterning } = config
     assert(Number.isInteger(epoch) && epoch > 0, 'an epoch counts from 1')
     checkMeta(meta)
     const profile: MemberProfile = { version: 1, address, lanes: options.lanes, meta }
@@ -112,11 +112,11 @@ export class SwimCore {
     this.#local = new SwimState({ self, options, random, roster, share })
     this.#prober = new Prober(
       this.#local,
-      (accused, saw) => this.#ledger.suspicions.accuse(accused, saw),
+      (accused, saw) => this.#updater.suspicions.accuse(accused, saw),
       (lanes) => this.#change({ lanes }),
     )
-    this.#sync = new AntiEntropy(this.#local, (death) => this.#ledger.settleOpposite(death))
-    this.#ledger = new RecordUpdater(this.#local, this.#prober)
+    this.#sync = new AntiEntropy(this.#local, (death) => this.#updater.settleOpposite(death))
+    this.#updater = new RecordUpdater(this.#local, this.#prober)
   }
 
   /** When `tick` is due; infinite when nothing is. */
@@ -159,7 +159,7 @@ export class SwimCore {
 
   /** Rumours still to be passed on, suspicions and probes open. */
   get load(): { readonly rumours: number; readonly suspicions: number; readonly probes: number } {
-    return { rumours: this.#local.rumours.size, suspicions: this.#ledger.suspicions.size, probes: this.#prober.underWay }
+    return { rumours: this.#local.rumours.size, suspicions: this.#updater.suspicions.size, probes: this.#prober.underWay }
   }
 
   /** Sync requests left unanswered because the budget was exhausted. */
@@ -198,11 +198,11 @@ export class SwimCore {
   start(nowMs: number): SwimEffect[] {
     assert(!this.#isStarted, 'a core starts once')
     this.#isStarted = true
-    return this.#at(nowMs, () => {
+    return this.#step(nowMs, () => {
       this.#prober.start(() => this.#quietUntilMs)
       this.#local.after(housekeepingMs, () => this.#housekeep())
-      if (this.#gone.length > 0) this.#local.after(this.#local.options.tombstoneMs, () => this.#ledger.forget(this.#gone))
-      this.#ledger.neighbours.announce()
+      if (this.#gone.length > 0) this.#local.after(this.#local.options.tombstoneMs, () => this.#updater.forget(this.#gone))
+      this.#updater.neighbours.announce()
       if (this.#isKnown) return
       this.#local.spread(this.#local.self, this.#isNew ? 'calm' : 'pressing')
       this.#contactMembers()
@@ -211,7 +211,7 @@ export class SwimCore {
 
   /** Runs the due timers. A late tick postpones them instead: see `#catchUp`. */
   tick(nowMs: number): SwimEffect[] {
-    return this.#at(nowMs, () => {
+    return this.#step(nowMs, () => {
       const { timers } = this.#local
       for (let timer = timers.takeDue(nowMs); timer !== undefined; timer = timers.takeDue(nowMs)) {
         const { callback, about } = timer
@@ -223,18 +223,18 @@ export class SwimCore {
 
   /** Handles a packet. Ignores packets for another member and packets from removed members. */
   receive(nowMs: number, packet: SwimPacket, lane: SwimLane): SwimEffect[] {
-    return this.#at(nowMs, () => {
+    return this.#step(nowMs, () => {
       const { from, to, records, message } = packet
-      if (to !== this.#local.id || from === this.#local.id || this.#ledger.removed.has(from)) return
-      this.#wasHeard = true
-      this.#ledger.recordContact(from, packet.epoch)
+      if (to !== this.#local.id || from === this.#local.id || this.#updater.removed.has(from)) return
+      this.#hasReceivedPacket = true
+      this.#updater.recordContact(from, packet.epoch)
       const origin = message.type === 'share' ? (records.length > spreadRecordsMax ? 'history' : 'answer') : 'news'
       let changes = 0
       const updatesBefore = this.#local.updateCount
-      for (const record of records) if (this.#ledger.learn(record, origin, from)) changes++
+      for (const record of records) if (this.#updater.learn(record, origin, from)) changes++
       if (message.type === 'share') this.#sync.learned(changes)
       this.#sync.countUpdates(this.#local.updateCount - updatesBefore)
-      if (this.#hear(packet)) this.#respond(packet, lane)
+      if (this.#checkSender(packet)) this.#respond(packet, lane)
     })
   }
 
@@ -243,10 +243,10 @@ export class SwimCore {
    * @param dialledAt the peer's address, if we dialled the new link
    */
   evidence(nowMs: number, peer: NodeId, saw: PeerEvidence, dialledAt?: string): SwimEffect[] {
-    return this.#at(nowMs, () => {
+    return this.#step(nowMs, () => {
       if (peer === this.#local.id) return
       const { links, table, introductions } = this.#local
-      const { suspicions } = this.#ledger
+      const { suspicions } = this.#updater
       const { dialability } = suspicions
       const current = table.get(peer)
       if (saw === 'linked') {
@@ -255,16 +255,16 @@ export class SwimCore {
         dialability.check(peer)
         if (current === undefined && dialledAt === undefined) introductions.came(peer)
         // An unknown peer is either our seed or a member that joins through us.
-        const isNew = current === undefined || !isHere(current)
-        if (table.size === 1 && dialledAt !== undefined) this.#awaitHost(peer)
-        else if (isNew || table.hereCount === 1 || !(this.#wasHeard || this.#isKnown)) this.#sync.requestSync(peer)
+        const isNew = current === undefined || !isAliveOrSuspect(current)
+        if (table.size === 1 && dialledAt !== undefined) this.#awaitSeedSync(peer)
+        else if (isNew || table.hereCount === 1 || !(this.#hasReceivedPacket || this.#isKnown)) this.#sync.requestSync(peer)
         return
       }
       if (saw === 'closed' || saw === 'reset' || saw === 'expired') {
         links.delete(peer)
         introductions.went(peer)
         dialability.linkEnded(peer)
-        if (saw === 'closed' || current?.profile === undefined || !isHere(current)) return
+        if (saw === 'closed' || current?.profile === undefined || !isAliveOrSuspect(current)) return
         // A new connection shows within milliseconds whether the process died or only the link. Without datagrams, no other
         // member may be able to check.
         this.#local.triage(current)
@@ -280,29 +280,29 @@ export class SwimCore {
 
   /** Sends sync requests to these members, over a link or to their known address. */
   join(nowMs: number, peers: readonly NodeId[]): SwimEffect[] {
-    return this.#at(nowMs, () => {
+    return this.#step(nowMs, () => {
       for (const peer of peers) this.#sync.requestSync(peer)
     })
   }
 
   /** Announces that we leave. Keep ticking for about a second while the rumour spreads. */
   leave(nowMs: number): SwimEffect[] {
-    return this.#at(nowMs, () => this.#ledger.leave())
+    return this.#step(nowMs, () => this.#updater.leave())
   }
 
   /** Changes our profile. @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
   update(nowMs: number, change: ProfileChange): SwimEffect[] {
     checkMeta(change.meta ?? new Uint8Array())
-    return this.#at(nowMs, () => this.#change(change))
+    return this.#step(nowMs, () => this.#change(change))
   }
 
   /** Call after the host slept or its wall clock jumped. Refreshes our stale view without accusing any member. */
   woke(nowMs: number): SwimEffect[] {
-    return this.#at(nowMs, () => {
+    return this.#step(nowMs, () => {
       this.#prober.reset()
-      this.#ledger.suspicions.restart()
-      this.#ledger.publishIncarnation()
-      this.#wasHeard = false
+      this.#updater.suspicions.restart()
+      this.#updater.publishIncarnation()
+      this.#hasReceivedPacket = false
       this.#contactMembers()
     })
   }
@@ -312,24 +312,24 @@ export class SwimCore {
    * @param ids the complete list of removed members
    */
   remove(nowMs: number, ids: readonly NodeId[]): SwimEffect[] {
-    return this.#at(nowMs, () => {
-      const { removed } = this.#ledger
-      for (const id of ids) if (!removed.has(id)) this.#ledger.remove(id)
+    return this.#step(nowMs, () => {
+      const { removed } = this.#updater
+      for (const id of ids) if (!removed.has(id)) this.#updater.remove(id)
       const named = new Set(ids)
       for (const id of removed) if (!named.has(id)) removed.delete(id)
     })
   }
 
   /** Waits for the seed to start the sync. If both sides started one, we would receive every record twice. */
-  #awaitHost(peer: NodeId): void {
-    this.#local.after(hostMs, () => {
+  #awaitSeedSync(peer: NodeId): void {
+    this.#local.after(seedWaitMs, () => {
       if (this.#local.table.size === 1) this.#sync.requestSync(peer)
     })
   }
 
   #change(change: ProfileChange): void {
     if (change.lanes !== undefined) this.#local.emit({ type: 'lanes', lanes: change.lanes })
-    this.#ledger.publishIncarnation(change)
+    this.#updater.publishIncarnation(change)
   }
 
   /**
@@ -341,18 +341,18 @@ export class SwimCore {
     const lateByMs = nowMs - timers.nextMs
     if (lateByMs <= lateMs) return
     timers.postpone(lateByMs + graceMs)
-    this.#ledger.suspicions.postpone(lateByMs)
+    this.#updater.suspicions.postpone(lateByMs)
     this.#prober.postpone(lateByMs + graceMs)
     awareness.add(1)
   }
 
-  #at(nowMs: number, action: () => void): SwimEffect[] {
+  #step(nowMs: number, action: () => void): SwimEffect[] {
     this.#catchUp(nowMs)
     this.#local.nowMs = Math.max(nowMs, this.#local.nowMs)
     action()
-    this.#ledger.neighbours.settle()
+    this.#updater.neighbours.settle()
     // The timer is off while no member is dead. Reschedule when the dead count doubles, because attempts are then due more often.
-    if (this.#local.table.deadCount > 2 * this.#healsFor) this.#healLater()
+    if (this.#local.table.deadCount > 2 * this.#deadCountAtSchedule) this.#healLater()
     return this.#local.takeEffects()
   }
 
@@ -361,12 +361,12 @@ export class SwimCore {
    * seed has a link to it and notices a crash. Groups of up to six never wait.
    */
   get #quietUntilMs(): number {
-    return this.#local.introductions.reachAll ? this.#ledger.neighbours.settledMs : Number.NEGATIVE_INFINITY
+    return this.#local.introductions.reachAll ? this.#updater.neighbours.settledMs : Number.NEGATIVE_INFINITY
   }
 
   #view(record: MemberRecord): MemberView {
     const { id, epoch, incarnation, state, profile, accusations } = record
-    const isShaky = isDegraded(record) || (state === 'alive' && this.#ledger.damper.isDamped(id, this.#local.nowMs))
+    const isShaky = isDegraded(record) || (state === 'alive' && this.#updater.damper.isDamped(id, this.#local.nowMs))
     return {
       id,
       epoch,
@@ -380,7 +380,7 @@ export class SwimCore {
   }
 
   /** Checks the sender's epoch and incarnation. Returns false if the message should be ignored. */
-  #hear({ from, epoch, incarnation, message }: SwimPacket): boolean {
+  #checkSender({ from, epoch, incarnation, message }: SwimPacket): boolean {
     const current = this.#local.table.get(from)
     // Keep no state for unknown senders, whose ids may be invented.
     if (current !== undefined) this.#lastContact.set(from, Math.trunc(this.#local.nowMs))
@@ -390,7 +390,7 @@ export class SwimCore {
     }
     if (epoch < current.epoch) {
       // The sender is an outdated process of this member, so send it the newer record.
-      this.#ledger.sendRecord(from, current)
+      this.#updater.sendRecord(from, current)
       return false
     }
     if (incarnation > current.incarnation && (current.state === 'suspect' || current.state === 'dead')) {
@@ -405,10 +405,10 @@ export class SwimCore {
         profile: undefined,
         accusations: [],
       }
-      this.#ledger.learn(alive, 'news', from)
-    } else if (!isHere(current) || current.state === 'suspect') {
-      if (message.type !== 'ping') this.#ledger.sendRecord(from, current)
-      this.#ledger.suspicions.recordContact(from)
+      this.#updater.learn(alive, 'news', from)
+    } else if (!isAliveOrSuspect(current) || current.state === 'suspect') {
+      if (message.type !== 'ping') this.#updater.sendRecord(from, current)
+      this.#updater.suspicions.recordContact(from)
     }
     return true
   }
@@ -456,7 +456,7 @@ export class SwimCore {
     for (const { id, state } of records) {
       if (state !== 'alive') continue
       const current = this.#local.table.get(id)
-      if (current === undefined || !isHere(current)) continue
+      if (current === undefined || !isAliveOrSuspect(current)) continue
       if ((current.profile?.version ?? 0) < current.profileVersion || current.profile === undefined) wanted.push(id)
     }
     if (wanted.length > 0) this.#sync.pullMissed(from, wanted.slice(0, profilesMax))
@@ -465,8 +465,8 @@ export class SwimCore {
   /** Contacts a few members at a time until one responds. Used after a restart or a long sleep. */
   #contactMembers(): void {
     this.#local.timers.cancel(this.#nextContact)
-    if (this.#wasHeard || this.#ledger.isLeaving) return
-    for (const { id } of this.#local.someone(contactsAtOnce, isHere)) this.#sync.requestSync(id)
+    if (this.#hasReceivedPacket || this.#updater.isLeaving) return
+    for (const { id } of this.#local.someone(contactsAtOnce, isAliveOrSuspect)) this.#sync.requestSync(id)
     this.#nextContact = this.#local.after(contactMs * (1 + this.#local.random()), () => this.#contactMembers())
   }
 
@@ -477,9 +477,9 @@ export class SwimCore {
   #healLater(): void {
     const { table, timers, random } = this.#local
     timers.cancel(this.#nextHeal)
-    this.#healsFor = table.deadCount
-    if (this.#healsFor === 0) return
-    const intervalMs = healMs * Math.max(1, table.hereCount / this.#healsFor)
+    this.#deadCountAtSchedule = table.deadCount
+    if (this.#deadCountAtSchedule === 0) return
+    const intervalMs = healMs * Math.max(1, table.hereCount / this.#deadCountAtSchedule)
     this.#nextHeal = this.#local.after(intervalMs * (0.5 + random()), () => this.#heal())
   }
 
@@ -494,7 +494,7 @@ export class SwimCore {
   #tryAgain(lost: MemberRecord): void {
     const { table, links, random } = this.#local
     const isReached = this.#local.reaches(lost)
-    if (isReached) this.#local.send(lost.id, { type: 'ping', seq: 0, digest: table.digest }, { records: [inShort(lost)] })
+    if (isReached) this.#local.send(lost.id, { type: 'ping', seq: 0, digest: table.digest }, { records: [withoutProfile(lost)] })
     // Sometimes dial as well, because a firewall may have started to block the member's datagrams.
     if (links.has(lost.id) || (isReached && random() >= healDialShare)) return
     const [peer, address] = [lost.id, addressOf(lost)]
@@ -504,16 +504,16 @@ export class SwimCore {
   #housekeep(): void {
     this.#prober.prune(this.#local.nowMs)
     for (const id of this.#lastContact.keys()) if (this.#local.table.get(id) === undefined) this.#lastContact.delete(id)
-    this.#ledger.prune(this.#local.nowMs)
+    this.#updater.prune(this.#local.nowMs)
     this.#sync.prune(this.#local.nowMs)
     // A lone member sends no pings that could carry the queued rumours.
-    if (this.#local.table.hereCount === 1 && !this.#ledger.isLeaving) this.#local.rumours.clear()
-    for (const peer of this.#local.links) this.#ledger.suspicions.dialability.check(peer)
+    if (this.#local.table.hereCount === 1 && !this.#updater.isLeaving) this.#local.rumours.clear()
+    for (const peer of this.#local.links) this.#updater.suspicions.dialability.check(peer)
     this.#local.after(housekeepingMs, () => this.#housekeep())
   }
 }
 
-const asItIs: RecordInterner = (record) => record
+const noInterning: RecordInterner = (record) => record
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
 function checkMeta(meta: Uint8Array): void {

@@ -14,7 +14,7 @@ import type { Evidence, LinkEvent } from '../transport/index.js'
 import { addressOf } from './member.js'
 import type { PeerEvidence, SwimEffect, SwimEvent, SwimLane, SwimPacket } from './messages.js'
 import { resolveSwimOptions, type SwimOptions } from './options.js'
-import { type GoneTimes, goneTimesOf, type MemberSnapshot, rosterOf, stillRemembered, withGoneTimes } from './snapshot.js'
+import { type GoneTimes, goneTimesOf, type MemberSnapshot, rosterOf, withGoneTimes, withoutExpiredMembers } from './snapshot.js'
 import { decodePacket, encodePacket } from './swim-codec.js'
 import { type MemberView, SwimCore } from './swim-core.js'
 import type { TcpTriage } from './tcp-triage.js'
@@ -88,11 +88,11 @@ export interface SwimCounters {
 }
 
 const debug = createDebug('skein:swim')
-const user = 'swim'
+const linkUser = 'swim'
 /** Maps the way a link ended to evidence about the peer. All other endings count as `closed`. */
 const endings: { readonly [evidence in Evidence]?: PeerEvidence } = { reset: 'reset', silent: 'expired' }
 /** Dead members dialled at once. Beyond this limit the oldest attempt is abandoned. */
-const soughtMax = 8
+const deadDialsMax = 8
 /** How long `leave` waits: two gossip rounds, after which six other members know and pass it on. */
 const farewellMs = 250
 /** A forward jump of the wall clock by this much means that the host slept or the clock was set. Both trigger a refresh. */
@@ -106,7 +106,7 @@ export class SwimRunner implements SwimMembership, AsyncDisposable {
   /** Peers to which membership keeps or attempts a link. */
   readonly #linked = new Set<string>()
   /** The dead members among `#linked`, oldest first. */
-  readonly #sought = new Set<string>()
+  readonly #dialledDead = new Set<string>()
   readonly #count = {
     datagrams: 0,
     links: 0,
@@ -133,7 +133,7 @@ export class SwimRunner implements SwimMembership, AsyncDisposable {
     this.#isStreamOnly = datagrams === undefined
     const lanes = datagrams === undefined ? { lanes: 'stream' as const } : { packetBytesMax: datagrams.payloadMaxBytes }
     const resolved = resolveSwimOptions({ ...swim, ...lanes })
-    const saved = stillRemembered(snapshot ?? { members: [] }, options.clock.wallMs(), resolved.tombstoneMs)
+    const saved = withoutExpiredMembers(snapshot ?? { members: [] }, options.clock.wallMs(), resolved.tombstoneMs)
     this.#gone = goneTimesOf(saved)
     this.core = new SwimCore({
       id: node,
@@ -155,7 +155,7 @@ export class SwimRunner implements SwimMembership, AsyncDisposable {
     links.onMessage('swim', (from, message) => this.#receive(from.node, message, 'link'))
     datagrams?.onPacket(({ sender, payload }) => this.#receive(sender, payload, 'datagram'))
     this.#unobserve = links.observe((event) => this.#linkEvent(event))
-    this.#carry(this.core.start(clock.now()))
+    this.#applyEffects(this.core.start(clock.now()))
   }
 
   get counters(): SwimCounters {
@@ -220,7 +220,7 @@ export class SwimRunner implements SwimMembership, AsyncDisposable {
     this.#phase = 'stopped'
     this.#cancel?.()
     this.#unobserve?.()
-    for (const node of this.#linked) this.#o.links.release(node, user)
+    for (const node of this.#linked) this.#o.links.release(node, linkUser)
     this.#linked.clear()
     this.#watchers.clear()
   }
@@ -230,7 +230,7 @@ export class SwimRunner implements SwimMembership, AsyncDisposable {
   }
 
   #run(action: (nowMs: number) => readonly SwimEffect[]): void {
-    if (this.#phase === 'running') this.#carry(action(this.#o.clock.now()))
+    if (this.#phase === 'running') this.#applyEffects(action(this.#o.clock.now()))
   }
 
   #receive(from: string, bytes: Uint8Array, lane: SwimLane): void {
@@ -260,12 +260,12 @@ export class SwimRunner implements SwimMembership, AsyncDisposable {
     else if (event.type === 'missed' && event.evidence === 'refused') this.evidence(event.node, 'refused')
   }
 
-  #carry(effects: readonly SwimEffect[]): void {
-    for (const effect of effects) this.#carryOut(effect)
+  #applyEffects(effects: readonly SwimEffect[]): void {
+    for (const effect of effects) this.#applyEffect(effect)
     this.#arm()
   }
 
-  #carryOut(effect: SwimEffect): void {
+  #applyEffect(effect: SwimEffect): void {
     const { logger, node } = this.#o
     if (debug.enabled) this.#trace(traceOfEffect(effect))
     switch (effect.type) {
@@ -283,13 +283,13 @@ export class SwimRunner implements SwimMembership, AsyncDisposable {
           if (!wanted.has(linked)) this.#release(linked)
         }
         for (const [peer, address] of wanted) {
-          this.#sought.delete(peer)
+          this.#dialledDead.delete(peer)
           if (address !== undefined) this.#keep(peer, address)
         }
         return
       }
       case 'connect':
-        this.#seek(effect.peer, effect.address)
+        this.#dialDead(effect.peer, effect.address)
         return
       case 'event':
         for (const watcher of [...this.#watchers]) watcher(effect.event)
@@ -316,22 +316,22 @@ export class SwimRunner implements SwimMembership, AsyncDisposable {
 
   #keep(peer: string, address: string): void {
     this.#linked.add(peer)
-    this.#o.links.keep(peer, address, user)
+    this.#o.links.keep(peer, address, linkUser)
   }
 
   #release(peer: string): void {
     this.#linked.delete(peer)
-    this.#sought.delete(peer)
-    this.#o.links.release(peer, user)
+    this.#dialledDead.delete(peer)
+    this.#o.links.release(peer, linkUser)
   }
 
   /** Dials a dead member until the neighbours next change. At most `deadDialsMax` members are dialled at once. */
-  #seek(peer: string, address: string): void {
+  #dialDead(peer: string, address: string): void {
     if (this.#linked.has(peer)) return
-    this.#sought.add(peer)
+    this.#dialledDead.add(peer)
     this.#keep(peer, address)
-    const [oldest] = this.#sought
-    if (this.#sought.size > soughtMax && oldest !== undefined) this.#release(oldest)
+    const [oldest] = this.#dialledDead
+    if (this.#dialledDead.size > deadDialsMax && oldest !== undefined) this.#release(oldest)
   }
 
   #send({ lane, address, packet }: Extract<SwimEffect, { type: 'send' }>): void {

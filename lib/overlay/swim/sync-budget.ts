@@ -13,7 +13,7 @@ const bytesPerMs = 8 * 1024
 /** An unanswered requester loses its place unless it asks again within one to two windows. */
 const windowMs = 1_000
 /** Requesters tracked. Further requesters are treated as having received nothing. */
-const askersMax = 16 * 1024
+const requestersMax = 16 * 1024
 
 /**
  * Decides which sync requests are answered under load. While half the budget is left, all are answered. Below that, waiting
@@ -47,7 +47,7 @@ export class SyncBudget {
       if (waited || waitedBefore) this.#first = undefined
       return true
     }
-    if (this.#waiting.size < askersMax) {
+    if (this.#waiting.size < requestersMax) {
       this.#waiting.set(requester, begins)
       this.#first = Math.min(this.#firstWaiting(), begins)
     }
@@ -60,7 +60,7 @@ export class SyncBudget {
     this.#leftBytes = Math.max(-burstBytes, this.#leftBytes - sizeBytes)
     const begins = this.#beginOf(requester)
     this.#clockBytes = begins
-    if (this.#ends.size < askersMax || this.#ends.has(requester)) this.#ends.set(requester, begins + sizeBytes)
+    if (this.#ends.size < requestersMax || this.#ends.has(requester)) this.#ends.set(requester, begins + sizeBytes)
   }
 
   /** True while more than half of the budget is left, so that every request is answered. */

@@ -1,7 +1,7 @@
 import { connect } from 'node:net'
 import type { Clock } from '../../base/clock.js'
 import { parseHostPort } from '../../base/host-port.js'
-import { afterFairly, evidenceOf, foreignZone, nextAddressAfterMs } from '../transport/index.js'
+import { evidenceOf, foreignZone, nextAddressAfterMs, stallTolerantTimeout } from '../transport/index.js'
 import type { FailureEvidence } from './member.js'
 
 /**
@@ -25,7 +25,7 @@ export function tcpTriage(clock: Clock): TcpTriage {
         socket.destroy()
         resolve(saw)
       }
-      const cancel = afterFairly(clock, timeoutMs, () => finish('silent'))
+      const cancel = stallTolerantTimeout(clock, timeoutMs, () => finish('silent'))
       socket.on('connect', () => finish('accepting'))
       socket.on('error', (error) => finish(asTriage(evidenceOf(error))))
     })

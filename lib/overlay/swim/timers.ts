@@ -11,7 +11,7 @@ export interface Timer {
 
 const nobody = '' as NodeId
 /** Smaller heaps are not worth compacting. */
-const tidyFrom = 64
+const compactFromSize = 64
 
 /**
  * The SWIM core's timers, in a binary min-heap. It uses no real timers: the caller supplies the time and takes those that are
@@ -64,7 +64,7 @@ export class Timers {
     if (timer?.callback === undefined) return
     timer.callback = undefined
     this.#cancelled++
-    if (this.#heap.length >= tidyFrom && 2 * this.#cancelled > this.#heap.length) this.#tidy()
+    if (this.#heap.length >= compactFromSize && 2 * this.#cancelled > this.#heap.length) this.#compact()
   }
 
   /** Delays all timers by the length of a local stall. */
@@ -72,7 +72,7 @@ export class Timers {
     for (const timer of this.#heap) timer.dueMs += byMs
   }
 
-  #tidy(): void {
+  #compact(): void {
     const open = this.#heap.filter(({ callback }) => callback !== undefined)
     // A sorted array is a valid heap.
     this.#heap = open.sort((one, other) => one.dueMs - other.dueMs || one.order - other.order)

@@ -20,7 +20,7 @@ export const nextAddressAfterMs = 1_000
 const wildcards = new Set(['0.0.0.0', '::', '::0'])
 
 /** Whether a bound address is a wildcard. */
-export function isAnywhere(bound: string): boolean {
+export function isWildcardAddress(bound: string): boolean {
   return wildcards.has(parseListen(bound).host)
 }
 

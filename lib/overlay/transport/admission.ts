@@ -23,7 +23,7 @@ export interface AdmissionDeps {
  * Roles exempt from `linksMax`. Managers are few and essential. An operator must get in to evict a peer that took all places, and
  * may first need a newcomer link to get a certificate. Operators and newcomers have their own limits.
  */
-const alwaysIn: ReadonlySet<LinkRole> = new Set(['manager', 'operator', 'newcomer'])
+const exemptRoles: ReadonlySet<LinkRole> = new Set(['manager', 'operator', 'newcomer'])
 
 /** Decides whether an authenticated peer gets a link. There must be capacity, and no other process may hold its node id. */
 export class LinkAdmission {
@@ -48,16 +48,16 @@ export class LinkAdmission {
    */
   rejection(identity: Identity, process: string, remote: string): SkeinError | undefined {
     return (
-      this.#full(identity) ??
+      this.#rejectIfFull(identity) ??
       this.#quotas.rejection(identity) ??
-      this.#impostor(identity) ??
-      this.#double(identity, process, remote)
+      this.#rejectLesserRole(identity) ??
+      this.#rejectDuplicateId(identity, process, remote)
     )
   }
 
-  #full({ role }: Identity): SkeinError | undefined {
+  #rejectIfFull({ role }: Identity): SkeinError | undefined {
     const { linksMax, count } = this.#deps
-    if (alwaysIn.has(role) || count() < linksMax) return undefined
+    if (exemptRoles.has(role) || count() < linksMax) return undefined
     return new SkeinError('ERR_SKEIN_BUSY', `this peer holds ${linksMax} connections already`, { limit: 'links' })
   }
 
@@ -65,7 +65,7 @@ export class LinkAdmission {
    * A worker certificate, whether from a demotion or stolen earlier, must not displace the same node's manager link. A link that
    * only renews a certificate displaces nothing.
    */
-  #impostor(identity: Identity): SkeinError | undefined {
+  #rejectLesserRole(identity: Identity): SkeinError | undefined {
     const { node, role } = identity
     if (role === 'manager' || mustRenew(identity) || this.#deps.link(node)?.identity.role !== 'manager') return undefined
     return new SkeinError('ERR_SKEIN_FORBIDDEN', `node ${node} is linked as manager and cannot be a ${role} too`, {
@@ -74,7 +74,7 @@ export class LinkAdmission {
     })
   }
 
-  #double({ node, role }: Identity, process: string, remote: string): SkeinError | undefined {
+  #rejectDuplicateId({ node, role }: Identity, process: string, remote: string): SkeinError | undefined {
     const before = this.#deps.link(node)
     // A link made with a key from before the promotion must not lock the manager out.
     if (role === 'manager' && before?.identity.role !== 'manager') return undefined

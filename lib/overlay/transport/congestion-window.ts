@@ -6,10 +6,10 @@
 /** A mark is sent after this many bytes, or after an eighth of the window if that is more. */
 const markEveryBytes = 16 * 1024
 /** The initial window: one second at 256 kbit/s. */
-const firstBytes = 32 * 1024
-const leastBytes = 16 * 1024
+const initialWindowBytes = 32 * 1024
+const windowMinBytes = 16 * 1024
 /** The largest window. It exceeds the socket buffer, so the socket becomes the limit. */
-const mostBytes = 16 * 1024 * 1024
+const windowMaxBytes = 16 * 1024 * 1024
 /** A line that fills this window within `soonMs` passes the largest frame in a few milliseconds. */
 const fastBytes = 1024 * 1024
 /** Up to this queueing delay the window grows by the bytes acknowledged, which doubles it each round trip. */
@@ -29,7 +29,7 @@ interface Mark {
 }
 
 export class CongestionWindow {
-  #windowBytes = firstBytes
+  #windowBytes = initialWindowBytes
   #sentBytes = 0
   #readBytes = 0
   #markedBytes = 0
@@ -38,7 +38,7 @@ export class CongestionWindow {
   #marks: readonly Mark[] = []
   #number = 0
   /** The base round-trip time, without queueing delay. */
-  #leastMs = 0
+  #baseRttMs = 0
   #probedMs = Number.NEGATIVE_INFINITY
 
   get hasCapacity(): boolean {
@@ -76,13 +76,13 @@ export class CongestionWindow {
     const mark = this.#marks[at]
     if (mark === undefined) return
     this.#marks = this.#marks.slice(at + 1)
-    const allMs = nowMs - mark.atMs
+    const rttMs = nowMs - mark.atMs
     // Other traffic or a busy peer can delay a probe, so any faster mark lowers the estimate.
-    this.#leastMs = mark.isProbe ? allMs : Math.min(this.#leastMs, allMs)
-    const tookMs = allMs - this.#leastMs
-    if (tookMs <= soonMs) this.#windowBytes = Math.min(this.#windowBytes + mark.upToBytes - this.#readBytes, mostBytes)
-    if (tookMs >= lateMs && mark.upToBytes > this.#halvedBytes) {
-      this.#windowBytes = Math.max(this.#windowBytes / 2, leastBytes)
+    this.#baseRttMs = mark.isProbe ? rttMs : Math.min(this.#baseRttMs, rttMs)
+    const queueingMs = rttMs - this.#baseRttMs
+    if (queueingMs <= soonMs) this.#windowBytes = Math.min(this.#windowBytes + mark.upToBytes - this.#readBytes, windowMaxBytes)
+    if (queueingMs >= lateMs && mark.upToBytes > this.#halvedBytes) {
+      this.#windowBytes = Math.max(this.#windowBytes / 2, windowMinBytes)
       this.#halvedBytes = this.#sentBytes
     }
     this.#readBytes = mark.upToBytes

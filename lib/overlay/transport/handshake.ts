@@ -84,7 +84,7 @@ type Message = wire.Read<typeof readMessage>
 type Proof = NonNullable<Extract<Message, { type: 'refuse' }>['proof']>
 
 /** Refusal codes accepted without proof, even from a stranger at a peer's old address. They end only the current dial. */
-const fromAnybody: ReadonlySet<string> = new Set([
+const unauthenticatedCodes: ReadonlySet<string> = new Set([
   'ERR_SKEIN_BAD_CERTIFICATE',
   'ERR_SKEIN_OTHER_CLUSTER',
   'ERR_SKEIN_BUSY',
@@ -95,7 +95,7 @@ const fromAnybody: ReadonlySet<string> = new Set([
  * Rejection codes accepted from a holder of our own key, which only report a duplicate. Accepting more codes would let a thief shut
  * down the node whose key it stole.
  */
-const aboutDuplicates: ReadonlySet<string> = new Set(['ERR_SKEIN_ALREADY_EXISTS', 'ERR_SKEIN_PRECONDITION'])
+const duplicateCodes: ReadonlySet<string> = new Set(['ERR_SKEIN_ALREADY_EXISTS', 'ERR_SKEIN_PRECONDITION'])
 
 /**
  * The link handshake as a pure state machine: hello both ways (versions) → claim → answer → ready. TLS has already proved that
@@ -162,19 +162,19 @@ export class Handshake {
   }
 
   #onClaim(theirs: Extract<Message, { type: 'claim' }>): HandshakeStep {
-    const rejection = this.#meet(theirs, theirs.purpose)
+    const rejection = this.#identifyAndAdmit(theirs, theirs.purpose)
     if (rejection !== undefined) return rejection
     const { instance: process, chain: sent } = this.#self
     return this.#wait('ready', { type: 'answer', instance: process, chain: [...sent] })
   }
 
   #onAnswer(theirs: Extract<Message, { type: 'answer' }>): HandshakeStep {
-    const rejection = this.#meet(theirs, this.#self.purpose)
+    const rejection = this.#identifyAndAdmit(theirs, this.#self.purpose)
     return rejection ?? { send: [wire.encode({ type: 'ready' })], outcome: this.#known() }
   }
 
   /** Identifies and admits the other end. Returns a step only to refuse it. */
-  #meet(
+  #identifyAndAdmit(
     theirs: { readonly instance: string; readonly chain: readonly Uint8Array[] },
     purpose: LinkPurpose,
   ): HandshakeStep | undefined {
@@ -184,11 +184,11 @@ export class Handshake {
       identity = this.#self.identify(theirs.chain)
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
-      return this.#fail(about(`${remote}: `, error), about('your ', error))
+      return this.#fail(withMessagePrefix(`${remote}: `, error), withMessagePrefix('your ', error))
     }
     const rejection =
-      this.#clash(identity, theirs.instance) ??
-      this.#mistaken(identity) ??
+      this.#rejectOwnId(identity, theirs.instance) ??
+      this.#rejectUnexpectedNode(identity) ??
       this.#self.admit(identity, theirs.instance, this.#version)
     if (rejection !== undefined)
       return this.#fail(rejection, rejection, { instance: this.#self.instance, chain: [...this.#self.chain] })
@@ -199,7 +199,7 @@ export class Handshake {
   #onRefuse({ code, message, detail, proof }: Extract<Message, { type: 'refuse' }>): HandshakeStep {
     const address = this.#self.remote
     const text = `${address} refused the connection: ${message}`
-    if (fromAnybody.has(code) || this.#isAuthority(code, proof)) return failed(errorFromWire(code, text, detail, 'link'))
+    if (unauthenticatedCodes.has(code) || this.#isAuthority(code, proof)) return failed(errorFromWire(code, text, detail, 'link'))
     return failed(new SkeinError('ERR_SKEIN_UNREACHABLE', `${text} (the sender is not authenticated as a manager)`, { address }))
   }
 
@@ -212,7 +212,7 @@ export class Handshake {
     try {
       const identity = this.#self.identify(proof.chain)
       if (identity.node !== '' && identity.node === this.#self.node)
-        return aboutDuplicates.has(code) && identity.role === this.#self.role
+        return duplicateCodes.has(code) && identity.role === this.#self.role
       return identity.role === 'manager' && this.#self.admit(identity, proof.instance, this.#version) === undefined
     } catch (error) {
       if (error instanceof SkeinError) return false
@@ -221,7 +221,7 @@ export class Handshake {
   }
 
   /** Rejects a peer that has our own node id. The acceptor detects this first, unless it runs an older release. */
-  #clash({ node: theirs, role: theirRole }: Identity, theirInstance: string): SkeinError | undefined {
+  #rejectOwnId({ node: theirs, role: theirRole }: Identity, theirInstance: string): SkeinError | undefined {
     const { node, role, instance: ours, remote } = this.#self
     if (node === '' || theirs !== node) return undefined
     if (role === 'manager' && theirRole !== 'manager') {
@@ -238,7 +238,7 @@ export class Handshake {
     return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name: node })
   }
 
-  #mistaken({ node, role }: Identity): SkeinError | undefined {
+  #rejectUnexpectedNode({ node, role }: Identity): SkeinError | undefined {
     const { meant, remote: address } = this.#self
     if (meant === undefined || meant === node) return undefined
     return new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} is where ${node || role} lives now, not ${meant}`, { address })
@@ -275,6 +275,6 @@ function failed(error: SkeinError): HandshakeStep {
   return { send: [], outcome: { type: 'failed', error } }
 }
 
-function about(whose: string, error: SkeinError): SkeinError {
+function withMessagePrefix(whose: string, error: SkeinError): SkeinError {
   return new SkeinError(error.code, whose + error.message, error.detail, { cause: error.cause })
 }

@@ -10,12 +10,12 @@ export type { Identity } from '../../protocol/security/index.js'
 export {
   addressToAdvertise,
   type InterfaceAddress,
-  isAnywhere,
+  isWildcardAddress,
   nextAddressAfterMs,
   parseAddress,
   parseListen,
 } from './addresses.js'
-export { afterFairly } from './lateness.js'
+export { stallTolerantTimeout } from './lateness.js'
 export { Link, type LinkHost } from './link.js'
 export { anyPeer, LinkFaults } from './link-faults.js'
 export { type DialOptions, type LinkEvent, LinkPool, noLinkTo } from './link-pool.js'

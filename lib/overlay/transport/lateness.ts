@@ -12,7 +12,7 @@ const graceMs = 50
  * late timer first waits for pending replies to be read. With a 300 ms stall, 20 of 20 timeouts were false without this wait, and
  * none with it.
  */
-export function afterFairly(clock: Clock, delayMs: number, callback: () => void): () => void {
+export function stallTolerantTimeout(clock: Clock, delayMs: number, callback: () => void): () => void {
   const dueMs = clock.now() + delayMs
   let cancel = clock.after(delayMs, () => {
     if (clock.now() - dueMs <= lateMs) callback()

@@ -188,11 +188,11 @@ class FaultyConnection implements Connection {
   open(user: ConnectionUser): void {
     this.#user = user
     this.#inner.open({
-      message: (bytes) => this.#hear(bytes.length, () => user.message(bytes)),
+      message: (bytes) => this.#deliverOrHold(bytes.length, () => user.message(bytes)),
       drained: () => {
         if (!this.#isEnded) user.drained()
       },
-      closed: (end) => this.#hear(0, () => this.#end(end)),
+      closed: (end) => this.#deliverOrHold(0, () => this.#end(end)),
     })
   }
 
@@ -213,11 +213,11 @@ class FaultyConnection implements Connection {
   }
 
   close(reason: string): void {
-    this.#speak(() => this.#inner.close(reason))
+    this.#sendOrHold(() => this.#inner.close(reason))
   }
 
   destroy(): void {
-    this.#speak(() => this.#inner.destroy())
+    this.#sendOrHold(() => this.#inner.destroy())
     // The reset cannot cross a dead path, so end the local side without waiting.
     if (this.#isMute) queueMicrotask(() => this.#end({ evidence: 'reset', reason: '' }))
   }
@@ -241,7 +241,7 @@ class FaultyConnection implements Connection {
     return this.#mayHold && (this.fault === 'silent' || this.fault === 'deaf')
   }
 
-  #hear(sizeBytes: number, deliver: () => void): void {
+  #deliverOrHold(sizeBytes: number, deliver: () => void): void {
     if (!this.#isDeaf) {
       deliver()
       return
@@ -251,7 +251,7 @@ class FaultyConnection implements Connection {
     if (this.#incomingBytes > bufferedBytesMax) this.#reset()
   }
 
-  #speak(action: () => void): void {
+  #sendOrHold(action: () => void): void {
     if (this.#isMute) this.#outgoing.push(action)
     else action()
   }

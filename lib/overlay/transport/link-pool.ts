@@ -12,7 +12,7 @@ import { BulkLinks } from './bulk-links.js'
 import { ClientVerifier } from './client-verifier.js'
 import { renamedMark } from './duplicate-ids.js'
 import type { LinkPurpose } from './handshake.js'
-import { afterFairly, hasStalledAfterConnect } from './lateness.js'
+import { hasStalledAfterConnect, stallTolerantTimeout } from './lateness.js'
 import { Link, type LinkEvents, type LinkHost } from './link.js'
 import { type LinkOptions, type ResolvedLinkOptions, resolveLinkOptions } from './options.js'
 import { Reconnector } from './reconnector.js'
@@ -201,7 +201,7 @@ export class LinkPool implements AsyncDisposable {
     const giveUp = new AbortController()
     const onAbort = (): void => giveUp.abort(abortedDial(address, signal))
     signal?.addEventListener('abort', onAbort, { once: true })
-    const cancel = afterFairly(clock, deadlineMs, () => giveUp.abort(noResponseError(address, deadlineMs)))
+    const cancel = stallTolerantTimeout(clock, deadlineMs, () => giveUp.abort(noResponseError(address, deadlineMs)))
     this.#dials.add(giveUp)
     let connection: Connection | undefined
     try {
@@ -584,7 +584,7 @@ export class LinkPool implements AsyncDisposable {
     const waiter = deferred<Link>()
     waiters.add(waiter)
     this.#waiting.set(node, waiters)
-    const cancel = afterFairly(this.#options.clock, deadlineMs, () => waiter.reject(noLinkTo(node)))
+    const cancel = stallTolerantTimeout(this.#options.clock, deadlineMs, () => waiter.reject(noLinkTo(node)))
     try {
       return await (signal === undefined ? waiter.promise : abortable(waiter.promise, signal, `call to ${node}`))
     } finally {

@@ -19,7 +19,7 @@ import {
   type Trust,
 } from '../../protocol/security/index.js'
 import { type EstablishedHandshake, Handshake, type HandshakeStep, type LinkPurpose, type LocalEnd } from './handshake.js'
-import { afterFairly, evaluateSilence } from './lateness.js'
+import { evaluateSilence, stallTolerantTimeout } from './lateness.js'
 import type { ResolvedLinkOptions } from './options.js'
 import { LinkOutbox } from './outbox.js'
 import { type CallOptions, Rpc, type RpcHandlers, type RpcLink } from './rpc.js'
@@ -81,7 +81,7 @@ const numberedBytes = 5
 /** The message limit for unauthenticated peers, which need only short requests and must not exhaust memory. */
 const newcomerMaxBytes = 512 * 1024
 /** How long a graceful close may take before the connection is destroyed. */
-const goodbyeMs = 500
+const closeTimeoutMs = 500
 /** How long a superseded link may finish its calls, for example after both ends dialled each other at once. */
 const retireMs = 1000
 
@@ -95,7 +95,7 @@ export class Link implements RpcLink {
   readonly #ended = deferred<ConnectionEnd>()
   #state: 'shaking' | 'up' | 'down' = 'shaking'
   #established: EstablishedHandshake | undefined
-  #heardMs: number
+  #lastReceivedMs: number
   #upSinceMs = Number.POSITIVE_INFINITY
   /** The latest pacing mark received and not yet acknowledged. The sender's congestion window depends on the acknowledgement. */
   #readUpTo: number | undefined
@@ -112,8 +112,8 @@ export class Link implements RpcLink {
   constructor(deps: LinkDeps) {
     const { connection, side, host, options } = deps
     this.#deps = deps
-    this.#heardMs = options.clock.now()
-    this.#usedMs = this.#heardMs
+    this.#lastReceivedMs = options.clock.now()
+    this.#usedMs = this.#lastReceivedMs
     this.#verifiedBy = host.credentials.state.trust
     this.#outbox = new LinkOutbox({
       connection,
@@ -121,7 +121,7 @@ export class Link implements RpcLink {
       sendMark: (number) => this.#outbox.sendAtOnce(channels.control, numbered(markType, number)),
       overrun: () => this.#goDown({ evidence: 'silent', reason: 'it does not read' }),
     })
-    this.#handshake = new Handshake(side, selfOf(deps))
+    this.#handshake = new Handshake(side, localEndOf(deps))
     this.#rpc = new Rpc({
       side,
       link: this,
@@ -151,8 +151,8 @@ export class Link implements RpcLink {
   /** Takes the connection over and begins the handshake; `events` report the outcome. */
   start(): void {
     const { connection, options } = this.#deps
-    this.#cancelTimer = afterFairly(options.clock, options.handshakeTimeoutMs, () => {
-      this.#failHandshake(unfinished(this.remote, options.handshakeTimeoutMs))
+    this.#cancelTimer = stallTolerantTimeout(options.clock, options.handshakeTimeoutMs, () => {
+      this.#failHandshake(handshakeTimeoutError(this.remote, options.handshakeTimeoutMs))
     })
     connection.open({
       message: (bytes) => this.#guard(() => this.#receive(bytes)),
@@ -162,7 +162,7 @@ export class Link implements RpcLink {
       },
       closed: (end) => this.#connectionClosed(end),
     })
-    this.#take(this.#handshake.start())
+    this.#applyHandshakeStep(this.#handshake.start())
   }
 
   /** The other end's address, for display. */
@@ -189,21 +189,21 @@ export class Link implements RpcLink {
   }
 
   get identity(): Identity {
-    return this.#known().identity
+    return this.#handshakeResult().identity
   }
 
   get purpose(): LinkPurpose {
-    return this.#known().purpose
+    return this.#handshakeResult().purpose
   }
 
   /** The wire version both ends agreed on. */
   get version(): number {
-    return this.#known().version
+    return this.#handshakeResult().version
   }
 
   /** The id of the remote process, which changes on restart. */
   get instance(): string {
-    return this.#known().instance
+    return this.#handshakeResult().instance
   }
 
   /** Resolves when the connection has ended. */
@@ -258,7 +258,7 @@ export class Link implements RpcLink {
 
   #receive(bytes: Uint8Array): void {
     if (this.#state === 'down') return
-    this.#heardMs = this.#deps.options.clock.now()
+    this.#lastReceivedMs = this.#deps.options.clock.now()
     const frame = readFrame(bytes)
     if (frame.version !== this.#outbox.version)
       throw badFrame('version', `version ${frame.version}, agreed ${this.#outbox.version}`)
@@ -267,7 +267,7 @@ export class Link implements RpcLink {
       return
     }
     if (frame.channel !== channels.control || frame.more) throw badFrame('channel', 'only the handshake comes first')
-    this.#take(this.#handshake.receive(frame.payload))
+    this.#applyHandshakeStep(this.#handshake.receive(frame.payload))
   }
 
   #dispatch(frame: LinkFrame): void {
@@ -285,7 +285,7 @@ export class Link implements RpcLink {
         break
       case 'rpc':
       case 'session':
-        this.#usedMs = this.#heardMs
+        this.#usedMs = this.#lastReceivedMs
         this.#rpc.receive(message, name)
         break
       case 'gossip':
@@ -385,7 +385,7 @@ export class Link implements RpcLink {
     return this.identity.role === 'manager' || this.identity.role === 'worker'
   }
 
-  #take({ send, outcome }: HandshakeStep): void {
+  #applyHandshakeStep({ send, outcome }: HandshakeStep): void {
     this.#outbox.version = this.#handshake.version
     for (const message of send) this.#outbox.sendAtOnce(channels.control, message)
     if (outcome?.type === 'failed') this.#failHandshake(outcome.error)
@@ -398,22 +398,22 @@ export class Link implements RpcLink {
     this.#state = 'up'
     this.#upSinceMs = this.#deps.options.clock.now()
     this.#established = established
-    this.#cancelTimer = rounds.add((dueMs) => this.#check(dueMs))
+    this.#cancelTimer = rounds.add((dueMs) => this.#keepAlive(dueMs))
     events.up(this)
   }
 
-  #check(dueMs: number): void {
+  #keepAlive(dueMs: number): void {
     const { clock, silentAfterMs } = this.#deps.options
     const nowMs = clock.now()
-    const decision = evaluateSilence({ nowMs, dueMs, heardMs: this.#heardMs, silentAfterMs })
+    const decision = evaluateSilence({ nowMs, dueMs, heardMs: this.#lastReceivedMs, silentAfterMs })
     if (decision === 'silent') {
       this.#goDown({ evidence: 'silent', reason: `nothing received for ${silentAfterMs} ms` })
       return
     }
     // This process stalled and the peer's data may be unread, so restart the timeout.
-    if (decision === 'late') this.#heardMs = nowMs
+    if (decision === 'late') this.#lastReceivedMs = nowMs
     // Ping sparingly: most links are idle and a ping wakes two processes. Two unanswered pings suffice to drop a link.
-    if (nowMs - this.#heardMs >= silentAfterMs / 2 || decision === 'late') this.#outbox.sendLossy(channels.control, ping)
+    if (nowMs - this.#lastReceivedMs >= silentAfterMs / 2 || decision === 'late') this.#outbox.sendLossy(channels.control, ping)
   }
 
   #failHandshake(error: SkeinError): void {
@@ -425,7 +425,7 @@ export class Link implements RpcLink {
 
   #goDown(end: ConnectionEnd): void {
     if (this.#state !== 'up') return
-    const { identity } = this.#known()
+    const { identity } = this.#handshakeResult()
     this.#state = 'down'
     this.#finish(end)
     const message = `the connection to ${identity.node || identity.role} at ${this.remote} is down (${end.evidence}${end.reason && `: ${end.reason}`})`
@@ -440,13 +440,13 @@ export class Link implements RpcLink {
     // A graceful close would only wait for the unresponsive peer.
     if (evidence === 'silent') connection.destroy()
     else connection.close(reason)
-    const cancel = options.clock.after(goodbyeMs, () => connection.destroy())
+    const cancel = options.clock.after(closeTimeoutMs, () => connection.destroy())
     void this.ended.then(cancel)
   }
 
   #connectionClosed(end: ConnectionEnd): void {
     this.#ended.resolve(end)
-    this.#failHandshake(brokenOff(this.remote, end))
+    this.#failHandshake(handshakeClosedError(this.remote, end))
     this.#goDown(end)
   }
 
@@ -471,7 +471,7 @@ export class Link implements RpcLink {
     this.#deps.events.fault(error)
   }
 
-  #known(): EstablishedHandshake {
+  #handshakeResult(): EstablishedHandshake {
     if (this.#established === undefined) throw new SkeinBug('a link is handed out only after its handshake')
     return this.#established
   }
@@ -483,7 +483,7 @@ function numbered(type: number, number: number): Uint8Array {
   return message
 }
 
-function selfOf({ host, options, instance, connection, side, purpose, meant }: LinkDeps): LocalEnd {
+function localEndOf({ host, options, instance, connection, side, purpose, meant }: LinkDeps): LocalEnd {
   const { credentials } = host
   const { certificate, serverName } = connection
   const anchored = side === 'acceptor' && serverName !== undefined ? credentials.keyDesk?.chainFor(serverName) : undefined
@@ -501,13 +501,13 @@ function selfOf({ host, options, instance, connection, side, purpose, meant }: L
   }
 }
 
-function unfinished(address: string, timeoutMs: number): SkeinError {
+function handshakeTimeoutError(address: string, timeoutMs: number): SkeinError {
   const message = `${address} did not finish its handshake in ${timeoutMs} ms`
   const cause = new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'handshake', timeoutMs })
   return new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address }, { cause })
 }
 
-function brokenOff(address: string, { evidence, reason }: ConnectionEnd): SkeinError {
+function handshakeClosedError(address: string, { evidence, reason }: ConnectionEnd): SkeinError {
   const message = `${address} closed the connection during the handshake${reason && `: ${reason}`}`
   // `evidenceOf` reads this error code.
   const cause = evidence === 'reset' ? Object.assign(new Error(message), { code: 'ECONNRESET' }) : undefined

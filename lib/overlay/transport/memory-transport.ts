@@ -15,9 +15,9 @@ import {
   type Transport,
 } from './transport.js'
 
-type Parcel = { readonly type: 'message'; readonly bytes: Uint8Array } | { readonly type: 'end'; readonly end: ConnectionEnd }
+type Delivery = { readonly type: 'message'; readonly bytes: Uint8Array } | { readonly type: 'end'; readonly end: ConnectionEnd }
 
-interface Pending {
+interface PendingDial {
   readonly from: string
   readonly to: string
   readonly connect: () => void
@@ -36,7 +36,7 @@ export class MemoryNetwork {
   readonly #delaysMs = new Map<string, number>()
   readonly #listeners = new Map<string, MemoryListener>()
   readonly #connections = new Set<MemoryConnection>()
-  readonly #dials = new Set<Pending>()
+  readonly #dials = new Set<PendingDial>()
   #nextPort = 1024
 
   constructor(clock: Clock) {
@@ -112,7 +112,7 @@ export class MemoryNetwork {
         this.#dials.delete(pending)
         reject(new SkeinError('ERR_SKEIN_ABORTED', `dial ${address}: aborted`, { what: 'dial' }, { cause: signal.reason }))
       }
-      const pending: Pending = {
+      const pending: PendingDial = {
         from,
         to,
         connect: () => {
@@ -185,24 +185,24 @@ class MemoryConnection implements Connection {
   readonly binding: Uint8Array
   readonly serverName: string | undefined
   readonly ended: Promise<void>
-  readonly #switchboard: MemoryNetwork
+  readonly #network: MemoryNetwork
   #other!: MemoryConnection
   #user: ConnectionUser | undefined
   #finish!: () => void
   /** Messages and close events in flight to the other end. */
-  readonly #parcels: Parcel[] = []
+  readonly #outgoing: Delivery[] = []
   /** Deliveries that arrived before `open`. */
-  readonly #early: Parcel[] = []
-  #flying = false
+  readonly #early: Delivery[] = []
+  #isFlushScheduled = false
   #ended: ConnectionEnd | undefined
   bufferedBytes = 0
 
-  constructor(switchboard: MemoryNetwork, host: string, remote: string, { certificate, shown, binding, serverName }: TlsInfo) {
+  constructor(network: MemoryNetwork, host: string, remote: string, { certificate, shown, binding, serverName }: TlsInfo) {
     this.certificate = certificate
     this.shown = shown
     this.binding = binding
     this.serverName = serverName
-    this.#switchboard = switchboard
+    this.#network = network
     this.host = host
     this.remote = remote
     this.ended = new Promise((resolve) => {
@@ -234,36 +234,36 @@ class MemoryConnection implements Connection {
   }
 
   destroy(): void {
-    this.#parcels.length = 0
+    this.#outgoing.length = 0
     this.bufferedBytes = 0
     this.#leave({ evidence: 'reset', reason: '' }, { evidence: 'reset', reason: '' })
   }
 
   /** Delivers the outgoing queue. Only one batch is in flight at a time, which keeps the order when the delay changes. */
   flush(): void {
-    const { clock } = this.#switchboard
-    if (this.#flying || this.#parcels.length === 0 || this.#switchboard.isCut(this.host, this.#other.host)) return
-    this.#flying = true
-    clock.after(this.#switchboard.delayMs(this.host, this.#other.host), () => {
-      this.#flying = false
-      if (this.#switchboard.isCut(this.host, this.#other.host)) return
-      for (const parcel of this.#parcels.splice(0)) {
+    const { clock } = this.#network
+    if (this.#isFlushScheduled || this.#outgoing.length === 0 || this.#network.isCut(this.host, this.#other.host)) return
+    this.#isFlushScheduled = true
+    clock.after(this.#network.delayMs(this.host, this.#other.host), () => {
+      this.#isFlushScheduled = false
+      if (this.#network.isCut(this.host, this.#other.host)) return
+      for (const parcel of this.#outgoing.splice(0)) {
         if (parcel.type === 'message') this.bufferedBytes -= parcel.bytes.length
         this.#other.arrive(parcel)
       }
       if (this.#ended === undefined) this.#user?.drained()
-      else this.#switchboard.forget(this)
+      else this.#network.forget(this)
     })
   }
 
-  arrive(parcel: Parcel): void {
+  arrive(parcel: Delivery): void {
     if (this.#user === undefined || this.#early.length > 0) this.#early.push(parcel)
     else this.#deliver(parcel)
   }
 
-  #post(parcel: Parcel): void {
+  #post(parcel: Delivery): void {
     if (parcel.type === 'message') this.bufferedBytes += parcel.bytes.length
-    this.#parcels.push(parcel)
+    this.#outgoing.push(parcel)
     this.flush()
   }
 
@@ -273,7 +273,7 @@ class MemoryConnection implements Connection {
     queueMicrotask(() => this.#end(forUs))
   }
 
-  #deliver(parcel: Parcel): void {
+  #deliver(parcel: Delivery): void {
     if (this.#ended !== undefined) return
     if (parcel.type === 'message') this.#user?.message(parcel.bytes)
     else this.#end(parcel.end)
@@ -283,7 +283,7 @@ class MemoryConnection implements Connection {
     if (this.#ended !== undefined) return
     this.#ended = end
     this.#user?.closed(end)
-    if (this.#parcels.length === 0) this.#switchboard.forget(this)
+    if (this.#outgoing.length === 0) this.#network.forget(this)
     this.#finish()
   }
 }

@@ -13,7 +13,7 @@ interface Claim {
 }
 
 /** A refused process stops, so its claim is kept long enough for somebody to see it. */
-const rivalryMs = 600_000
+const claimRetentionMs = 600_000
 
 /**
  * Records when a second process tries to connect with the id of a node that is already connected (the holder). It counts as a
@@ -38,7 +38,7 @@ export class NodeIdConflicts {
   }
 
   #expire(nowMs: number): void {
-    for (const [node, { atMs }] of this.#claims) if (nowMs - atMs >= rivalryMs) this.#claims.delete(node)
+    for (const [node, { atMs }] of this.#claims) if (nowMs - atMs >= claimRetentionMs) this.#claims.delete(node)
   }
 }
 

@@ -66,7 +66,7 @@ export class LinkOutbox {
   readonly #overrun: () => void
   readonly #nowMs: () => number
   readonly #sendMark: (number: number) => void
-  readonly #pace = new CongestionWindow()
+  readonly #window = new CongestionWindow()
   readonly #appends = new Queue()
   readonly #ordered = new Queue()
   #capacityFreed: Deferred<void> | undefined
@@ -113,7 +113,7 @@ export class LinkOutbox {
 
   /** For the handshake: ahead of everything, never dropped. */
   sendAtOnce(channel: LinkChannel, message: Uint8Array): void {
-    for (const frame of framesOf(this.version, channel, message)) this.#give(frame)
+    for (const frame of framesOf(this.version, channel, message)) this.#write(frame)
   }
 
   /** Replies to a control message ahead of all queues. Returns false if closed or if `responsesMax` replies are still buffered. */
@@ -155,7 +155,7 @@ export class LinkOutbox {
     }
     if (bound === 'bounded' && this.#ordered.bytes >= orderedMaxBytes) throw busy(this.#ordered.bytes)
     if (message.length < orderedFrameBytes) this.#connection.cork?.()
-    const frameBytes = this.#pace.isFast ? framePayloadMaxBytes : orderedFrameBytes
+    const frameBytes = this.#window.isFast ? framePayloadMaxBytes : orderedFrameBytes
     for (const frame of framesOf(this.version, channel, message, frameBytes)) this.#ordered.push(frame)
     this.pump()
     if (this.#ordered.bytes > overrunBytes) this.#overrun()
@@ -176,15 +176,15 @@ export class LinkOutbox {
   /** Writes queued frames while the connection's buffer has space. Called whenever that buffer drains. */
   pump(): void {
     if (this.#ordered.bytes > orderedFrameBytes) {
-      const probe = this.#pace.begins(this.#nowMs())
+      const probe = this.#window.begins(this.#nowMs())
       if (probe !== undefined) this.#sendMark(probe)
     }
     while (this.#connection.bufferedBytes < connectionLowBytes) {
       const append = this.#appends.shift()
-      const frame = append ?? (this.#pace.hasCapacity ? this.#ordered.shift() : undefined)
+      const frame = append ?? (this.#window.hasCapacity ? this.#ordered.shift() : undefined)
       if (frame === undefined) break
-      this.#give(frame)
-      const mark = append === undefined ? this.#pace.sent(frame.length, this.#nowMs()) : undefined
+      this.#write(frame)
+      const mark = append === undefined ? this.#window.sent(frame.length, this.#nowMs()) : undefined
       if (mark !== undefined) this.#sendMark(mark)
     }
     if (this.#ordered.bytes < highWaterBytes) this.#release()
@@ -192,7 +192,7 @@ export class LinkOutbox {
 
   /** The other end has read everything before this mark. */
   read(mark: number): void {
-    this.#pace.read(mark, this.#nowMs())
+    this.#window.read(mark, this.#nowMs())
     this.pump()
   }
 
@@ -203,7 +203,7 @@ export class LinkOutbox {
     this.#release()
   }
 
-  #give(frame: Uint8Array): void {
+  #write(frame: Uint8Array): void {
     this.#writtenBytes += frame.length
     this.#connection.send(frame)
   }

@@ -13,7 +13,7 @@ export interface ReconnectorDeps {
 }
 
 /** Rejections that only an operator can resolve. They are retried at the maximum backoff. */
-const lasting: ReadonlySet<string> = new Set([
+const permanentCodes: ReadonlySet<string> = new Set([
   'ERR_SKEIN_REMOVED',
   'ERR_SKEIN_BAD_CERTIFICATE',
   'ERR_SKEIN_OTHER_CLUSTER',
@@ -21,7 +21,7 @@ const lasting: ReadonlySet<string> = new Set([
   'ERR_SKEIN_FORBIDDEN',
 ])
 /** An attempt number that is high enough to give the maximum backoff. */
-const slowest = 30
+const maxBackoffAttempt = 30
 
 /** Keeps a connection (link) to one peer open. It reconnects whenever there is none, with exponential backoff and jitter. */
 export class Reconnector {
@@ -109,15 +109,15 @@ export class Reconnector {
 
   #missed(address: string, error: unknown): void {
     const rejection = error instanceof SkeinError ? error : unexpected(address, error)
-    if (isLasting(rejection)) this.#attempt = slowest
+    if (isPermanent(rejection)) this.#attempt = maxBackoffAttempt
     this.#deps.missed(address, rejection)
   }
 }
 
 /** An unknown key is a temporary error, as during cluster creation: the other end accepts the key once it has caught up. */
-function isLasting(rejection: SkeinError): boolean {
+function isPermanent(rejection: SkeinError): boolean {
   const isUnknownKey = isSkeinError(rejection, 'ERR_SKEIN_BAD_CERTIFICATE') && rejection.detail.reason === 'retired-root'
-  return lasting.has(rejection.code) && !isUnknownKey
+  return permanentCodes.has(rejection.code) && !isUnknownKey
 }
 
 function unexpected(address: string, cause: unknown): SkeinError {

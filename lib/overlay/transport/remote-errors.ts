@@ -19,7 +19,7 @@ const detailMaxBytes = 2048
 export function errorToWire(error: unknown, method = ''): WireError {
   const message = messageOf(error).slice(0, messageMaxChars)
   if (!(error instanceof SkeinError)) return { code: 'ERR_SKEIN_REMOTE', message, detail: { method } }
-  return { code: error.code, message, detail: small(error.detail) ? error.detail : {} }
+  return { code: error.code, message, detail: isSmallEnough(error.detail) ? error.detail : {} }
 }
 
 /** Rebuilds an error that the other end sent. A code that is not one of skein's becomes ERR_SKEIN_REMOTE. */
@@ -41,7 +41,7 @@ export function errorFromWire(code: string, message: string, detail: unknown, me
   )
 }
 
-function small(detail: unknown): boolean {
+function isSmallEnough(detail: unknown): boolean {
   try {
     return encode(detail).length <= detailMaxBytes
   } catch {

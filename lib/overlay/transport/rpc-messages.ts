@@ -1,5 +1,5 @@
 import { unreachable } from '../../base/assert.js'
-import { badMessage, channels, decode, encodeLent, natural, string, type ValueCounter } from '../../base/wire/index.js'
+import { badMessage, channels, decode, encodeBorrowed, natural, string, type ValueCounter } from '../../base/wire/index.js'
 
 /** The kind of call: `call` has one response, `stream` returns a stream of items, and `up` uploads chunks and has one response. */
 export type CallMode = 'call' | 'stream' | 'up'
@@ -32,7 +32,7 @@ const methodMaxChars = 100
 
 /** Encodes a message as MessagePack. The result is a view of a reused buffer, so the caller must copy it at once. */
 export function encodeRpc(message: RpcMessage): Uint8Array {
-  return encodeLent([types.indexOf(message.type), message.id, ...fieldsOf(message)])
+  return encodeBorrowed([types.indexOf(message.type), message.id, ...fieldsOf(message)])
 }
 
 /** Recognises a result without decoding it: a MessagePack fixarray whose first element is the `result` type. */

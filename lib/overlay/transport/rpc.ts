@@ -13,7 +13,7 @@ import type { CallLane } from '../../protocol/contract/call.js'
 import type { Identity, LinkRole, LinkSide } from '../../protocol/security/index.js'
 import { CallBudget } from './call-budget.js'
 import { StreamReader, StreamWriter } from './flow.js'
-import { afterFairly, noResponseError } from './lateness.js'
+import { noResponseError, stallTolerantTimeout } from './lateness.js'
 import { errorFromWire, errorToWire } from './remote-errors.js'
 import { type CallMode, decodeRpc, encodeRpc, headOfCall, isResult, type RpcMessage } from './rpc-messages.js'
 
@@ -176,7 +176,7 @@ export class Rpc {
   readonly #outgoing = new Map<number, Outgoing>()
   readonly #incoming = new Map<number, Incoming>()
   readonly #outgoingBudget = new CallBudget()
-  readonly #served = new CallBudget()
+  readonly #incomingBudget = new CallBudget()
   #incomingBytes = 0
   #nextId: number
   #closed: SkeinError | undefined
@@ -213,7 +213,7 @@ export class Rpc {
         yield taken.value
       }
     } finally {
-      this.#giveUp(id, readerLeft(method))
+      this.#cancel(id, readerLeft(method))
     }
   }
 
@@ -225,7 +225,7 @@ export class Rpc {
   ): Promise<unknown> {
     const { id, result, outlet } = this.#begin('up', method, params, { signal, deadlineMs })
     this.#upload(id, outlet as StreamWriter, chunks).catch((error: unknown) => {
-      this.#giveUp(id, error)
+      this.#cancel(id, error)
     })
     return result.promise
   }
@@ -323,17 +323,17 @@ export class Rpc {
     if (rejection !== undefined) throw rejection
     const lane = laneOf(method)
     if (this.#outgoingBudget.isFull(lane, this.#deps.link.identity.role))
-      throw tooMany(this.#outgoingBudget.count(lane), 'awaiting an answer')
+      throw tooManyCallsError(this.#outgoingBudget.count(lane), 'awaiting an answer')
     // A deadline beyond the range of timers counts as no deadline.
     const deadlineMs = requestedMs === undefined || requestedMs > timerMaxMs ? undefined : Math.max(1, Math.ceil(requestedMs))
     const id = this.#nextId
     this.#deps.send(encodeRpc({ type: 'call', id, mode, method, params, deadlineMs: deadlineMs ?? 0 }), 'bounded', channel)
     this.#nextId += 2
-    const onAbort = (): void => this.#giveUp(id, abortedCall(method, signal))
+    const onAbort = (): void => this.#cancel(id, abortedCall(method, signal))
     const cancelTimer =
       deadlineMs === undefined
         ? undefined
-        : afterFairly(this.#deps.clock, deadlineMs, () => this.#giveUp(id, noResponseError(method, deadlineMs)))
+        : stallTolerantTimeout(this.#deps.clock, deadlineMs, () => this.#cancel(id, noResponseError(method, deadlineMs)))
     signal?.addEventListener('abort', onAbort, { once: true })
     const outgoing = {
       id,
@@ -370,7 +370,7 @@ export class Rpc {
   }
 
   /** Cancels an outgoing call and notifies the other end. Does nothing if the call has ended. */
-  #giveUp(id: number, error: unknown): void {
+  #cancel(id: number, error: unknown): void {
     const call = this.#outgoing.get(id)
     if (call === undefined) return
     call.inlet?.fail(error)
@@ -414,7 +414,7 @@ export class Rpc {
       isDropped: false,
     }
     this.#incoming.set(id, call)
-    this.#served.take(lane)
+    this.#incomingBudget.take(lane)
     if (mode === 'up' && linkMethods.get(method)?.isBulk) call.inlet?.widen()
     this.#incomingBytes += sizeBytes
     const context = new CallContext(link, call, deadlineMs === 0 ? undefined : deadlineMs)
@@ -422,8 +422,9 @@ export class Rpc {
   }
 
   #rejection(method: string, lane: CallLane, sizeBytes: number): SkeinError | undefined {
-    if (this.#served.isFull(lane, this.#deps.link.identity.role)) return tooMany(this.#served.count(lane), 'under way')
-    if (this.#incomingBytes + sizeBytes > callsMaxBytes + (lane === 'other' ? 0 : reserveBytes)) return tooMuch()
+    if (this.#incomingBudget.isFull(lane, this.#deps.link.identity.role))
+      return tooManyCallsError(this.#incomingBudget.count(lane), 'under way')
+    if (this.#incomingBytes + sizeBytes > callsMaxBytes + (lane === 'other' ? 0 : reserveBytes)) return tooManyBytesError()
     return this.#deps.authorize(method)
   }
 
@@ -495,7 +496,7 @@ export class Rpc {
   }
 
   #release(id: number, { lane, sizeBytes }: Incoming): void {
-    this.#served.giveBack(lane)
+    this.#incomingBudget.giveBack(lane)
     this.#incoming.delete(id)
     this.#incomingBytes -= sizeBytes
   }
@@ -552,13 +553,13 @@ function unknownMethod(method: string): SkeinError {
   return new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', `the other end knows no method ${method}`, { method })
 }
 
-function tooMuch(): SkeinError {
+function tooManyBytesError(): SkeinError {
   return new SkeinError('ERR_SKEIN_BUSY', `calls of ${callsMaxBytes} bytes are under way on this link`, {
     limit: 'bytes of calls',
   })
 }
 
-function tooMany(calls: number, message: string): SkeinError {
+function tooManyCallsError(calls: number, message: string): SkeinError {
   return new SkeinError('ERR_SKEIN_BUSY', `${calls} calls on one link are ${message}`, { limit: 'calls' })
 }
 

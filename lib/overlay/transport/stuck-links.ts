@@ -16,7 +16,7 @@ const responseTimeoutMs = 500
 /** The first dial's timeout, doubled for each retry. TCP resends a lost SYN after one second, then two, then four. */
 const dialMs = 1_500
 /** The minimum interval between dials. */
-const leastMs = 500
+const dialIntervalMinMs = 500
 
 /**
  * Replaces connections to peers (links) that are stuck in TCP's exponential backoff. After a four-second outage a link may
@@ -61,7 +61,7 @@ export class StuckLinks {
     const isStuck = (): boolean => !signal.aborted && this.#deps.link(node) === link
     await pause(clock, responseTimeoutMs, signal)
     for (let deadlineMs = dialMs; isStuck(); deadlineMs *= 2) {
-      const atLeast = pause(clock, leastMs, signal)
+      const atLeast = pause(clock, dialIntervalMinMs, signal)
       try {
         await this.#deps.dial(node, deadlineMs, signal)
         // Both ends may have kept the old link if it is recent: see `LinkPool`.

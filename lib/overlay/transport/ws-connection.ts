@@ -80,7 +80,7 @@ export class WsConnection implements Connection {
   close(reason: string): void {
     // A paused socket would never read the other end's close frame.
     this.#socket.resume()
-    this.#socket.close(1000, shortened(reason))
+    this.#socket.close(1000, truncateReason(reason))
   }
 
   destroy(): void {
@@ -101,7 +101,7 @@ export class WsConnection implements Connection {
 /** The longest reason in a close frame (RFC 6455 §5.5). Counted in bytes, as a reason may quote non-ASCII text from the peer. */
 const reasonMaxBytes = 123
 
-function shortened(reason: string): string {
+function truncateReason(reason: string): string {
   const bytes = Buffer.from(reason)
   if (bytes.length <= reasonMaxBytes) return reason
   // A character cut in half is read as a replacement character, which is longer.

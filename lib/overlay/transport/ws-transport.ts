@@ -9,7 +9,7 @@ import { formatHostPort } from '../../base/host-port.js'
 import { frameMaxBytes } from '../../base/wire/index.js'
 import { type Credentials, strangersContext, tlsOptions } from '../../protocol/security/index.js'
 import { nextAddressAfterMs, parseAddress, parseListen } from './addresses.js'
-import { afterFairly, stalledAfterConnect } from './lateness.js'
+import { stalledAfterConnect, stallTolerantTimeout } from './lateness.js'
 import { cannotDial, checkRuntime } from './runtime.js'
 import { type Connection, type Diversion, foreignClusterError, type Listener, type Transport } from './transport.js'
 import { WsConnection } from './ws-connection.js'
@@ -85,7 +85,7 @@ export class WsTransport implements Transport {
       // This listener stays after an abort: terminating a socket that is still connecting reports an error once more.
       const onError = (cause: Error): void => {
         signal.removeEventListener('abort', onAbort)
-        reject(isStrange(cause) ? foreignClusterError(target, credentials, cause) : unreachable(target, cause))
+        reject(isUnknownNameAlert(cause) ? foreignClusterError(target, credentials, cause) : unreachable(target, cause))
       }
       socket.on('error', onError)
     })
@@ -156,7 +156,7 @@ class WsListener implements Listener {
       this.#server.close(() => resolve())
       // Cancel the deadlines now, because the server may report its close before these sockets do.
       for (const socket of [...this.#upgrading.keys()]) {
-        this.#settle(socket)
+        this.#stopWatching(socket)
         socket.destroy()
       }
     })
@@ -172,7 +172,7 @@ class WsListener implements Listener {
     raw.on('error', () => undefined) // the close event handles cleanup
     this.#watchUpgrade(raw, raw.remoteAddress)
     raw.once('data', (first: Buffer) => {
-      this.#settle(raw.pause())
+      this.#stopWatching(raw.pause())
       if (this.#diversion?.(first, raw) === true) return
       raw.unshift(first)
       this.#secure(raw)
@@ -205,10 +205,10 @@ class WsListener implements Listener {
   }
 
   #watchUpgrade(socket: Duplex, from: string | undefined): void {
-    if (this.#upgrading.size >= this.#upgradesMax) this.#leastLikely()?.destroy()
-    const cancel = afterFairly(this.#clock, this.#upgradeTimeoutMs, () => socket.destroy())
+    if (this.#upgrading.size >= this.#upgradesMax) this.#socketToEvict()?.destroy()
+    const cancel = stallTolerantTimeout(this.#clock, this.#upgradeTimeoutMs, () => socket.destroy())
     const gone = (): void => {
-      if (this.#settle(socket)) this.turnedAway++
+      if (this.#stopWatching(socket)) this.turnedAway++
     }
     const end = (): void => {
       cancel()
@@ -222,7 +222,7 @@ class WsListener implements Listener {
    * Picks the socket to evict: the oldest from the address with the most sockets. Honest peers have only one or two, for a few
    * round trips. The oldest socket overall may just belong to a distant peer.
    */
-  #leastLikely(): Duplex | undefined {
+  #socketToEvict(): Duplex | undefined {
     const counts = new Map<string | undefined, number>()
     for (const { from } of this.#upgrading.values()) counts.set(from, (counts.get(from) ?? 0) + 1)
     const most = Math.max(...counts.values())
@@ -241,13 +241,13 @@ class WsListener implements Listener {
       return
     }
     this.#upgrader.handleUpgrade(request, socket, head, (ws) => {
-      this.#settle(socket)
+      this.#stopWatching(socket)
       const { remoteAddress = 'unknown', remotePort = 0 } = request.socket
       this.#accept(new WsConnection(ws, socket as TLSSocket, formatHostPort({ host: remoteAddress, port: remotePort })))
     })
   }
 
-  #settle(socket: Duplex): boolean {
+  #stopWatching(socket: Duplex): boolean {
     this.#upgrading.get(socket)?.end()
     return this.#upgrading.delete(socket)
   }
@@ -273,7 +273,7 @@ function unreachable(address: string, cause: Error): SkeinError {
 }
 
 /** The alert of a TLS server that has no certificate for the name we asked for. */
-function isStrange(error: Error): boolean {
+function isUnknownNameAlert(error: Error): boolean {
   // Match the message (RFC 8446 §6.2), because the code varies: it is EPROTO if the request was already being written.
   return error.message.includes('SSL alert number 40')
 }

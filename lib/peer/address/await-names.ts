@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { SeedResolver } from '../../control/client/connection/seeds.js'
-import { type InterfaceAddress, isAnywhere } from '../../overlay/transport/index.js'
+import { type InterfaceAddress, isWildcardAddress } from '../../overlay/transport/index.js'
 import { hasSeveralNetworks } from './choose-address.js'
 
 export interface AwaitNamesDeps {
@@ -31,7 +31,7 @@ const retryMs = 250
  */
 export async function awaitNames(deps: AwaitNamesDeps): Promise<void> {
   const { seeds, bound, advertise, expect = 1, interfaces, clock, logger, signal } = deps
-  const hasChoice = bound !== '' && advertise === undefined && isAnywhere(bound) && hasSeveralNetworks(interfaces)
+  const hasChoice = bound !== '' && advertise === undefined && isWildcardAddress(bound) && hasSeveralNetworks(interfaces)
   if (expect === 1 || !hasChoice) return
   const endMs = clock.now() + waitMs
   while (!signal.aborted && (await seeds.list()).length === 0) {

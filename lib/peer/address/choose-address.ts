@@ -5,7 +5,7 @@
  */
 import { isIP } from 'node:net'
 import { formatHostPort, parseHostPort } from '../../base/host-port.js'
-import { addressToAdvertise, type InterfaceAddress, isAnywhere, parseAddress } from '../../overlay/transport/index.js'
+import { addressToAdvertise, type InterfaceAddress, isWildcardAddress, parseAddress } from '../../overlay/transport/index.js'
 
 /** The address of a peer that listens on a wildcard, as far as the host's interfaces determine it. */
 export type AddressChoice =
@@ -52,7 +52,7 @@ export function findAddress(
  * @param sources The source addresses of the routes to the managers.
  * @param defaults The source addresses of the default routes.
  */
-export function routedInstead(
+export function preferRoutedAddress(
   address: string,
   sources: readonly (string | undefined)[],
   defaults: readonly (string | undefined)[],
@@ -120,7 +120,7 @@ export function isOnBridge(hostPort: string, interfaces: readonly InterfaceAddre
 
 /** Where programs on this host reach a peer. A router need not forward the advertised address from inside. */
 export function localAddress(bound: string): string {
-  return isAnywhere(bound) ? `127.0.0.1:${parseAddress(bound).port}` : bound
+  return isWildcardAddress(bound) ? `127.0.0.1:${parseAddress(bound).port}` : bound
 }
 
 /** The interfaces that accept connections for `bound`. A socket bound to 0.0.0.0 receives no IPv6. */
@@ -140,7 +140,7 @@ export function chooseByRoute(
 }
 
 /** Minimum time between address changes. Each change costs a Raft write and an update to every member. */
-const restMs = 30_000
+const changeIntervalMinMs = 30_000
 
 /** Debounces address changes: a new address must be seen twice in a row, and `changeIntervalMinMs` must have passed. */
 export class AddressDebouncer {
@@ -171,7 +171,7 @@ export class AddressDebouncer {
       this.#isLost = true
       return { type: 'lost' }
     }
-    if (nowMs - this.#movedMs < restMs) return undefined
+    if (nowMs - this.#movedMs < changeIntervalMinMs) return undefined
     this.#advertised = next
     this.#movedMs = nowMs
     this.#isLost = false

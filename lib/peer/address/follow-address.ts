@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import { formatHostPort } from '../../base/host-port.js'
 import type { Logger } from '../../base/logger.js'
-import { type InterfaceAddress, isAnywhere, parseAddress } from '../../overlay/transport/index.js'
+import { type InterfaceAddress, isWildcardAddress, parseAddress } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import {
   AddressDebouncer,
@@ -14,7 +14,7 @@ import {
   hasAddress,
   hostsOf,
   listeningInterfaces,
-  routedInstead,
+  preferRoutedAddress,
 } from './choose-address.js'
 
 export interface AddressDeps {
@@ -47,14 +47,14 @@ const routesMax = 8
 /** Polls until `signal` aborts. Does nothing if the peer's address is fixed. */
 export function followAddress(deps: AddressDeps): void {
   const { bound, advertise, advertised, clock, logger, signal } = deps
-  if (bound === '' || advertise !== undefined || !isAnywhere(bound) || signal.aborted) return
-  const core = new AddressDebouncer(advertised)
+  if (bound === '' || advertise !== undefined || !isWildcardAddress(bound) || signal.aborted) return
+  const debouncer = new AddressDebouncer(advertised)
   let isChecking = false
   const check = async (): Promise<void> => {
-    const address = await findNow(deps, core.advertised)
+    const address = await findNow(deps, debouncer.advertised)
     if (signal.aborted) return
-    const before = core.advertised
-    const decision = core.check(clock.now(), address)
+    const before = debouncer.advertised
+    const decision = debouncer.check(clock.now(), address)
     if (decision?.type === 'lost')
       logger.warn({ address: before }, 'this machine has lost the address that others know, and has no other yet')
     if (decision?.type !== 'moved') return
@@ -93,5 +93,5 @@ async function findNow(
   if (!hasChoice || hosts[0] === undefined) return choice.address
   // Usually one look-up settles it.
   if ((await sourceTo(hosts[0])) === parseAddress(choice.address).host) return choice.address
-  return routedInstead(choice.address, await sourcesTo(hosts), await sourcesTo(defaultRouteTargets), addresses)
+  return preferRoutedAddress(choice.address, await sourcesTo(hosts), await sourcesTo(defaultRouteTargets), addresses)
 }

@@ -9,7 +9,7 @@ import type { NodeRole } from '../../model/nodes/node.js'
 import {
   addressToAdvertise,
   type InterfaceAddress,
-  isAnywhere,
+  isWildcardAddress,
   type LinkHost,
   type LinkOptions,
   LinkPool,
@@ -74,7 +74,7 @@ export async function advertisedAddress(
   if (bound === '') return ''
   const interfaces = listeningInterfaces(bound, all)
   const first = addressToAdvertise(bound, advertise, interfaces)
-  if (advertise !== undefined || !isAnywhere(bound)) return first
+  if (advertise !== undefined || !isWildcardAddress(bound)) return first
   const sources = await Promise.all(hostsOf(others).map(sourceTo))
   const retained = sources.filter((each) => each === parseHostPort(last)?.host)
   const choice = chooseByRoute(
@@ -86,7 +86,7 @@ export async function advertisedAddress(
 }
 
 /** Listens on the configured address. Without a fixed port, a restarted peer tries its previous port so that others find it. */
-export async function listenAgain(
+export async function listenOnLastPort(
   open: (listen: string) => Promise<LinkPool>,
   { listen, advertise, last, logger }: ListenOptions,
 ): Promise<LinkPool> {

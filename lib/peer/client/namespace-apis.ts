@@ -25,13 +25,13 @@ export interface ApiDeps extends HolderDeps {
   readonly rejectsMachines?: boolean
 }
 
-interface Made {
+interface NamespaceApi {
   readonly api: Cluster & Replication
   readonly coordinator: Coordinator
 }
 
 /** Builds the public object of one namespace. A member that neither the core nor a feature supplies fails to compile here. */
-export function apiOver(deps: ApiDeps, inNamespace: Cluster['namespace']): Made {
+export function apiOver(deps: ApiDeps, inNamespace: Cluster['namespace']): NamespaceApi {
   const { caller, logger, machines, rejectsMachines, namespace, busy } = deps
   const coordinator = new Coordinator(deps)
   const client = {
@@ -46,7 +46,7 @@ export function apiOver(deps: ApiDeps, inNamespace: Cluster['namespace']): Made 
       return api
     },
   }
-  const api: Made['api'] = { ...coreMembers(client, coreNeeds), ...featureMembers(client), namespace: inNamespace }
+  const api: NamespaceApi['api'] = { ...coreMembers(client, coreNeeds), ...featureMembers(client), namespace: inNamespace }
   return { api: withCopiedInputs(api), coordinator }
 }
 
@@ -71,12 +71,12 @@ export function depsIn(namespace: string, deps: ApiDeps): ApiDeps {
  */
 export class NamespaceApis {
   readonly #deps: ApiDeps
-  readonly #made = new Map<string, WeakRef<Made>>()
-  readonly #retainedBy = new WeakMap<ControlCaller | Disposable, Made>()
+  readonly #cache = new Map<string, WeakRef<NamespaceApi>>()
+  readonly #retainedBy = new WeakMap<ControlCaller | Disposable, NamespaceApi>()
   /** The registrations of `kv.onLost`, which must outlast a time without leases. */
   readonly #listening = new Set<Disposable>()
   readonly #collected = new FinalizationRegistry<string>((name) => {
-    if (this.#made.get(name)?.deref() === undefined) this.#made.delete(name)
+    if (this.#cache.get(name)?.deref() === undefined) this.#cache.delete(name)
   })
   #isStopped = false
 
@@ -84,10 +84,10 @@ export class NamespaceApis {
     this.#deps = deps
   }
 
-  readonly get = (name: string): Cluster & Replication => this.#made.get(name)?.deref()?.api ?? this.#make(name)
+  readonly get = (name: string): Cluster & Replication => this.#cache.get(name)?.deref()?.api ?? this.#make(name)
 
   coordinators(): readonly Coordinator[] {
-    return [...this.#made.values()].flatMap((ref) => ref.deref()?.coordinator ?? [])
+    return [...this.#cache.values()].flatMap((ref) => ref.deref()?.coordinator ?? [])
   }
 
   /** As `Coordinator.stop`. */
@@ -107,9 +107,9 @@ export class NamespaceApis {
       return { [Symbol.dispose]: () => void (this.#listening.delete(registration) && registration[Symbol.dispose]()) }
     }
     const api = { ...cluster, kv: { ...cluster.kv, onLost } }
-    const made: Made = { api, coordinator }
+    const made: NamespaceApi = { api, coordinator }
     names.set(api, name)
-    this.#made.set(name, new WeakRef(made))
+    this.#cache.set(name, new WeakRef(made))
     this.#retainedBy.set(deps.caller, made)
     this.#collected.register(made, name)
     return api

@@ -16,13 +16,13 @@ const controlFile = 'control.json'
 const memoryPrefix = 'skein-control-'
 
 /** Whether a tmpfs is available for files that must stay off the disk. */
-export function hasMemory(): boolean {
+export function hasTmpfs(): boolean {
   return isTmpfs(sharedMemory)
 }
 
 /** True if the symlink's tmpfs directory is gone. systemd deletes a user's files from the tmpfs at the last logout. */
 export async function isControlFileLost(dir: StateDir): Promise<boolean> {
-  const memory = await memoryOf(dir, memoryPrefix)
+  const memory = await tmpfsDirOf(dir, memoryPrefix)
   return memory !== undefined && !existsSync(memory)
 }
 
@@ -31,11 +31,11 @@ export async function writeControlFile(dir: StateDir, url: string, location: 'di
   const file = join(dir.path, controlFile)
   const write = (to: string): Promise<void> => writeFile(to, textOf(url), { mode: 0o600, flag: 'wx' })
   try {
-    const before = await memoryOf(dir, await prefixOf(dir))
+    const before = await tmpfsDirOf(dir, await prefixOf(dir))
     if (location === 'disk') await replace(file, write)
     else {
-      await removeEnded()
-      await inMemory(await prefixOf(dir), write, (memory) => replace(file, (link) => symlink(memory, link)))
+      await removeExpired()
+      await writeToTmpfs(await prefixOf(dir), write, (memory) => replace(file, (link) => symlink(memory, link)))
     }
     if (before !== undefined) await rm(before, { recursive: true, force: true })
   } catch (cause) {
@@ -47,7 +47,7 @@ export async function writeControlFile(dir: StateDir, url: string, location: 'di
 export async function removeControlFile(dir: Pick<StateDir, 'path'>, url?: string): Promise<void> {
   if (url !== undefined && (await readControlText(dir)) !== textOf(url)) return
   // A file that holds our URL is ours, even if the directory was restored from a copy.
-  const memory = await memoryOf(dir, url === undefined ? await prefixOf(dir) : memoryPrefix)
+  const memory = await tmpfsDirOf(dir, url === undefined ? await prefixOf(dir) : memoryPrefix)
   if (memory !== undefined) await rm(memory, { recursive: true, force: true })
   await rm(join(dir.path, controlFile), { force: true })
 }
@@ -56,7 +56,7 @@ export async function removeControlFile(dir: Pick<StateDir, 'path'>, url?: strin
  * Removes an on-disk control file, left by a peer that was killed before a passphrase was set. A tmpfs symlink stays.
  * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE
  */
-export async function removeOpenControlFile(dir: Pick<StateDir, 'path'>): Promise<void> {
+export async function removeOnDiskControlFile(dir: Pick<StateDir, 'path'>): Promise<void> {
   const file = join(dir.path, controlFile)
   try {
     const found = await lstat(file).catch(() => undefined) // no such file
@@ -75,7 +75,7 @@ function textOf(url: string): string {
 }
 
 /** Removes expired control files from tmpfs. A killed peer may never restart to remove its own. */
-async function removeEnded(): Promise<void> {
+async function removeExpired(): Promise<void> {
   for (const name of (await readdir(sharedMemory)).filter((name) => name.startsWith(memoryPrefix))) {
     const memory = join(sharedMemory, name)
     try {
@@ -88,7 +88,7 @@ async function removeEnded(): Promise<void> {
 }
 
 /** Writes a file into a new tmpfs directory and links to it. Cleans up on failure, since a full disk causes endless retries. */
-async function inMemory(
+async function writeToTmpfs(
   prefix: string,
   write: (file: string) => Promise<void>,
   link: (file: string) => Promise<void>,
@@ -124,7 +124,7 @@ async function prefixOf(dir: Pick<StateDir, 'path'>): Promise<string> {
 }
 
 /** The tmpfs directory that the symlink points into. Undefined if the link points elsewhere or was copied from another peer. */
-async function memoryOf(dir: Pick<StateDir, 'path'>, prefix: string): Promise<string | undefined> {
+async function tmpfsDirOf(dir: Pick<StateDir, 'path'>, prefix: string): Promise<string | undefined> {
   const target = await readlink(join(dir.path, controlFile)).catch(() => undefined) // missing, or not a symlink
   if (target === undefined) return undefined
   const memory = dirname(target)

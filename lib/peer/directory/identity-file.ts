@@ -8,7 +8,7 @@ export class OwnIdentity {
   readonly #dir: () => StateDir | undefined
   readonly #checkDir: () => Promise<void>
   readonly #logger: Logger
-  #now: StoredIdentity | undefined
+  #current: StoredIdentity | undefined
   #saving: Promise<void> = Promise.resolve()
 
   /**
@@ -23,13 +23,13 @@ export class OwnIdentity {
 
   /** @throws {SkeinError} ERR_SKEIN_STOPPED before the identity is loaded */
   get now(): StoredIdentity {
-    if (this.#now === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer is not started', { what: 'peer' })
-    return this.#now
+    if (this.#current === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer is not started', { what: 'peer' })
+    return this.#current
   }
 
   /** Changes the identity in memory only. */
   set now(identity: StoredIdentity) {
-    this.#now = identity
+    this.#current = identity
   }
 
   async save(): Promise<void> {
@@ -45,28 +45,28 @@ export class OwnIdentity {
 
   /** Changes the identity and saves it. */
   async keep(identity: StoredIdentity): Promise<void> {
-    this.#now = identity
+    this.#current = identity
     await this.save()
   }
 
   /** Saves the managers' addresses, so that a worker finds them after the whole cluster was down. */
   saveManagers(managers: readonly ManagerAddress[]): void {
     if (managers.length === 0 || JSON.stringify(managers) === JSON.stringify(this.now.managers)) return
-    this.#keepSoon({ ...this.now, managers: managers.map(({ node, address }) => ({ node, address })) })
+    this.#saveInBackground({ ...this.now, managers: managers.map(({ node, address }) => ({ node, address })) })
   }
 
   /** Saves the cluster's feature level, so that older releases refuse this directory. They would apply new commands differently. */
   levelIs(level: number): void {
-    if (this.now.format < level) this.#keepSoon({ ...this.now, format: level })
+    if (this.now.format < level) this.#saveInBackground({ ...this.now, format: level })
   }
 
   /** Records that the cluster has had a second node. */
   hasCompany(): void {
     const { standalone, ...rest } = this.now
-    if (standalone === true) this.#keepSoon(rest)
+    if (standalone === true) this.#saveInBackground(rest)
   }
 
-  #keepSoon(identity: StoredIdentity): void {
+  #saveInBackground(identity: StoredIdentity): void {
     this.keep(identity).catch((error: unknown) =>
       this.#logger.warn({ error: messageOf(error) }, 'the identity could not be saved'),
     )

@@ -7,9 +7,9 @@ import { lchown, lstat, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 
 /** File times lag behind the wall clock, by up to 2 s on the coarsest file systems. */
-const coarseMs = 2_000
+const fileTimeSlackMs = 2_000
 /** Only a running peer writes `tasks`, where containers may keep files of root. */
-const untouched = ['tasks', 'lost+found']
+const skippedNames = ['tasks', 'lost+found']
 /** The ids of human users: `UID_MIN` to `UID_MAX` of login.defs(5). Service accounts are outside this range. */
 const personIds = { first: 1_000, last: 60_000 }
 
@@ -27,13 +27,14 @@ export async function rootRejectionReason(dir: string): Promise<string | undefin
  * Runs `work` on a stopped peer's directory. If root runs it, the files that it wrote are then given to the directory's owner,
  * even after a failure.
  */
-export async function forOwner<T>(dir: string, work: () => Promise<T>): Promise<T> {
-  const [owner, sinceMs] = [await otherOwnerOf(dir), Date.now() - coarseMs]
+export async function preservingOwner<T>(dir: string, work: () => Promise<T>): Promise<T> {
+  const [owner, sinceMs] = [await otherOwnerOf(dir), Date.now() - fileTimeSlackMs]
   try {
     return await work()
   } finally {
     if (owner !== undefined)
-      for (const name of await namesIn(dir)) if (!untouched.includes(name)) await handOver(join(dir, name), owner, sinceMs)
+      for (const name of await namesIn(dir))
+        if (!skippedNames.includes(name)) await chownNewFiles(join(dir, name), owner, sinceMs)
   }
 }
 
@@ -50,10 +51,10 @@ async function otherOwnerOf(dir: string): Promise<Stats | undefined> {
  * Recursively gives root's recently changed files to the owner. It follows no symlinks, and skips older and hard-linked files,
  * because the owner could have linked one of root's files into the directory.
  */
-async function handOver(path: string, owner: Stats, sinceMs: number): Promise<void> {
+async function chownNewFiles(path: string, owner: Stats, sinceMs: number): Promise<void> {
   const found = await lstat(path).catch(() => undefined) // a running peer has removed it
   if (found === undefined) return
-  if (found.isDirectory()) for (const name of await namesIn(path)) await handOver(join(path, name), owner, sinceMs)
+  if (found.isDirectory()) for (const name of await namesIn(path)) await chownNewFiles(join(path, name), owner, sinceMs)
   if (found.uid === 0 && found.ctimeMs >= sinceMs && (found.isDirectory() || found.nlink === 1))
     await lchown(path, owner.uid, owner.gid)
 }

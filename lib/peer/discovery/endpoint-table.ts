@@ -21,7 +21,7 @@ import {
 /** How many of a node's tasks without ports get rows of their own. Releases before 0.5.0 see only those. */
 export const singlesMax = 16
 /** Changes within this time rewrite a shared row once. It grows with the node's tasks, because every node receives each write. */
-const gather = { leastMs: 20, perTaskMs: 2, mostMs: 2_000 }
+const writeDelay = { leastMs: 20, perTaskMs: 2, mostMs: 2_000 }
 /** The approximate maximum number of endpoints that a reader expands from one node's bundles. */
 const bundledMax = 200_000
 
@@ -128,7 +128,7 @@ export class EndpointTable {
 
   #writeSoon(bundle: Bundle): void {
     this.#unwritten.add(bundle)
-    const afterMs = Math.min(gather.mostMs, gather.leastMs + gather.perTaskMs * this.#ownBundles.size)
+    const afterMs = Math.min(writeDelay.mostMs, writeDelay.leastMs + writeDelay.perTaskMs * this.#ownBundles.size)
     this.#cancelWrite ??= this.#clock.after(afterMs, () => {
       this.#cancelWrite = undefined
       for (const { key, service, row, tasks } of this.#unwritten) {

@@ -70,22 +70,22 @@ export class PeerEndpoints implements Endpoints {
   }
 
   pick(service: string): Endpoint | undefined {
-    return this.#theClients().pick(service)
+    return this.#requireClients().pick(service)
   }
 
   address(service: string, port?: string | number): Promise<HostPort> {
-    return this.#theClients().address(service, port)
+    return this.#requireClients().address(service, port)
   }
 
   agent(): Agent {
-    return this.#theClients().agent()
+    return this.#requireClients().agent()
   }
 
   dispatcher(): FetchDispatcher {
-    return this.#theClients().dispatcher()
+    return this.#requireClients().dispatcher()
   }
 
-  #theClients(): Clients {
+  #requireClients(): Clients {
     assert(this.clients !== undefined, 'the ingress starts before the app gets its peer')
     return this.clients
   }
@@ -117,12 +117,12 @@ export class PeerEndpoints implements Endpoints {
       else if (changed !== 'all') changed.set(endpointKey(row.owner, row.task), row)
       wake()
     })
-    const unannounce = this.announcements.observe(() => {
+    const unobserveAnnouncements = this.announcements.observe(() => {
       changed = 'all'
       wake()
     })
     // A canary that has no share of the traffic is withheld until it is promoted. Only the catalog reports those changes.
-    const uncatalog = this.catalog?.observe(({ tasks }) => {
+    const unobserveCatalog = this.catalog?.observe(({ tasks }) => {
       const isOutdated = ({ node, id, isWithheld = false }: CatalogTask): boolean => {
         const was = reported.get(endpointKey(node, id))
         return was?.state === 'ready' && !was.failing && was.eligible === isWithheld
@@ -144,8 +144,8 @@ export class PeerEndpoints implements Endpoints {
     } finally {
       over.removeEventListener('abort', wake)
       unobserve()
-      unannounce()
-      uncatalog?.()
+      unobserveAnnouncements()
+      unobserveCatalog?.()
     }
   }
 

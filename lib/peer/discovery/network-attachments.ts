@@ -18,11 +18,11 @@ export class NetworkAttachments {
   /** Network → node → number of tasks. */
   readonly #counts = new Map<string, Map<string, number>>()
   /** Network and node → when the node left, oldest first. Entries expire after `RecentWindow.forMs`. */
-  readonly #partings = new Map<string, number>()
-  readonly #lately: RecentWindow
+  readonly #departures = new Map<string, number>()
+  readonly #recentWindow: RecentWindow
 
   constructor(lately: RecentWindow) {
-    this.#lately = lately
+    this.#recentWindow = lately
   }
 
   has(network: string, node: string): boolean {
@@ -31,8 +31,8 @@ export class NetworkAttachments {
 
   /** Whether a node was seen to leave a network a short while ago. */
   hasLeftLately(network: string, node: string): boolean {
-    const { nowMs, forMs } = this.#lately
-    const leftAtMs = this.#partings.get(partingOf(network, node))
+    const { nowMs, forMs } = this.#recentWindow
+    const leftAtMs = this.#departures.get(departureKey(network, node))
     return leftAtMs !== undefined && nowMs() - leftAtMs < forMs
   }
 
@@ -49,7 +49,7 @@ export class NetworkAttachments {
   reset(view: StoreView): void {
     this.#byTask.clear()
     this.#counts.clear()
-    this.#partings.clear()
+    this.#departures.clear()
     for (const task of view.tasks()) this.#put(view, task, true)
   }
 
@@ -79,26 +79,26 @@ export class NetworkAttachments {
     const now = before + by
     if (now === 0) {
       nodes.delete(node)
-      this.#part(network, node)
+      this.#recordDeparture(network, node)
     } else nodes.set(node, now)
     if (nodes.size === 0) this.#counts.delete(network)
     else this.#counts.set(network, nodes)
     return before === 0 || now === 0
   }
 
-  #part(network: string, node: string): void {
-    const { nowMs, forMs } = this.#lately
+  #recordDeparture(network: string, node: string): void {
+    const { nowMs, forMs } = this.#recentWindow
     const atMs = nowMs()
-    for (const [parting, leftAtMs] of this.#partings) {
+    for (const [parting, leftAtMs] of this.#departures) {
       if (atMs - leftAtMs < forMs) break
-      this.#partings.delete(parting)
+      this.#departures.delete(parting)
     }
-    const parting = partingOf(network, node)
-    this.#partings.delete(parting)
-    this.#partings.set(parting, atMs)
+    const parting = departureKey(network, node)
+    this.#departures.delete(parting)
+    this.#departures.set(parting, atMs)
   }
 }
 
-function partingOf(network: string, node: string): string {
+function departureKey(network: string, node: string): string {
   return `${network} ${node}`
 }

@@ -38,7 +38,7 @@ export interface EndpointRowRef {
   readonly task: string
 }
 
-interface Joined {
+interface JoinedNetwork {
   readonly ref: NetworkRef
   readonly table: EndpointTable
   cancelLeave: (() => void) | undefined
@@ -52,7 +52,7 @@ interface Authority {
 }
 
 /** Delay that batches changes of links and attachments. */
-const meetAfterMs = 50
+const partnerUpdateDelayMs = 50
 /** Interval between sweeps for nodes that membership has forgotten. */
 const forgetMs = 60_000
 /** How long a worker may still gossip its deletions after its last task on a network has ended. */
@@ -74,7 +74,7 @@ export function firstEpochOf(start: number): number {
 export class NetworkGossip implements EndpointSink {
   readonly #o: NetworkGossipOptions
   /** By network id. */
-  readonly #joined = new Map<string, Joined>()
+  readonly #joined = new Map<string, JoinedNetwork>()
   readonly #observers = new Set<(row: EndpointRowRef | undefined) => void>()
   /** The states of owners that failed, left or were removed. */
   readonly #ownerStates = new Map<string, OwnerState>()
@@ -87,7 +87,7 @@ export class NetworkGossip implements EndpointSink {
   #authority: Authority | undefined
   #members: Members | undefined
   #forgotAtMs = 0
-  #cancelMeet: (() => void) | undefined
+  #cancelPartnerUpdate: (() => void) | undefined
   #undo: (() => void)[] = []
 
   constructor(options: NetworkGossipOptions) {
@@ -107,7 +107,7 @@ export class NetworkGossip implements EndpointSink {
   }
 
   stop(): void {
-    this.#cancelMeet?.()
+    this.#cancelPartnerUpdate?.()
     for (const undo of this.#undo.splice(0)) undo()
     for (const { cancelLeave, table } of this.#joined.values()) {
       cancelLeave?.()
@@ -139,7 +139,8 @@ export class NetworkGossip implements EndpointSink {
     const reset = (): void => {
       authority.attachments.reset(store.view())
       this.#holdAll()
-      for (const { id, state } of store.view().nodes()) if (state === 'down' || this.#ownerStates.has(id)) this.#evaluate(id)
+      for (const { id, state } of store.view().nodes())
+        if (state === 'down' || this.#ownerStates.has(id)) this.#updateOwnerState(id)
       this.meetSoon()
       this.#notify()
     }
@@ -150,7 +151,7 @@ export class NetworkGossip implements EndpointSink {
       if (changes.some(({ kind }) => kind === 'network') || (hasMoved && store.view().namespaceCount() > 0)) this.#holdAll()
       if (hasMoved) this.meetSoon()
       for (const change of changes) {
-        if (change.kind === 'node') this.#evaluate(change.type === 'set' ? change.object.id : change.was.id)
+        if (change.kind === 'node') this.#updateOwnerState(change.type === 'set' ? change.object.id : change.was.id)
         if (change.kind === 'task') this.#notifyOfTask(change.type === 'set' ? change.object : change.was)
       }
       // Other writes, such as key-value updates, cannot affect `isUsable`. Specs are immutable.
@@ -162,7 +163,7 @@ export class NetworkGossip implements EndpointSink {
       if (this.#authority !== authority) return
       this.#authority = undefined
       // Only the store marked nodes as down, so evaluate them again without it.
-      for (const owner of [...this.#ownerStates.keys()]) this.#evaluate(owner)
+      for (const owner of [...this.#ownerStates.keys()]) this.#updateOwnerState(owner)
       this.#notify()
     }
   }
@@ -171,11 +172,11 @@ export class NetworkGossip implements EndpointSink {
     this.#members = members
     this.#undo.push(
       members.observe((node) => {
-        this.#evaluate(node)
+        this.#updateOwnerState(node)
         this.#notify()
       }),
     )
-    for (const { id } of members.members()) this.#evaluate(id)
+    for (const { id } of members.members()) this.#updateOwnerState(id)
     this.#notify()
   }
 
@@ -186,12 +187,12 @@ export class NetworkGossip implements EndpointSink {
       if (named.has(node)) continue
       this.#removed.delete(node)
       this.#o.gossip.setOwnerState(node, 'unlisted')
-      this.#evaluate(node)
+      this.#updateOwnerState(node)
     }
     for (const node of nodes) {
       if (this.#removed.has(node)) continue
       this.#removed.add(node)
-      this.#evaluate(node)
+      this.#updateOwnerState(node)
     }
   }
 
@@ -271,13 +272,13 @@ export class NetworkGossip implements EndpointSink {
 
   /** Schedules an update of gossip partners and readers. Call when links or attachments change. */
   meetSoon(): void {
-    this.#cancelMeet ??= this.#o.clock.after(meetAfterMs, () => this.#meetAll())
+    this.#cancelPartnerUpdate ??= this.#o.clock.after(partnerUpdateDelayMs, () => this.#updateAllPartners())
   }
 
-  #meetAll(): void {
-    this.#cancelMeet?.()
-    this.#cancelMeet = undefined
-    for (const { ref } of this.#joined.values()) this.#meet(ref)
+  #updateAllPartners(): void {
+    this.#cancelPartnerUpdate?.()
+    this.#cancelPartnerUpdate = undefined
+    for (const { ref } of this.#joined.values()) this.#updatePartners(ref)
   }
 
   /**
@@ -308,7 +309,7 @@ export class NetworkGossip implements EndpointSink {
     // Membership may have raised this node's epoch to refute a rumour with a higher one.
     gossip.startedAs(firstEpochOf(this.#members?.presentStart(node) ?? 0))
     this.#forgetUnknown()
-    this.#meetAll() // cheaper now than from another timer
+    this.#updateAllPartners() // cheaper now than from another timer
   }
 
   /** Membership forgets failed and departed nodes after a day. Drop their state here too, once no scope hides their rows. */
@@ -356,7 +357,7 @@ export class NetworkGossip implements EndpointSink {
     }
   }
 
-  #join(network: NetworkRef, part: 'holder' | 'reader' | 'author'): Joined {
+  #join(network: NetworkRef, part: 'holder' | 'reader' | 'author'): JoinedNetwork {
     const { gossip } = this.#o
     const scope = scopeOf(network)
     const known = this.#joined.get(network.id)
@@ -368,10 +369,10 @@ export class NetworkGossip implements EndpointSink {
     }
     gossip.join(scope, { part })
     const table = new EndpointTable(gossip, scope, this.#o.clock, (row) => this.#notify(row))
-    const joined: Joined = { ref: { id: network.id, name: network.name }, table, cancelLeave: undefined }
+    const joined: JoinedNetwork = { ref: { id: network.id, name: network.name }, table, cancelLeave: undefined }
     this.#joined.set(network.id, joined)
     for (const [owner, ownerState] of this.#ownerStates) gossip.setOwnerState(owner, ownerState, scope)
-    this.#meet(joined.ref)
+    this.#updatePartners(joined.ref)
     return joined
   }
 
@@ -385,7 +386,7 @@ export class NetworkGossip implements EndpointSink {
     this.#notify()
   }
 
-  #meet(network: NetworkRef): void {
+  #updatePartners(network: NetworkRef): void {
     const { gossip, pool, node } = this.#o
     const managers = new Set(this.#o.managers())
     const isLinked = (each: string): boolean => each !== node && pool.link(each) !== undefined
@@ -409,7 +410,7 @@ export class NetworkGossip implements EndpointSink {
     return this.#o.pool.link(node)?.identity.role === 'manager'
   }
 
-  #evaluate(owner: string): void {
+  #updateOwnerState(owner: string): void {
     if (owner === this.#o.node) return
     const ownerState = this.#stateOf(owner)
     // 'alive' is never stored, so it is always passed on: a scope may still be refusing the rows of a forgotten owner.

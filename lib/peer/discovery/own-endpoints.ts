@@ -30,7 +30,7 @@ export class OwnEndpoints implements TaskStateListener {
   /** The row last published for each live task. */
   readonly #rows = new Map<string, EndpointRow>()
   /** Tasks that have ended. They stay here until `gone` is called. */
-  readonly #over = new Set<string>()
+  readonly #ended = new Set<string>()
   readonly #tasksOn = new Map<string, number>()
 
   constructor(address: string, sink: EndpointSink) {
@@ -42,8 +42,8 @@ export class OwnEndpoints implements TaskStateListener {
   saw(task: AssignedTask, report: TaskReport): void {
     const { networks } = task.spec
     if (isTerminal(report.state)) {
-      if (this.#over.has(task.id)) return
-      this.#over.add(task.id)
+      if (this.#ended.has(task.id)) return
+      this.#ended.add(task.id)
       if (this.#live.has(task.id)) this.#end(task.id)
       // This process never saw the task alive, but the peer may have published it before a restart.
       else for (const network of networks) if (!this.#tasksOn.has(network.id)) this.#sink.detach(network)
@@ -69,7 +69,7 @@ export class OwnEndpoints implements TaskStateListener {
   }
 
   gone(id: string): void {
-    this.#over.delete(id)
+    this.#ended.delete(id)
     this.#end(id)
   }
 

@@ -22,9 +22,9 @@ export class FoundingBlockers {
   /** Address → the id of the participant that last responded there. */
   readonly #responders = new Map<string, string>()
   /** This peer's address, if the join string does not name it. */
-  #unnamed: string | undefined
+  #unlistedOwnAddress: string | undefined
   #unresolved: readonly string[] = []
-  readonly #otherNumbers = new Map<string, { readonly expect: number | undefined; readonly atMs: number }>()
+  readonly #expectMismatches = new Map<string, { readonly expect: number | undefined; readonly atMs: number }>()
   #outnumberedSinceMs: number | undefined
 
   constructor(name: string, expect: number) {
@@ -35,7 +35,7 @@ export class FoundingBlockers {
   onResponse(address: string, id?: string): void {
     if (id !== undefined) this.#responders.set(address, id)
     this.#unresponsive.delete(address)
-    this.#otherNumbers.delete(address)
+    this.#expectMismatches.delete(address)
   }
 
   onFailure(address: string, error: unknown): void {
@@ -53,12 +53,12 @@ export class FoundingBlockers {
 
   /** Records the join string's resolved addresses, and where this peer listens. */
   named(addresses: readonly string[], own: string): void {
-    this.#unnamed = addresses.includes(own) ? undefined : own
+    this.#unlistedOwnAddress = addresses.includes(own) ? undefined : own
   }
 
   /** Records that the peer at `address` has a different `expect`; undefined if its value is unknown. */
   otherNumber(address: string, expect: number | undefined, nowMs: number): void {
-    this.#otherNumbers.set(address, { expect: expect ?? this.#otherNumbers.get(address)?.expect, atMs: nowMs })
+    this.#expectMismatches.set(address, { expect: expect ?? this.#expectMismatches.get(address)?.expect, atMs: nowMs })
   }
 
   /**
@@ -66,14 +66,15 @@ export class FoundingBlockers {
    * agrees with this peer, the others give up instead.
    */
   hopeless(present: readonly PaxosParticipant[], nowMs: number): SkeinError<'ERR_SKEIN_INVALID_OPTION'> | undefined {
-    for (const [address, { atMs }] of this.#otherNumbers) if (nowMs - atMs > rememberMs) this.#otherNumbers.delete(address)
-    if (this.#otherNumbers.size < present.length) {
+    for (const [address, { atMs }] of this.#expectMismatches)
+      if (nowMs - atMs > rememberMs) this.#expectMismatches.delete(address)
+    if (this.#expectMismatches.size < present.length) {
       this.#outnumberedSinceMs = undefined
       return undefined
     }
     this.#outnumberedSinceMs ??= nowMs
     if (nowMs - this.#outnumberedSinceMs < waitMaxMs) return undefined
-    const [other] = [...this.#otherNumbers].map(([address, { expect }]) => `${address} of ${expect ?? 'another number'}`)
+    const [other] = [...this.#expectMismatches].map(([address, { expect }]) => `${address} of ${expect ?? 'another number'}`)
     const message = `expect: this peer bootstraps a cluster of ${this.#expect}, ${other}; give all initial managers the same number`
     return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'expect', got: this.#expect })
   }
@@ -106,8 +107,8 @@ export class FoundingBlockers {
     if (missing.length === 0) return present.length < this.#expect ? `${here}; the others have not responded` : here
     const more = missing.length > reportedMax ? [`and ${missing.length - reportedMax} more`] : []
     const line = `${here}; missing: ${[...missing.slice(0, reportedMax), ...more].join('; ')}`
-    if (this.#unnamed === undefined || present.length > 1) return line
-    return `${line}. This peer is at ${this.#unnamed}; if it should be at one of those addresses, set listen`
+    if (this.#unlistedOwnAddress === undefined || present.length > 1) return line
+    return `${line}. This peer is at ${this.#unlistedOwnAddress}; if it should be at one of those addresses, set listen`
   }
 }
 

@@ -21,7 +21,7 @@ import {
   type CredentialsState,
   certificateLifetimes,
   checkSecret,
-  foundAccess,
+  createInitialAccess,
   foundingRoot,
   issueCertificate,
   issueFrom,
@@ -33,16 +33,16 @@ import {
 } from '../../protocol/security/index.js'
 import { expectMismatchMessage, FoundingBlockers } from './blockers.js'
 import {
+  decodeAcceptorState,
+  decodeInitialState,
+  encodeAcceptorState,
+  encodeInitialState,
   type FounderInfo,
   type InitialClusterState,
   type MeetRequest,
   type MeetResponse,
-  packBeginning,
-  packMemory,
-  readBeginning,
   readMeetRequest,
   readMeetResponse,
-  readMemory,
 } from './founding-messages.js'
 import { FoundingCore, type PaxosDecision, type PaxosEffects, type PaxosParticipant, type PaxosRequest } from './paxos.js'
 import { type JoinProbeResult, JoinProbes, unreachableMs } from './probes.js'
@@ -79,18 +79,18 @@ export type BootstrapEnd =
   | { readonly type: 'founded'; readonly addresses: readonly string[] }
 
 /** After this time without a response, a plain TCP connection tells an unreachable address from an unresponsive process. */
-const promptMs = 500
+const quickResponseMs = 500
 const [roundMinMs, roundMaxMs] = [200, 1_000]
-const meetingCertificateMs = 365 * 86_400_000
+const bootstrapCertificateMs = 365 * 86_400_000
 /** `detail.what` of the error sent to a peer with a different `expect`. */
-const otherNumber = 'expect'
+const expectMismatch = 'expect'
 
 /** One process's participation in founding a cluster. */
 export class Bootstrap {
   readonly #deps: BootstrapDeps
   readonly #core: FoundingCore<Uint8Array>
   readonly #pool: LinkPool
-  readonly #people = new Map<string, FounderInfo>()
+  readonly #founders = new Map<string, FounderInfo>()
   /** Current and past addresses of participants. */
   readonly #addresses = new Set<string>()
   readonly #pending = new Set<string>()
@@ -107,9 +107,9 @@ export class Bootstrap {
     const { token, self, expect, random, clock, transport, memory } = deps
     this.#deps = deps
     const { id, name, address } = self
-    const saved = memory && readMemory(token.root, memory)
+    const saved = memory && decodeAcceptorState(token.root, memory)
     this.#core = new FoundingCore({ id, name, address }, expect, random, saved)
-    this.#people.set(id, self)
+    this.#founders.set(id, self)
     this.#blockers = new FoundingBlockers(name, expect)
     const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())
     this.#pool = clientPool(credentials, { clock, random, transport })
@@ -154,7 +154,7 @@ export class Bootstrap {
     })
     const rounds = async (): Promise<void> => {
       for (let round = 0; !this.#isOver; round++) {
-        for (const address of await this.#everybody())
+        for (const address of await this.#addressesToProbe())
           if (!this.#probing.has(address))
             this.#probing.set(
               address,
@@ -171,7 +171,7 @@ export class Bootstrap {
     try {
       const [outcome] = await Promise.all([end, rounds()])
       if (outcome.type === 'founded') return { ...outcome, addresses: [...this.#addresses] }
-      return { type: 'decided', beginning: readBeginning(outcome.value) }
+      return { type: 'decided', beginning: decodeInitialState(outcome.value) }
     } finally {
       signal.removeEventListener('abort', onAbort)
       await this.#pool.stop()
@@ -186,25 +186,26 @@ export class Bootstrap {
     const request = readMeetRequest(input)
     if (!secretsEqual(request.secret, this.#deps.token.secret)) throw wrongSecret()
     // Contact the sender even if its request is refused, so that both sides learn the reason.
-    this.#hearOf([request.from.address])
-    this.#rejectOtherNumber(request)
+    this.#addAddresses([request.from.address])
+    this.#rejectExpectMismatch(request)
     this.#rejectSameName(request.from)
-    this.#meet(request.from, request.known)
-    this.#saw(request.from.address, 'founder')
+    this.#addFounder(request.from, request.known)
+    this.#recordProbeResult(request.from.address, 'founder')
     const isBallot = request.question.type !== 'hello'
     // The probes of a process that has just started are about to finish. Declining now would cost the proposer a round.
-    if (isBallot && !this.#mayBootstrap) await settlesWithin(Promise.all(this.#probing.values()), this.#deps.clock, promptMs)
+    if (isBallot && !this.#mayBootstrap)
+      await settlesWithin(Promise.all(this.#probing.values()), this.#deps.clock, quickResponseMs)
     const { answer, memory } = this.#core.handleRequest(request.question, this.#mayBootstrap)
     if (isBallot) await this.#save(memory)
     return { from: this.#deps.self, known: this.#known(), answer }
   }
 
-  #rejectOtherNumber({ expect: theirs, from }: MeetRequest): void {
+  #rejectExpectMismatch({ expect: theirs, from }: MeetRequest): void {
     const { expect, clock } = this.#deps
     if (theirs === expect) return
     this.#blockers.otherNumber(from.address, theirs, clock.now())
     throw new SkeinError('ERR_SKEIN_PRECONDITION', expectMismatchMessage(expect, theirs), {
-      what: otherNumber,
+      what: expectMismatch,
       reason: 'misconfigured',
     })
   }
@@ -223,7 +224,7 @@ export class Bootstrap {
     if (error !== undefined) this.#end.reject(error)
   }
 
-  async #everybody(): Promise<readonly string[]> {
+  async #addressesToProbe(): Promise<readonly string[]> {
     const found = await this.#deps.seeds.list()
     this.#blockers.named(found, this.#deps.self.address)
     this.#blockers.unresolved(this.#deps.seeds.unknown)
@@ -240,13 +241,13 @@ export class Bootstrap {
   async #probe(address: string): Promise<void> {
     const { clock, triage } = this.#deps
     const hello = this.#sendRequest(address, { type: 'hello' })
-    if ((await settlesWithin(hello, clock, promptMs)) || this.#isOver) return
-    const seen = await triage(address, unreachableMs - promptMs)
-    this.#saw(address, seen === 'accepting' ? 'unresponsive' : seen === 'refused' ? 'closed' : 'unreachable')
+    if ((await settlesWithin(hello, clock, quickResponseMs)) || this.#isOver) return
+    const seen = await triage(address, unreachableMs - quickResponseMs)
+    this.#recordProbeResult(address, seen === 'accepting' ? 'unresponsive' : seen === 'refused' ? 'closed' : 'unreachable')
     await hello
   }
 
-  #saw(address: string, result: JoinProbeResult): void {
+  #recordProbeResult(address: string, result: JoinProbeResult): void {
     if (this.#isOver) return // the end aborts the probes in progress
     const [couldBootstrap, nowMs] = [this.#mayBootstrap, this.#deps.clock.now()]
     this.#probes.saw(address, result, nowMs)
@@ -254,15 +255,15 @@ export class Bootstrap {
   }
 
   #known(): readonly string[] {
-    return [...this.#people.values()].map(({ address }) => address).slice(0, 64)
+    return [...this.#founders.values()].map(({ address }) => address).slice(0, 64)
   }
 
-  #meet(person: FounderInfo, known: readonly string[]): void {
-    if (person.id !== this.#deps.self.id) this.#people.set(person.id, person)
-    this.#hearOf([person.address, ...known])
+  #addFounder(person: FounderInfo, known: readonly string[]): void {
+    if (person.id !== this.#deps.self.id) this.#founders.set(person.id, person)
+    this.#addAddresses([person.address, ...known])
   }
 
-  #hearOf(addresses: readonly string[]): void {
+  #addAddresses(addresses: readonly string[]): void {
     for (const address of addresses) if (this.#addresses.size < 256) this.#addresses.add(address)
   }
 
@@ -280,19 +281,19 @@ export class Bootstrap {
         if (role !== 'manager') {
           // A worker proves that the cluster exists. Do not send it the token's secret, which is for managers only.
           this.#blockers.onResponse(address)
-          this.#saw(address, 'member')
+          this.#recordProbeResult(address, 'member')
           this.#carryOut(this.#core.onResponse({ id: node, name: '', address }, { type: 'founded' }, clock.now()))
           return
         }
         const request: MeetRequest = { secret: token.secret, expect, from: self, known: this.#known(), question }
         const { from, known, answer } = readMeetResponse(await link.call('join.meet', request, { deadlineMs: callMs }))
         this.#blockers.onResponse(address, from?.id)
-        if (from !== undefined) this.#meet(from, known)
+        if (from !== undefined) this.#addFounder(from, known)
         const { id, name } = from ?? { id: '', name: '' }
         // The address may be an alias of our own.
         if (id !== self.id)
           this.#carryOut(this.#core.onResponse({ id, name, address: from?.address ?? address }, answer, clock.now()))
-        this.#saw(address, answer.type === 'founded' || answer.type === 'decided' ? 'member' : 'founder')
+        this.#recordProbeResult(address, answer.type === 'founded' || answer.type === 'decided' ? 'member' : 'founder')
       } finally {
         link.close('answered')
       }
@@ -306,12 +307,12 @@ export class Bootstrap {
   #onRejected(address: string, error: unknown): void {
     const { self, clock } = this.#deps
     this.#blockers.onFailure(address, error)
-    if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === otherNumber)
+    if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === expectMismatch)
       this.#blockers.otherNumber(address, undefined, clock.now())
     // Retrying cannot resolve a name conflict.
     if (isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === self.name) this.#end.reject(error)
     const result = probeResultOf(error)
-    if (result !== undefined) this.#saw(address, result)
+    if (result !== undefined) this.#recordProbeResult(address, result)
   }
 
   #carryOut(effects: PaxosEffects<Uint8Array>): void {
@@ -326,7 +327,7 @@ export class Bootstrap {
       else void this.#sendRequest(who.address, request.question)
     }
     if (make !== undefined) {
-      const value = await this.#make(make.members)
+      const value = await this.#buildProposal(make.members)
       if (value !== undefined) this.#carryOut(this.#core.made(make.ballot, value))
     }
     if (outcome !== undefined) this.#end.resolve(outcome)
@@ -339,17 +340,17 @@ export class Bootstrap {
   }
 
   /** Builds the initial state to propose. Undefined if two members share a name. */
-  async #make(members: readonly PaxosParticipant[]): Promise<Uint8Array | undefined> {
+  async #buildProposal(members: readonly PaxosParticipant[]): Promise<Uint8Array | undefined> {
     const { token, clock, random } = this.#deps
-    const people = members.flatMap(({ id }) => this.#people.get(id) ?? [])
+    const people = members.flatMap(({ id }) => this.#founders.get(id) ?? [])
     // A participant has just restarted without its state, or is about to fail with a name conflict.
     if (new Set(people.map(({ name }) => name)).size < people.length) return undefined
-    return packBeginning(await makeBeginning(token, people, clock.wallMs(), random))
+    return encodeInitialState(await makeInitialState(token, people, clock.wallMs(), random))
   }
 
   /** Resolves when `memory` and all earlier states are durable. */
-  async #save(memory: Parameters<typeof packMemory>[1] | undefined): Promise<void> {
-    const packed = memory && packMemory(this.#deps.token.root, memory)
+  async #save(memory: Parameters<typeof encodeAcceptorState>[1] | undefined): Promise<void> {
+    const packed = memory && encodeAcceptorState(this.#deps.token.root, memory)
     if (packed !== undefined) this.#saving = this.#saving.then(() => this.#deps.save(packed))
     await this.#saving
   }
@@ -358,16 +359,16 @@ export class Bootstrap {
 /** Undefined after a timeout, which does not show whether the connection was accepted. */
 function probeResultOf(error: unknown): JoinProbeResult | undefined {
   if (isSkeinError(error, 'ERR_SKEIN_OTHER_CLUSTER')) return 'foreign'
-  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === otherNumber) return 'founder'
+  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === expectMismatch) return 'founder'
   const evidence = evidenceOf(error)
   if (evidence === 'silent') return undefined
   return evidence === 'refused' ? 'closed' : evidence === 'local' ? 'unreachable' : 'unresponsive'
 }
 
 /** Temporary credentials for accepting links during the founding, issued by the token's root. */
-export function meetingCredentials(token: FoundingToken, id: string, keys: KeyPair, nowMs: number): CredentialsState {
+export function bootstrapCredentials(token: FoundingToken, id: string, keys: KeyPair, nowMs: number): CredentialsState {
   const { issuer, cluster } = foundingRoot(token.seed)
-  const validity = { notBeforeMs: nowMs - certificateLifetimes.backdateMs, notAfterMs: nowMs + meetingCertificateMs }
+  const validity = { notBeforeMs: nowMs - certificateLifetimes.backdateMs, notAfterMs: nowMs + bootstrapCertificateMs }
   const subject = { cluster, role: 'manager', id } as const
   const certificate = issueCertificate(issuer, subject, keys.publicKey, validity, randomBytes(serialBytes))
   return { own: { certificate, keys }, trust: trustOfToken(token) }
@@ -384,10 +385,10 @@ export function handleLateMeet(input: unknown, beginning: InitialClusterState | 
   const wrong = checkSecret(access, { cluster, dataKey }, 'manager', secret)
   if (wrong !== undefined) throw wrong
   const known = members.map(({ address }) => address)
-  return { from: undefined, known, answer: { type: 'decided', value: packBeginning(beginning) } }
+  return { from: undefined, known, answer: { type: 'decided', value: encodeInitialState(beginning) } }
 }
 
-async function makeBeginning(
+async function makeInitialState(
   { seed }: FoundingToken,
   people: readonly FounderInfo[],
   nowMs: number,
@@ -396,7 +397,7 @@ async function makeBeginning(
   const root = foundingRoot(seed)
   const dataKey = new Uint8Array(randomBytes(32))
   const authority = { cluster: root.cluster, dataKey, nowMs }
-  const access = await foundAccess(authority, random, root)
+  const access = await createInitialAccess(authority, random, root)
   const taken = new Set<number>()
   const members = people.map(({ publicKey, ...person }) => {
     let raftId = 0

@@ -73,7 +73,7 @@ function passes(check: (value: unknown) => unknown, value: unknown): boolean {
 }
 const id = v.pipe(v.string(), v.regex(/^[0-9a-z]{12}$/, 'expected 12 characters of [0-9a-z]'))
 const address = v.pipe(v.string(), v.nonEmpty(), v.maxLength(255))
-const attendee = {
+const founderFields = {
   id,
   name: v.pipe(
     v.string(),
@@ -87,7 +87,7 @@ const attendee = {
   ),
   isEphemeral: v.exactOptional(v.boolean()),
 }
-const person = v.object({ ...attendee, publicKey: bytes(128) })
+const founderSchema = v.object({ ...founderFields, publicKey: bytes(128) })
 const ballot = v.object({ round: v.pipe(v.number(), v.safeInteger()), id: v.pipe(v.string(), v.maxLength(12)) })
 const value = bytes(valueMax)
 const accepted = v.object({ ballot, value })
@@ -95,7 +95,7 @@ const known = v.pipe(v.array(address), v.maxLength(64))
 const requestSchema = v.object({
   secret: v.pipe(v.string(), v.maxLength(64)),
   expect: v.pipe(v.number(), v.safeInteger()),
-  from: person,
+  from: founderSchema,
   known,
   question: v.variant('type', [
     v.object({ type: v.literal('hello') }),
@@ -104,7 +104,7 @@ const requestSchema = v.object({
   ]),
 })
 const responseSchema = v.object({
-  from: v.nullish(person),
+  from: v.nullish(founderSchema),
   known,
   answer: v.variant('type', [
     v.object({ type: v.literal('present') }),
@@ -118,7 +118,7 @@ const responseSchema = v.object({
 const state = v.picklist(['trusted', 'retired'])
 const certificate = bytes(4096)
 const root = v.object({ certificate, cross: v.nullish(certificate), key: v.nullish(bytes(4096)), state })
-const beginningSchema = v.object({
+const initialStateSchema = v.object({
   cluster: id,
   dataKey: bytes(32),
   access: v.object({
@@ -126,10 +126,13 @@ const beginningSchema = v.object({
     tokens: v.object({ manager: bytes(256), worker: bytes(256) }),
     revoked: v.array(v.string()),
   }),
-  members: v.pipe(v.array(v.object({ ...attendee, raftId: v.pipe(v.number(), v.safeInteger()), certificate })), v.minLength(1)),
+  members: v.pipe(
+    v.array(v.object({ ...founderFields, raftId: v.pipe(v.number(), v.safeInteger()), certificate })),
+    v.minLength(1),
+  ),
 })
 /** `root` identifies the token. A Paxos promise made under another token is not binding. */
-const memorySchema = v.object({ root: v.string(), promised: ballot, accepted: v.nullish(accepted), decided: v.boolean() })
+const acceptorStateSchema = v.object({ root: v.string(), promised: ballot, accepted: v.nullish(accepted), decided: v.boolean() })
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function readMeetRequest(input: unknown): MeetRequest {
@@ -143,32 +146,32 @@ export function readMeetResponse(input: unknown): MeetResponse {
   return { from: from ?? undefined, known, answer: full }
 }
 
-export function packBeginning(beginning: InitialClusterState): Uint8Array {
+export function encodeInitialState(beginning: InitialClusterState): Uint8Array {
   return encode(beginning)
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readBeginning(packed: Uint8Array): InitialClusterState {
-  const { access, ...rest } = read('a beginning', beginningSchema, decode(packed, valueMax))
+export function decodeInitialState(packed: Uint8Array): InitialClusterState {
+  const { access, ...rest } = read('a beginning', initialStateSchema, decode(packed, valueMax))
   const roots = access.roots.map((each) => ({ ...each, cross: each.cross ?? undefined, key: each.key ?? undefined }))
   // The first leader makes the keyring, once there is a record.
   return { ...rest, access: { ...access, roots, keyring: undefined } }
 }
 
-export function packMemory(root: string, memory: AcceptorState<Uint8Array>): Uint8Array {
+export function encodeAcceptorState(root: string, memory: AcceptorState<Uint8Array>): Uint8Array {
   return encode({ root, ...memory })
 }
 
 /** Undefined if the state was saved under another token. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readMemory(root: string, packed: Uint8Array): AcceptorState<Uint8Array> | undefined {
-  const { root: its, accepted, ...rest } = read('the memory of a founding', memorySchema, decode(packed, 2 * valueMax))
+export function decodeAcceptorState(root: string, packed: Uint8Array): AcceptorState<Uint8Array> | undefined {
+  const { root: its, accepted, ...rest } = read('the memory of a founding', acceptorStateSchema, decode(packed, 2 * valueMax))
   return its === root ? { ...rest, accepted: accepted ?? undefined } : undefined
 }
 
 /** The chosen initial state; undefined if no decision is known. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function readDecided(packed: Uint8Array): InitialClusterState | undefined {
-  const { decided, accepted } = read('the memory of a founding', memorySchema, decode(packed, 2 * valueMax))
-  return decided && accepted ? readBeginning(accepted.value) : undefined
+  const { decided, accepted } = read('the memory of a founding', acceptorStateSchema, decode(packed, 2 * valueMax))
+  return decided && accepted ? decodeInitialState(accepted.value) : undefined
 }
 
 function read<S extends v.GenericSchema>(what: string, schema: S, input: unknown): v.InferOutput<S> {

@@ -82,7 +82,7 @@ export class FoundingCore<V> {
   readonly #expect: number
   readonly #random: Random
   readonly #seenMs = new Map<string, { readonly who: PaxosParticipant; readonly atMs: number }>()
-  #memory: AcceptorState<V>
+  #acceptorState: AcceptorState<V>
   #campaign: Campaign<V> | undefined
   #round = 0
   #notBeforeMs = 0
@@ -93,11 +93,11 @@ export class FoundingCore<V> {
     this.self = self
     this.#expect = expect
     this.#random = random
-    this.#memory = memory ?? fresh
+    this.#acceptorState = memory ?? fresh
   }
 
   get outcome(): PaxosDecision<V> | undefined {
-    const { decided, accepted } = this.#memory
+    const { decided, accepted } = this.#acceptorState
     return decided && accepted !== undefined ? { type: 'decided', value: accepted.value } : undefined
   }
 
@@ -130,7 +130,7 @@ export class FoundingCore<V> {
     // The present participant with the smallest id proposes. If views differ, ballots order the competing proposers.
     const isFirst = invited[0]?.id === this.self.id
     if (invited.length < this.#expect || !isFirst || nowMs < this.#notBeforeMs) return {}
-    const round = Math.max(this.#round, this.#memory.promised.round) + 1
+    const round = Math.max(this.#round, this.#acceptorState.promised.round) + 1
     this.#round = round
     const begun: Campaign<V> = {
       ballot: { round, id: this.self.id },
@@ -143,7 +143,7 @@ export class FoundingCore<V> {
     }
     this.#campaign = begun
     // Persist the ballot before sending it, so that a restart cannot propose a second value under it.
-    return { memory: this.#remember({ ...this.#memory, promised: begun.ballot }), ...this.#resend(begun) }
+    return { memory: this.#remember({ ...this.#acceptorState, promised: begun.ballot }), ...this.#resend(begun) }
   }
 
   /** Handles a request. The response may be sent only after `memory`, and every earlier one, is durable. */
@@ -155,11 +155,13 @@ export class FoundingCore<V> {
     if (outcome !== undefined) return { answer: outcome }
     if (question.type === 'hello' || !mayBootstrap) return { answer: { type: 'present' } }
     const { ballot } = question
-    const { promised, accepted } = this.#memory
+    const { promised, accepted } = this.#acceptorState
     if (isBelow(ballot, promised)) return { answer: { type: 'refused', promised } }
     if (question.type === 'prepare') {
       const answer = { type: 'promised', ballot, accepted } as const
-      return isSaved(ballot, promised) ? { answer } : { answer, memory: this.#remember({ ...this.#memory, promised: ballot }) }
+      return isSaved(ballot, promised)
+        ? { answer }
+        : { answer, memory: this.#remember({ ...this.#acceptorState, promised: ballot }) }
     }
     if (isSaved(ballot, accepted?.ballot)) return { answer: { type: 'accepted', ballot } }
     const memory = this.#remember({ promised: ballot, accepted: { ballot, value: question.value }, decided: false })
@@ -176,7 +178,7 @@ export class FoundingCore<V> {
       case 'founded':
         return { outcome: response }
       case 'decided':
-        return this.#decide(this.#memory.promised, response.value)
+        return this.#decide(this.#acceptorState.promised, response.value)
       case 'refused':
         this.#round = Math.max(this.#round, response.promised.round)
         if (this.#campaign !== undefined && isBelow(this.#campaign.ballot, response.promised)) this.#giveUp(nowMs)
@@ -242,7 +244,7 @@ export class FoundingCore<V> {
   }
 
   #remember(memory: AcceptorState<V>): AcceptorState<V> {
-    this.#memory = memory
+    this.#acceptorState = memory
     return memory
   }
 }

@@ -28,7 +28,7 @@ export async function describeNode(
   const statuses = drivers.flatMap((driver) => {
     const status = driver.attach && tryCallback(`driver ${driver.name}: status`, () => driver.status?.())
     const warning = [probeErrors.get(driver.name), status?.warning].filter(Boolean).join('; ')
-    return status || warning ? [[driver.name, bounded({ ...status, warning })] as const] : []
+    return status || warning ? [[driver.name, truncateStatus({ ...status, warning })] as const] : []
   })
   const driverAbilities = declarationsOf(drivers)
   const counts = Object.entries(generic ?? {}).map(([kind, ids]) => [kind, ids.length] as const)
@@ -52,7 +52,7 @@ function checkCapacity(capacity: DriverDescription): DriverDescription {
 }
 
 /** Truncates the status texts, because managers reject a node's whole registration if one is too long. */
-function bounded({ runtime, trouble, warning, namesObstacle, allowsPrivileged, setAside }: DriverStatus): DriverStatus {
+function truncateStatus({ runtime, trouble, warning, namesObstacle, allowsPrivileged, setAside }: DriverStatus): DriverStatus {
   const line = (text: string): string => messageOf(text).replaceAll('\0', ' ').slice(0, 255)
   return {
     ...(runtime && { runtime: line(runtime) }),

@@ -19,7 +19,7 @@ export interface HealthMeterDeps {
 }
 
 /** Weight that the moving averages give to the writes since the last sample. */
-const newest = 0.3
+const smoothingWeight = 0.3
 /** A disk query wakes two threads, and its result is usually published only once a minute. */
 const diskEverySamples = 5
 
@@ -88,6 +88,6 @@ export class HealthMeter {
     const meanMs = (1_000 * (now.sum - (before?.sum ?? 0))) / count
     const ownMs = isLagging({ sustainedLagMs: lagMs, syncMs: meanMs }) ? Math.max(1, meanMs - ticksPerSync * lagMs) : meanMs
     const { totalMs = meanMs, diskMs = ownMs } = this.#sync ?? {}
-    this.#sync = { totalMs: totalMs + newest * (meanMs - totalMs), diskMs: diskMs + newest * (ownMs - diskMs) }
+    this.#sync = { totalMs: totalMs + smoothingWeight * (meanMs - totalMs), diskMs: diskMs + smoothingWeight * (ownMs - diskMs) }
   }
 }

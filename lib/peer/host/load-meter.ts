@@ -26,9 +26,9 @@ export interface LoadMeterDeps {
 
 const sampleMs = 2_000
 /** Weight of the newest sample. */
-const newest = 0.3
+const smoothingWeight = 0.3
 /** Noise thresholds: a fraction of total CPU or of free memory, and milliseconds of event loop lag. */
-const difference = 0.1
+const thresholdFraction = 0.1
 const lagDifferenceMs = 50
 /** Minimum time between reports caused by load changes, so that a bursty host does not flood gossip. */
 const pauseMs = 10_000
@@ -37,7 +37,7 @@ export class LoadMeter {
   readonly #deps: LoadMeterDeps
   readonly #lags: LagMeter
   #cancelTimer: (() => void) | undefined
-  #was: CpuTimes = { busy: 0, total: 0 }
+  #previousCpuTimes: CpuTimes = { busy: 0, total: 0 }
   #cpu = 0
   #lagMs = 0
   #published: LoadRow | undefined
@@ -51,7 +51,7 @@ export class LoadMeter {
 
   start(): void {
     const { clock, cpuTimes, health } = this.#deps
-    this.#was = cpuTimes()
+    this.#previousCpuTimes = cpuTimes()
     health() // starts the disk query, so that the first report includes its result
     this.#dueMs = clock.now() + sampleMs
     this.#cancelTimer ??= clock.every(sampleMs, () => this.#sample())
@@ -66,12 +66,12 @@ export class LoadMeter {
     const { clock, cpuTimes, memoryFreeBytes, unreserved, health, publish } = this.#deps
     const nowMs = clock.now()
     const times = cpuTimes()
-    const totalPassed = times.total - this.#was.total
-    if (totalPassed > 0) this.#cpu += newest * ((times.busy - this.#was.busy) / totalPassed - this.#cpu)
-    this.#was = times
+    const totalPassed = times.total - this.#previousCpuTimes.total
+    if (totalPassed > 0) this.#cpu += smoothingWeight * ((times.busy - this.#previousCpuTimes.busy) / totalPassed - this.#cpu)
+    this.#previousCpuTimes = times
     const lateMs = Math.max(0, nowMs - this.#dueMs)
     const lag = this.#lags.sample(lateMs)
-    this.#lagMs += newest * (lateMs - this.#lagMs)
+    this.#lagMs += smoothingWeight * (lateMs - this.#lagMs)
     this.#dueMs = nowMs + sampleMs
     const load: LoadRow = {
       count: (this.#published?.count ?? 0) + 1,
@@ -91,11 +91,7 @@ export class LoadMeter {
 }
 
 function isReportDue(published: LoadRow, now: LoadRow, sinceMs: number): boolean {
-  if (
-    sinceMs >= loadPeriodMs ||
-    isOtherwiseReserved(published, now) ||
-    !isDeepStrictEqual(published.closedPorts, now.closedPorts)
-  )
+  if (sinceMs >= loadPeriodMs || reservationsDiffer(published, now) || !isDeepStrictEqual(published.closedPorts, now.closedPorts))
     return true
   if (published.isReplaced !== now.isReplaced || published.certificateEndsMs !== now.certificateEndsMs) return true
   if (published.untrustedProxies?.length !== now.untrustedProxies?.length) return true
@@ -103,16 +99,17 @@ function isReportDue(published: LoadRow, now: LoadRow, sinceMs: number): boolean
   return sinceMs >= pauseMs && differs(published, now)
 }
 
-function isOtherwiseReserved(a: LoadRow, b: LoadRow): boolean {
+function reservationsDiffer(a: LoadRow, b: LoadRow): boolean {
   return (
     a.tasks !== b.tasks || a.unreservedCpuNanos !== b.unreservedCpuNanos || a.unreservedMemoryBytes !== b.unreservedMemoryBytes
   )
 }
 
 function differs(a: LoadRow, b: LoadRow): boolean {
-  const moved = (was: number, is: number): boolean => Math.abs(is - was) > difference * Math.max(Math.abs(was), Math.abs(is))
+  const moved = (was: number, is: number): boolean =>
+    Math.abs(is - was) > thresholdFraction * Math.max(Math.abs(was), Math.abs(is))
   return (
-    Math.abs(a.cpu - b.cpu) > difference ||
+    Math.abs(a.cpu - b.cpu) > thresholdFraction ||
     Math.abs(a.lagMs - b.lagMs) > lagDifferenceMs ||
     isLagging(a) !== isLagging(b) ||
     a.writeAgeMs !== b.writeAgeMs ||

@@ -34,7 +34,7 @@ export async function ownRecordGone(deps: OwnRecordDeps): Promise<SkeinError | u
     for (const { identity } of pool.links) {
       // A demoted manager's response is not authoritative.
       if (identity.role !== 'manager') continue
-      const error = await responseOf(deps, identity.node)
+      const error = await lookupError(deps, identity.node)
       const isDemoted = isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.role === 'demoted'
       if (error === undefined || isDemoted) known()
       if (isSkeinError(error, 'ERR_SKEIN_REMOVED')) return error
@@ -50,7 +50,7 @@ export async function ownRecordGone(deps: OwnRecordDeps): Promise<SkeinError | u
  * Reads this node's record through `manager`, and returns the error, or undefined on success. Only a leader confirmed by a quorum
  * serves a forwarded read, so "not found" is never stale.
  */
-async function responseOf({ node, random, signal, forward }: OwnRecordDeps, manager: string): Promise<unknown> {
+async function lookupError({ node, random, signal, forward }: OwnRecordDeps, manager: string): Promise<unknown> {
   try {
     await forward(manager, 'nodes.get', { ref: node }, { requestId: makeId(random), deadlineMs: pollEveryMs, signal })
     return undefined

@@ -15,7 +15,7 @@ import type { TcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool, Transport } from '../../overlay/transport/index.js'
 import { type ParsedJoinString, trustOf, trustOfToken } from '../../protocol/security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
-import { Bootstrap, type BootstrapEnd, handleLateMeet, meetingCredentials } from '../founding/bootstrap.js'
+import { Bootstrap, type BootstrapEnd, bootstrapCredentials, handleLateMeet } from '../founding/bootstrap.js'
 import { type InitialClusterState, type MeetResponse, readDecided } from '../founding/founding-messages.js'
 import type { OwnKeys } from '../keys/own-keys.js'
 import type { StartupWatch } from './startup-watch.js'
@@ -44,11 +44,13 @@ export interface ClusterJoinDeps {
 
 /** Joins or bootstraps a cluster, and responds to other founders during and after the bootstrap. */
 export class ClusterJoin {
-  #meeting: Bootstrap | undefined
+  #bootstrap: Bootstrap | undefined
 
   /** Handles `join.meet`, the call by which founders discover each other and agree on the cluster's initial state. */
   async handleRequest(question: unknown, own: OwnKeys): Promise<MeetResponse> {
-    return this.#meeting === undefined ? handleLateMeet(question, beginningOf(own)) : await this.#meeting.handleRequest(question)
+    return this.#bootstrap === undefined
+      ? handleLateMeet(question, savedInitialState(own))
+      : await this.#bootstrap.handleRequest(question)
   }
 
   /**
@@ -57,7 +59,7 @@ export class ClusterJoin {
    */
   async enter(deps: ClusterJoinDeps): Promise<StoredIdentity> {
     const { identity, own } = deps
-    const end = await this.#meet(deps)
+    const end = await this.#runBootstrap(deps)
     if (end?.type !== 'decided') return await join(deps, end?.addresses ?? [])
     const { cluster, dataKey, access, members } = end.beginning
     const mine = members.find(({ id }) => id === identity.node)
@@ -71,7 +73,7 @@ export class ClusterJoin {
   }
 
   /** Takes part in the bootstrap. Resolves with undefined if the options only allow joining. */
-  async #meet(deps: ClusterJoinDeps): Promise<BootstrapEnd | undefined> {
+  async #runBootstrap(deps: ClusterJoinDeps): Promise<BootstrapEnd | undefined> {
     const { invitation, expect, identity, own, clock, random, logger, signal, startupWatch, availability, labels, isEphemeral } =
       deps
     const { token, addresses } = invitation
@@ -80,7 +82,7 @@ export class ClusterJoin {
     const { node: id, name, address } = identity
     const founding = { ...token, seed }
     const before = own.credentials.state
-    const meeting = new Bootstrap({
+    const bootstrap = new Bootstrap({
       token: founding,
       expect,
       self: { id, name, address, availability, labels, ...(isEphemeral && { isEphemeral }), publicKey: own.keys.publicKey },
@@ -94,23 +96,24 @@ export class ClusterJoin {
       logger,
       signal,
     })
-    this.#meeting = meeting
-    own.credentials.replace(meetingCredentials(founding, id, own.keys, clock.wallMs()))
-    const ended = meeting.hold()
+    this.#bootstrap = bootstrap
+    own.credentials.replace(bootstrapCredentials(founding, id, own.keys, clock.wallMs()))
+    const ended = bootstrap.hold()
     try {
       await startupWatch.waitFor(
         `${expect} peers have bootstrapped the cluster`,
         ended.then(() => undefined),
-        () => meeting.progress,
+        () => bootstrap.progress,
       )
       const end = await ended
-      if (end.type === 'decided' && end.beginning.members.some((each) => each.id === id)) warnOfBootstrap(logger, meeting.skipped)
+      if (end.type === 'decided' && end.beginning.members.some((each) => each.id === id))
+        warnOfBootstrap(logger, bootstrap.skipped)
       // A majority can bootstrap without the peers that it cannot dial.
-      const { wrongAddresses } = meeting
+      const { wrongAddresses } = bootstrap
       if (wrongAddresses !== undefined) logger.warn({}, `some managers cannot be reached: ${wrongAddresses}`)
       return end
     } finally {
-      this.#meeting = undefined
+      this.#bootstrap = undefined
       own.credentials.replace(before)
     }
   }
@@ -132,7 +135,7 @@ const noClusterAdvice =
   'found no cluster to join. If it still runs, check the network and the join addresses. If this is the first deploy, or all managers and their directories are gone, bootstrap with expect or restore a backup'
 
 /** The records that the first leader writes. Every founder can compute them. */
-export function foundingOf(
+export function foundingRecordsOf(
   own: OwnKeys,
   { node: id, raftId, founding, name, address }: StoredIdentity,
   { availability, labels, isEphemeral }: Pick<ClusterJoinDeps, 'availability' | 'labels' | 'isEphemeral'>,
@@ -140,11 +143,11 @@ export function foundingOf(
   const { certificate, founding: access } = own
   if (founding !== true || access === undefined || certificate === undefined || raftId === undefined) return undefined
   const alone = { id, raftId, certificate, name, address, availability, labels, ...(isEphemeral && { isEphemeral }) }
-  const members = beginningOf(own)?.members ?? [alone]
+  const members = savedInitialState(own)?.members ?? [alone]
   return { access, members }
 }
 
-function beginningOf({ meeting }: OwnKeys): InitialClusterState | undefined {
+function savedInitialState({ meeting }: OwnKeys): InitialClusterState | undefined {
   return meeting && readDecided(meeting)
 }
 

@@ -17,7 +17,7 @@ import type { Link, LinkPool, Transport } from '../../overlay/transport/index.js
 import { Credentials, type CredentialsState, foundingRoot, type JoinToken, trustOfToken } from '../../protocol/security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
 import { unreachableMs } from '../founding/probes.js'
-import { isOf } from './startup-plan.js'
+import { knowsTokenRoot } from './startup-plan.js'
 
 export interface JoinWatchDeps {
   readonly dir: string | undefined
@@ -44,7 +44,7 @@ export async function warnOfIgnoredJoin({ dir, token, credentials, clock, logger
   if (token.seed !== undefined && foundingRoot(token.seed).cluster === cluster) return
   // The token may come from a root rotation that this peer is about to learn of.
   if (token.seed === undefined && standalone !== true) await pause(clock, probeEveryMs, signal)
-  while (!signal.aborted && !isOf(credentials.state, token)) {
+  while (!signal.aborted && !knowsTokenRoot(credentials.state, token)) {
     const message = `join is ignored: dir ${dir} belongs to cluster ${cluster}, which does not know this join string. To join the other cluster, stop this peer and empty the directory. To keep this cluster, remove join or replace it with the output of skein invite`
     logger.warn({ dir, cluster, code: 'ERR_SKEIN_OTHER_CLUSTER' }, message)
     await pause(clock, warnEveryMs, signal)
@@ -59,7 +59,7 @@ export async function watchForDuplicates(deps: JoinWatchDeps, onProbed: () => vo
   const { duplicates, clock, logger, signal, manager } = deps
   while (!signal.aborted) {
     const store = manager()?.store
-    const addresses = store === undefined ? [] : await strangers(deps, store)
+    const addresses = store === undefined ? [] : await unlinkedAddresses(deps, store)
     const found = (await Promise.all(addresses.map((address) => probe(deps, address)))).flatMap((each) => each ?? [])
     if (signal.aborted) return
     duplicates.update(found, (store?.time.peek() ?? 0) - (store?.view().cluster?.createdAtMs ?? 0))
@@ -73,7 +73,7 @@ export async function watchForDuplicates(deps: JoinWatchDeps, onProbed: () => vo
  * The join addresses that are not known to belong to this cluster. Only a live link counts, because another process may have
  * taken the address of a stopped node.
  */
-async function strangers({ seeds, pool, self }: JoinWatchDeps, store: Manager['store']): Promise<readonly string[]> {
+async function unlinkedAddresses({ seeds, pool, self }: JoinWatchDeps, store: Manager['store']): Promise<readonly string[]> {
   const members = new Set([self().address, ...pool.links.map(({ identity }) => store.view().node(identity.node)?.address)])
   return (await seeds.list()).filter((address) => !members.has(address))
 }

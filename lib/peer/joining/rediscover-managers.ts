@@ -7,7 +7,7 @@
 import type { Clock } from '../../base/clock.js'
 import type { SkeinError } from '../../base/errors.js'
 import { isRejectionOf } from '../../control/client/connection/call-managers.js'
-import { managersAsOf } from '../../control/client/connection/join-requests.js'
+import { fetchManagerAddresses } from '../../control/client/connection/join-requests.js'
 import type { SeedResolver } from '../../control/client/connection/seeds.js'
 import type { Manager } from '../../control/manager/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
@@ -41,7 +41,7 @@ export class ManagerRediscovery {
   readonly #deps: ManagerRediscoveryDeps
   #cancel: (() => void) | undefined
   /** Address → the node that last answered there. The manager list may know the same node by a host name. */
-  readonly #met = new Map<string, string>()
+  readonly #nodeByAddress = new Map<string, string>()
 
   constructor(deps: ManagerRediscoveryDeps) {
     this.#deps = deps
@@ -73,16 +73,16 @@ export class ManagerRediscovery {
       const link = pool.link(node)
       return link === undefined ? [] : [link]
     })
-    const named = await Promise.all([seeds?.list() ?? [], ...linked.map(managersAsOf)])
+    const named = await Promise.all([seeds?.list() ?? [], ...linked.map(fetchManagerAddresses)])
     for (const address of new Set(named.flat())) {
       if (this.#cancel === undefined || !this.#isLost()) return
       // Dialling a linked node would replace its link and break the calls on it.
-      const there = this.#met.get(address) ?? managers().find((known) => known.address === address)?.node
+      const there = this.#nodeByAddress.get(address) ?? managers().find((known) => known.address === address)?.node
       if (there !== undefined && pool.link(there) !== undefined) continue
       if (address === this.#deps.address?.()) continue
       try {
         const { identity } = await pool.dial(address, { deadlineMs: dialMs })
-        this.#met.set(address, identity.node)
+        this.#nodeByAddress.set(address, identity.node)
         // A manager needs only the link: once a leader is elected, it records the new addresses.
         if (identity.role !== 'manager' || manager() !== undefined) continue
         onManagers([...managers().filter(({ node }) => node !== identity.node), { node: identity.node, address }])

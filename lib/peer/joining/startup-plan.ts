@@ -7,8 +7,8 @@ import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import {
   certificateLifetimes,
+  createInitialAccess,
   digestOf,
-  foundAccess,
   issueFrom,
   type JoinToken,
   makeKeyPair,
@@ -54,15 +54,15 @@ export interface StartupPlanDeps {
  */
 export async function planPeer(deps: StartupPlanDeps): Promise<StartupPlan> {
   const invitation = deps.joinString === undefined ? undefined : parseJoinString(deps.joinString)
-  if (deps.stored !== undefined) return comeBack(deps, deps.stored, invitation)
+  if (deps.stored !== undefined) return planRestart(deps, deps.stored, invitation)
   rejectLostIdentity(deps)
   const keys = deps.keys?.keys ?? (await makeKeyPair())
   const fresh = { format: 1, node: makeId(deps.random), name: deps.name, address: '', managers: [] } as const
-  if (invitation === undefined) return await found(deps, { ...fresh, managers: [] }, keys)
+  if (invitation === undefined) return await planBootstrap(deps, { ...fresh, managers: [] }, keys)
   const { role } = invitation.token
   return {
     identity: { ...fresh, managers: [], cluster: '', role, joining: true },
-    keys: newcomer(keys, invitation.token, deps.keys?.meeting),
+    keys: keysForJoining(keys, invitation.token, deps.keys?.meeting),
     invitation,
     doubtful: undefined,
   }
@@ -78,7 +78,7 @@ function rejectLostIdentity({ dir, keys }: StartupPlanDeps): void {
   throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: 'identity.json' })
 }
 
-function comeBack(
+function planRestart(
   { dir, keys, name, isNamed }: StartupPlanDeps,
   stored: StoredIdentity,
   invitation: ParsedJoinString | undefined,
@@ -99,7 +99,7 @@ function comeBack(
     }
     // Take role and name from the new options: the old ones may be why the join was refused.
     const identity = { ...stored, role: invitation.token.role, ...(isNamed && { name }) }
-    return { identity, keys: newcomer(keys.keys, invitation.token, keys.meeting), invitation, doubtful: undefined }
+    return { identity, keys: keysForJoining(keys.keys, invitation.token, keys.meeting), invitation, doubtful: undefined }
   }
   // A crash may have left founding data in keys.json after the first records were written. Drop it, so that the founding token no
   // longer gives access to it.
@@ -108,7 +108,7 @@ function comeBack(
     identity: stored,
     keys: retained,
     invitation: undefined,
-    doubtful: invitation && !isOf(keys, invitation.token) ? invitation.token : undefined,
+    doubtful: invitation && !knowsTokenRoot(keys, invitation.token) ? invitation.token : undefined,
   }
 }
 
@@ -124,7 +124,7 @@ function rejectOthersKeys(dir: string | undefined, { node }: StoredIdentity, { c
  * Creates everything that the first leader needs to write a new cluster's first records. It is kept on disk until they are
  * written.
  */
-async function found(
+async function planBootstrap(
   { nowMs, random }: StartupPlanDeps,
   fresh: Omit<StoredIdentity, 'cluster' | 'role' | 'epoch'>,
   keys: StoredKeys['keys'],
@@ -132,7 +132,7 @@ async function found(
   const cluster = makeId(random)
   const dataKey = makeSealKey()
   const authority = { cluster, dataKey, nowMs }
-  const access = await foundAccess(authority, random)
+  const access = await createInitialAccess(authority, random)
   const subject = { cluster, role: 'manager', id: fresh.node } as const
   const certificate = issueFrom(access, authority, subject, keys.publicKey, certificateLifetimes.nodeMs)
   const raftId = 1 + Math.floor(random() * (2 ** 48 - 1))
@@ -144,12 +144,12 @@ async function found(
   }
 }
 
-function newcomer(keys: StoredKeys['keys'], token: JoinToken, meeting: StoredKeys['meeting']): StoredKeys {
+function keysForJoining(keys: StoredKeys['keys'], token: JoinToken, meeting: StoredKeys['meeting']): StoredKeys {
   return { keys, certificate: undefined, trust: trustOfToken(token), dataKey: undefined, founding: undefined, meeting }
 }
 
 /** Whether the token pins one of the roots this directory knows. */
-export function isOf({ trust }: Pick<StoredKeys, 'trust'>, { root }: JoinToken): boolean {
+export function knowsTokenRoot({ trust }: Pick<StoredKeys, 'trust'>, { root }: JoinToken): boolean {
   if (trust.type === 'pin') return trust.digest === root
   return [...trust.roots, ...trust.retired].some((each) => digestOf(each) === root)
 }

@@ -31,15 +31,15 @@ const keyUnknownMessage = 'the managers have not heard of this node’s key yet'
  * A worker younger than this stops if it is refused as a duplicate. A copy of a worker's directory may be admitted by a manager
  * with no link to the original. Within seconds it dials the leader, which has such a link.
  */
-const newMs = 60_000
+const newWorkerMs = 60_000
 
 export class StartupWatch {
   readonly #deps: StartupWatchDeps
-  readonly #over = deferred<unknown>()
+  readonly #fatalError = deferred<unknown>()
   #failure: { readonly error: unknown } | undefined
   /** Nodes that do not know the root CA of this peer's certificate. */
-  readonly #estranged = new Set<string>()
-  #isDoubled = false
+  readonly #nodesRejectingRoot = new Set<string>()
+  #hasLoggedDuplicate = false
   /** The number of `waitFor` calls in progress. */
   #waits = 0
   /** The latest error, for the log. */
@@ -52,33 +52,33 @@ export class StartupWatch {
 
   /** Resolves with the reason once this peer cannot go on: the cluster refused it, or a part of it failed. Never rejects. */
   get over(): Promise<unknown> {
-    return this.#over.promise
+    return this.#fatalError.promise
   }
 
   /** Reports a fatal error. The first error wins. */
   fail(error: unknown): void {
     this.#failure ??= { error }
-    this.#over.resolve(this.#failure.error)
+    this.#fatalError.resolve(this.#failure.error)
   }
 
   /** Watches this peer's failed connection attempts ('missed' events) for rejections. */
   watch(pool: LinkPool): void {
     const { node } = this.#deps
     pool.observe((event) => {
-      if (event.type === 'up') this.#estranged.delete(event.node)
+      if (event.type === 'up') this.#nodesRejectingRoot.delete(event.node)
       if (event.type !== 'missed') return
       this.recordError(event.error)
       const { error } = event
       const isRemoved = isRejectionOf(node, error)
-      const isDouble = isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === node
+      const isDuplicate = isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === node
       // Two managers with one id would vote twice, so the refused one stops. Of two workers only a new or a renamed one
       // stops; otherwise a stolen key could shut down its real owner.
-      const mayStay = this.#runningMs >= newMs && !this.#deps.isManager() && !pool.isRenamed
-      if (isDouble && mayStay) this.#logDuplicate(error)
+      const mayStay = this.#runningMs >= newWorkerMs && !this.#deps.isManager() && !pool.isRenamed
+      if (isDuplicate && mayStay) this.#logDuplicate(error)
       // 'retired-root' does not count: the manager may still learn of the key, during founding or after catching up.
       if (isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'unknown-root')
-        this.#estranged.add(event.node)
-      if (isRemoved || (isDouble && !mayStay) || this.#isLeftBehind()) this.fail(error)
+        this.#nodesRejectingRoot.add(event.node)
+      if (isRemoved || (isDuplicate && !mayStay) || this.#isRootRejectedByMajority()) this.fail(error)
     })
   }
 
@@ -89,8 +89,8 @@ export class StartupWatch {
   }
 
   #logDuplicate(error: SkeinError): void {
-    if (this.#isDoubled) return
-    this.#isDoubled = true
+    if (this.#hasLoggedDuplicate) return
+    this.#hasLoggedDuplicate = true
     this.#deps.logger.error(
       { error: error.message },
       'another process has this node’s key, and a manager refuses this process as a duplicate',
@@ -102,11 +102,11 @@ export class StartupWatch {
    * manager that knows the current root. The rejections are unauthenticated, so they can fail a start but never stop a running
    * peer.
    */
-  #isLeftBehind(): boolean {
+  #isRootRejectedByMajority(): boolean {
     // A running peer also waits, during a promotion.
     if (this.#waits === 0 || this.#runningMs >= 0) return false
     const managers = this.#deps.managers()
-    return managers.filter(({ node }) => this.#estranged.has(node)).length * 2 > managers.length
+    return managers.filter(({ node }) => this.#nodesRejectingRoot.has(node)).length * 2 > managers.length
   }
 
   /** Records an error that may explain the current wait. */
@@ -115,8 +115,8 @@ export class StartupWatch {
     const nowMs = this.#deps.clock.now()
     this.#keyUnknownSinceMs = isKeyUnknown ? (this.#keyUnknownSinceMs ?? nowMs) : undefined
     // This error advises emptying the directory, which is wrong while the managers may still learn of the key.
-    const mayPass = this.#keyUnknownSinceMs !== undefined && nowMs - this.#keyUnknownSinceMs < keyKnownWithinMs
-    this.#lastError = mayPass ? keyUnknownMessage : messageOf(error)
+    const mayBeTemporary = this.#keyUnknownSinceMs !== undefined && nowMs - this.#keyUnknownSinceMs < keyKnownWithinMs
+    this.#lastError = mayBeTemporary ? keyUnknownMessage : messageOf(error)
   }
 
   /**
@@ -131,13 +131,13 @@ export class StartupWatch {
       stopped.reject(this.#failure?.error ?? new SkeinError('ERR_SKEIN_STOPPED', `stopped before ${what}`, { what }))
     stopping.addEventListener('abort', onAbort, { once: true })
     if (stopping.aborted) onAbort()
-    const quiet = this.#logWhileWaiting(what, progress)
+    const stopLogging = this.#logWhileWaiting(what, progress)
     this.#waits++
     try {
       await Promise.race([done, stopped.promise, this.over.then((error) => Promise.reject(error))])
     } finally {
       this.#waits--
-      quiet()
+      stopLogging()
       stopping.removeEventListener('abort', onAbort)
     }
   }

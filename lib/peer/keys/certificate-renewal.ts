@@ -5,7 +5,7 @@ import type { Random } from '../../base/random.js'
 import type { RenewResponse } from '../../protocol/contract/peers/join.js'
 import {
   type Credentials,
-  checkNew,
+  checkNewCertificate,
   isKeyDue,
   type KeyPair,
   makeKeyPair,
@@ -42,9 +42,9 @@ const lockedOutRetryMs = 10_000
 export class CertificateRenewer {
   readonly #deps: CertificateRenewerDeps
   /** A random number, drawn once for each certificate, that varies the time of its renewal. */
-  #chance: number
+  #jitter: number
   /** Counts requests for an immediate renewal. `#fulfilled` is the count when the last successful renewal began. */
-  #reasons = 0
+  #requestCount = 0
   #fulfilled = 0
   #failures = 0
   #cancel: (() => void) | undefined
@@ -53,7 +53,7 @@ export class CertificateRenewer {
 
   constructor(deps: CertificateRenewerDeps) {
     this.#deps = deps
-    this.#chance = deps.random()
+    this.#jitter = deps.random()
   }
 
   start(): void {
@@ -63,12 +63,12 @@ export class CertificateRenewer {
 
   /** Renews now, whatever the certificate's age, and retries until it succeeds. */
   renew(): void {
-    this.#reasons++
+    this.#requestCount++
     this.#schedule()
   }
 
   get #isRequested(): boolean {
-    return this.#reasons > this.#fulfilled
+    return this.#requestCount > this.#fulfilled
   }
 
   async stop(): Promise<void> {
@@ -93,7 +93,7 @@ export class CertificateRenewer {
     if (this.#isRequested && this.#failures === 0) return 0
     if (this.#deps.isLockedOut?.()) return Math.min(1_000 * this.#failures, lockedOutRetryMs) * (0.5 + random() / 2)
     if (credentials.isOfNewestRoot && !this.#isRequested)
-      return renewalDelayMs(certificate, this.#chance, clock.wallMs(), this.#failures)
+      return renewalDelayMs(certificate, this.#jitter, clock.wallMs(), this.#failures)
     if (this.#failures > 0) return Math.min(1_000 * 2 ** this.#failures, 60_000) * (0.5 + random() / 2)
     return random() * rotationSpreadMs
   }
@@ -103,7 +103,7 @@ export class CertificateRenewer {
     const { certificate } = credentials
     if (certificate === undefined) return
     const isDue =
-      this.#isRequested || !credentials.isOfNewestRoot || renewalDelayMs(certificate, this.#chance, clock.wallMs(), 0) === 0
+      this.#isRequested || !credentials.isOfNewestRoot || renewalDelayMs(certificate, this.#jitter, clock.wallMs(), 0) === 0
     if (!isDue) {
       this.#schedule()
       return
@@ -119,8 +119,8 @@ export class CertificateRenewer {
     const [{ certificate }, { own }] = [credentials, credentials.state]
     if (certificate === undefined || own === undefined) return await makeKeyPair()
     const isRoutine = !this.#isRequested && credentials.isOfNewestRoot
-    const keeps = isLockedOut?.() || (isRoutine && (mayBeCopy || !isKeyDue(certificate, clock.wallMs())))
-    return keeps ? own.keys : await makeKeyPair()
+    const keepsKey = isLockedOut?.() || (isRoutine && (mayBeCopy || !isKeyDue(certificate, clock.wallMs())))
+    return keepsKey ? own.keys : await makeKeyPair()
   }
 
   /** Never rejects. After a failure the current certificate stays in use, and the renewal is retried long before expiry. */
@@ -128,17 +128,17 @@ export class CertificateRenewer {
     const { bridge, renew, adopt, credentials, clock, logger, random } = this.#deps
     try {
       const keys = await this.#nextKeys()
-      if (bridge()) this.#reasons++
-      const reasons = this.#reasons // a request that arrives during this call needs another renewal
+      if (bridge()) this.#requestCount++
+      const requestCount = this.#requestCount // a request that arrives during this call needs another renewal
       const response = await renew(keys)
       const validity = readCertificate(response.certificate)
-      checkNew(validity, clock.wallMs())
+      checkNewCertificate(validity, clock.wallMs())
       // A key that has served another role must not stay in use.
-      if (keys === credentials.state.own?.keys && response.role !== credentials.role) this.#reasons++
+      if (keys === credentials.state.own?.keys && response.role !== credentials.role) this.#requestCount++
       await adopt(keys, response)
-      this.#fulfilled = reasons
-      this.#chance = random()
-      const isOld = renewalDelayMs(validity, this.#chance, clock.wallMs(), 0) === 0
+      this.#fulfilled = requestCount
+      this.#jitter = random()
+      const isOld = renewalDelayMs(validity, this.#jitter, clock.wallMs(), 0) === 0
       // If the new certificate is already due, the clocks differ by days. Back off: the next would be due too.
       this.#failures = isOld ? this.#failures + 1 : 0
     } catch (error) {

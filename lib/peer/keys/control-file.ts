@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { formatKeyString, isInTime, type KeyString, readCertificate, type Validity } from '../../protocol/security/index.js'
-import { hasMemory, isControlFileLost, removeControlFile, writeControlFile } from '../directory/control-file-location.js'
+import { hasTmpfs, isControlFileLost, removeControlFile, writeControlFile } from '../directory/control-file-location.js'
 import type { StateDir } from '../directory/state-dir.js'
 
 export interface ControlFileDeps {
@@ -20,7 +20,7 @@ export interface ControlFileDeps {
 /** Interval for checking the certificate and retrying a failed write. */
 const checkIntervalMs = 4_000
 /** Delay before replacing a certificate that is not yet valid by the local clock. An immediate retry would get the same. */
-const clocksMs = 60_000
+const clockSkewRetryMs = 60_000
 
 /**
  * Maintains the control file, through which CLI commands on this host reach the running peer. It contains the addresses to
@@ -47,7 +47,7 @@ export class ControlFile {
   async start(): Promise<void> {
     if (this.#cancel !== undefined || this.#isStopped) return
     const { isSealed, logger } = this.#deps
-    if (isSealed && !hasMemory()) {
+    if (isSealed && !hasTmpfs()) {
       logger.warn(
         {},
         'a passphrase encrypts the directory, and there is no tmpfs for the control file: commands on this machine need --connect',
@@ -55,7 +55,7 @@ export class ControlFile {
       return
     }
     this.#cancel = this.#deps.clock.every(checkIntervalMs, () => {
-      if (!this.#isWriting && this.#isDue()) this.#work = this.#try()
+      if (!this.#isWriting && this.#isDue()) this.#work = this.#writeOrWarn()
       else if (isSealed) void isControlFileLost(this.#deps.dir).then((isLost) => isLost && !this.#isWriting && this.renew())
     })
     this.#work = this.#write()
@@ -68,7 +68,7 @@ export class ControlFile {
   /** Rewrites the file with a new certificate, for example after a role change. */
   renew(): void {
     if (this.#cancel === undefined) return
-    this.#work = this.#work.catch(() => undefined).then(() => this.#try()) // an earlier error was already reported
+    this.#work = this.#work.catch(() => undefined).then(() => this.#writeOrWarn()) // an earlier error was already reported
   }
 
   async stop(): Promise<void> {
@@ -93,10 +93,10 @@ export class ControlFile {
     if (newest !== undefined && (root === undefined || Buffer.compare(root, newest) !== 0)) return true
     const nowMs = clock.wallMs()
     const isOld = nowMs >= (validity.notBeforeMs + validity.notAfterMs) / 2
-    return isOld || (!isInTime(validity, nowMs) && clock.now() >= atMs + clocksMs)
+    return isOld || (!isInTime(validity, nowMs) && clock.now() >= atMs + clockSkewRetryMs)
   }
 
-  async #try(): Promise<void> {
+  async #writeOrWarn(): Promise<void> {
     await this.#write().catch((error: unknown) => this.#warn(error))
   }
 

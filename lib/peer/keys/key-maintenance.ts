@@ -28,7 +28,7 @@ import { ControlFile } from './control-file.js'
 import type { OwnKeys } from './own-keys.js'
 import { TrustFollower } from './trust-follower.js'
 
-export interface KeyWorkDeps {
+export interface KeyMaintenanceDeps {
   readonly own: OwnKeys
   readonly pool: LinkPool
   readonly dir: StateDir | undefined
@@ -53,7 +53,7 @@ export interface KeyWorkDeps {
 const callMs = 5_000
 const renewTimeoutMs = 20_000
 /** Grace period before outdated links close. A demoted node learns of it and reconnects in this time; client calls finish. */
-const goodbyeMs = 1_000
+const closeGraceMs = 1_000
 /** Interval between checks of clients' certificates, which are valid for twelve hours. */
 const verifyClientsMs = 60_000
 
@@ -62,18 +62,18 @@ const verifyClientsMs = 60_000
  * removed, demoted and promoted nodes), and maintains the control file, through which CLI commands on this host connect.
  */
 export class KeyMaintenance {
-  readonly #deps: KeyWorkDeps
+  readonly #deps: KeyMaintenanceDeps
   readonly #certificates: CertificateRenewer
   readonly #trust: TrustFollower
   readonly #control: ControlFile | undefined
-  #cancelGoodbye: (() => void) | undefined
+  #cancelDemotedLinkClose: (() => void) | undefined
   #cancelPeriodicCheck: (() => void) | undefined
   #cancelClientCheck: (() => void) | undefined
   #isStopped = false
   /** A manager has rejected this node's key, so the next renewal authenticates with the join token. */
   #isKeyRejected = false
 
-  constructor(deps: KeyWorkDeps) {
+  constructor(deps: KeyMaintenanceDeps) {
     const { own, pool, dir, clock, random, logger } = deps
     this.#deps = deps
     this.#certificates = new CertificateRenewer({
@@ -81,7 +81,7 @@ export class KeyMaintenance {
       random,
       logger,
       credentials: own.credentials,
-      bridge: () => this.#bridge(),
+      bridge: () => this.#selfIssueIfInvalid(),
       isLockedOut: () => this.#needsToken(),
       mayBeCopy: pool.isRenamed,
       renew: (keys) => this.#renew(keys),
@@ -118,7 +118,7 @@ export class KeyMaintenance {
 
   async stop(): Promise<void> {
     this.#isStopped = true
-    this.#cancelGoodbye?.()
+    this.#cancelDemotedLinkClose?.()
     this.#cancelPeriodicCheck?.()
     this.#cancelClientCheck?.()
     await this.#control?.stop()
@@ -152,7 +152,7 @@ export class KeyMaintenance {
     pool.dismiss(own.removed, 'removed')
     this.#verifyClientsSoon()
     this.#deps.removed(update.removed)
-    this.#hearOfRoles(update)
+    this.#applyRoleChanges(update)
     this.#control?.check()
     own.save().catch((error: unknown) => logger.warn({ error: messageOf(error) }, 'the keys could not be saved'))
   }
@@ -163,25 +163,25 @@ export class KeyMaintenance {
   #verifyClientsSoon(): void {
     const { pool, clock } = this.#deps
     this.#cancelClientCheck?.()
-    this.#cancelClientCheck = clock.after(goodbyeMs, () => pool.verifyClients())
+    this.#cancelClientCheck = clock.after(closeGraceMs, () => pool.verifyClients())
   }
 
   /** Renews the certificate if this node's role changed. Closes the manager links of demoted nodes after a grace period. */
-  #hearOfRoles({ demoted, called }: TrustUpdate): void {
+  #applyRoleChanges({ demoted, called }: TrustUpdate): void {
     const { own, pool, clock, logger, self } = this.#deps
     const { node, address } = self()
-    const isCalled = called.includes(node) && own.credentials.role !== 'manager'
-    if (isCalled && address === '')
+    const isPromoted = called.includes(node) && own.credentials.role !== 'manager'
+    if (isPromoted && address === '')
       logger.warn(
         { node },
         'this node is promoted, but has no listen address: it becomes a manager when it is started with an address',
       )
-    else if (isCalled && isReplaced())
+    else if (isPromoted && isReplaced())
       logger.warn({ node }, "this node is promoted, but skein's files were replaced: it becomes a manager when it is restarted")
-    else if (isCalled || (demoted.includes(node) && own.credentials.role === 'manager')) this.renew()
+    else if (isPromoted || (demoted.includes(node) && own.credentials.role === 'manager')) this.renew()
     if (demoted.length === 0) return
-    this.#cancelGoodbye ??= clock.after(goodbyeMs, () => {
-      this.#cancelGoodbye = undefined
+    this.#cancelDemotedLinkClose ??= clock.after(closeGraceMs, () => {
+      this.#cancelDemotedLinkClose = undefined
       pool.dismiss(own.credentials.demoted, 'demoted', 'manager')
     })
   }
@@ -190,7 +190,7 @@ export class KeyMaintenance {
    * A manager whose certificate is not valid now issues itself a temporary one until renewal. This happens if the cluster was off
    * until the certificate expired, or if a clock was ahead when it was issued.
    */
-  #bridge(): boolean {
+  #selfIssueIfInvalid(): boolean {
     const { own, clock, logger, self, manager } = this.#deps
     const nowMs = clock.wallMs()
     const { certificate: stored } = own
@@ -258,7 +258,7 @@ export class KeyMaintenance {
       // The only manager is about to elect itself.
       const waiting = new AbortController()
       const cancel = clock.after(renewTimeoutMs, () => waiting.abort())
-      await leads(manager, anySignal([signal, waiting.signal])).finally(cancel)
+      await waitUntilLeader(manager, anySignal([signal, waiting.signal])).finally(cancel)
       if (manager.leading) return await callSelf(manager)
     }
     if (addresses.length === 0) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'no other manager is known', { address: 'none' })
@@ -266,7 +266,7 @@ export class KeyMaintenance {
     const options = { pool, addresses, clock, random, node: id, what: 'renew', timeoutMs: renewTimeoutMs }
     const requestSignal = anySignal([signal, over.signal])
     // If this manager becomes the leader, stop asking the others and renew locally.
-    if (manager !== undefined) void leads(manager, requestSignal).then(() => over.abort())
+    if (manager !== undefined) void waitUntilLeader(manager, requestSignal).then(() => over.abort())
     try {
       return await callManagers({ ...options, signal: requestSignal }, async (link) =>
         readRenewResponse(await link.call('join.renew', prove(link.binding), { deadlineMs: callMs })),
@@ -307,6 +307,6 @@ export class KeyMaintenance {
 }
 
 /** Resolves when this manager leads or `signal` aborts. */
-async function leads(manager: Manager, signal: AbortSignal): Promise<void> {
+async function waitUntilLeader(manager: Manager, signal: AbortSignal): Promise<void> {
   while (!manager.leading && !signal.aborted) await manager.waitForChange(renewTimeoutMs, signal)
 }

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Access } from '../../model/nodes/access.js'
-import { type Keyring, sameSecrets } from '../../model/nodes/keyring.js'
+import { type Keyring, reuseKnownKeys } from '../../model/nodes/keyring.js'
 import type { JoinResponse, RenewResponse, TrustUpdate } from '../../protocol/contract/peers/join.js'
 import { Credentials, type KeyPair, type KeyStore, type StoredKeys } from '../../protocol/security/index.js'
 
@@ -26,7 +26,7 @@ export class OwnKeys {
   #saving: Promise<void> = Promise.resolve()
   #isUnsaved = false
   /** Activates the pending certificate once it is saved. */
-  #show: (() => void) | undefined
+  #presentPending: (() => void) | undefined
   #isRunning = false
   #cancelRetry: () => void = () => undefined
 
@@ -51,7 +51,7 @@ export class OwnKeys {
 
   /** True while a new certificate is unsaved and therefore not yet presented. */
   get isHeldBack(): boolean {
-    return this.#show !== undefined
+    return this.#presentPending !== undefined
   }
 
   get dataKey(): Uint8Array | undefined {
@@ -80,7 +80,7 @@ export class OwnKeys {
     // The response may be older than a trust update received meanwhile. It must not bring back a retired root.
     const trust = version < this.#trustVersion ? this.#stored.trust : trustUpdate
     this.#stored = { ...this.#stored, keys, certificate, trust, dataKey, meeting: undefined }
-    this.#show = () => {
+    this.#presentPending = () => {
       this.credentials.replace({ own: { certificate, keys }, trust: this.#stored.trust })
       onPresented()
     }
@@ -108,13 +108,13 @@ export class OwnKeys {
   learn({ trust, removed, demoted, keyring, version }: TrustUpdate): boolean {
     if (trust.cluster !== this.credentials.cluster || version < this.#trustVersion) return false
     // Take the keyring even from a known version: managers withhold it until the node has renewed its certificate.
-    if (keyring !== undefined) this.keyring = sameSecrets(keyring, this.keyring)
+    if (keyring !== undefined) this.keyring = reuseKnownKeys(keyring, this.keyring)
     if (version === this.#trustVersion) return false
     this.#trustVersion = version
     this.removed = new Set(removed)
     this.credentials.demoted = new Set(demoted)
     const was = this.#stored.trust
-    const isSame = was.type === 'roots' && namesOf(was) === namesOf(trust)
+    const isSame = was.type === 'roots' && serialiseTrust(was) === serialiseTrust(trust)
     // Stored so that a restarted peer refuses these nodes even before it reaches a manager.
     this.#stored = { ...this.#stored, trust, removed, demoted }
     if (!isSame) this.credentials.replace({ trust })
@@ -194,8 +194,8 @@ export class OwnKeys {
 
   #saved({ certificate }: StoredKeys): void {
     if (certificate !== this.#stored.certificate) return
-    const show = this.#show
-    this.#show = undefined
+    const show = this.#presentPending
+    this.#presentPending = undefined
     show?.()
   }
 
@@ -205,7 +205,7 @@ export class OwnKeys {
   }
 }
 
-function namesOf({ roots, retired, crosses }: TrustUpdate['trust']): string {
+function serialiseTrust({ roots, retired, crosses }: TrustUpdate['trust']): string {
   return JSON.stringify(
     [roots, retired, crosses].map((each) => each.map((certificate) => Buffer.from(certificate).toString('base64'))),
   )

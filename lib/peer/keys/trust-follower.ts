@@ -16,7 +16,7 @@ export interface TrustFollowerDeps {
 export const trustCall = 'join.trust'
 
 /** Delay before reopening a stream that has ended or failed. */
-const againMs = 1_000
+const retryMs = 1_000
 
 /** Receives the trusted roots and the removed nodes from every linked manager. */
 export class TrustFollower {
@@ -62,7 +62,7 @@ export class TrustFollower {
       } catch (error) {
         logger.debug({ node, error: messageOf(error) }, 'the stream of trust updates failed')
       }
-      await pause(clock, againMs, signal)
+      await pause(clock, retryMs, signal)
     }
   }
 }

@@ -22,7 +22,7 @@ export interface MemberFileDeps {
 }
 
 /** Minimum delay before a change is written. If a crash loses the change, the managers send it again. */
-const keepAfterMs = 1_000
+const writeDelayMs = 1_000
 /** The pause between writes grows with the member count: 10,000 members take several megabytes. */
 const pauseMs = 5_000
 const pausePerMemberMs = 1
@@ -30,13 +30,13 @@ const pausePerMemberMs = 1
 const snapshotBytesMax = 64 * 1024 * 1024
 
 /** Events that do not affect the saved list. */
-const passing: ReadonlySet<SwimEvent['type']> = new Set(['suspect', 'degraded'])
+const transientEvents: ReadonlySet<SwimEvent['type']> = new Set(['suspect', 'degraded'])
 
 /** Writes in the background, one write at a time, so that a slow disk blocks nothing. */
 export class MemberFile {
   readonly #file: string
   readonly #deps: MemberFileDeps
-  #isNew = false
+  #isDirty = false
   #hasFailed = false
   #isStopped = false
   #nextAtMs = 0
@@ -51,12 +51,12 @@ export class MemberFile {
 
   /** Schedules a write unless the event is transient. */
   onEvent(type: SwimEvent['type']): void {
-    if (!passing.has(type)) this.changed()
+    if (!transientEvents.has(type)) this.changed()
   }
 
   changed(): void {
-    this.#isNew = true
-    this.#plan()
+    this.#isDirty = true
+    this.#scheduleWrite()
   }
 
   /** Writes the final state. Idempotent. */
@@ -72,15 +72,15 @@ export class MemberFile {
     await this.#write(last)
   }
 
-  #plan(): void {
-    if (!this.#isNew || this.#isStopped || this.#cancel !== undefined || this.#writing !== undefined) return
+  #scheduleWrite(): void {
+    if (!this.#isDirty || this.#isStopped || this.#cancel !== undefined || this.#writing !== undefined) return
     const { clock } = this.#deps
-    this.#cancel = clock.after(Math.max(keepAfterMs, this.#nextAtMs - clock.now()), () => {
+    this.#cancel = clock.after(Math.max(writeDelayMs, this.#nextAtMs - clock.now()), () => {
       this.#cancel = undefined
-      this.#isNew = false
+      this.#isDirty = false
       this.#writing = this.#write(this.#deps.snapshot()).finally(() => {
         this.#writing = undefined
-        this.#plan()
+        this.#scheduleWrite()
       })
     })
   }
@@ -93,7 +93,7 @@ export class MemberFile {
       await write(this.#file, encode(snapshot))
       this.#hasFailed = false
     } catch (error) {
-      this.#isNew = true
+      this.#isDirty = true
       if (!this.#hasFailed) logger.warn({ file: this.#file, error: messageOf(error) }, 'the member list could not be saved')
       this.#hasFailed = true
     }

@@ -130,14 +130,14 @@ export class PeerGossip implements AsyncDisposable {
     })
     this.#undo.push(
       pool.observe((event) => {
-        this.#meet()
+        this.#updatePartners()
         if (event.type === 'up') this.#gossip.relinked(event.node)
         this.networks.meetSoon()
       }),
       () => this.#cancelChecks?.(),
     )
     this.#startChecks()
-    this.#meet()
+    this.#updatePartners()
     this.#gossip.start()
   }
 
@@ -147,7 +147,7 @@ export class PeerGossip implements AsyncDisposable {
     this.#gossip.become(managersScope, partOf(role))
     this.networks.become(role)
     if (this.#undo.length > 0) this.#startChecks()
-    this.#meet()
+    this.#updatePartners()
   }
 
   async stop(): Promise<void> {
@@ -291,12 +291,12 @@ export class PeerGossip implements AsyncDisposable {
   #startChecks(): void {
     this.#cancelChecks?.()
     this.#cancelChecks = this.#o.clock.every(checkIntervalMs[this.#role], () => {
-      this.#meet()
+      this.#updatePartners()
       this.networks.check()
     })
   }
 
-  #meet(): void {
+  #updatePartners(): void {
     const { pool, node, managers } = this.#o
     const linked = managers().filter((each) => each !== node && pool.link(each) !== undefined)
     this.#gossip.partners(managersScope, linked)

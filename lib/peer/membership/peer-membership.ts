@@ -29,13 +29,13 @@ export interface PeerMembershipOptions {
   readonly checkDir?: () => Promise<void>
 }
 
-type NodeSign = NonNullable<ReturnType<NodeSigns['member']>>
+type MemberLiveness = NonNullable<ReturnType<NodeSigns['member']>>
 
 /** Each peer probes its ring neighbours and learns of other members by gossip. The leader uses this to evaluate liveness. */
 export class PeerMembership implements NodeSigns, AsyncDisposable {
   readonly #o: PeerMembershipOptions
   readonly #runner: SwimRunner
-  readonly #times = new StateTimes<NodeSign['state']>((id) => this.#runner.core.record(id as NodeId) !== undefined)
+  readonly #times = new StateTimes<MemberLiveness['state']>((id) => this.#runner.core.record(id as NodeId) !== undefined)
   readonly #file: MemberFile | undefined
   #undo: (() => void)[] = []
   #left: Promise<void> | undefined
@@ -82,7 +82,7 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
    * The failure detector's evidence about a node, from which the leader decides whether it is down. Undefined for an unknown
    * node.
    */
-  member(node: string): NodeSign | undefined {
+  member(node: string): MemberLiveness | undefined {
     const { core } = this.#runner
     const [record, view] = [core.record(node as NodeId), this.#runner.member(node)]
     if (record === undefined || view === undefined) {

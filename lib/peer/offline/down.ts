@@ -63,7 +63,7 @@ export async function bringDown({ dir, socket, usualSocket, signal }: DownOption
 }
 
 async function runningPeerOf(dir: StateDir): Promise<number | undefined> {
-  if (process.platform === 'linux') return holderOf(dir)
+  if (process.platform === 'linux') return lockHolderPid(dir)
   if ((await stat(join(dir.path, 'control.json')).catch(() => undefined)) === undefined) return undefined
   const message = `dir ${dir.path}: its peer seems to run; stop the peer first, or remove control.json if it has crashed`
   throw new SkeinError('ERR_SKEIN_DIR_IN_USE', message, { dir: dir.path })
@@ -87,8 +87,8 @@ async function stopPeer(
   const proxies = await persistentProxiesOf(path)
   proxies.leave()
   await withDownMarker(dir, pid, async () => {
-    if ((await holderOf(dir)) === pid) process.kill(pid, 'SIGTERM')
-    while ((await holderOf(dir)) === pid) await sleep(100, undefined, { signal })
+    if ((await lockHolderPid(dir)) === pid) process.kill(pid, 'SIGTERM')
+    while ((await lockHolderPid(dir)) === pid) await sleep(100, undefined, { signal })
   })
   return { containers, proxies: proxies.count }
 }
@@ -97,7 +97,7 @@ async function stopPeer(
  * Finds the pid that has locked the directory, from /proc/locks. Trying to take the lock instead would write files, which might
  * then belong to the wrong user.
  */
-async function holderOf({ db }: StateDir): Promise<number | undefined> {
+async function lockHolderPid({ db }: StateDir): Promise<number | undefined> {
   const lock = await stat(join(db, 'LOCK')).catch(() => undefined)
   if (lock === undefined) return undefined
   const [major, minor] = [(lock.dev >> 8) & 0xfff, (lock.dev & 0xff) | ((lock.dev >>> 12) & 0xfff00)]

@@ -17,7 +17,7 @@ import { KeyStore, keyFile, type StoredKeys, sealSecret } from '../../protocol/s
 import { AppliedIndexMarker } from '../../protocol/store/applied-index.js'
 import type { Tables } from '../../protocol/store/index.js'
 import { ignoreInGit } from '../directory/git-ignore.js'
-import { forOwner } from '../directory/owner.js'
+import { preservingOwner } from '../directory/owner.js'
 import { openStateDir, type StoredIdentity, stateDirAt, unusableDirError, writeIdentity } from '../directory/state-dir.js'
 import { planPeer } from '../joining/startup-plan.js'
 import { restoreMarkerFile } from './restore-marker.js'
@@ -38,8 +38,8 @@ export interface FounderOptions {
 
 /** Generates the new cluster's id, keys, root CA and join tokens. Writes nothing. */
 export async function planFounder({ dir, name, nowMs, random }: FounderOptions): Promise<PlannedFounder> {
-  const nobody = { joinString: undefined, stored: undefined, keys: undefined }
-  const plan = await planPeer({ dir, name, isNamed: true, nowMs, random, ...nobody })
+  const noStoredState = { joinString: undefined, stored: undefined, keys: undefined }
+  const plan = await planPeer({ dir, name, isNamed: true, nowMs, random, ...noStoredState })
   // Restored data must not be mistaken for a development directory.
   const { founding: _, standalone: __, ...identity } = plan.identity
   const { founding: access, certificate, dataKey } = plan.keys
@@ -61,15 +61,15 @@ export async function planFounder({ dir, name, nowMs, random }: FounderOptions):
 }
 
 /** Entries that hold no state, such as that of a freshly formatted volume, and what `rm dir/*` leaves behind. */
-const notOurs = new Set(['lost+found', '.gitignore', restoreMarkerFile])
+const ignoredEntries = new Set(['lost+found', '.gitignore', restoreMarkerFile])
 /** What `writeFounder` creates. */
-export const founderNames = [keyFile, 'raft', 'identity.json', 'db', 'blobs']
+export const founderFileNames = [keyFile, 'raft', 'identity.json', 'db', 'blobs']
 
 /** @throws {SkeinError} ERR_SKEIN_DIR_IN_USE (a peer runs there), ERR_SKEIN_PRECONDITION (it is not empty), ERR_SKEIN_DIR_UNUSABLE */
 export async function rejectUsedDir(dir: string): Promise<void> {
   const names = await namesIn(dir)
   if (names.length === 0) return
-  if (names.includes('db')) await forOwner(dir, () => rejectRunning(dir))
+  if (names.includes('db')) await preservingOwner(dir, () => rejectRunning(dir))
   const displayed = names.slice(0, 3).join(', ')
   const message = `dir ${dir}: it is not empty (${displayed}${names.length > 3 ? ', …' : ''}); restore into a new directory. Nothing in it was changed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'directory is not empty', reason: 'not-empty' })
@@ -81,7 +81,7 @@ export async function rejectUsedDir(dir: string): Promise<void> {
  * @throws {SkeinError} as `rejectUsedDir`, and ERR_SKEIN_STORAGE
  */
 export function writeFounder(...args: Parameters<typeof writeFiles>): Promise<void> {
-  return forOwner(args[0], () => writeFiles(...args))
+  return preservingOwner(args[0], () => writeFiles(...args))
 }
 
 async function writeFiles(
@@ -102,7 +102,7 @@ async function writeFiles(
   let isDone = false
   try {
     await new KeyStore(path).write(keys)
-    await writeCopies(dir.blobs, copies).catch((cause: unknown) => {
+    await writeBlobs(dir.blobs, copies).catch((cause: unknown) => {
       throw cause instanceof SkeinError ? cause : unusableDirError(dir, cause)
     })
     const tables = tablesOf()
@@ -116,12 +116,12 @@ async function writeFiles(
   } finally {
     await storage.close()
     // On failure, remove only what this call created.
-    const made = wasThere ? founderNames.map((name) => join(path, name)) : [path]
+    const made = wasThere ? founderFileNames.map((name) => join(path, name)) : [path]
     if (!isDone) for (const each of made) await rm(each, { recursive: true, force: true })
   }
 }
 
-async function writeCopies(dir: string, copies: AsyncIterable<CopyPart> | readonly CopyPart[]): Promise<void> {
+async function writeBlobs(dir: string, copies: AsyncIterable<CopyPart> | readonly CopyPart[]): Promise<void> {
   let last: { readonly file: string; readonly handle: FileHandle } | undefined
   try {
     for await (const { file, data } of copies) {
@@ -141,7 +141,7 @@ async function writeCopies(dir: string, copies: AsyncIterable<CopyPart> | readon
 
 async function namesIn(dir: string): Promise<readonly string[]> {
   try {
-    return (await readdir(dir)).filter((name) => !notOurs.has(name)).sort()
+    return (await readdir(dir)).filter((name) => !ignoredEntries.has(name)).sort()
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return []
     throw unusableDirError({ path: dir }, error)

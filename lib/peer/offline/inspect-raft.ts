@@ -11,7 +11,7 @@ import { isContinuation, isSealed, LogSealing, type RecordSealing } from '../../
 import type { Op } from '../../protocol/store/command.js'
 import { decodeEntry } from '../../protocol/store/index.js'
 import { inspectLog, type LogItem, type LogReport, listLog, lockDir, lockName, type WalDamage } from '../../raft/wal/index.js'
-import { forOwner } from '../directory/owner.js'
+import { preservingOwner } from '../directory/owner.js'
 import { readIdentity, stateDirAt } from '../directory/state-dir.js'
 import { dirSealing } from './dir-sealing.js'
 
@@ -57,7 +57,7 @@ export interface DumpLine {
 export function verifyRaftDir(path: string): Promise<RaftDirReport> {
   return whileStopped(path, async ({ raftDir: dir }) => {
     const report = await inspectLog(dir)
-    return { dir, ...report, damage: [...report.damage, ...(await foreign(path, report))] }
+    return { dir, ...report, damage: [...report.damage, ...(await findForeignSegments(path, report))] }
   })
 }
 
@@ -89,7 +89,7 @@ export interface StoppedDir {
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (no log there), ERR_SKEIN_DIR_IN_USE, and what `work` throws
  */
 export function whileStopped<T>(path: string, work: (stopped: StoppedDir) => Promise<T>): Promise<T> {
-  return forOwner(path, () => whileLocked(path, work))
+  return preservingOwner(path, () => whileLocked(path, work))
 }
 
 async function whileLocked<T>(path: string, work: (stopped: StoppedDir) => Promise<T>): Promise<T> {
@@ -144,7 +144,7 @@ async function exists(path: string): Promise<boolean> {
 }
 
 /** Reports segments that belong to another peer. A starting peer would refuse them too. */
-async function foreign(path: string, { segments }: LogReport): Promise<readonly WalDamage[]> {
+async function findForeignSegments(path: string, { segments }: LogReport): Promise<readonly WalDamage[]> {
   const identity = await readIdentity(stateDirAt(path))
   if (identity === undefined) return []
   return segments.flatMap(({ file, header }) => {
@@ -173,13 +173,15 @@ export interface LogOpener {
   keysLeft?: string[]
 }
 
-const otherKey = 'put back the keys.json that was written with this log: that in the directory does not open it'
-const noKey = 'put identity.json and keys.json of this manager beside raft/: they hold the data key'
-const noStart = 'its command is stored in an earlier entry, which is encrypted too, or which a snapshot has replaced'
-const locked = 'set SKEIN_PASSPHRASE to the passphrase of keys.json'
+const wrongKeyRemedy = 'put back the keys.json that was written with this log: that in the directory does not open it'
+const missingKeyRemedy = 'put identity.json and keys.json of this manager beside raft/: they hold the data key'
+const continuationRemedy = 'its command is stored in an earlier entry, which is encrypted too, or which a snapshot has replaced'
+const passphraseRemedy = 'set SKEIN_PASSPHRASE to the passphrase of keys.json'
 
 export function logOpener(sealing: RecordSealing | undefined): LogOpener {
-  return sealing === undefined ? { sealing: undefined, remedy: noKey } : { sealing: new LogSealing(sealing), remedy: otherKey }
+  return sealing === undefined
+    ? { sealing: undefined, remedy: missingKeyRemedy }
+    : { sealing: new LogSealing(sealing), remedy: wrongKeyRemedy }
 }
 
 /** If the keys are locked and no passphrase is given, only unencrypted data is shown. @throws {SkeinError} as `dirSealing` */
@@ -188,7 +190,7 @@ async function openerOf(path: string, passphrase: string | undefined): Promise<L
     return logOpener(await dirSealing(path, passphrase))
   } catch (error) {
     if (passphrase !== undefined || !isSkeinError(error, 'ERR_SKEIN_LOCKED')) throw error
-    return { sealing: undefined, remedy: locked }
+    return { sealing: undefined, remedy: passphraseRemedy }
   }
 }
 
@@ -231,7 +233,8 @@ function entryLine(
     return { type: 'command', ...fields, ops: opsOf(decodeEntry(command), opener) }
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    if (error.code === 'ERR_SKEIN_CORRUPT') return { type: 'sealed', ...fields, remedy: isContinuation(data) ? noStart : remedy }
+    if (error.code === 'ERR_SKEIN_CORRUPT')
+      return { type: 'sealed', ...fields, remedy: isContinuation(data) ? continuationRemedy : remedy }
     return { type: 'data', ...fields } // an entry of a custom state machine
   }
 }

@@ -6,7 +6,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { LevelStorage } from '../../base/storage/index.js'
 import { KeyStore } from '../../protocol/security/index.js'
 import { removeControlFile } from '../directory/control-file-location.js'
-import { forOwner } from '../directory/owner.js'
+import { preservingOwner } from '../directory/owner.js'
 
 /**
  * Encrypts the directory's keys, so that a peer needs the passphrase to start. Pass `old` to change the passphrase.
@@ -18,7 +18,7 @@ export async function lockPeerDir(dir: string, passphrase: string, old?: string)
     const message = `the keys in ${dir} are locked already; \`skein lock --change\` gives them another passphrase`
     throw new SkeinError('ERR_SKEIN_LOCKED', message, { dir, tried: false })
   }
-  await forOwner(dir, () => reseal(dir, old, passphrase))
+  await preservingOwner(dir, () => changePassphrase(dir, old, passphrase))
 }
 
 /** Takes the passphrase off. @throws {SkeinError} as `lockPeerDir`; ERR_SKEIN_PRECONDITION when there is none */
@@ -28,11 +28,11 @@ export async function unlockPeerDir(dir: string, passphrase: string): Promise<vo
       what: 'lock',
       reason: 'not-applicable',
     })
-  await forOwner(dir, () => reseal(dir, passphrase, undefined))
+  await preservingOwner(dir, () => changePassphrase(dir, passphrase, undefined))
 }
 
-async function reseal(dir: string, old: string | undefined, next: string | undefined): Promise<void> {
-  const lock = await holdDir(dir)
+async function changePassphrase(dir: string, old: string | undefined, next: string | undefined): Promise<void> {
+  const lock = await acquireDirLock(dir)
   try {
     const store = new KeyStore(dir)
     const keys = await store.read(old)
@@ -52,7 +52,7 @@ async function reseal(dir: string, old: string | undefined, next: string | undef
 }
 
 /** The database's lock is the directory's lock: while it is held no peer can start on it, nor write its keys. */
-async function holdDir(dir: string): Promise<LevelStorage | undefined> {
+async function acquireDirLock(dir: string): Promise<LevelStorage | undefined> {
   const db = join(dir, 'db')
   const isThere = await access(db).then(
     () => true,

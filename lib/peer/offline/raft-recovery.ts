@@ -68,7 +68,7 @@ function recovery(path: string, { passphrase }: RecoverOptions, state: RaftDirRe
       (item) => item.type === 'entry' && item.entry.index > plan.commitIndex,
       logOpener(sealing),
     )
-    const managers = identity === undefined || sealing === undefined ? [] : await othersIn(dir, identity.node, sealing)
+    const managers = identity === undefined || sealing === undefined ? [] : await otherManagersIn(dir, identity.node, sealing)
     if (state === 'done') {
       await releaseLog()
       await recoverRaft(dir, options)
@@ -95,7 +95,7 @@ function rejectForeign(dir: string, { cluster, raftId }: StoredIdentity, plan: P
   )
 }
 
-async function othersIn(raftDir: string, self: string, sealing: RecordSealing): Promise<readonly LostManager[]> {
+async function otherManagersIn(raftDir: string, self: string, sealing: RecordSealing): Promise<readonly LostManager[]> {
   const tables = await tablesOfLog(raftDir, { sealing, clock: systemClock, random: systemRandom })
   return [...tables.nodes()].flatMap(({ id: node, name, role, address, raftId }) =>
     role === 'manager' && node !== self ? [{ node, name, address, raftId }] : [],

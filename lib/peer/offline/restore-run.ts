@@ -11,10 +11,10 @@ import { systemClock } from '../../base/system.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
 import { backupRunInfoOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
 import { warnerOf } from '../../model/call-warnings.js'
-import { forOwner } from '../directory/owner.js'
+import { preservingOwner } from '../directory/owner.js'
 import { openStateDir, readIdentity, stateDirAt } from '../directory/state-dir.js'
-import { founderNames, rejectRunning, rejectUsedDir } from './founder-dir.js'
-import { checkedFounder, foundFrom, type RestoredCluster, type RestoreRunOptions } from './restore.js'
+import { founderFileNames, rejectRunning, rejectUsedDir } from './founder-dir.js'
+import { bootstrapFromBackup, checkedFounder, type RestoredCluster, type RestoreRunOptions } from './restore.js'
 import { differenceOf, type RunFounding, type RunRequest, restoreMarkerFile } from './restore-marker.js'
 
 interface RestoreMarker extends RunRequest {
@@ -26,11 +26,11 @@ export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCl
   const { dir, name, rehearse: isRehearsal = false, skipCompletedJobs, onWarning, ...source } = options
   rejectNonBooleans('restoreRun', { rehearse: isRehearsal, skipCompletedJobs })
   const founder = checkedFounder(dir, name)
-  if (await isFounded(dir, { ...source, isRehearsal, skipCompletedJobs })) return undefined
+  if (await isAlreadyRestored(dir, { ...source, isRehearsal, skipCompletedJobs })) return undefined
   const run = await openSource('restoreRun', source, systemClock)
   const warn = warnerOf({ onWarning }, 'backup')
   for (const text of warningsOf(run)) warn(text)
-  const restored = await foundFromRun(run.state(source.signal), {
+  const restored = await bootstrapFromOffsiteBackup(run.state(source.signal), {
     ...founder,
     url: source.url,
     key: run.key.key,
@@ -45,20 +45,23 @@ export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCl
  * Writes the directory and its marker. Call `isAlreadyRestored` first.
  * @param state The part of the backup that contains the cluster state.
  */
-export async function foundFromRun(state: AsyncIterable<Uint8Array>, founding: RunFounding): Promise<RestoredCluster> {
+export async function bootstrapFromOffsiteBackup(
+  state: AsyncIterable<Uint8Array>,
+  founding: RunFounding,
+): Promise<RestoredCluster> {
   const { dir, name, url, key, facts, skipCompletedJobs } = founding
   const [file, marker] = [
     join(dir, restoreMarkerFile),
     { url, run: facts.run, isRehearsal: facts.isRehearsal, skipCompletedJobs },
   ]
   await openStateDir(dir)
-  await forOwner(dir, () => writeFileAtomic(file, JSON.stringify(marker)))
+  await preservingOwner(dir, () => writeFileAtomic(file, JSON.stringify(marker)))
   const founder = { dir, name, keyOf: async () => key, run: facts, skipCompletedJobs }
-  const restored = await foundFrom(state, `the backup ${facts.run}`, founder).catch(async (error: unknown) => {
+  const restored = await bootstrapFromBackup(state, `the backup ${facts.run}`, founder).catch(async (error: unknown) => {
     await rm(file, { force: true })
     throw error
   })
-  await forOwner(dir, () => writeFileAtomic(file, JSON.stringify({ ...marker, cluster: restored.cluster })))
+  await preservingOwner(dir, () => writeFileAtomic(file, JSON.stringify({ ...marker, cluster: restored.cluster })))
   return restored
 }
 
@@ -66,7 +69,7 @@ export async function foundFromRun(state: AsyncIterable<Uint8Array>, founding: R
  * True if an earlier call has completed the same restore. Otherwise removes what an interrupted call has left.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the directory holds anything else
  */
-export async function isFounded(dir: string, requested: RunRequest): Promise<boolean> {
+export async function isAlreadyRestored(dir: string, requested: RunRequest): Promise<boolean> {
   // A marker that cannot be read proves nothing, so the directory then has to be empty.
   const marker = await readFile(join(dir, restoreMarkerFile), 'utf8')
     .then((text) => JSON.parse(text) as RestoreMarker)
@@ -80,7 +83,7 @@ export async function isFounded(dir: string, requested: RunRequest): Promise<boo
   }
   if (marker !== undefined && marker.cluster === undefined) {
     await rejectRunning(dir)
-    for (const name of founderNames) await rm(join(dir, name), { recursive: true, force: true })
+    for (const name of founderFileNames) await rm(join(dir, name), { recursive: true, force: true })
   }
   await rejectUsedDir(dir)
   return false

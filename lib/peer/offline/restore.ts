@@ -16,7 +16,7 @@ import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase } from '../../protocol/security/index.js'
 import type { Tables } from '../../protocol/store/index.js'
 import { thisHost } from '../host/system-info.js'
-import { checkedAs, madeUpName } from '../options.js'
+import { checkedAs, generateNodeName } from '../options.js'
 
 /** The first manager that `restoreBackup` prepares, and the passphrase. */
 export interface RestoreOptions extends WarningOptions {
@@ -106,21 +106,21 @@ export async function restoreChunks(
 ): Promise<RestoredCluster> {
   rejectNonBooleans('restoreBackup', { skipCompletedJobs })
   const keyOf = async (salt: Uint8Array) => (await keyFromPassphrase(passphrase, salt)).key
-  return await foundFrom(chunks, file, { ...checkedFounder(dir, name), keyOf, skipCompletedJobs })
+  return await bootstrapFromBackup(chunks, file, { ...checkedFounder(dir, name), keyOf, skipCompletedJobs })
 }
 
 /**
  * Validates the first manager's directory and name. The name defaults to a generated one.
  * @internal
  */
-export function checkedFounder(dir: string, name = madeUpName(thisHost().hostname, systemRandom)) {
+export function checkedFounder(dir: string, name = generateNodeName(thisHost().hostname, systemRandom)) {
   if (typeof dir !== 'string' || dir === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'dir: expected the path of a new directory', { option: 'dir', got: dir })
   checkedAs('name', name, checkNodeName)
   return { dir, name }
 }
 
-interface Founding {
+interface BootstrapOptions {
   readonly dir: string
   readonly name: string
   keyOf(salt: Uint8Array): Promise<Uint8Array>
@@ -133,10 +133,10 @@ interface Founding {
  * arrive.
  * @internal
  */
-export async function foundFrom(
+export async function bootstrapFromBackup(
   chunks: AsyncIterable<Uint8Array>,
   file: string,
-  { dir, name, keyOf, run, skipCompletedJobs }: Founding,
+  { dir, name, keyOf, run, skipCompletedJobs }: BootstrapOptions,
 ): Promise<RestoredCluster> {
   // Loaded lazily: the store and Raft storage are half of all modules, and most peers never restore.
   const [

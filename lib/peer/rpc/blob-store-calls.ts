@@ -13,12 +13,12 @@ import {
   blobStoreTicket,
 } from '../../protocol/contract/peers/blob-store.js'
 import type { BulkTransport } from '../../protocol/contract/peers/bulk.js'
-import { asBroken } from './bulk.js'
+import { asTransferError } from './bulk.js'
 import { waitForLink } from './manager-calls.js'
 import { readParameters } from './read-parameters.js'
 
 /** The timeout of requests that do not read a whole blob. It is generous, because a sync on a busy disk can be slow. */
-const briefMs = 120_000
+const requestTimeoutMs = 120_000
 
 export function blobStoreHandler(blobStore: () => BlobStore): RpcHandler {
   return (value, { signal }) => blobStore().handle(readParameters(blobRequestSchema, value), signal)
@@ -36,12 +36,12 @@ export function offerBlobStore(bulk: BulkTransport, blobStore: BlobStore): void 
 export function blobStoreCaller(self: string, blobStore: BlobStore, pool: LinkPool, clock: Clock): BlobStoreCaller {
   return async (node, request, signal) => {
     if (node === self) return await blobStore.handle(request, signal)
-    const deadlineMs = request.type === 'copy' || request.type === 'verify' ? timerMaxMs : briefMs
+    const deadlineMs = request.type === 'copy' || request.type === 'verify' ? timerMaxMs : requestTimeoutMs
     try {
       await waitForLink(pool, clock, node, signal)
       return readParameters(blobResponseSchema, await pool.call(node, 'agent.shelf', request, { signal, deadlineMs }))
     } catch (error) {
-      throw asBroken(error)
+      throw asTransferError(error)
     }
   }
 }

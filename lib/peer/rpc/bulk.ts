@@ -23,7 +23,7 @@ export interface BulkDeps {
   manager(): { leaderNode(): string | undefined } | undefined
 }
 
-interface Way {
+interface BorrowedLink {
   readonly link: Link
   release(): void
 }
@@ -32,7 +32,7 @@ interface Way {
 const hopsMax = 3
 const requestSchema = v.object({ offer: offerSchema, params: v.unknown(), hops: v.picklist([1, 2, 3]) })
 /** How long an address is skipped after a failed dial. Each attempt may take the whole dial timeout. */
-const undialledMs = 60_000
+const redialAfterMs = 60_000
 const itemBytesMax = 512 * 1024
 
 export class PeerBulk implements BulkTransport {
@@ -51,18 +51,18 @@ export class PeerBulk implements BulkTransport {
 
   async *read(offer: BulkOffer, params: unknown, signal: AbortSignal, hops = 0): AsyncGenerator<Uint8Array> {
     if (offer.node === this.#deps.self().node) {
-      for await (const chunk of this.#served(offer, 'read')(params, signal))
+      for await (const chunk of this.#handlerFor(offer, 'read')(params, signal))
         for (let at = 0; at < chunk.length; at += itemBytesMax) yield chunk.subarray(at, at + itemBytesMax)
       return
     }
-    const { link, release } = await this.#wayTo(offer, hops, signal)
+    const { link, release } = await this.#routeTo(offer, hops, signal)
     try {
       for await (const item of link.stream('bulk.read', requestOf(offer, params, hops), { signal, itemValuesMax: 8 })) {
-        if (!(item instanceof Uint8Array)) throw broken('the node sent something else than bytes')
+        if (!(item instanceof Uint8Array)) throw transferError('the node sent something else than bytes')
         yield item
       }
     } catch (error) {
-      throw asBroken(error)
+      throw asTransferError(error)
     } finally {
       release()
     }
@@ -72,27 +72,27 @@ export class PeerBulk implements BulkTransport {
     const chunks = (async function* () {
       yield* input
     })()
-    if (offer.node === this.#deps.self().node) return await this.#served(offer, 'write')(params, chunks, signal)
-    const { link, release } = await this.#wayTo(offer, hops, signal)
+    if (offer.node === this.#deps.self().node) return await this.#handlerFor(offer, 'write')(params, chunks, signal)
+    const { link, release } = await this.#routeTo(offer, hops, signal)
     try {
       return await link.streamUp('bulk.write', requestOf(offer, params, hops), chunks, { signal })
     } catch (error) {
-      throw asBroken(error)
+      throw asTransferError(error)
     } finally {
       release()
     }
   }
 
-  #served<Kind extends keyof BulkSource>({ ticket }: BulkOffer, kind: Kind): NonNullable<BulkSource[Kind]> {
+  #handlerFor<Kind extends keyof BulkSource>({ ticket }: BulkOffer, kind: Kind): NonNullable<BulkSource[Kind]> {
     const served = this.#offers.get(ticket)
     const serve = served?.[kind]
-    if (serve === undefined) throw broken('the node has restarted, or has ended the transfer')
+    if (serve === undefined) throw transferError('the node has restarted, or has ended the transfer')
     return serve.bind(served) as NonNullable<BulkSource[Kind]>
   }
 
-  async #wayTo(offer: BulkOffer, hops: number, signal: AbortSignal): Promise<Way> {
+  async #routeTo(offer: BulkOffer, hops: number, signal: AbortSignal): Promise<BorrowedLink> {
     const { clock, pool, manager, managers, self } = this.#deps
-    if (hops >= hopsMax || (hops > 0 && manager() === undefined)) throw broken('no link leads to the node')
+    if (hops >= hopsMax || (hops > 0 && manager() === undefined)) throw transferError('no link leads to the node')
     const leader = manager()?.leaderNode()
     const isUndiallable = offer.address === '' || this.#failedAtMs.has(offer.address)
     if (leader === self().node && isUndiallable) await waitForLink(pool(), clock, offer.node, signal).catch(() => undefined) // a missing link is reported below
@@ -101,14 +101,14 @@ export class PeerBulk implements BulkTransport {
     const relays = managers().filter(({ node }) => (manager() === undefined ? pool().link(node) !== undefined : node === leader))
     const relay = relays.find(({ node }) => node !== self().node && node !== offer.node)
     const way = relay && (await this.#linkTo(relay))
-    if (way === undefined) throw broken('no link leads to the node')
+    if (way === undefined) throw transferError('no link leads to the node')
     return way
   }
 
   /** Prefers a separate bulk link. Falls back on the main link, which paces its calls so that they do not hold up heartbeats. */
-  async #linkTo({ node, address }: ManagerAddress): Promise<Way | undefined> {
+  async #linkTo({ node, address }: ManagerAddress): Promise<BorrowedLink | undefined> {
     const { clock, pool } = this.#deps
-    for (const [each, atMs] of this.#failedAtMs) if (clock.now() - atMs > undialledMs) this.#failedAtMs.delete(each)
+    for (const [each, atMs] of this.#failedAtMs) if (clock.now() - atMs > redialAfterMs) this.#failedAtMs.delete(each)
     if (address !== '' && !this.#failedAtMs.has(address)) {
       const way = await pool()
         .borrowBulk(node, address)
@@ -139,11 +139,11 @@ function requestOf({ node, address, ticket }: BulkOffer, params: unknown, hops: 
  * Converts a link's error into an interrupted transfer. If a handler rethrew it unchanged, its caller would look for another
  * leader.
  */
-export function asBroken(error: unknown): unknown {
+export function asTransferError(error: unknown): unknown {
   const isOfLink = retryClassOf(error) !== undefined || isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')
-  return isOfLink ? broken(messageOf(error), error) : error
+  return isOfLink ? transferError(messageOf(error), error) : error
 }
 
-function broken(message: string, cause?: unknown): SkeinError {
+function transferError(message: string, cause?: unknown): SkeinError {
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'interrupted' }, { cause })
 }

@@ -23,7 +23,7 @@ export interface Dialler {
 }
 
 /** Errors that do not show whether an address is reachable: one side is busy, is stopping, or is changing its certificate. */
-const passing = [
+const transientCodes = [
   'ERR_SKEIN_BUSY',
   'ERR_SKEIN_STOPPED',
   'ERR_SKEIN_FORBIDDEN',
@@ -56,6 +56,6 @@ async function tryAddress(pool: LinkPool, node: string, address: string): Promis
     return link.identity.node === node ? {} : { fault: `another node answers at ${address}` }
   } catch (error) {
     const fault = messageOf(error).slice(0, faultLengthMax)
-    return isOneOf(error, passing) || /\b(EMFILE|ENFILE|ENOBUFS)\b/.test(fault) ? null : { fault }
+    return isOneOf(error, transientCodes) || /\b(EMFILE|ENFILE|ENOBUFS)\b/.test(fault) ? null : { fault }
   }
 }

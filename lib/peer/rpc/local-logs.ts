@@ -30,7 +30,7 @@ export function localLogs(
     ...(request.streams && { streams: request.streams }),
   }
   if (request.access && ingress !== undefined)
-    return isSearch(request) ? searched((o) => ingress.accessLog(task, o), options, request) : ingress.accessLog(task, options)
+    return isSearch(request) ? searchLog((o) => ingress.accessLog(task, o), options, request) : ingress.accessLog(task, options)
   if (agent === undefined)
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `task ${task} is not on this node`, { kind: 'task', ref: task })
   return isSearch(request) ? matchingLines(agent.logs(task, options), request) : agent.logs(task, options)
@@ -40,7 +40,7 @@ export function localLogs(
  * Searches a log, and applies `tail` to the matches. Without `tail`, it yields up to one match more than the limit, so that the
  * leader can detect truncation.
  */
-async function* searched(
+async function* searchLog(
   read: (options: LogOptions) => AsyncIterable<UnitLogLine>,
   { tail, ...options }: LogOptions,
   request: LogRequest,

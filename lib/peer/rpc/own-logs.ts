@@ -29,7 +29,7 @@ interface OwnLogsDeps {
   self(): { readonly id: string; readonly name: string }
 }
 
-interface Reading extends OwnLogsDeps {
+interface ReadContext extends OwnLogsDeps {
   readonly signal: AbortSignal
   readonly scope: LogScope
 }
@@ -61,7 +61,7 @@ export function withOwnLogs(deps: OwnLogsDeps): ControlCaller {
 async function* logs(deps: OwnLogsDeps, request: LogRequest, signal?: AbortSignal, head?: StreamHead): AsyncGenerator<LogLine> {
   const scope = request.access || request.untilJobEnds ? undefined : scopeOf(deps, request, head?.namespace)
   const reading = scope && { ...deps, scope, signal: anySignal([deps.stopping, ...(signal ? [signal] : [])]) }
-  if (reading !== undefined && request.follow) return yield* following(reading, request, head)
+  if (reading !== undefined && request.follow) return yield* followLog(reading, request, head)
   let hasBegun = false
   try {
     for await (const line of deps.relay.stream('logs', request, signal, head)) {
@@ -82,14 +82,14 @@ async function* logs(deps: OwnLogsDeps, request: LogRequest, signal?: AbortSigna
  * Follows a log, and switches to this node's own lines whenever no manager responds. The relay alone would wait without any
  * output.
  */
-async function* following(reading: Reading, request: LogRequest, head: StreamHead | undefined): AsyncGenerator<LogLine> {
+async function* followLog(reading: ReadContext, request: LogRequest, head: StreamHead | undefined): AsyncGenerator<LogLine> {
   const { clock, relay, signal } = reading
   const position = new LogPosition(request)
   while (!signal.aborted) {
     const resumed = position.request()
-    const request = (await isAlone(reading)) ? yield* withoutManager(reading, resumed, position) : resumed
+    const request = (await isDisconnected(reading)) ? yield* withoutManager(reading, resumed, position) : resumed
     const lost = new AbortController()
-    const cancel = clock.every(dialMs, () => void isAlone(reading).then((isLost) => isLost && lost.abort()))
+    const cancel = clock.every(dialMs, () => void isDisconnected(reading).then((isLost) => isLost && lost.abort()))
     try {
       for await (const line of relay.stream('logs', request, anySignal([signal, lost.signal]), head))
         if (line.notice || position.isNew(line)) yield line
@@ -101,7 +101,7 @@ async function* following(reading: Reading, request: LogRequest, head: StreamHea
 }
 
 /** Never rejects. A manager that rejects this node counts as reachable, and the relay reports that error. */
-function isAlone({ choice, signal }: Reading): Promise<boolean> {
+function isDisconnected({ choice, signal }: ReadContext): Promise<boolean> {
   return choice.link(dialMs, signal).then(
     () => false,
     (error: unknown) => isDisconnect(error) && !signal.aborted,
@@ -113,7 +113,7 @@ function isAlone({ choice, signal }: Reading): Promise<boolean> {
  * other nodes wrote meanwhile.
  */
 async function* withoutManager(
-  reading: Reading,
+  reading: ReadContext,
   request: LogRequest,
   position: LogPosition<LogRequest>,
 ): AsyncGenerator<LogLine, LogRequest> {
@@ -126,7 +126,7 @@ async function* withoutManager(
   yield noticeLine('unanswered', '', `no manager responds, so these are only the lines that ${reading.self().name} holds`)
   if (!request.follow) return request
   const sinceMs = Math.max(request.sinceMs ?? 0, first.beganMs)
-  for (let lastMs = first.beganMs; await isAlone(reading); ) {
+  for (let lastMs = first.beganMs; await isDisconnected(reading); ) {
     await pause(clock, retryMs, signal)
     if (signal.aborted) break
     const next = await read(reading, { ...untailed, sinceMs: Math.max(sinceMs, lastMs - overlapMs) })
@@ -138,7 +138,7 @@ async function* withoutManager(
   return tail === undefined ? request : { ...untailed, sinceMs }
 }
 
-async function read({ clock, agent, self, scope, signal }: Reading, request: LogRequest) {
+async function read({ clock, agent, self, scope, signal }: ReadContext, request: LogRequest) {
   const node = { ...self(), state: 'ready' } as const
   const listed = (agent()?.loggedTasks() ?? []).map(({ id }) => ({ id, node: node.id }))
   const agentLogs = (_: string, ...request: Parameters<Agent['retainedLogs']>) => (agent() as Agent).retainedLogs(...request)

@@ -27,12 +27,12 @@ interface Beat {
   readonly response: Deferred<RelayedResponse>
 }
 
-interface Gathered {
+interface HeartbeatBatch {
   readonly beats: Beat[]
   readonly cancel: () => void
 }
 
-const gatherMs = 100
+const batchDelayMs = 100
 /** Maximum heartbeats in one batch. A full batch is sent at once. */
 const beatsMax = 1_000
 /** Matches the worker's own timeout. */
@@ -61,8 +61,8 @@ const responsesSchema = v.array(
 export class HeartbeatRelay {
   readonly #deps: BeatRelayDeps
   /** By leader. */
-  readonly #gathered = new Map<string, Gathered>()
-  #follows = false
+  readonly #batches = new Map<string, HeartbeatBatch>()
+  #isWatchingPool = false
 
   constructor(deps: BeatRelayDeps) {
     this.#deps = deps
@@ -70,32 +70,32 @@ export class HeartbeatRelay {
 
   /** Resolves with what the leader answers. @throws as `SessionApi.beat` and `LinkPool.call` */
   async beat(leader: string, node: string, session: string, observation?: ObservationReport): Promise<RelayedResponse> {
-    const gathered = this.#gathered.get(leader) ?? this.#begin(leader)
+    const gathered = this.#batches.get(leader) ?? this.#startBatch(leader)
     const response = deferred<RelayedResponse>()
     gathered.beats.push({ node, session, heardMs: this.#deps.clock.now(), observation, response })
     // Each gap lists tasks that the worker could not observe. Send it at once, because many such lists could exceed the message
     // size limit.
-    if (gathered.beats.length >= beatsMax || observation?.gaps.length) this.#passOn(leader)
+    if (gathered.beats.length >= beatsMax || observation?.gaps.length) this.#flush(leader)
     return await response.promise
   }
 
-  #begin(leader: string): Gathered {
-    if (!this.#follows) void this.#deps.pool().ended.then(() => this.#passOnAll())
-    this.#follows = true
-    const gathered = { beats: [], cancel: this.#deps.clock.after(gatherMs, () => this.#passOn(leader)) }
-    this.#gathered.set(leader, gathered)
+  #startBatch(leader: string): HeartbeatBatch {
+    if (!this.#isWatchingPool) void this.#deps.pool().ended.then(() => this.#flushAll())
+    this.#isWatchingPool = true
+    const gathered = { beats: [], cancel: this.#deps.clock.after(batchDelayMs, () => this.#flush(leader)) }
+    this.#batches.set(leader, gathered)
     return gathered
   }
 
   /** Flushes all batches when the pool stops, so that callers get an error and no timer remains. */
-  #passOnAll(): void {
-    for (const leader of [...this.#gathered.keys()]) this.#passOn(leader)
+  #flushAll(): void {
+    for (const leader of [...this.#batches.keys()]) this.#flush(leader)
   }
 
-  #passOn(leader: string): void {
-    const gathered = this.#gathered.get(leader)
+  #flush(leader: string): void {
+    const gathered = this.#batches.get(leader)
     if (gathered === undefined) return
-    this.#gathered.delete(leader)
+    this.#batches.delete(leader)
     gathered.cancel()
     void this.#sendRequest(leader, gathered.beats)
   }

@@ -66,7 +66,7 @@ export interface SessionRebalancerDeps {
 }
 
 /** The name under which the pool keeps the trial link open. */
-const user = 'rebalancer'
+const linkOwner = 'rebalancer'
 
 /** Runs `planRebalance` for the lifetime of one session. */
 export class SessionRebalancer {
@@ -91,7 +91,7 @@ export class SessionRebalancer {
   stop(): void {
     this.#isOver = true
     this.#cancel?.()
-    this.#letGo()
+    this.#releaseTrialLink()
   }
 
   /** Whether, at the last check, the session went through a manager other than its preferred one. */
@@ -104,10 +104,10 @@ export class SessionRebalancer {
     const nowMs = clock.now()
     const [next, now] = [preferred(), through()]
     if (next?.node !== this.#preferred?.node || next?.address !== this.#preferred?.address || now !== this.#through) {
-      this.#letGo()
+      this.#releaseTrialLink()
       this.#preferred = next
       this.#through = now
-      this.#beginAnew()
+      this.#restartWait()
     }
     if (this.#trial !== undefined && next !== undefined) {
       if (pool.link(next.node) === undefined) this.#trial.upSinceMs = undefined
@@ -123,10 +123,10 @@ export class SessionRebalancer {
     })
     if (plan.action === 'try' && next !== undefined) {
       this.#trial = { sinceMs: nowMs, upSinceMs: pool.link(next.node) === undefined ? undefined : nowMs }
-      pool.keep(next.node, next.address, user)
+      pool.keep(next.node, next.address, linkOwner)
     } else if (plan.action === 'give-up') {
-      this.#letGo()
-      this.#beginAnew()
+      this.#releaseTrialLink()
+      this.#restartWait()
     }
     if (plan.action === 'move' && next !== undefined) void this.#move(next)
     else this.#cancel = clock.after(plan.checkAtMs - nowMs, () => this.#check())
@@ -137,19 +137,19 @@ export class SessionRebalancer {
     const isKnown = await this.#deps.isKnownAt(to.node)
     if (this.#isOver) return
     if (isKnown) this.#deps.move(to)
-    this.#letGo()
-    this.#beginAnew()
+    this.#releaseTrialLink()
+    this.#restartWait()
     this.#check()
   }
 
-  #beginAnew(): void {
+  #restartWait(): void {
     this.#sinceMs = this.#deps.clock.now()
     this.#draw = this.#deps.random()
   }
 
-  #letGo(): void {
+  #releaseTrialLink(): void {
     if (this.#trial === undefined || this.#preferred === undefined) return
     this.#trial = undefined
-    this.#deps.pool.release(this.#preferred.node, user)
+    this.#deps.pool.release(this.#preferred.node, linkOwner)
   }
 }

@@ -59,7 +59,7 @@ const standbyWithinMs = 1_000
 const lingerMs = 10_000
 
 /** A session's route to the leader. The manager may change while the session stays open. */
-interface Way {
+interface SessionRoute {
   manager: ManagerAddress
   /** True if this peer is a manager that reaches the leader only through another manager. */
   isDetour: boolean
@@ -97,15 +97,15 @@ export class SessionFinder {
   #cancelStandby: (() => void) | undefined
   #rebalancer: SessionRebalancer | undefined
   /** The current session's route. */
-  #way: Way | undefined
+  #route: SessionRoute | undefined
   /** How often an open session has moved to its preferred manager. */
   moves = 0
   /** Releases the link that the session used before its last move. */
-  #leave: (() => void) | undefined
+  #releaseOldLink: (() => void) | undefined
 
   /** Whether an open session goes through a manager other than its preferred one. A manager prefers the leader. */
   get isAway(): boolean {
-    const way = this.#way
+    const way = this.#route
     if (way?.isDetour !== true) return this.#rebalancer?.isAway === true
     return way.isOpen && !way.closed.signal.aborted && this.#preferred()?.node !== way.manager.node
   }
@@ -118,18 +118,24 @@ export class SessionFinder {
   async connect(signal: AbortSignal): Promise<FoundSession> {
     if (this.#rejection !== undefined) throw this.#rejection
     const manager = this.#deps.manager()
-    if (manager !== undefined) this.#letGo()
+    if (manager !== undefined) this.#releaseWorkerLinks()
     if (manager?.leading) return { api: localSession(manager), closed: manager.term }
     if (manager === undefined) await this.#spread(signal)
     const leader = manager && (await this.#leaderOf(manager, signal))
     const wasUnanswered = this.#calls.unanswered > 0
-    const target = leader ?? this.#nextManager(manager === undefined ? this.#line() : this.#linked())
-    if (leader === undefined) this.#hold(target)
+    const target = leader ?? this.#nextManager(manager === undefined ? this.#rankedManagers() : this.#linked())
+    if (leader === undefined) this.#keepSessionLink(target)
     // The fault that cut off one manager may affect all of them, so the next link may be stuck too.
     if (wasUnanswered) this.#deps.pool.suspect(target.node)
     const isDetour = manager !== undefined && leader === undefined
-    const way: Way = { manager: target, isDetour, isOpen: false, moved: new AbortController(), closed: new AbortController() }
-    this.#way = way
+    const way: SessionRoute = {
+      manager: target,
+      isDetour,
+      isOpen: false,
+      moved: new AbortController(),
+      closed: new AbortController(),
+    }
+    this.#route = way
     return { api: this.#remoteSession(way), closed: this.#closedWith(way, signal) }
   }
 
@@ -140,12 +146,12 @@ export class SessionFinder {
   }
 
   /** Picks among untried managers, preferring linked ones, in rendezvous order. */
-  #nextManager(line: readonly ManagerAddress[]): ManagerAddress {
+  #nextManager(candidates: readonly ManagerAddress[]): ManagerAddress {
     const { pool } = this.#deps
     // The last manager left calls unanswered although its link may be up. Try another first.
     if (this.#session !== undefined && this.#calls.unanswered > 0) this.#tried.add(this.#session.node)
-    if (line.every(({ node }) => this.#tried.has(node))) this.#tried.clear()
-    const untried = line.filter(({ node }) => !this.#tried.has(node))
+    if (candidates.every(({ node }) => this.#tried.has(node))) this.#tried.clear()
+    const untried = candidates.filter(({ node }) => !this.#tried.has(node))
     const next = untried.find(({ node }) => pool.link(node) !== undefined) ?? untried[0]
     if (next === undefined) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'no manager is known', { address: 'none' })
     this.#tried.add(next.node)
@@ -156,7 +162,7 @@ export class SessionFinder {
    * All managers in this worker's order of preference. With rendezvous hashing, adding or removing a manager moves only that
    * manager's share of the workers.
    */
-  #line(): readonly ManagerAddress[] {
+  #rankedManagers(): readonly ManagerAddress[] {
     const { node, managers } = this.#deps
     return managers()
       .filter((manager) => manager.node !== node) // this node is listed while it is being promoted
@@ -167,7 +173,7 @@ export class SessionFinder {
 
   /** Managers that may reach a leader that this one does not. */
   #linked(): readonly ManagerAddress[] {
-    return this.#line().filter(({ node }) => this.#deps.pool.link(node) !== undefined)
+    return this.#rankedManagers().filter(({ node }) => this.#deps.pool.link(node) !== undefined)
   }
 
   /** Undefined if no leader is known here but another manager may reach one. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
@@ -183,7 +189,7 @@ export class SessionFinder {
   /** The preferred manager: for a worker the first in rendezvous order, for a manager the leader. */
   #preferred(): ManagerAddress | undefined {
     const manager = this.#deps.manager()
-    if (manager === undefined) return this.#line()[0]
+    if (manager === undefined) return this.#rankedManagers()[0]
     const leader = manager.leaderNode()
     return leader === undefined || leader === this.#deps.node ? undefined : addressOf(manager, leader)
   }
@@ -192,7 +198,7 @@ export class SessionFinder {
    * Keeps the session's link open. A manager's link to the leader does not need this, because managers always stay linked to each
    * other.
    */
-  #hold(next: ManagerAddress): void {
+  #keepSessionLink(next: ManagerAddress): void {
     const { pool } = this.#deps
     const before = this.#session
     this.#session = next
@@ -202,7 +208,7 @@ export class SessionFinder {
   }
 
   /** Releases the links held as a worker. A manager's mesh already reaches all managers. */
-  #letGo(): void {
+  #releaseWorkerLinks(): void {
     const { pool } = this.#deps
     this.#cancelStandby?.()
     if (this.#session !== undefined) pool.release(this.#session.node, 'session')
@@ -212,7 +218,7 @@ export class SessionFinder {
   }
 
   /** Schedules the standby link and starts rebalancing for a newly opened session. */
-  #opened(way: Way, { session, leader }: SessionOpened): void {
+  #opened(way: SessionRoute, { session, leader }: SessionOpened): void {
     this.#tried.clear()
     this.#leader = leader
     way.isOpen = true
@@ -243,13 +249,13 @@ export class SessionFinder {
 
   /** Call when the manager list may have changed: the standby node may no longer be a manager. */
   onManagersChanged(): void {
-    if (this.#way?.isOpen && !this.#way.closed.signal.aborted) this.#planStandby()
+    if (this.#route?.isOpen && !this.#route.closed.signal.aborted) this.#planStandby()
   }
 
   #planStandby(): void {
     const { clock, random, manager } = this.#deps
     if (manager() !== undefined) return // a manager is already linked to all other managers
-    const inLine = this.#line().filter(({ node }) => node !== this.#session?.node)
+    const inLine = this.#rankedManagers().filter(({ node }) => node !== this.#session?.node)
     const next = inLine.find(({ node }) => node === this.#leader) ?? inLine[0]
     this.#cancelStandby?.()
     // The first standby link needs no jitter: workers start one by one, but lose a manager all at once.
@@ -265,10 +271,10 @@ export class SessionFinder {
   }
 
   /** Moves the open session to an already linked manager. The assignment stream restarts there. */
-  #move(way: Way, to: ManagerAddress): void {
+  #move(way: SessionRoute, to: ManagerAddress): void {
     const { clock, pool } = this.#deps
     const { manager: before, moved } = way
-    this.#leave?.()
+    this.#releaseOldLink?.()
     pool.keep(to.node, to.address, 'session')
     this.#session = to
     way.manager = to
@@ -276,23 +282,23 @@ export class SessionFinder {
     this.moves++
     way.moved = new AbortController()
     moved.abort()
-    const cancel = clock.after(lingerMs, () => this.#leave?.())
-    this.#leave = () => {
+    const cancel = clock.after(lingerMs, () => this.#releaseOldLink?.())
+    this.#releaseOldLink = () => {
       cancel()
-      this.#leave = undefined
+      this.#releaseOldLink = undefined
       if (this.#session?.node !== before.node) pool.release(before.node, 'session')
     }
     this.#planStandby()
   }
 
-  #closedWith(way: Way, signal: AbortSignal): AbortSignal {
+  #closedWith(way: SessionRoute, signal: AbortSignal): AbortSignal {
     const { closed } = way
     const undo: (() => void)[] = []
     const end = (): void => {
       for (const action of undo.splice(0)) action()
       this.#cancelStandby?.()
       this.#rebalancer?.stop()
-      this.#leave?.()
+      this.#releaseOldLink?.()
       signal.removeEventListener('abort', end)
       closed.abort()
     }
@@ -309,7 +315,7 @@ export class SessionFinder {
     if (manager !== undefined) {
       undo.push(
         manager.raft.observe(() => {
-          if (isOvertaken(way, manager.leaderNode(), this.#deps.node)) end()
+          if (isRouteOutdated(way, manager.leaderNode(), this.#deps.node)) end()
         }),
       )
     }
@@ -328,7 +334,7 @@ export class SessionFinder {
     return await this.#deps.pool.call(manager, 'session.beat', params, { deadlineMs: callMs, channel: 'session' })
   }
 
-  #remoteSession(way: Way): SessionApi {
+  #remoteSession(way: SessionRoute): SessionApi {
     const calls = { unanswered: 0 }
     this.#calls = calls
     const counted = async (work: Promise<unknown>): Promise<unknown> => {
@@ -364,7 +370,7 @@ export class SessionFinder {
   }
 
   /** Continues the stream across moves. Each new route begins with the complete assignment. */
-  async *#assignments(way: Way, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
+  async *#assignments(way: SessionRoute, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     for (;;) {
       const { manager, moved } = way
       const leg = anySignal([signal, moved.signal])
@@ -385,7 +391,7 @@ export class SessionFinder {
  * Whether a leader change ends the route of a manager's session. An open detour survives a flapping leader; `SessionRebalancer` moves it
  * once the link to the leader is stable.
  */
-function isOvertaken({ manager, isDetour, isOpen }: Way, leader: string | undefined, self: string): boolean {
+function isRouteOutdated({ manager, isDetour, isOpen }: SessionRoute, leader: string | undefined, self: string): boolean {
   if (!isDetour) return leader !== manager.node
   return leader === self || (!isOpen && leader !== undefined && leader !== manager.node)
 }

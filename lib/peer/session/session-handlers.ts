@@ -102,7 +102,7 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
     if (method === 'open') return await api.open(node, helloOf(params))
     if (method === 'report') {
       const { session, reports } = readParameters(reportsSchema, params)
-      return await api.report(node, session, reports.map(known))
+      return await api.report(node, session, reports.map(toTaskReport))
     }
     const { session, tasks } = readParameters(leaveSchema, params)
     await api.leave(node, session, tasks)
@@ -123,7 +123,7 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
       const response =
         leader === undefined
           ? await perform(method, identity.node, params)
-          : await passedOn(
+          : await relayedCall(
               pool().call(leader, `relay.${method}`, { node: identity.node, params }, { deadlineMs: relayMs, signal }),
             )
       return method === 'open' && leader !== undefined ? { ...(response as SessionOpened), leader } : response
@@ -140,14 +140,14 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
     const { session, observation } = readParameters(beatSchema, params)
     const leader = relayTo(manager())
     if (leader === undefined) return await manager().sessions().beat(identity.node, session, undefined, observation)
-    return await passedOn(beats.beat(leader, identity.node, session, observation))
+    return await relayedCall(beats.beat(leader, identity.node, session, observation))
   })
   handlers.set('relay.beats', async (value) => await handleBeats(manager().sessions(), value))
   handlers.set('session.assignments', (input, { identity, signal }) => {
     const params = readParameters(listenSchema, input)
     const leader = relayTo(manager())
     if (leader === undefined) return listen(identity.node, params, signal)
-    return relayed(pool().stream(leader, 'relay.assignments', { node: identity.node, params }, { signal }))
+    return relayedStream(pool().stream(leader, 'relay.assignments', { node: identity.node, params }, { signal }))
   })
   handlers.set('relay.assignments', (value, { signal }) => {
     const { node, params } = readParameters(relayedSchema, value)
@@ -166,7 +166,7 @@ function relayTo(manager: Manager): string | undefined {
 }
 
 /** Reports an unreachable leader to the worker as ERR_SKEIN_NOT_LEADER, as if the leader had stepped down. */
-async function passedOn<T>(work: Promise<T>): Promise<T> {
+async function relayedCall<T>(work: Promise<T>): Promise<T> {
   try {
     return await work
   } catch (error) {
@@ -174,7 +174,7 @@ async function passedOn<T>(work: Promise<T>): Promise<T> {
   }
 }
 
-async function* relayed(stream: AsyncIterable<unknown>): AsyncGenerator<unknown, void, void> {
+async function* relayedStream(stream: AsyncIterable<unknown>): AsyncGenerator<unknown, void, void> {
   try {
     yield* stream
   } catch (error) {
@@ -194,10 +194,10 @@ function parseParams(method: 'open' | 'report' | 'leave', params: unknown): unkn
 
 function helloOf(params: unknown): SessionHello {
   const hello = readParameters(helloSchema, params)
-  return { ...hello, reports: hello.reports.map(known) }
+  return { ...hello, reports: hello.reports.map(toTaskReport) }
 }
 
-function known({ exitCode, reason, ...rest }: v.InferOutput<typeof report>): TaskReport {
+function toTaskReport({ exitCode, reason, ...rest }: v.InferOutput<typeof report>): TaskReport {
   return {
     ...rest,
     ...(reason !== undefined && { reason: readTaskReason(reason, rest.message) }),

@@ -1,6 +1,6 @@
 import type { Status } from '../../protocol/contract/status.js'
 
-interface Condition {
+interface ReadinessInput {
   readonly phase: 'starting' | 'running' | 'stopping'
   /** Whether the peer is in contact with a leader. */
   readonly isInContact: boolean
@@ -13,7 +13,7 @@ interface Condition {
 const unappliedMax = 10_000
 
 /** The reasons that /readyz reports. Empty if the peer is ready. */
-export function notReadyReasons({ phase, isInContact, isDiskStalled, status }: Condition): string[] {
+export function notReadyReasons({ phase, isInContact, isDiskStalled, status }: ReadinessInput): string[] {
   const reasons = phase === 'running' ? [] : [`the peer is ${phase}`]
   if (status === undefined || phase === 'stopping') return reasons
   if (!isInContact) {

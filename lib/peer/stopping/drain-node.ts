@@ -28,7 +28,7 @@ const checkIntervalMs = 100
 export async function drainNode(options: DrainOptions): Promise<void> {
   const { node, nodes, logger, timeoutMs, draining, quorumGone } = options
   const call = { deadlineMs: Math.min(timeoutMs, deadlineMsMax), ...(quorumGone && { signal: quorumGone }) }
-  const keep = async (): Promise<boolean> => {
+  const recordTemporaryDrain = async (): Promise<boolean> => {
     try {
       await draining()
       return true
@@ -42,17 +42,17 @@ export async function drainNode(options: DrainOptions): Promise<void> {
   }
   try {
     const { availability } = await nodes.get(node, call)
-    const isRetained = availability !== 'active' || (await keep())
+    const isRecorded = availability !== 'active' || (await recordTemporaryDrain())
     if (availability !== 'drain') await nodes.drain(node, call)
-    await tasksGone(options, call)
-    if (!isRetained) await keep() // the disk may have room again
+    await waitUntilTasksGone(options, call)
+    if (!isRecorded) await recordTemporaryDrain() // the disk may have room again
   } catch (error) {
     if (quorumGone?.aborted) logger.info({ node }, 'the whole cluster stops: its tasks stop with it')
     else logger.warn({ error: messageOf(error) }, 'could not drain; stopping anyway')
   }
 }
 
-async function tasksGone({ node, nodes, clock, timeoutMs }: DrainOptions, call: Call): Promise<void> {
+async function waitUntilTasksGone({ node, nodes, clock, timeoutMs }: DrainOptions, call: Call): Promise<void> {
   const endMs = clock.now() + timeoutMs
   for (;;) {
     const { tasks } = await nodes.get(node, call)

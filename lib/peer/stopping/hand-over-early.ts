@@ -14,7 +14,7 @@ const sessionWithinMs = 1_000
  * The shorter wait for a node without tasks, which needs the session only to announce its stop. A longer wait would delay
  * managers that stop together.
  */
-const farewellWithinMs = 200
+const idleSessionWithinMs = 200
 const pollIntervalMs = 10
 
 /**
@@ -34,6 +34,6 @@ export async function handOverEarly(
   await manager.handOver()
   // The agent needs a session with the new leader to report the end of its tasks.
   const hasSession = (): boolean => manager.leading || (agent.session !== undefined && agent.session !== old)
-  const endMs = clock.now() + (agent.reserved().tasks === 0 ? farewellWithinMs : sessionWithinMs)
+  const endMs = clock.now() + (agent.reserved().tasks === 0 ? idleSessionWithinMs : sessionWithinMs)
   while (!hasSession() && clock.now() < endMs && !quorumGone.aborted) await pause(clock, pollIntervalMs)
 }

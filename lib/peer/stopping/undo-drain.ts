@@ -2,21 +2,21 @@ import { isSkeinError, messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { DrainOptions } from './drain-node.js'
 
-export interface UndrainingDeps extends Pick<DrainOptions, 'node' | 'nodes' | 'clock' | 'logger'> {
+export interface NodeReactivatorDeps extends Pick<DrainOptions, 'node' | 'nodes' | 'clock' | 'logger'> {
   /** Called once the drain is undone, or turns out to need an operator. */
   done(): Promise<void>
 }
 
-const againMs = 5_000
+const retryMs = 5_000
 
 /** Reactivates a node that drained itself in order to stop. Retries in the background if the write fails at startup. */
 export class NodeReactivator {
-  readonly #deps: UndrainingDeps
+  readonly #deps: NodeReactivatorDeps
   readonly #stopping = new AbortController()
   #work: Promise<void> = Promise.resolve()
   #isActivated = false
 
-  constructor(deps: UndrainingDeps) {
+  constructor(deps: NodeReactivatorDeps) {
     this.#deps = deps
   }
 
@@ -32,7 +32,7 @@ export class NodeReactivator {
 
   async #tryAgain(): Promise<void> {
     const { signal } = this.#stopping
-    do await pause(this.#deps.clock, againMs, signal)
+    do await pause(this.#deps.clock, retryMs, signal)
     while (!signal.aborted && !(await this.#try()))
   }
 

@@ -64,7 +64,7 @@ export class ThreadHost {
       hangMs,
       ping: () => this.channel.notify('ping'),
       ticks: () => Atomics.load(cells, sharedCells.turns),
-      changed: (state) => this.#appIs(state),
+      changed: (state) => this.#onAppStateChanged(state),
     })
   }
 
@@ -141,7 +141,7 @@ export class ThreadHost {
     Atomics.store(this.#data.cells, sharedCells.beatMs, systemClock.now())
   }
 
-  #appIs(state: 'hangs' | 'runs'): void {
+  #onAppStateChanged(state: 'hangs' | 'runs'): void {
     const { hangMs } = this.#data
     this.hangReason =
       state === 'runs' ? undefined : `the app has blocked its event loop for ${hangMs} ms; if it needs that long, raise hangMs`

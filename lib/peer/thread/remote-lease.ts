@@ -36,7 +36,7 @@ export class RemoteLease implements LeaseRenewal {
 
   async open(terms: LeaseTerms, namespace: string | undefined): Promise<LeaseRenewal> {
     const [{ channel, receivers }, id] = [this.#thread, this.#number]
-    receivers.set(id, (message) => this.#take(message))
+    receivers.set(id, (message) => this.#onMessage(message))
     try {
       return Object.assign(this, await channel.call('openLease', { id, terms, namespace }))
     } catch (error) {
@@ -53,7 +53,7 @@ export class RemoteLease implements LeaseRenewal {
     const { ended } = this.#thread
     this.#listener = listener
     this.#unlisten = whenAborted(ended, () => this.#lose(messageOf(ended.reason)))
-    if (this.#earlyEnd !== undefined) this.#take(this.#earlyEnd)
+    if (this.#earlyEnd !== undefined) this.#onMessage(this.#earlyEnd)
     this.#watchExpiry()
   }
 
@@ -94,7 +94,7 @@ export class RemoteLease implements LeaseRenewal {
     return this.#closed ?? Promise.resolve()
   }
 
-  #take(message: UrgentMessage): void {
+  #onMessage(message: UrgentMessage): void {
     if (message.type === 'renewed') this.renewal = message.renewal
     if (message.type === 'granted') this.#listener?.granted(message.grant)
     if (message.type !== 'ended') return

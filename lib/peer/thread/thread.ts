@@ -43,7 +43,7 @@ export class ThreadHandle {
   readonly #ports: ThreadPorts
   readonly #ended = new AbortController()
   #lastId = 0
-  #questions = 0
+  #syncCallCount = 0
   /** How long the app has waited for the pending synchronous call. */
   #waitedMs = 0
 
@@ -98,7 +98,7 @@ export class ThreadHandle {
     if (this.ended.aborted || !this.#awaitResponse(withinMs)) return undefined
     receiveMessageOnPort(port) // drops an answer that came too late
     port.postMessage([method, packThreadValue(argument)])
-    this.#questions++
+    this.#syncCallCount++
     if (!this.#awaitResponse(withinMs)) return undefined
     const [outcome, value] = receiveMessageOnPort(port)?.message ?? []
     if (outcome === 'threw') throw unpackThreadValue(value)
@@ -111,7 +111,7 @@ export class ThreadHandle {
   #awaitResponse(withinMs: number): boolean {
     for (const limitMs = Math.min(this.#waitedMs + withinMs, responseMsMax); ; this.#waitedMs += sliceMs) {
       const responseCount = Atomics.load(this.cells, sharedCells.responses)
-      if (((this.#questions - responseCount) | 0) <= 0) break
+      if (((this.#syncCallCount - responseCount) | 0) <= 0) break
       if (this.#waitedMs >= limitMs) return false
       Atomics.wait(this.cells, sharedCells.responses, responseCount, sliceMs)
     }

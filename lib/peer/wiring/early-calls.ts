@@ -38,10 +38,10 @@ async function earlyCall(
   method: UnaryMethod,
   envelope: unknown,
 ): Promise<unknown> {
-  await heldBack(context, opened)
+  await delayIfFromManager(context, opened)
   if (opened.aborted) return await run(context)
   try {
-    return await run(endedBy(context, opened))
+    return await run(withAbortSignal(context, opened))
   } catch (error) {
     if (!opened.aborted || context.signal.aborted) throw error
   }
@@ -62,12 +62,12 @@ function rejectEarly(): Promise<never> {
 
 /** A stream that another manager has begun to answer stays with that manager. */
 async function* earlyStream(run: Run, context: Context, opened: AbortSignal): AsyncGenerator {
-  await heldBack(context, opened)
+  await delayIfFromManager(context, opened)
   if (opened.aborted) return yield* run(context) as AsyncIterable<unknown>
   const unanswered = new AbortController()
   let hasResponse = false
   opened.addEventListener('abort', () => hasResponse || unanswered.abort(), { once: true })
-  for await (const item of run(endedBy(context, unanswered.signal)) as AsyncIterable<unknown>) {
+  for await (const item of run(withAbortSignal(context, unanswered.signal)) as AsyncIterable<unknown>) {
     if (unanswered.signal.aborted) break
     hasResponse = true
     yield item
@@ -79,10 +79,10 @@ async function* earlyStream(run: Run, context: Context, opened: AbortSignal): As
  * Delays another manager's call until this manager has opened. If it were relayed, two starting managers would pass it back and
  * forth without pause.
  */
-async function heldBack({ identity }: Context, opened: AbortSignal): Promise<void> {
+async function delayIfFromManager({ identity }: Context, opened: AbortSignal): Promise<void> {
   if (identity.role === 'manager' && !opened.aborted) await once(opened, 'abort')
 }
 
-function endedBy({ identity, link, binding, deadlineMs, chunks, signal }: Context, end: AbortSignal): Context {
+function withAbortSignal({ identity, link, binding, deadlineMs, chunks, signal }: Context, end: AbortSignal): Context {
   return { identity, link, binding, deadlineMs, chunks, signal: anySignal([signal, end]) }
 }

@@ -12,7 +12,7 @@ import { acceptsMemory } from '../../model/nodes/in-memory.js'
 import type { RenewResponse } from '../../protocol/contract/peers/join.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { type JoinToken, type KeyPair, KeyStore, parseJoinString } from '../../protocol/security/index.js'
-import { removeOpenControlFile } from '../directory/control-file-location.js'
+import { removeOnDiskControlFile } from '../directory/control-file-location.js'
 import { nextEpoch, readIdentity } from '../directory/state-dir.js'
 import { type JoinWatchDeps, warnOfIgnoredJoin, watchForDuplicates } from '../joining/join-watch.js'
 import { ManagerRediscovery } from '../joining/rediscover-managers.js'
@@ -37,7 +37,7 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   const secret = await resolvePassphraseOption(passphrase, signal)
   const keys = await store?.read(secret)
   if (secret !== undefined && store?.seals === false) await store.setPassphrase(secret)
-  if (secret !== undefined && dir !== undefined) await removeOpenControlFile({ path: dir })
+  if (secret !== undefined && dir !== undefined) await removeOnDiskControlFile({ path: dir })
   const joinString = await resolveJoinOption(join, stored !== undefined, signal)
   const input = joinString === undefined ? undefined : parseJoinString(joinString)
   peer.token = input?.token
@@ -168,7 +168,7 @@ async function renewExpired(peer: PeerState, token: JoinToken, keys: KeyPair): P
   }
 }
 
-export function startKeyWork(peer: PeerState, choice: ManagerSelector): void {
+export function startKeyMaintenance(peer: PeerState, choice: ManagerSelector): void {
   const { token, dir } = peer
   const work = new KeyMaintenance({
     own: peer.ownKeys(),

@@ -13,7 +13,7 @@ import { Ingress } from '../../runtime/ingress/index.js'
 import { awaitNames } from '../address/await-names.js'
 import { hasAddress, isOnBridge, namedAddress, widenedListen } from '../address/choose-address.js'
 import { followAddress } from '../address/follow-address.js'
-import { advertisedAddress, listenAgain, openPool } from '../address/listen.js'
+import { advertisedAddress, listenOnLastPort, openPool } from '../address/listen.js'
 import { hostAddresses, hostSourceTo } from '../host/system-info.js'
 import { openDatagrams } from '../membership/datagrams.js'
 import { PeerGossip } from '../membership/peer-gossip.js'
@@ -59,7 +59,7 @@ export async function startLinks(peer: PeerState, gate: ApiGate): Promise<void> 
   const widened = widenedListen({ ...peer.options, last }, hostAddresses)
   if (widened !== undefined)
     peer.options.logger.info({ listen: widened }, 'others reach this host by IPv6, so it listens there too')
-  peer.pool = await listenAgain((listen) => listenOn(peer, listen), {
+  peer.pool = await listenOnLastPort((listen) => listenOn(peer, listen), {
     ...peer.options,
     last,
     ...(widened && { listen: widened }),

@@ -60,7 +60,7 @@ export async function startRoles(peer: PeerState, holders: LeaseHolders, events:
         triage: peer.triage,
         machines: peer.machines,
         self: () => peer.known(),
-        tookPart: () => tookPart(peer),
+        tookPart: () => recordRaftParticipation(peer),
         learn: (update) => peer.keyWork?.learn(update),
         levelIs: (level) => peer.identity.levelIs(level),
         hasCompany: () => peer.identity.hasCompany(),
@@ -89,7 +89,7 @@ export async function startRoles(peer: PeerState, holders: LeaseHolders, events:
 }
 
 /** Records that this manager now has a Raft log, and drops the data that it needed for bootstrapping. */
-async function tookPart(peer: PeerState): Promise<void> {
+async function recordRaftParticipation(peer: PeerState): Promise<void> {
   const { founding: _, ...rest } = peer.known()
   await peer.identity.keep({ ...rest, hasLog: true })
   await peer.ownKeys().founded()

@@ -16,7 +16,7 @@ import type { Principal } from './principal.js'
 import { count, shortText } from './schemas.js'
 
 /** A manager that forwards a call describes the original caller in these fields. They are not trusted from any other sender. */
-const vouched = {
+const forwardedCallerFields = {
   role: v.optional(v.picklist([...certifiedRoles, 'key'])),
   by: v.optional(v.pipe(v.string(), v.maxLength(64))),
   who: v.optional(v.pipe(v.string(), v.maxLength(128))),
@@ -44,10 +44,15 @@ export const callEnvelopeSchema = v.object({
       v.object({ stack: v.string(), kind: v.picklist(stackWriteKinds) }),
     ]),
   ),
-  ...vouched,
+  ...forwardedCallerFields,
 })
 
-export const streamEnvelopeSchema = v.object({ params: v.unknown(), forwarded: v.optional(v.boolean()), namespace, ...vouched })
+export const streamEnvelopeSchema = v.object({
+  params: v.unknown(),
+  forwarded: v.optional(v.boolean()),
+  namespace,
+  ...forwardedCallerFields,
+})
 
 export type ControlEnvelope = v.InferOutput<typeof callEnvelopeSchema>
 
@@ -67,8 +72,8 @@ export function callEnvelope(
     forwarded: hop === 'forwarded',
     ...(node !== undefined && { by: node }),
     ...(deploy && ('place' in deploy ? { deploy } : { 'deploy?': deploy })),
-    ...marked(principal),
-    ...where(namespace),
+    ...principalFields(principal),
+    ...namespaceField(namespace),
   }
 }
 
@@ -78,13 +83,13 @@ export function streamEnvelope(params: unknown, { principal, namespace }: Stream
     params,
     forwarded: hop === 'forwarded',
     ...(node !== undefined && { 'by?': node }),
-    ...marked(principal),
-    ...where(namespace),
+    ...principalFields(principal),
+    ...namespaceField(namespace),
   }
 }
 
 /** An earlier release has only `default`. That release may ignore the field for `default`, and must refuse any other namespace. */
-function where(namespace: string | undefined): object | undefined {
+function namespaceField(namespace: string | undefined): object | undefined {
   if (namespace === undefined) return undefined
   return isFoundInEveryRelease(namespace) ? { 'namespace?': namespace } : { namespace }
 }
@@ -94,7 +99,7 @@ export function isFoundInEveryRelease(namespace: string): boolean {
 }
 
 /** `key` has no `?` suffix, so a release that cannot enforce an access key's role rejects the call. */
-function marked(principal: Principal | undefined): object | undefined {
+function principalFields(principal: Principal | undefined): object | undefined {
   if (principal === undefined) return undefined
   const { role, name, from, key } = principal
   return {
@@ -112,7 +117,7 @@ function marked(principal: Principal | undefined): object | undefined {
 export function principalOf(
   { role, node }: Pick<Identity, 'role' | 'node'>,
   remote: string,
-  claimed: Pick<ControlEnvelope, keyof typeof vouched>,
+  claimed: Pick<ControlEnvelope, keyof typeof forwardedCallerFields>,
   /** The access key of a link with the role `key`. */
   holder?: KeyHolder,
 ): Principal {

@@ -11,7 +11,16 @@ import { SkeinError } from '../../base/errors.js'
 import type { KeyAnchor } from '../../model/tenants/access-key.js'
 import { digestOf, issueCertificate, issueRootCertificate, readCertificate, rootValidity, serialBytes } from './certificate.js'
 import type { CredentialsState } from './credentials.js'
-import { base36, checksumLength, checksumOf, digestLength, hex, inItsCase, splitJoinString, unquoted } from './join-token.js'
+import {
+  base36,
+  base36ToHex,
+  canonicalCase,
+  checksumLength,
+  checksumOf,
+  digestLength,
+  splitJoinString,
+  unquoted,
+} from './join-token.js'
 import { fingerprint, type KeyPair, keyPairOf, makeKeyPair, readPrivateKey, writePrivateKey } from './keys.js'
 
 export interface AccessString {
@@ -48,14 +57,14 @@ export function formatAccessString({ anchor, secret, addresses }: AccessString):
 /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING; the message never shows the key */
 export function parseAccessString(input: string): AccessString {
   const { token, addresses } = splitJoinString(input)
-  const text = inItsCase(token)
-  const [anchor, secret] = (form.exec(text) ?? []).slice(1).map(hex)
+  const text = canonicalCase(token)
+  const [anchor, secret] = (form.exec(text) ?? []).slice(1).map(base36ToHex)
   if (!form.test(text)) {
     const length = prefix.length + 2 * digestLength + 1 + checksumLength
-    throw bad('key', `expected ${length} letters, digits and dashes before the @, got ${text.length} characters`)
+    throw badKeyError('key', `expected ${length} letters, digits and dashes before the @, got ${text.length} characters`)
   }
   if (checksumOf(text.slice(0, -checksumLength)) !== text.slice(-checksumLength) || anchor === undefined || secret === undefined)
-    throw bad('checksum', 'it does not fit the rest, so characters were mistyped')
+    throw badKeyError('checksum', 'it does not fit the rest, so characters were mistyped')
   return { anchor, secret: Buffer.from(secret, 'hex'), addresses: [...new Set(addresses())] }
 }
 
@@ -112,14 +121,14 @@ function keysOf(secret: Uint8Array): KeyPair {
   try {
     curve.setPrivateKey(secret)
   } catch {
-    throw bad('key', 'it is not a key')
+    throw badKeyError('key', 'it is not a key')
   }
   const point = curve.getPublicKey()
   const [d, x, y] = [secret, point.subarray(1, 33), point.subarray(33)].map((part) => Buffer.from(part).toString('base64url'))
   return keyPairOf(createPrivateKey({ key: { kty: 'EC', crv: 'P-256', d, x, y } as never, format: 'jwk' }))
 }
 
-function bad(part: string, message: string): SkeinError {
+function badKeyError(part: string, message: string): SkeinError {
   const hint = 'copy the key again, or ask an admin to make another with skein access create'
   return new SkeinError('ERR_SKEIN_BAD_JOIN_STRING', `access key, ${part}: ${message}; ${hint}`, { part })
 }

@@ -59,7 +59,7 @@ export interface AuthorityWorld {
  * @param before The root derived from a bootstrap token. It cross-signs the new root for the token's holders, and starts out
  * retired.
  */
-export async function foundAccess(context: AuthorityWorld, random: Random, before?: FoundingRoot): Promise<Access> {
+export async function createInitialAccess(context: AuthorityWorld, random: Random, before?: FoundingRoot): Promise<Access> {
   const root = await makeRoot(context, random, before?.issuer)
   const retired = before && { certificate: before.certificate, cross: undefined, key: undefined, state: 'retired' as const }
   return {

@@ -39,7 +39,7 @@ export interface RootName {
 }
 
 /** A parsed certificate. Parsing does not verify the signature. */
-export interface ReadCertificate extends Validity {
+export interface ParsedCertificate extends Validity {
   readonly der: Uint8Array
   readonly x509: X509Certificate
   readonly subject: { readonly cluster: string; readonly unit: string; readonly name: string }
@@ -107,7 +107,7 @@ export function issueRootCertificate(
 }
 
 /** Reads a certificate with Node's parser. @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE, reason `malformed` */
-export function readCertificate(bytes: Uint8Array): ReadCertificate {
+export function readCertificate(bytes: Uint8Array): ParsedCertificate {
   if (bytes.length > certificateMaxBytes) throw malformed(`${bytes.length} bytes, at most ${certificateMaxBytes}`)
   try {
     const x509 = new X509Certificate(bytes)
@@ -127,12 +127,12 @@ export function readCertificate(bytes: Uint8Array): ReadCertificate {
 }
 
 /** Whether `issuer`'s key signed `certificate`, by name and by signature. */
-export function isIssuedBy(certificate: ReadCertificate, issuer: ReadCertificate): boolean {
+export function isIssuedBy(certificate: ParsedCertificate, issuer: ParsedCertificate): boolean {
   return issuer.x509.ca && certificate.x509.checkIssued(issuer.x509) && certificate.x509.verify(issuer.x509.publicKey)
 }
 
 /** The certificate's role. Undefined for a root or an unknown OU. */
-export function roleOf({ subject, x509 }: ReadCertificate): CertifiedRole | undefined {
+export function roleOf({ subject, x509 }: ParsedCertificate): CertifiedRole | undefined {
   return !x509.ca && roleSet.has(subject.unit) ? (subject.unit as CertifiedRole) : undefined
 }
 

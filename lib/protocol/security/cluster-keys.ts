@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import type { Access } from '../../model/nodes/access.js'
-import { type ClusterKey, foundKeyring, type Keyring, keyBytes, rotateKeyring } from '../../model/nodes/keyring.js'
+import { type ClusterKey, initialKeyring, type Keyring, keyBytes, rotateKeyring } from '../../model/nodes/keyring.js'
 import type { AuthorityWorld } from './authority.js'
 import { seal, unseal } from './seal.js'
 
@@ -15,7 +15,7 @@ export function withNextKeyring(access: Access, context: AuthorityWorld, removal
   const { keyring } = access
   const next =
     keyring === undefined
-      ? foundKeyring([randomBytes(keyBytes), randomBytes(keyBytes)], context.nowMs, removals)
+      ? initialKeyring([randomBytes(keyBytes), randomBytes(keyBytes)], context.nowMs, removals)
       : rotateKeyring(openKeyring(keyring, context), randomBytes(keyBytes), context.nowMs, removals)
   return { ...access, keyring: eachKey(next, ({ id, secret }) => seal(context.dataKey, purposeOf(id, context), secret)) }
 }
@@ -26,8 +26,8 @@ export function openKeyring(sealed: Keyring, context: Sealing): Keyring {
 }
 
 function eachKey(ring: Keyring, secretOf: (key: ClusterKey) => Uint8Array): Keyring {
-  const turned = (key: ClusterKey): ClusterKey => ({ ...key, secret: secretOf(key) })
-  return { ...ring, previous: ring.previous && turned(ring.previous), primary: turned(ring.primary), next: turned(ring.next) }
+  const mapKey = (key: ClusterKey): ClusterKey => ({ ...key, secret: secretOf(key) })
+  return { ...ring, previous: ring.previous && mapKey(ring.previous), primary: mapKey(ring.primary), next: mapKey(ring.next) }
 }
 
 function purposeOf(id: number, { cluster }: Sealing): string {

@@ -4,10 +4,17 @@
  */
 import { createHash } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
-import { digestOf, isIssuedBy, type ReadCertificate, readCertificate, toPem } from './certificate.js'
+import { digestOf, isIssuedBy, type ParsedCertificate, readCertificate, toPem } from './certificate.js'
 import type { Identity, LinkRole, LinkSide } from './identity.js'
 import type { KeyPair } from './keys.js'
-import { identifyPeer, type KeyDesk, type KeyRecords, noRecords, type Shown, type Trust } from './trust.js'
+import {
+  type AccessKeyLookup,
+  identifyPeer,
+  type KeyRecords,
+  noRecords,
+  type PresentedCertificates,
+  type Trust,
+} from './trust.js'
 
 /** A certificate with its key. */
 export interface OwnCertificate {
@@ -43,7 +50,7 @@ export class Credentials {
   /** Checks a key against the node records, which are only available on a manager. */
   isOnRecord: KeyRecords = noRecords
   /** Looks up the cluster's access keys. Set while this peer is a manager. */
-  keyDesk: KeyDesk | undefined
+  keyDesk: AccessKeyLookup | undefined
   /**
    * True while this peer is a manager that is starting or stopping. It cannot tell its own cluster's access keys from strangers
    * then, so a listener drops a dial with an unknown server name instead of rejecting it.
@@ -52,7 +59,7 @@ export class Credentials {
   readonly #wallMs: () => number
   readonly #listeners = new Set<() => void>()
   #state: CredentialsState
-  #own: ReadCertificate | undefined
+  #own: ParsedCertificate | undefined
   #context: SecureContext | undefined
 
   /** @param wallMs milliseconds since 1970, for certificates' validity. */
@@ -82,7 +89,7 @@ export class Credentials {
   }
 
   /** This process's certificate, parsed. */
-  get certificate(): ReadCertificate | undefined {
+  get certificate(): ParsedCertificate | undefined {
     return this.#own
   }
 
@@ -134,13 +141,13 @@ export class Credentials {
   }
 
   /** Identifies the other end of a link. @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_OTHER_CLUSTER */
-  identify(shown: Shown, theirSide: LinkSide): Identity {
+  identify(shown: PresentedCertificates, theirSide: LinkSide): Identity {
     const identity = identifyPeer(this.#state.trust, shown, theirSide, this.#wallMs(), this.isOnRecord, this.keyDesk)
     return identity.role === 'manager' && this.demoted.has(identity.node) ? { ...identity, role: 'demoted' } : identity
   }
 }
 
-function readOwn({ own }: CredentialsState): ReadCertificate | undefined {
+function readOwn({ own }: CredentialsState): ParsedCertificate | undefined {
   return own === undefined ? undefined : readCertificate(own.certificate)
 }
 

@@ -13,9 +13,9 @@ const bytesOfOrder = 32
 /** 64 bytes, r and s. @param scalar the private key, from 1 to the order less 1 */
 export function signDeterministically(scalar: bigint, message: Uint8Array): Uint8Array {
   assert(scalar > 0n && scalar < p256Order, 'a private key is a scalar of the curve')
-  const hash = toNumber(createHash('sha256').update(message).digest()) % p256Order
+  const hash = toBigInt(createHash('sha256').update(message).digest()) % p256Order
   for (const nonce of nonces(toBytes(scalar), toBytes(hash))) {
-    const r = toNumber(publicPointOf(nonce).subarray(1, 1 + bytesOfOrder)) % p256Order
+    const r = toBigInt(publicPointOf(nonce).subarray(1, 1 + bytesOfOrder)) % p256Order
     const s = (power(nonce, p256Order - 2n) * (hash + r * scalar)) % p256Order // n is prime: k^(n-2) is 1/k
     if (r !== 0n && s !== 0n) return Buffer.concat([toBytes(r), toBytes(s)])
   }
@@ -34,7 +34,7 @@ export function toBytes(value: bigint): Buffer {
   return Buffer.from(value.toString(16).padStart(2 * bytesOfOrder, '0'), 'hex')
 }
 
-export function toNumber(bytes: Uint8Array): bigint {
+export function toBigInt(bytes: Uint8Array): bigint {
   return BigInt(`0x${Buffer.from(bytes).toString('hex')}`)
 }
 
@@ -51,7 +51,7 @@ function* nonces(key: Uint8Array, hash: Uint8Array): Generator<bigint> {
   }
   for (;;) {
     next()
-    const candidate = toNumber(v)
+    const candidate = toBigInt(v)
     if (candidate > 0n && candidate < p256Order) yield candidate
     k = mac(k, v, Buffer.of(0))
     next()

@@ -5,7 +5,7 @@
  */
 import { createPrivateKey, hkdfSync } from 'node:crypto'
 import { type Issuer, issueRootCertificate, rootValidity, serialBytes } from './certificate.js'
-import { p256Order, publicPointOf, signDeterministically, toBytes, toNumber } from './deterministic-ecdsa.js'
+import { p256Order, publicPointOf, signDeterministically, toBigInt, toBytes } from './deterministic-ecdsa.js'
 import { keyPairOf } from './keys.js'
 
 export interface FoundingRoot {
@@ -24,7 +24,7 @@ export const foundingSeedBytes = 32
 /** Pure: the same seed gives the same root, byte by byte. */
 export function foundingRoot(seed: Uint8Array): FoundingRoot {
   const cluster = letters(derive(seed, 'cluster', 32), 12)
-  const scalar = (toNumber(derive(seed, 'root key', 48)) % (p256Order - 1n)) + 1n
+  const scalar = (toBigInt(derive(seed, 'root key', 48)) % (p256Order - 1n)) + 1n
   const point = publicPointOf(scalar)
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64url')
   const jwk = {
@@ -51,5 +51,5 @@ function derive(seed: Uint8Array, purpose: string, length: number): Uint8Array {
 
 /** The number's last `count` digits in base 36. The bias is at most 2^-90. */
 function letters(bytes: Uint8Array, count: number): string {
-  return toNumber(bytes).toString(36).padStart(count, '0').slice(-count)
+  return toBigInt(bytes).toString(36).padStart(count, '0').slice(-count)
 }

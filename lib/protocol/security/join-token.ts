@@ -73,7 +73,7 @@ export function formatToken({ role, root, secret, seed }: JoinToken): string {
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING; `detail.part` is what is wrong: prefix, version, root, role, secret, seed, checksum */
 export function parseToken(input: string): JoinToken {
-  const text = inItsCase(input)
+  const text = canonicalCase(input)
   const [prefix, version, root = '', last = '', ...rest] = text.split('-')
   if (prefix !== 'SKN') throw badPart('prefix', 'a token begins with SKN-1- or SKN-F1-')
   if (version === 'F1') return parseFoundingToken(text, root, [last, ...rest].join(''))
@@ -95,13 +95,13 @@ export function parseToken(input: string): JoinToken {
   const roleAt = rootAt + digestLength + 1
   const partAt = (at: number): string => (at < roleAt ? 'root' : at === roleAt ? 'role' : 'secret')
   if (checksumOf(body) !== text.slice(-checksumLength)) throw mistyped(text, rootAt, partAt)
-  const digest = hex(root)
+  const digest = base36ToHex(root)
   if (digest === undefined) throw badPart('root', 'larger than any digest')
   return { role: letter === 'm' ? 'manager' : 'worker', root: digest, secret: last.slice(1, 1 + secretLength) }
 }
 
 /** Restores the token's canonical case, which a QR code or a form may have changed. */
-export function inItsCase(token: string): string {
+export function canonicalCase(token: string): string {
   return token.toLowerCase().replace(/^[^-]*(-[^-]*)?/, (prefixAndVersion) => prefixAndVersion.toUpperCase())
 }
 
@@ -113,7 +113,7 @@ function parseFoundingToken(text: string, body: string, more: string): JoinToken
   }
   if (checksumOf(text.slice(0, -checksumLength)) !== text.slice(-checksumLength))
     throw mistyped(text, 'SKN-F1-'.length, () => 'seed')
-  const digits = hex(body.slice(0, digestLength))
+  const digits = base36ToHex(body.slice(0, digestLength))
   if (digits === undefined) throw badPart('seed', 'larger than any seed')
   const seed = new Uint8Array(Buffer.from(digits, 'hex'))
   const { certificate, secret } = foundingRoot(seed)
@@ -166,11 +166,11 @@ export function parseJoinString(input: string): ParsedJoinString {
   const parts = splitJoinString(input)
   const token = parseToken(parts.token)
   const addresses = parts.addresses()
-  const twice = addresses.find((address, index) => addresses.indexOf(address) !== index)
+  const duplicate = addresses.find((address, index) => addresses.indexOf(address) !== index)
   // In a list of initial managers, a duplicate is probably a typo for another address, and the bootstrap would wait for that
   // peer.
-  if (twice !== undefined && token.seed !== undefined)
-    throw badPart('address', `${twice} appears twice; list each initial manager once`)
+  if (duplicate !== undefined && token.seed !== undefined)
+    throw badPart('address', `${duplicate} appears twice; list each initial manager once`)
   return { token, addresses: [...new Set(addresses)] }
 }
 
@@ -215,7 +215,7 @@ export function base36(bytes: Uint8Array): string {
     .padStart(digestLength, '0')
 }
 
-export function hex(text: string): string | undefined {
+export function base36ToHex(text: string): string | undefined {
   let value = 0n
   for (const character of text) value = value * 36n + BigInt(alphabet.indexOf(character))
   const digits = value.toString(16).padStart(64, '0')

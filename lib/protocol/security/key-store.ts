@@ -60,7 +60,7 @@ interface FileForm {
 /** The keys of one directory; remembers the sealing key, so that the passphrase is asked for once. */
 export class KeyStore {
   readonly #dir: string
-  #lock: { readonly salt: Uint8Array; readonly key: Uint8Array } | undefined
+  #encryption: { readonly salt: Uint8Array; readonly key: Uint8Array } | undefined
 
   constructor(dir: string) {
     this.#dir = dir
@@ -93,7 +93,7 @@ export class KeyStore {
     } catch {
       throw this.#locked(true) // sealing cannot tell a wrong passphrase from damage
     }
-    this.#lock = { salt, key }
+    this.#encryption = { salt, key }
     return parse(plain, this.file)
   }
 
@@ -103,7 +103,7 @@ export class KeyStore {
    */
   async write(stored: StoredKeys): Promise<void> {
     const plain = Buffer.from(JSON.stringify(pack(stored)))
-    const lock = this.#lock
+    const lock = this.#encryption
     const form: FileForm = {
       format: 1,
       salt: lock && Buffer.from(lock.salt).toString('base64'),
@@ -119,7 +119,7 @@ export class KeyStore {
 
   /** True once a passphrase seals what is written. */
   get seals(): boolean {
-    return this.#lock !== undefined
+    return this.#encryption !== undefined
   }
 
   /**
@@ -132,11 +132,11 @@ export class KeyStore {
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'passphrase', got: '' })
     }
     if (passphrase === undefined) {
-      this.#lock = undefined
+      this.#encryption = undefined
       return
     }
     const salt = randomBytes(16)
-    this.#lock = { salt, key: await derive(passphrase, salt, sealKeyBytes, cost) }
+    this.#encryption = { salt, key: await derive(passphrase, salt, sealKeyBytes, cost) }
   }
 
   async #load(): Promise<FileForm | undefined> {
@@ -187,18 +187,23 @@ interface Packed {
 
 function pack({ keys, certificate, trust, dataKey, founding, meeting, removed, demoted, wireGuardKey }: StoredKeys): Packed {
   return {
-    privateKey: text(writePrivateKey(keys)),
-    certificate: certificate && text(certificate),
+    privateKey: toBase64(writePrivateKey(keys)),
+    certificate: certificate && toBase64(certificate),
     trust:
       trust.type === 'pin'
         ? trust
-        : { ...trust, roots: trust.roots.map(text), retired: trust.retired.map(text), crosses: trust.crosses.map(text) },
-    dataKey: dataKey && text(dataKey),
+        : {
+            ...trust,
+            roots: trust.roots.map(toBase64),
+            retired: trust.retired.map(toBase64),
+            crosses: trust.crosses.map(toBase64),
+          },
+    dataKey: dataKey && toBase64(dataKey),
     founding: founding && packAccess(founding),
-    meeting: meeting && text(meeting),
+    meeting: meeting && toBase64(meeting),
     removed,
     demoted,
-    wireGuardKey: wireGuardKey && text(wireGuardKey),
+    wireGuardKey: wireGuardKey && toBase64(wireGuardKey),
   }
 }
 
@@ -207,15 +212,15 @@ function parse(plain: Uint8Array, file: string): StoredKeys {
     const packed = JSON.parse(Buffer.from(plain).toString()) as Packed
     const { privateKey, certificate, trust, dataKey, founding, meeting, removed, demoted, wireGuardKey } = packed
     return {
-      keys: readPrivateKey(bytes(privateKey), file),
-      certificate: certificate === undefined ? undefined : bytes(certificate),
+      keys: readPrivateKey(fromBase64(privateKey), file),
+      certificate: certificate === undefined ? undefined : fromBase64(certificate),
       trust: parseTrust(trust as Record<string, unknown>),
-      dataKey: dataKey === undefined ? undefined : bytes(dataKey),
+      dataKey: dataKey === undefined ? undefined : fromBase64(dataKey),
       founding: founding === undefined ? undefined : parseAccess(founding as ReturnType<typeof packAccess>),
-      ...(meeting !== undefined && { meeting: bytes(meeting) }),
+      ...(meeting !== undefined && { meeting: fromBase64(meeting) }),
       ...(removed !== undefined && { removed: removed.map(String) }),
       ...(demoted !== undefined && { demoted: demoted.map(String) }),
-      ...(wireGuardKey !== undefined && { wireGuardKey: bytes(wireGuardKey) }),
+      ...(wireGuardKey !== undefined && { wireGuardKey: fromBase64(wireGuardKey) }),
     }
   } catch (cause) {
     throw corrupt(file, cause)
@@ -224,7 +229,7 @@ function parse(plain: Uint8Array, file: string): StoredKeys {
 
 function parseTrust(trust: Record<string, unknown>): Trust {
   if (trust.type === 'pin') return { type: 'pin', digest: String(trust.digest) }
-  const list = (key: string): Uint8Array[] => (trust[key] as string[]).map(bytes)
+  const list = (key: string): Uint8Array[] => (trust[key] as string[]).map(fromBase64)
   return {
     type: 'roots',
     cluster: String(trust.cluster),
@@ -237,12 +242,12 @@ function parseTrust(trust: Record<string, unknown>): Trust {
 function packAccess({ roots, tokens, revoked }: Access) {
   return {
     roots: roots.map(({ certificate, cross, key, state }) => ({
-      certificate: text(certificate),
-      cross: cross && text(cross),
-      key: key && text(key),
+      certificate: toBase64(certificate),
+      cross: cross && toBase64(cross),
+      key: key && toBase64(key),
       state,
     })),
-    tokens: { manager: text(tokens.manager), worker: text(tokens.worker) },
+    tokens: { manager: toBase64(tokens.manager), worker: toBase64(tokens.worker) },
     revoked,
   }
 }
@@ -250,22 +255,22 @@ function packAccess({ roots, tokens, revoked }: Access) {
 function parseAccess({ roots, tokens, revoked }: ReturnType<typeof packAccess>): Access {
   return {
     roots: roots.map(({ certificate, cross, key, state }) => ({
-      certificate: bytes(certificate),
-      cross: cross === undefined ? undefined : bytes(cross),
-      key: key === undefined ? undefined : bytes(key),
+      certificate: fromBase64(certificate),
+      cross: cross === undefined ? undefined : fromBase64(cross),
+      key: key === undefined ? undefined : fromBase64(key),
       state,
     })),
-    tokens: { manager: bytes(tokens.manager), worker: bytes(tokens.worker) },
+    tokens: { manager: fromBase64(tokens.manager), worker: fromBase64(tokens.worker) },
     revoked,
     keyring: undefined, // the first leader creates the keyring
   }
 }
 
-function text(plain: Uint8Array): string {
+function toBase64(plain: Uint8Array): string {
   return Buffer.from(plain).toString('base64')
 }
 
-function bytes(base64: string): Uint8Array {
+function fromBase64(base64: string): Uint8Array {
   return new Uint8Array(Buffer.from(base64, 'base64'))
 }
 

@@ -51,7 +51,7 @@ export class RecordSealer {
   readonly #salt: Uint8Array
   readonly #key: KeyObject
   readonly #slab = new Slab()
-  #sealed = 0
+  #counter = 0
   /** LRU cache of keys by salt, most recently used last. */
   readonly #keys = new Map<string, KeyObject>()
   #last: { readonly salt: Uint8Array; readonly key: KeyObject } | undefined
@@ -66,11 +66,11 @@ export class RecordSealer {
   }
 
   /** @param location The record's location, as associated data. `open` needs the same value. Default: empty. */
-  seal(plain: Uint8Array, location: Uint8Array = nowhere): Uint8Array {
+  seal(plain: Uint8Array, location: Uint8Array = noLocation): Uint8Array {
     const buffer = this.#slab.take(sealedExtraBytes + plain.length)
     buffer[0] = sealMark
     buffer.set(this.#salt, 1)
-    writeCounter(buffer, this.#sealed++)
+    writeCounter(buffer, this.#counter++)
     const cipher = createCipheriv(algorithm, this.#key, nonceOf(buffer))
     if (location.length > 0) cipher.setAAD(location)
     buffer.set(cipher.update(plain), headBytes)
@@ -83,7 +83,7 @@ export class RecordSealer {
    * @param what Describes the record in the error message.
    * @throws {SkeinError} ERR_SKEIN_CORRUPT if the record is damaged, or the location, purpose or key is wrong
    */
-  open(sealed: Uint8Array, what: string, location: Uint8Array = nowhere): Uint8Array {
+  open(sealed: Uint8Array, what: string, location: Uint8Array = noLocation): Uint8Array {
     if (sealed.length < sealedExtraBytes || !isSealed(sealed)) throw corrupt(what, 'it is cut short')
     const key = this.#keyFor(sealed)
     const tagAt = sealed.length - tagBytes
@@ -113,7 +113,7 @@ export class RecordSealer {
   }
 }
 
-const nowhere = new Uint8Array(0)
+const noLocation = new Uint8Array(0)
 const fullTag = { authTagLength: tagBytes }
 const nonce = new Uint8Array(new ArrayBuffer(nonceBytes))
 

@@ -54,7 +54,7 @@ export function renewalDelayMs(validity: Validity, chance: number, nowMs: number
  * Rejects a newly issued certificate that is invalid by the local clock, since peers with similar clocks would refuse it.
  * @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE (expired, not-yet-valid); the message shows both clocks
  */
-export function checkNew(validity: Validity, nowMs: number): void {
+export function checkNewCertificate(validity: Validity, nowMs: number): void {
   if (isInTime(validity, nowMs)) return
   const reason = nowMs > validity.notAfterMs ? 'expired' : 'not-yet-valid'
   const [theirs, ours] = [validity.notBeforeMs + certificateLifetimes.backdateMs, nowMs].map((atMs) =>

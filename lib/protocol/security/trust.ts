@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { parseNodeId } from '../../base/ids.js'
-import { digestOf, isIssuedBy, type ReadCertificate, readCertificate, roleOf, type Validity } from './certificate.js'
+import { digestOf, isIssuedBy, type ParsedCertificate, readCertificate, roleOf, type Validity } from './certificate.js'
 import { type Identity, isClient, type LinkSide } from './identity.js'
 
 /** The trust anchors of a process. */
@@ -21,7 +21,7 @@ export type Trust =
   | { readonly type: 'pin'; readonly digest: string }
 
 /** The certificates that the other end presented. */
-export interface Shown {
+export interface PresentedCertificates {
   /** The TLS peer certificate (DER), if any. TLS has proved possession of its key. */
   readonly certificate: Uint8Array | undefined
   /** The accompanying roots and cross-certificates, in any order. */
@@ -33,7 +33,7 @@ export type KeyRecords = (node: string, key: string) => boolean
 export const noRecords: KeyRecords = () => false
 
 /** A manager's lookups for clients that connect with an access key. Other peers do not accept such clients. */
-export interface KeyDesk {
+export interface AccessKeyLookup {
   /** The certificates that lead from the roots to the anchor with this TLS server name. Undefined for any other name. */
   chainFor(serverName: string): readonly Uint8Array[] | undefined
   namespaceOf(fingerprint: string): string | undefined
@@ -50,14 +50,14 @@ const depthMax = 8
  */
 export function identifyPeer(
   trust: Trust,
-  { certificate, chain }: Shown,
+  { certificate, chain }: PresentedCertificates,
   theirSide: LinkSide,
   nowMs: number,
   isOnRecord: KeyRecords = noRecords,
-  desk?: KeyDesk,
+  desk?: AccessKeyLookup,
 ): Identity {
   if (certificate === undefined) {
-    if (theirSide === 'acceptor' || trust.type === 'pin') throw bad('missing', 'it showed none')
+    if (theirSide === 'acceptor' || trust.type === 'pin') throw badCertificate('missing', 'it showed none')
     return { node: '', role: 'newcomer', cluster: trust.cluster, key: '' }
   }
   const leaf = readCertificate(certificate)
@@ -72,7 +72,7 @@ export function identifyPeer(
   if (anchor === undefined) {
     // The certificate is unverified, so use its fields only for the error.
     if (trust.type === 'roots' && cluster !== trust.cluster) throw otherCluster(trust.cluster, cluster)
-    throw bad('unknown-root', `no root that this peer trusts has issued it; ${unknownRootHint(trust, leaf)}`)
+    throw badCertificate('unknown-root', `no root that this peer trusts has issued it; ${unknownRootHint(trust, leaf)}`)
   }
   if (trust.type === 'roots' && cluster !== trust.cluster) throw otherCluster(trust.cluster, cluster)
   const role = roleOf(leaf)
@@ -82,37 +82,40 @@ export function identifyPeer(
   // Check the leaf before the chain, because a wrong clock shows there first.
   for (const validity of [leaf, anchor]) checkTime(validity, isEarly ? leaf.notBeforeMs : nowMs)
   if (role === undefined)
-    throw bad('wrong-role', `its role ${leaf.subject.unit || 'none'} is not one of a cluster’s peers and clients`)
+    throw badCertificate('wrong-role', `its role ${leaf.subject.unit || 'none'} is not one of a cluster’s peers and clients`)
   const takesNoLinks = isClient({ role })
-  if (takesNoLinks && theirSide === 'acceptor') throw bad('wrong-role', `a ${role} takes no links`)
+  if (takesNoLinks && theirSide === 'acceptor') throw badCertificate('wrong-role', `a ${role} takes no links`)
   const node = takesNoLinks ? '' : parseNodeId(name, 'certificate.CN')
   const key = leaf.fingerprint
   // An operator certificate lapses as soon as a new root is known. A stolen one can read the tokens, and nothing else revokes it.
   // A manager whose key is on record keeps its role under a retired root, because renewal needs a quorum that may depend on it.
-  const counts =
+  const keepsRole =
     role === 'operator' ? anchor.state === 'newest' : anchor.state !== 'retired' || (role === 'manager' && isOnRecord(node, key))
-  return { node, role: counts ? role : 'returning', cluster, key }
+  return { node, role: keepsRole ? role : 'returning', cluster, key }
 }
 
 /**
  * How far a clock may lag the issuer's, on top of the hour of backdating. A clock set to local time instead of UTC is off by up
  * to 14 hours. The tolerance is safe, because a key cannot be stolen before it exists.
  */
-const behindMs = 23 * 3_600_000
+const clockLagMaxMs = 23 * 3_600_000
 
-const again = 'a worker joins again on its directory with a join string, and a manager is started again'
+const recoveryHint = 'a worker joins again on its directory with a join string, and a manager is started again'
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE: expired, not-yet-valid (by more than `clockLagMaxMs`) */
 export function checkTime({ notBeforeMs, notAfterMs }: Validity, nowMs: number): void {
   const clock = `this machine’s clock says ${iso(nowMs)}`
-  if (nowMs + behindMs < notBeforeMs)
-    throw bad('not-yet-valid', `it begins at ${iso(notBeforeMs)}, and ${clock}; set the clocks right; if they are, ${again}`)
+  if (nowMs + clockLagMaxMs < notBeforeMs)
+    throw badCertificate(
+      'not-yet-valid',
+      `it begins at ${iso(notBeforeMs)}, and ${clock}; set the clocks right; if they are, ${recoveryHint}`,
+    )
   if (nowMs > notAfterMs)
-    throw bad('expired', `it expired at ${iso(notAfterMs)}, and ${clock}; if the clocks are right, ${again}`)
+    throw badCertificate('expired', `it expired at ${iso(notAfterMs)}, and ${clock}; if the clocks are right, ${recoveryHint}`)
 }
 
 /** The hint for the error about an unknown root. */
-function unknownRootHint(trust: Trust, leaf: ReadCertificate): string {
+function unknownRootHint(trust: Trust, leaf: ParsedCertificate): string {
   const role = roleOf(leaf)
   // A join string does not help an existing node, because its directory keeps its old identity.
   if (trust.type === 'roots' && (role === 'manager' || role === 'worker'))
@@ -122,7 +125,7 @@ function unknownRootHint(trust: Trust, leaf: ReadCertificate): string {
 
 /** True if `checkTime` would accept the certificate. */
 export function isInTime({ notBeforeMs, notAfterMs }: Validity, nowMs: number): boolean {
-  return nowMs + behindMs >= notBeforeMs && nowMs <= notAfterMs
+  return nowMs + clockLagMaxMs >= notBeforeMs && nowMs <= notAfterMs
 }
 
 /** The root that a chain ends at, and the period in which the whole chain is valid. */
@@ -131,7 +134,7 @@ interface Anchor extends Validity {
   readonly state: 'newest' | 'trusted' | 'retired'
 }
 
-function findAnchor(trust: Trust, leaf: ReadCertificate, chain: readonly Uint8Array[]): Anchor | undefined {
+function findAnchor(trust: Trust, leaf: ParsedCertificate, chain: readonly Uint8Array[]): Anchor | undefined {
   // Bound the signature checks that an unauthenticated peer can cause.
   const sent = chain.slice(0, chainMax)
   if (trust.type === 'pin') {
@@ -143,7 +146,7 @@ function findAnchor(trust: Trust, leaf: ReadCertificate, chain: readonly Uint8Ar
 }
 
 function walk(
-  from: ReadCertificate,
+  from: ParsedCertificate,
   between: readonly Uint8Array[],
   /** The newest first. */
   anchors: readonly Uint8Array[],
@@ -151,17 +154,18 @@ function walk(
 ): Anchor | undefined {
   const ends = anchors.map(readRoot)
   // A trusted root issues most certificates directly, so parse the intermediates lazily.
-  let left: readonly ReadCertificate[] | undefined
-  let reached: readonly { readonly at: ReadCertificate; readonly valid: Validity }[] = [{ at: from, valid: from }]
+  let left: readonly ParsedCertificate[] | undefined
+  let reached: readonly { readonly at: ParsedCertificate; readonly valid: Validity }[] = [{ at: from, valid: from }]
   for (let depth = 0; depth < depthMax && reached.length > 0; depth++) {
     for (const { at, valid } of reached) {
       const end = ends.find((each) => isIssuedBy(at, each))
-      if (end !== undefined) return { state: state === 'trusted' && end === ends[0] ? 'newest' : state, ...both(valid, end) }
+      if (end !== undefined)
+        return { state: state === 'trusted' && end === ends[0] ? 'newest' : state, ...intersectValidity(valid, end) }
     }
     left ??= between.map(readCertificate)
     const next = left.flatMap((at) => {
       const child = reached.find((each) => isIssuedBy(each.at, at))
-      return child === undefined ? [] : [{ at, valid: both(child.valid, at) }]
+      return child === undefined ? [] : [{ at, valid: intersectValidity(child.valid, at) }]
     })
     left = left.filter((each) => !next.some(({ at }) => at === each))
     reached = next
@@ -170,15 +174,15 @@ function walk(
 }
 
 /** Cache of parsed roots. Every handshake uses the same few, and parsing is slower than checking a signature. */
-const readRoots = new WeakMap<Uint8Array, ReadCertificate>()
+const readRoots = new WeakMap<Uint8Array, ParsedCertificate>()
 
-function readRoot(der: Uint8Array): ReadCertificate {
+function readRoot(der: Uint8Array): ParsedCertificate {
   const known = readRoots.get(der) ?? readCertificate(der)
   readRoots.set(der, known)
   return known
 }
 
-function both(one: Validity, other: Validity): Validity {
+function intersectValidity(one: Validity, other: Validity): Validity {
   return {
     notBeforeMs: Math.max(one.notBeforeMs, other.notBeforeMs),
     notAfterMs: Math.min(one.notAfterMs, other.notAfterMs),
@@ -189,14 +193,17 @@ function both(one: Validity, other: Validity): Validity {
 export function outdatedClient(): SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'> {
   const here = 'a command on the machine of a peer finds another one in its directory within seconds'
   const elsewhere = 'otherwise, get a new join string: skein invite'
-  return bad('retired-root', `the cluster has a new root, and this certificate is from an earlier root; ${here}; ${elsewhere}`)
+  return badCertificate(
+    'retired-root',
+    `the cluster has a new root, and this certificate is from an earlier root; ${here}; ${elsewhere}`,
+  )
 }
 
 function iso(atMs: number): string {
   return new Date(atMs).toISOString()
 }
 
-function bad(
+function badCertificate(
   reason: SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'>['detail']['reason'],
   message: string,
 ): SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'> {

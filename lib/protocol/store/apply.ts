@@ -39,7 +39,7 @@ export function applyCommand(tables: Tables, command: StoreCommand, index: numbe
   const changes = draft.changes()
   if (outcome.ok) recordEvents(draft, command)
   if (outcome.ok && command.audit !== undefined) addToAudit(draft, command.audit)
-  remember(tables, command, outcome)
+  recordOutcome(tables, command, outcome)
   return { outcome, changes }
 }
 
@@ -57,7 +57,7 @@ export function tryApplyOps(draft: StoreDraft, ops: readonly Op[]): CommandOutco
 }
 
 /** Stores the outcome in the ring buffer of recent requests. */
-function remember(tables: Tables, { requestId: id, fingerprints }: StoreCommand, outcome: CommandOutcome): void {
+function recordOutcome(tables: Tables, { requestId: id, fingerprints }: StoreCommand, outcome: CommandOutcome): void {
   const { counters, cluster } = tables
   const stored = outcome.ok ? outcome : storedRejection(outcome, levelOf(cluster))
   const record = { id, outcome: stored, fingerprints, isRun: undefined }

@@ -55,7 +55,7 @@ function* violations(tables: Tables): Generator<string | undefined> {
   for (const network of tables.networks())
     if (tables.networkByName(network.name, network.namespace) !== network)
       yield `network ${network.id}: its name does not lead to it`
-  yield* ownHostViolations(tables)
+  yield* stateMachineViolations(tables)
   const nodes = new Set<string>()
   let running = 0
   for (const task of tables.tasks()) {
@@ -85,7 +85,7 @@ function* violations(tables: Tables): Generator<string | undefined> {
   if (byService !== tables.taskCount()) yield `${tables.taskCount()} tasks, but ${byService} listed by service`
 }
 
-function* ownHostViolations({ machines }: Tables): Generator<string> {
+function* stateMachineViolations({ machines }: Tables): Generator<string> {
   let unused = machines.count('machine') + machines.count('piece') + machines.count('page')
   for (const { kind, key, record } of machines.rows()) {
     if (record === undefined) yield `${kind} ${key} of a machine is gone`

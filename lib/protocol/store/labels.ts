@@ -7,7 +7,7 @@ type Labels = Readonly<Record<string, string>>
 /** The limit on all labels of one object, so that repeated updates cannot make its record too large to decode. */
 export const labelsBytesMax = 64 * 1024
 /** The limit on the labels of a joining node. It is low because one join token can add many nodes. */
-export const broughtLabelsBytesMax = 4 * 1024
+export const joinLabelsBytesMax = 4 * 1024
 
 /**
  * Applies label changes. A null value removes a label.

@@ -15,8 +15,8 @@ import { steadyTaskOf } from './resources/task/task-counts.js'
 import type { StoreView } from './view.js'
 
 /** The shortest id prefix accepted. A shorter prefix could match another id by chance. */
-export const idBeginningMin = 6
-const isLikeId = new RegExp(`^[0-9a-z]{${idBeginningMin},12}$`)
+export const idPrefixLengthMin = 6
+const isLikeId = new RegExp(`^[0-9a-z]{${idPrefixLengthMin},12}$`)
 /** The most candidates that the error for an ambiguous reference lists. */
 const candidatesMax = 10
 
@@ -105,7 +105,7 @@ function taskByName(view: NamespaceView, ref: string): Task | undefined {
 
 function startingWith<T>(items: Iterable<T>, ref: string, idOf: (item: T) => string): readonly T[] {
   // Short references never match ids. Otherwise the name of a deleted service could select, and remove, another service.
-  return ref.length < idBeginningMin ? [] : [...items].filter((item) => idOf(item).startsWith(ref))
+  return ref.length < idPrefixLengthMin ? [] : [...items].filter((item) => idOf(item).startsWith(ref))
 }
 
 function onlyOne<T>(kind: string, ref: string, found: readonly T[], idOf: (item: T) => string): T {
@@ -113,7 +113,7 @@ function onlyOne<T>(kind: string, ref: string, found: readonly T[], idOf: (item:
   if (first === undefined) {
     throw new SkeinError(
       'ERR_SKEIN_NOT_FOUND',
-      `${kind} ${JSON.stringify(ref)}: no name, id or beginning of an id (${idBeginningMin} characters or more) like this; list the ${kind}s`,
+      `${kind} ${JSON.stringify(ref)}: no name, id or beginning of an id (${idPrefixLengthMin} characters or more) like this; list the ${kind}s`,
       { kind, ref },
     )
   }

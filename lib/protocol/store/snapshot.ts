@@ -5,7 +5,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
-import { decode, encodeLent } from '../../base/wire/codec.js'
+import { decode, encodeBorrowed } from '../../base/wire/codec.js'
 import { anything, array, natural, read, string } from '../../base/wire/decode.js'
 import { brokenInvariantsAsync } from './invariants.js'
 import { packRow, unpackRow } from './row-codec.js'
@@ -46,13 +46,13 @@ async function* withYields(steps: Iterable<Uint8Array | undefined>): AsyncGenera
 function* chunksOf(rows: Iterable<StoreRow>, version: number): Generator<Uint8Array | undefined> {
   const writer = new FrameWriter()
   let count = 0
-  writer.add(encodeLent([format, formatVersion, version]))
+  writer.add(encodeBorrowed([format, formatVersion, version]))
   for (const row of rows) {
-    writer.add(encodeLent(packRow(row)))
+    writer.add(encodeBorrowed(packRow(row)))
     if (++count % rowsPerTick === 0) yield undefined
     while (writer.sizeBytes >= snapshotChunkBytes) yield writer.takeChunk()
   }
-  writer.add(encodeLent(['end', count]))
+  writer.add(encodeBorrowed(['end', count]))
   while (writer.sizeBytes > 0) yield writer.takeChunk()
 }
 
@@ -91,7 +91,7 @@ export async function tablesFromChunks(chunks: AsyncIterable<Uint8Array>): Promi
     const bytes = Buffer.concat([pending, chunk])
     pending = bytes.subarray(takeFrames(bytes, reader))
   }
-  if (pending.length > 0) throw rejection('it ends in the middle of a row')
+  if (pending.length > 0) throw badSnapshotError('it ends in the middle of a row')
   return await reader.finish()
 }
 
@@ -100,7 +100,7 @@ function takeFrames(bytes: Buffer, reader: SnapshotReader): number {
   let at = 0
   while (at + lengthBytes <= bytes.length) {
     const length = bytes.readUInt32BE(at)
-    if (length > frameBytesMax) throw rejection(`a row of ${length} bytes, at most ${frameBytesMax} are accepted`)
+    if (length > frameBytesMax) throw badSnapshotError(`a row of ${length} bytes, at most ${frameBytesMax} are accepted`)
     const start = at + lengthBytes
     if (start + length > bytes.length) break
     at = start + length
@@ -115,24 +115,25 @@ class SnapshotReader {
   #rows = 0
 
   take(frame: unknown): void {
-    if (this.#state === 'done') throw rejection('it goes on after its end')
+    if (this.#state === 'done') throw badSnapshotError('it goes on after its end')
     if (this.#state === 'header') this.#takeHeader(frame)
     else if (Array.isArray(frame) && frame[0] === 'end') this.#takeFooter(frame)
     else this.#takeRow(unpackRow(frame, `snapshot[${this.#rows}]`))
   }
 
   async finish(): Promise<Tables> {
-    if (this.#state !== 'done') throw rejection(`it ends early, after ${this.#rows} rows`)
+    if (this.#state !== 'done') throw badSnapshotError(`it ends early, after ${this.#rows} rows`)
     const broken = await brokenInvariantsAsync(this.#tables)
-    if (broken.length > 0) throw rejection(`it does not hold together: ${broken.join('; ')}`)
+    if (broken.length > 0) throw badSnapshotError(`it does not hold together: ${broken.join('; ')}`)
     return this.#tables
   }
 
   #takeHeader(frame: unknown): void {
     const [name, version, index] = read(array(anything), frame, 'snapshot header')
-    if (string(name, 'snapshot format') !== format) throw rejection(`expected the format "${format}", got "${String(name)}"`)
+    if (string(name, 'snapshot format') !== format)
+      throw badSnapshotError(`expected the format "${format}", got "${String(name)}"`)
     if (version !== formatVersion)
-      throw rejection(`its format version is ${String(version)}, this version reads ${formatVersion}`)
+      throw badSnapshotError(`its format version is ${String(version)}, this version reads ${formatVersion}`)
     this.#tables.version = natural(index, 'snapshot index')
     this.#state = 'rows'
   }
@@ -144,11 +145,11 @@ class SnapshotReader {
 
   #takeFooter(frame: readonly unknown[]): void {
     const rows = natural(frame[1], 'snapshot rows')
-    if (rows !== this.#rows) throw rejection(`it has ${this.#rows} rows and should have ${rows}`)
+    if (rows !== this.#rows) throw badSnapshotError(`it has ${this.#rows} rows and should have ${rows}`)
     this.#state = 'done'
   }
 }
 
-function rejection(message: string): SkeinError<'ERR_SKEIN_BAD_MESSAGE'> {
+function badSnapshotError(message: string): SkeinError<'ERR_SKEIN_BAD_MESSAGE'> {
   return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `snapshot of the store: ${message}`, { path: 'snapshot' })
 }

@@ -103,7 +103,7 @@ export class Store implements AsyncDisposable {
     return new Store(options, storage && (await AppliedIndexMarker.open(storage, clock)))
   }
 
-  private constructor({ propose = onlyFollows, clock, random }: StoreOptions, appliedMarker: AppliedIndexMarker | undefined) {
+  private constructor({ propose = throwNotLeader, clock, random }: StoreOptions, appliedMarker: AppliedIndexMarker | undefined) {
     this.time = new LeaderTime(clock)
     this.#clock = clock
     this.#random = random
@@ -141,7 +141,7 @@ export class Store implements AsyncDisposable {
   apply(data: Uint8Array, { index, term = 0 }: { readonly index: number; readonly term?: number }): EntryOutcome {
     const tables = this.#tables
     assert(index > tables.version, 'entries are applied once and in order')
-    const entry = decoded(data)
+    const entry = decodeOrReject(data)
     if (entry === 'next-put' && this.#run?.nextIndex === index) return this.#applyNextPut(this.#run, term)
     this.#closeRun()
     if (entry === 'next-put' || 'code' in entry) {
@@ -326,7 +326,7 @@ const strayPut: CommandOutcome = {
   detail: { path: 'command' },
 }
 
-function onlyFollows(): never {
+function throwNotLeader(): never {
   throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this store only follows; ask the leader', { leader: undefined })
 }
 
@@ -351,7 +351,7 @@ function rejectionMessage(code: string, detail: unknown): string {
 }
 
 /** Returns the command, or for malformed bytes a rejection that is the same on every replica. */
-function decoded(data: Uint8Array): ReturnType<typeof decodeEntry> | Extract<CommandOutcome, { ok: false }> {
+function decodeOrReject(data: Uint8Array): ReturnType<typeof decodeEntry> | Extract<CommandOutcome, { ok: false }> {
   try {
     return decodeEntry(data)
   } catch (error) {

@@ -25,7 +25,7 @@ export class Tables {
   constructor() {
     const entries: [string, TableEntry][] = []
     for (const { tables, view } of Object.values(resources).map((each) => each.open())) {
-      for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(view))) this.#offer(name, member)
+      for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(view))) this.#addViewMember(name, member)
       for (const [kind, table] of Object.entries(tables))
         entries.push([kind, { table, isFlat: rowKinds[kind as RowKind].isFlat, writes: 0 }])
     }
@@ -54,7 +54,7 @@ export class Tables {
     return joined(kindsInOrder.map(({ kind }) => this.#entries[kind].table.rows(kind)))
   }
 
-  #offer(name: string, member: { readonly get?: () => unknown; readonly value?: unknown }): void {
+  #addViewMember(name: string, member: { readonly get?: () => unknown; readonly value?: unknown }): void {
     if (member.get === undefined) {
       Object.defineProperty(this, name, member)
       return

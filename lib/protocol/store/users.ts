@@ -15,12 +15,12 @@ const namedMax = 10
 export function rejectInUse(view: StoreView, kind: UsedKind, { id, name }: NamedHead): void {
   const users = servicesUsing(view, kind, id)
   if (users.length === 0) return
-  const message = `${kind} ${name} is used by ${named(users)}; update or remove those services first`
+  const message = `${kind} ${name} is used by ${formatServiceNames(users)}; update or remove those services first`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, {
     what: `${kind} is used`,
     reason: 'in-use',
     name,
-    holder: named(users),
+    holder: formatServiceNames(users),
   })
 }
 
@@ -29,7 +29,7 @@ export function throwNotFound(kind: UsedKind, id: string): never {
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${id}: there is none; see the list of ${kind}s`, { kind, ref: id })
 }
 
-function named(services: readonly Service[]): string {
+function formatServiceNames(services: readonly Service[]): string {
   const more = services.length > namedMax ? ` and ${services.length - namedMax} more` : ''
   const names = services.slice(0, namedMax).map(({ spec }) => spec.name)
   return `${names.join(', ')}${more}`

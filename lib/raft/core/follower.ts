@@ -19,15 +19,15 @@ export function stepFollower(raft: Server, m: Message): void {
       raft.forward(m, raft.lead)
       return
     case 'MsgApp':
-      hearLeader(raft, m)
+      recordLeaderContact(raft, m)
       handleAppend(raft, m)
       return
     case 'MsgHeartbeat':
-      hearLeader(raft, m)
+      recordLeaderContact(raft, m)
       handleHeartbeat(raft, m)
       return
     case 'MsgSnap':
-      hearLeader(raft, m)
+      recordLeaderContact(raft, m)
       handleSnapshot(raft, m)
       return
     case 'MsgTransferLeader':
@@ -49,7 +49,7 @@ export function stepFollower(raft: Server, m: Message): void {
   }
 }
 
-function hearLeader(raft: Server, m: Message): void {
+function recordLeaderContact(raft: Server, m: Message): void {
   raft.electionElapsed = 0
   raft.lead = m.from
 }

@@ -32,8 +32,8 @@ interface Promised {
  */
 export class Lease {
   #beat = 0
-  #lastToLeave = 0
-  readonly #leftAt = new Map<number, Moment>()
+  #lastSentBeat = 0
+  readonly #sentAt = new Map<number, Moment>()
   readonly #promised = new Map<RaftId, Promised>()
   #isGivenAway = false
 
@@ -44,15 +44,15 @@ export class Lease {
 
   /** Records the send time of all heartbeats created since the last call. */
   leaves(at: Moment): void {
-    while (this.#lastToLeave < this.#beat) {
-      this.#leftAt.set(++this.#lastToLeave, at)
-      this.#leftAt.delete(this.#lastToLeave - BEATS_MAX)
+    while (this.#lastSentBeat < this.#beat) {
+      this.#sentAt.set(++this.#lastSentBeat, at)
+      this.#sentAt.delete(this.#lastSentBeat - BEATS_MAX)
     }
   }
 
   /** Records that `id` acknowledged heartbeat `beat` with a promise of `lengthMs`. */
   promised(id: RaftId, beat: number, lengthMs: number): void {
-    const since = this.#leftAt.get(beat)
+    const since = this.#sentAt.get(beat)
     if (since === undefined || lengthMs <= 0) return
     const known = this.#promised.get(id)
     if (known === undefined || since.monotonicMs >= known.since.monotonicMs) this.#promised.set(id, { since, lengthMs })
@@ -66,10 +66,10 @@ export class Lease {
   /** True if no other leader can have been elected until now. */
   holds(self: RaftId, voters: JointConfig, now: Moment): boolean {
     if (this.#isGivenAway) return false
-    return voters.committedIndex({ ackedIndex: (id) => (id === self || this.#binds(id, now) ? 1 : 0) }) >= 1
+    return voters.committedIndex({ ackedIndex: (id) => (id === self || this.#hasValidPromise(id, now) ? 1 : 0) }) >= 1
   }
 
-  #binds(id: RaftId, now: Moment): boolean {
+  #hasValidPromise(id: RaftId, now: Moment): boolean {
     const promised = this.#promised.get(id)
     if (promised === undefined) return false
     const { since, lengthMs } = promised

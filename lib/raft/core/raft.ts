@@ -154,7 +154,7 @@ export class Raft implements Server {
         return
       }
       if (this.#shouldIgnore(m)) return
-      this.#meetHigherTerm(m)
+      this.#handleHigherTerm(m)
     }
     switch (m.type) {
       case 'MsgHup':
@@ -193,9 +193,9 @@ export class Raft implements Server {
   /** Thesis §4.2.3: a peer with an active leader ignores vote requests, except those of a leadership transfer. */
   #shouldIgnore(m: Message): boolean {
     if (m.type !== 'MsgVote' && m.type !== 'MsgPreVote') return false
-    const hearsLeader =
+    const hasActiveLeader =
       this.isBound || (this.options.checkQuorum && this.lead !== NONE && this.electionElapsed < this.options.electionTick)
-    return hearsLeader && !isTransferVote(m)
+    return hasActiveLeader && !isTransferVote(m)
   }
 
   /**
@@ -206,7 +206,7 @@ export class Raft implements Server {
     return this.options.votePromise > 0 && this.ticksSincePromise < this.options.electionTick
   }
 
-  #meetHigherTerm(m: Message): void {
+  #handleHigherTerm(m: Message): void {
     // Pre-vote requests and grants carry a future term that no peer has entered yet.
     if (m.type === 'MsgPreVote' || (m.type === 'MsgPreVoteResp' && !m.reject)) return
     const fromLeader = m.type === 'MsgApp' || m.type === 'MsgHeartbeat' || m.type === 'MsgSnap'

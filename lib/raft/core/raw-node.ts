@@ -259,12 +259,12 @@ export class RawNode {
     if (this.#hasNewSoftState()) ready.softState = this.#lastSoftState = raft.softState
     if (this.#hasNewHardState()) ready.hardState = this.#lastHardState = hardState
     if (log.unstable.nextSnapshot !== null) ready.snapshot = log.unstable.nextSnapshot
-    const promises = raft.messagesAfterAppend
+    const afterAppend = raft.messagesAfterAppend
     raft.messages = []
     raft.messagesAfterAppend = []
     raft.readStates = []
-    if (this.#isAsync) this.#addStorageMessages(ready, promises)
-    else this.#splitPromises(ready, promises)
+    if (this.#isAsync) this.#addStorageMessages(ready, afterAppend)
+    else this.#routeAfterAppend(ready, afterAppend)
     log.unstable.acceptInProgress()
     const lastCommitted = ready.committedEntries.at(-1)
     if (lastCommitted !== undefined) log.acceptApplying(lastCommitted.index, entriesSizeBytes(ready.committedEntries))
@@ -280,14 +280,14 @@ export class RawNode {
   }
 
   /** Asynchronous storage: attaches the messages that depend on a write to that write, for delivery when it completes. */
-  #addStorageMessages(ready: Draft<Ready>, promises: Message[]): void {
+  #addStorageMessages(ready: Draft<Ready>, afterAppend: Message[]): void {
     const { id } = this.raft
     const { entries, hardState, snapshot = null, committedEntries } = ready
     const messages = ready.messages as Message[]
-    if (entries.length > 0 || hardState !== undefined || snapshot !== null || promises.length > 0) {
+    if (entries.length > 0 || hardState !== undefined || snapshot !== null || afterAppend.length > 0) {
       const written = this.#writtenMessage(ready)
       // `written` must follow the leader's self-acknowledgement, which looks up terms among the unstable entries.
-      const responses = written === undefined ? promises : [...promises, written]
+      const responses = written === undefined ? afterAppend : [...afterAppend, written]
       const { term = 0, vote = NONE, commit = 0 } = hardState ?? {}
       messages.push(makeMessage('MsgStorageAppend', id, APPEND_THREAD, term, { vote, commit, entries, snapshot, responses }))
     }
@@ -301,10 +301,10 @@ export class RawNode {
    * Synchronous storage: the caller writes before it sends, so responses to other peers go into the Ready. Responses to this peer
    * wait for `advance`.
    */
-  #splitPromises(ready: Draft<Ready>, promises: Message[]): void {
+  #routeAfterAppend(ready: Draft<Ready>, afterAppend: Message[]): void {
     const { id } = this.raft
     const messages = ready.messages as Message[]
-    for (const m of promises) (m.to === id ? this.#onAdvance : messages).push(m)
+    for (const m of afterAppend) (m.to === id ? this.#onAdvance : messages).push(m)
     const written = this.#writtenMessage(ready)
     if (written !== undefined) this.#onAdvance.push(written)
     if (ready.committedEntries.length > 0) this.#onAdvance.push(appliedMessage(id, ready.committedEntries))

@@ -16,11 +16,11 @@ export type SuccessionCore = Pick<RawNode, 'basicStatus' | 'status' | 'forgetLea
 export class Succession {
   readonly #node: SuccessionCore
   /** The forgotten leader; undefined once another leader is known. */
-  #lost: RaftId | undefined
+  #deadLeader: RaftId | undefined
   /** The term in which `dead` assigned this peer a turn; undefined when no turn is pending. */
   #scheduledInTerm: number | undefined
   /** The term in which this peer was already a candidate when its turn came. */
-  #countingIn = 0
+  #candidateInTerm = 0
 
   constructor(node: SuccessionCore) {
     this.#node = node
@@ -34,11 +34,11 @@ export class Succession {
   dead(id: RaftId): number | undefined {
     const { id: self, lead, term } = this.#node.basicStatus()
     if (lead === id) {
-      this.#lost = id
+      this.#deadLeader = id
       this.#node.forgetLeader()
-    } else if (lead !== 0 && lead !== self) this.#lost = undefined
+    } else if (lead !== 0 && lead !== self) this.#deadLeader = undefined
     const isVacant = this.#node.basicStatus().lead === 0
-    if (this.#lost !== id || !isVacant || this.#scheduledInTerm !== undefined) return undefined
+    if (this.#deadLeader !== id || !isVacant || this.#scheduledInTerm !== undefined) return undefined
     const rank = this.#node
       .status()
       .config.voters.filter((voter) => voter !== id)
@@ -55,9 +55,9 @@ export class Succession {
     const isOurs = this.#scheduledInTerm === term && lead === 0
     this.#scheduledInTerm = undefined
     if (!isOurs) return
-    const wasCounting = this.#countingIn === term
-    this.#countingIn = raftState === 'StateCandidate' ? term : 0
+    const wasCandidate = this.#candidateInTerm === term
+    this.#candidateInTerm = raftState === 'StateCandidate' ? term : 0
     // A peer that is still a candidate at its second turn has a split vote, so it campaigns again.
-    if (raftState !== 'StateCandidate' || wasCounting) this.#node.campaign()
+    if (raftState !== 'StateCandidate' || wasCandidate) this.#node.campaign()
   }
 }

@@ -5,16 +5,16 @@ import { realTimers } from '../../base/timers.js'
  * before that cycle share it.
  */
 export class CycleScheduler {
-  readonly #take: () => void
+  readonly #runCycle: () => void
   #immediate: NodeJS.Immediate | undefined
 
-  constructor(take: () => void) {
-    this.#take = take
+  constructor(runCycle: () => void) {
+    this.#runCycle = runCycle
   }
 
   /** Runs a cycle after the event loop's poll phase, so that messages from several sockets share frames, writes and syncs. */
   afterPoll(): void {
-    this.#immediate ??= realTimers.setImmediate(this.#takeAfterPoll)
+    this.#immediate ??= realTimers.setImmediate(this.#runAfterPoll)
   }
 
   cancel(): void {
@@ -22,8 +22,8 @@ export class CycleScheduler {
     this.#immediate = undefined
   }
 
-  readonly #takeAfterPoll = (): void => {
+  readonly #runAfterPoll = (): void => {
     this.#immediate = undefined
-    this.#take()
+    this.#runCycle()
   }
 }

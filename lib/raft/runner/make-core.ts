@@ -6,7 +6,7 @@ import type { ResolvedRunnerOptions } from './options.js'
  * `electionTicks` ticks. One period is deducted because the first tick may fire immediately. Another is deducted because a busy
  * event loop can make one tick late and the next on time (see Ticker).
  */
-function promiseMs({ electionTicks, tickMs }: ResolvedRunnerOptions): number {
+function votePromiseMs({ electionTicks, tickMs }: ResolvedRunnerOptions): number {
   return (electionTicks - 2) * tickMs
 }
 
@@ -20,7 +20,7 @@ export function makeCore(options: ResolvedRunnerOptions, storage: MemoryStorage)
     maxUncommittedEntriesSize: options.maxUncommittedBytes,
     asyncStorageWrites: true,
     checkQuorum: true,
-    votePromise: options.leaseReads ? promiseMs(options) : 0,
+    votePromise: options.leaseReads ? votePromiseMs(options) : 0,
     numberedHeartbeats: true,
     preVote: true,
     stepDownOnRemoval: true,

@@ -134,21 +134,22 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
     throw unexpectedOption('random', resolved.random, 'a function giving numbers in [0, 1)')
   for (const hook of ['entriesOf', 'onSnapshotFailed'] as const)
     if (typeof resolved[hook] !== 'function') throw unexpectedOption(hook, resolved[hook], 'a function')
-  for (const [name, methods] of Object.entries(parts)) part(resolved, name as keyof typeof parts, methods)
+  for (const [name, methods] of Object.entries(requiredMethods))
+    checkMethods(resolved, name as keyof typeof requiredMethods, methods)
   rejectAsync('clock', resolved.clock, ['now', 'wallMs', 'after', 'every'])
   rejectAsync('options', resolved, ['random'])
   return Object.freeze(resolved)
 }
 
 /** The methods that each object-valued option must have. */
-const parts = {
+const requiredMethods = {
   stateMachine: ['apply', 'applied', 'snapshot', 'restore'],
   transport: ['send'],
   clock: ['now', 'after', 'every'],
   files: ['makeDir', 'list', 'create', 'open', 'rename', 'remove', 'syncDir'],
 } as const satisfies Partial<Record<keyof RaftRunnerOptions, readonly string[]>>
 
-function part(options: object, name: keyof typeof parts, methods: readonly string[]): void {
+function checkMethods(options: object, name: keyof typeof requiredMethods, methods: readonly string[]): void {
   const got = (options as Readonly<Record<string, unknown>>)[name]
   const has = typeof got === 'object' && got !== null ? (got as Readonly<Record<string, unknown>>) : {}
   const missing = methods.find((method) => typeof has[method] !== 'function')

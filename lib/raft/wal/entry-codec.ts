@@ -28,19 +28,19 @@ interface PackedRun {
  * A ring that caches recently encoded or decoded runs. Entries are immutable, so by log matching (thesis §3.5) runs with the same
  * first entry, last entry and length have the same bytes. A WeakMap would retain its values until a full garbage collection.
  */
-const runs: (PackedRun | undefined)[] = new Array<undefined>(16).fill(undefined)
+const runCache: (PackedRun | undefined)[] = new Array<undefined>(16).fill(undefined)
 const runMaxBytes = 256 * 1024
 let nextRun = 0
 
 function runFrom(entry: Entry): PackedRun | undefined {
-  for (let at = 0; at < runs.length; at++) if (runs[at]?.first === entry) return runs[at]
+  for (let at = 0; at < runCache.length; at++) if (runCache[at]?.first === entry) return runCache[at]
   return undefined
 }
 
-function remember(entries: readonly Entry[], from: number, to: number, bytes: Uint8Array): void {
+function cacheRun(entries: readonly Entry[], from: number, to: number, bytes: Uint8Array): void {
   if (to === from || bytes.length > runMaxBytes) return
-  runs[nextRun] = { first: entries[from] as Entry, last: entries[to - 1] as Entry, count: to - from, bytes }
-  nextRun = (nextRun + 1) % runs.length
+  runCache[nextRun] = { first: entries[from] as Entry, last: entries[to - 1] as Entry, count: to - from, bytes }
+  nextRun = (nextRun + 1) % runCache.length
 }
 
 /** What `packEntries` takes at most, in bytes. */
@@ -61,13 +61,13 @@ export function packEntries(packer: Packer, entries: readonly Entry[]): void {
       packEntry(packer, entries[at++] as Entry)
       continue
     }
-    if (packer.lasts) remember(entries, fresh, at, packer.packedSince(start))
+    if (packer.lasts) cacheRun(entries, fresh, at, packer.packedSince(start))
     packer.raw(run.bytes)
     at += run.count
     fresh = at
     start = packer.sizeBytes
   }
-  if (packer.lasts) remember(entries, fresh, entries.length, packer.packedSince(start))
+  if (packer.lasts) cacheRun(entries, fresh, entries.length, packer.packedSince(start))
 }
 
 function packEntry(packer: Packer, { type, term, index, data }: Entry): void {
@@ -100,7 +100,7 @@ export function unpackEntries(reader: Unpacker): readonly Entry[] {
     entries.push(entry)
     before = entry
   }
-  remember(entries, 0, count, reader.readSince(start))
+  cacheRun(entries, 0, count, reader.readSince(start))
   return entries
 }
 

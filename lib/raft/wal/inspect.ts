@@ -68,7 +68,7 @@ export type LogItem = { readonly file: string; readonly offset: number } & (
   | { readonly type: 'seal' }
 )
 
-interface Found {
+interface ScannedSegment {
   readonly path: string
   readonly seq: number
   readonly header: SegmentHeader | undefined
@@ -142,14 +142,14 @@ export async function readLog(
   return { contents, disk: { readSnapshot: (id) => snapshots.read(id) } }
 }
 
-async function readSegments(logDir: string): Promise<readonly Found[]> {
+async function readSegments(logDir: string): Promise<readonly ScannedSegment[]> {
   const seqs = (await readOnlyFiles.list(logDir)).map(segmentSeq).filter((seq) => seq !== undefined)
-  const found: Found[] = []
+  const found: ScannedSegment[] = []
   for (const seq of seqs.sort((a, b) => a - b)) found.push(await readSegment(join(logDir, segmentName(seq)), seq))
   return found
 }
 
-async function readSegment(path: string, seq: number): Promise<Found> {
+async function readSegment(path: string, seq: number): Promise<ScannedSegment> {
   const contents = await readEntireFile(readOnlyFiles, path)
   const bytes = Buffer.from(contents.buffer, contents.byteOffset, contents.byteLength)
   const head = decodeSegmentHeader(bytes)
@@ -177,9 +177,12 @@ async function readSegment(path: string, seq: number): Promise<Found> {
 }
 
 /** Applies the startup checks of recover.ts, but reports every failure instead of only the first. */
-function evaluate(logDir: string, found: readonly Found[]): { readonly contents: WalContents; readonly damage: WalDamage[] } {
+function evaluate(
+  logDir: string,
+  found: readonly ScannedSegment[],
+): { readonly contents: WalContents; readonly damage: WalDamage[] } {
   const damage: WalDamage[] = []
-  const report = (at: { file: string; offset?: number }, why: string, before: Found | undefined): void => {
+  const report = (at: { file: string; offset?: number }, why: string, before: ScannedSegment | undefined): void => {
     const last = before === undefined ? undefined : lastEntryOf(before)
     const lost = last === undefined ? 'what this file held' : `whatever followed entry ${last.index} of term ${last.term}`
     damage.push({ ...at, why, lost, remedy: damagedLogRemedy })
@@ -206,11 +209,11 @@ function evaluate(logDir: string, found: readonly Found[]): { readonly contents:
 }
 
 /** A rotation that a crash cut short leaves a last segment with nothing but a copy of the state. */
-function isUnfinishedRotation(segment: Found, found: readonly Found[]): boolean {
+function isUnfinishedRotation(segment: ScannedSegment, found: readonly ScannedSegment[]): boolean {
   return segment === found.at(-1) && segment.records <= 1 && !segment.torn && segment.damage === undefined
 }
 
-function replayed(logDir: string, found: readonly Found[], damage: WalDamage[]): WalContents {
+function replayed(logDir: string, found: readonly ScannedSegment[], damage: WalDamage[]): WalContents {
   const replay = new WalReplay()
   for (const { items } of found) for (const { batch } of items) if (batch !== 'seal') replay.apply(batch)
   try {
@@ -263,7 +266,7 @@ async function inspectSnapshots(
   return reports
 }
 
-function reportOf(found: Found): SegmentReport {
+function reportOf(found: ScannedSegment): SegmentReport {
   const entries = found.items.flatMap(({ batch }) => (batch === 'seal' ? [] : (batch.entries ?? [])))
   const tail = found.damage !== undefined ? 'damaged' : found.sealed ? 'sealed' : found.torn ? 'torn' : 'clean'
   const [first, last] = [entries[0], entries.at(-1)]
@@ -279,7 +282,7 @@ function reportOf(found: Found): SegmentReport {
   }
 }
 
-function lastEntryOf({ items }: Found): Entry | undefined {
+function lastEntryOf({ items }: ScannedSegment): Entry | undefined {
   return items.flatMap(({ batch }) => (batch === 'seal' ? [] : (batch.entries ?? []))).at(-1)
 }
 

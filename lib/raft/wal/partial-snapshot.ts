@@ -9,7 +9,7 @@ import { type SnapshotDigest, SnapshotReader } from './snapshot-reader.js'
 
 /** Bytes written between syncs. One large sync at the end would delay the log's syncs. */
 export const syncEveryBytes = 4 * 1024 * 1024
-const consequence = 'The snapshot that came in is dropped, and asked for again. Check the disk'
+const failureAdvice = 'The snapshot that came in is dropped, and asked for again. Check the disk'
 
 export class PartialSnapshot {
   readonly digest: SnapshotDigest
@@ -32,7 +32,7 @@ export class PartialSnapshot {
     try {
       return new PartialSnapshot(digest, path, await files.create(path))
     } catch (error) {
-      throw storageFailure(path, error, consequence)
+      throw storageFailure(path, error, failureAdvice)
     }
   }
 
@@ -46,14 +46,14 @@ export class PartialSnapshot {
       partial = new PartialSnapshot(digest, path, await files.open(path))
       partial.#sizeBytes = Math.min(await partial.#file.size(), digest.sizeBytes)
     } catch (error) {
-      throw storageFailure(path, error, consequence)
+      throw storageFailure(path, error, failureAdvice)
     }
     try {
       await partial.#verify()
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_CORRUPT')) throw error // corruption is expected after a power failure
     }
-    await partial.#disk(() => partial.#file.truncate(partial.#reader.offset))
+    await partial.#withStorageErrors(() => partial.#file.truncate(partial.#reader.offset))
     partial.#sizeBytes = partial.#reader.offset
     partial.#reader.wasCut()
     return partial
@@ -69,11 +69,11 @@ export class PartialSnapshot {
    * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_CORRUPT. The caller must then drop the file.
    */
   async append(bytes: Uint8Array): Promise<void> {
-    await this.#disk(() => this.#file.write(bytes, this.#sizeBytes))
+    await this.#withStorageErrors(() => this.#file.write(bytes, this.#sizeBytes))
     this.#sizeBytes += bytes.length
     this.#unsyncedBytes += bytes.length
     if (this.#unsyncedBytes < syncEveryBytes) return
-    await this.#disk(() => this.#file.sync())
+    await this.#withStorageErrors(() => this.#file.sync())
     this.#unsyncedBytes = 0
     await this.#verify()
   }
@@ -83,10 +83,10 @@ export class PartialSnapshot {
    * @throws as `append`
    */
   async finish(): Promise<void> {
-    await this.#disk(() => this.#file.sync())
+    await this.#withStorageErrors(() => this.#file.sync())
     await this.#verify()
     if (this.#end !== 'found') throw corruptFileError(this.#path, this.#reader.offset, 'the snapshot that came in has no end')
-    await this.#disk(() => this.#file.close())
+    await this.#withStorageErrors(() => this.#file.close())
   }
 
   close(): Promise<void> {
@@ -108,11 +108,11 @@ export class PartialSnapshot {
     }
   }
 
-  async #disk<T>(action: () => Promise<T>): Promise<T> {
+  async #withStorageErrors<T>(action: () => Promise<T>): Promise<T> {
     try {
       return await action()
     } catch (error) {
-      throw storageFailure(this.#path, error, consequence)
+      throw storageFailure(this.#path, error, failureAdvice)
     }
   }
 }

@@ -73,7 +73,7 @@ export async function recoverWal(files: WalFiles, dir: string, owner: Owner): Pr
   const last = reads.at(-1) as SegmentRead
   rejectMissingSuccessor(dir, last)
   const repaired = await repairTail(files, dir, last)
-  return { contents: replayAll(dir, reads), segments: reads.map(found), repaired }
+  return { contents: replayAll(dir, reads), segments: reads.map(summariseSegment), repaired }
 }
 
 async function cleanAndList(files: WalFiles, dir: string): Promise<readonly number[]> {
@@ -103,7 +103,7 @@ async function readSegment(
   const bytes = Buffer.from(contents.buffer, contents.byteOffset, contents.byteLength)
   const head = decodeSegmentHeader(bytes)
   if (head.state === 'bad') throw corruptFileError(path, 0, head.reason)
-  rejectOthers(path, head.header, owner)
+  rejectForeignLog(path, head.header, owner)
   if (head.header.seq !== seq) throw corruptFileError(path, 0, `the file holds segment ${head.header.seq}`)
   if (before?.sealed && head.header.previousCrc !== before.scan.crc) {
     throw corruptFileError(path, 0, 'the segment does not continue the one before it')
@@ -113,7 +113,7 @@ async function readSegment(
   return { path, header: head.header, fileBytes: bytes.length, scan, batches, sealed }
 }
 
-function rejectOthers(path: string, header: SegmentHeader, owner: Owner): void {
+function rejectForeignLog(path: string, header: SegmentHeader, owner: Owner): void {
   if (header.clusterId !== owner.clusterId) {
     throw new SkeinError(
       'ERR_SKEIN_OTHER_CLUSTER',
@@ -174,7 +174,7 @@ function rejectMissingSuccessor(dir: string, last: SegmentRead): void {
 async function repairTail(files: WalFiles, dir: string, { path, scan }: SegmentRead): Promise<Repair | undefined> {
   const { tail } = scan
   if (tail.state !== 'torn') return undefined
-  const copy = await keepTail(files, dir, path, tail.offset)
+  const copy = await saveTornCopy(files, dir, path, tail.offset)
   const file = await files.open(path)
   await file.truncate(tail.offset)
   await file.sync()
@@ -183,7 +183,7 @@ async function repairTail(files: WalFiles, dir: string, { path, scan }: SegmentR
 }
 
 /** Saves a copy of the torn file for diagnosis. Best effort, because a full disk must not prevent startup. */
-async function keepTail(files: WalFiles, dir: string, path: string, offset: number): Promise<string | undefined> {
+async function saveTornCopy(files: WalFiles, dir: string, path: string, offset: number): Promise<string | undefined> {
   const copy = `${path}.${offset}.broken`
   try {
     const broken = await files.create(copy)
@@ -215,7 +215,7 @@ function replayAll(dir: string, reads: readonly SegmentRead[]): WalContents {
   }
 }
 
-function found({ path, header, fileBytes, scan, batches }: SegmentRead): SegmentFound {
+function summariseSegment({ path, header, fileBytes, scan, batches }: SegmentRead): SegmentFound {
   const torn = scan.tail.state === 'torn'
   const maxIndex = batches.reduce((max, batch) => Math.max(max, batch.entries?.at(-1)?.index ?? 0), 0)
   return {

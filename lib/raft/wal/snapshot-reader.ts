@@ -11,7 +11,7 @@ export const endTag = 2
 /** Bytes of an end record's payload: its tag, chunks, bytes. */
 export const endPayloadBytes = 17
 const endRecordBytes = paddedBytes(endPayloadBytes)
-const consequence = 'The snapshot is unavailable, but the log is unaffected. Check the disk'
+const failureAdvice = 'The snapshot is unavailable, but the log is unaffected. Check the disk'
 /** Small records are read together. */
 const readAheadBytes = 256 * 1024
 const positionsApartBytes = 64 * 1024
@@ -56,7 +56,7 @@ export class SnapshotReader {
   #buffered: Buffer = Buffer.alloc(0)
   #bufferOffset = 0
   /** A reusable read buffer. Undefined when chunks are handed to callers, which may keep them. */
-  #own: Buffer | undefined
+  #reusableBuffer: Buffer | undefined
   /** A sparse index of verified records, from which `into` can seek. */
   readonly #positions: RecordPosition[] = []
   #isAtEnd = false
@@ -77,14 +77,14 @@ export class SnapshotReader {
       if (codeOf(error) === 'ENOENT') {
         throw corruptFileError(path, undefined, 'the snapshot that the log refers to is missing')
       }
-      throw storageFailure(path, error, consequence)
+      throw storageFailure(path, error, failureAdvice)
     }
   }
 
   /** A reader that verifies a file while it grows to `sizeBytes`. The caller owns the file and must not keep the chunks. */
   static of(file: WalFile, path: string, id: SnapshotDigest): SnapshotReader {
     const reader = new SnapshotReader(path, file, id, id.sizeBytes)
-    reader.#own = Buffer.alloc(0)
+    reader.#reusableBuffer = Buffer.alloc(0)
     return reader
   }
 
@@ -100,7 +100,7 @@ export class SnapshotReader {
   async digest(): Promise<SnapshotDigest> {
     const sizeBytes = this.#sizeBytes
     const at = Math.max(0, sizeBytes - endRecordBytes)
-    const end = Buffer.from(await this.#disk(() => this.#file.read(at, endRecordBytes)))
+    const end = Buffer.from(await this.#withStorageErrors(() => this.#file.read(at, endRecordBytes)))
     const isEnd = end.length === endRecordBytes && end.readUInt32LE(0) === endPayloadBytes && end[recordHeaderBytes] === endTag
     if (!isEnd) throw corruptFileError(this.path, at, 'the end of the snapshot is missing')
     return { index: this.#id.index, term: this.#id.term, sizeBytes, crc: end.readUInt32LE(8) }
@@ -133,7 +133,7 @@ export class SnapshotReader {
    * @throws as `next`
    */
   async into(target: Uint8Array, offset: number): Promise<number> {
-    this.#own ??= Buffer.alloc(0)
+    this.#reusableBuffer ??= Buffer.alloc(0)
     while (this.#next.offset < offset && !this.#isAtEnd) await this.#mustAdvance()
     const end = offset + target.length
     let at = offset
@@ -143,7 +143,7 @@ export class SnapshotReader {
     }
     let position = this.#positionBefore(at)
     while (at < end && !(this.#isAtEnd && at === this.#next.offset)) {
-      const record = await (position.offset === this.#next.offset ? this.#mustAdvance() : this.#again(position))
+      const record = await (position.offset === this.#next.offset ? this.#mustAdvance() : this.#reread(position))
       const next = position.offset + record.nextOffset
       if (next > at) {
         target.set(this.#buffered.subarray(at - this.#bufferOffset, Math.min(end, next) - this.#bufferOffset), at - offset)
@@ -183,7 +183,7 @@ export class SnapshotReader {
   }
 
   /** Rereads and verifies a record, because the disk may return different bytes. */
-  async #again(position: RecordPosition): Promise<WalRecord> {
+  async #reread(position: RecordPosition): Promise<WalRecord> {
     const record = await this.#record(position, this.#sizeBytes)
     if (record === undefined) throw this.#damaged(position.offset)
     return record
@@ -200,7 +200,7 @@ export class SnapshotReader {
 
   async #readMagic(limitBytes: number): Promise<boolean> {
     if (limitBytes < snapshotMagic.length) return false
-    const head = await this.#hold(0, snapshotMagic.length, limitBytes)
+    const head = await this.#readBuffered(0, snapshotMagic.length, limitBytes)
     if (!snapshotMagic.equals(head)) throw corruptFileError(this.path, 0, 'the file does not start as a snapshot')
     this.#next = { offset: snapshotMagic.length, crc: 0 }
     return true
@@ -208,14 +208,14 @@ export class SnapshotReader {
 
   async #record({ offset, crc }: RecordPosition, limitBytes: number): Promise<WalRecord | undefined> {
     if (offset + recordHeaderBytes > limitBytes) return undefined
-    const head = await this.#hold(offset, recordHeaderBytes, limitBytes)
+    const head = await this.#readBuffered(offset, recordHeaderBytes, limitBytes)
     if (head.length < recordHeaderBytes) return undefined
     const claimed = claimedBytes(head)
     if (claimed === undefined) throw this.#damaged(offset)
     const totalBytes = paddedBytes(claimed)
     // Do not allocate for a damaged length that exceeds the file.
     if (offset + totalBytes > limitBytes) return undefined
-    const buffer = await this.#hold(offset, totalBytes, limitBytes)
+    const buffer = await this.#readBuffered(offset, totalBytes, limitBytes)
     if (buffer.length < totalBytes) return undefined
     const record = intactRecord(buffer, crc)
     if (record === undefined) throw this.#damaged(offset)
@@ -249,7 +249,7 @@ export class SnapshotReader {
   }
 
   /** Returns a range of the file, from the buffer if possible. Stops at the end of the file or at `limitBytes`. */
-  async #hold(offset: number, sizeBytes: number, limitBytes: number): Promise<Buffer> {
+  async #readBuffered(offset: number, sizeBytes: number, limitBytes: number): Promise<Buffer> {
     const isBuffered = offset >= this.#bufferOffset && offset + sizeBytes <= this.#bufferOffset + this.#buffered.length
     if (!isBuffered) {
       const wanted = Math.min(Math.max(sizeBytes, readAheadBytes), limitBytes - offset)
@@ -262,20 +262,20 @@ export class SnapshotReader {
 
   async #read(offset: number, sizeBytes: number): Promise<Buffer> {
     const file = this.#file
-    if (this.#own === undefined || file.readInto === undefined) {
-      const read = await this.#disk(() => file.read(offset, sizeBytes))
+    if (this.#reusableBuffer === undefined || file.readInto === undefined) {
+      const read = await this.#withStorageErrors(() => file.read(offset, sizeBytes))
       return Buffer.from(read.buffer, read.byteOffset, read.length)
     }
-    if (this.#own.length < sizeBytes) this.#own = Buffer.allocUnsafeSlow(sizeBytes)
-    const target = this.#own.subarray(0, sizeBytes)
-    return target.subarray(0, await this.#disk(async () => (await file.readInto?.(target, offset)) ?? 0))
+    if (this.#reusableBuffer.length < sizeBytes) this.#reusableBuffer = Buffer.allocUnsafeSlow(sizeBytes)
+    const target = this.#reusableBuffer.subarray(0, sizeBytes)
+    return target.subarray(0, await this.#withStorageErrors(async () => (await file.readInto?.(target, offset)) ?? 0))
   }
 
-  async #disk<T>(action: () => Promise<T>): Promise<T> {
+  async #withStorageErrors<T>(action: () => Promise<T>): Promise<T> {
     try {
       return await action()
     } catch (error) {
-      throw storageFailure(this.path, error, consequence)
+      throw storageFailure(this.path, error, failureAdvice)
     }
   }
 }

@@ -26,7 +26,7 @@ import {
   snapshotMagic,
 } from './snapshot-reader.js'
 
-const consequence = 'The snapshot is unavailable, but the log is unaffected. Check the disk'
+const failureAdvice = 'The snapshot is unavailable, but the log is unaffected. Check the disk'
 
 export interface SnapshotStoreOptions {
   /** Holds nothing but snapshots; created when missing. */
@@ -89,17 +89,17 @@ export class SnapshotStore {
   async save(meta: SnapshotMeta, chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {
     const path = this.#path(meta)
     const temporary = `${path}.${++this.#temporaries}.tmp`
-    const file = await this.#disk(path, () => this.#files.create(temporary))
+    const file = await this.#withStorageErrors(path, () => this.#files.create(temporary))
     let sizeBytes: number
     try {
       sizeBytes = await this.#write(file, path, meta, chunks)
-      await this.#disk(path, () => file.sync())
+      await this.#withStorageErrors(path, () => file.sync())
     } catch (error) {
       await file.close().catch(() => undefined) // report the original error
       await this.#files.remove(temporary).catch(() => undefined) // else the next open removes it
       throw error
     }
-    await this.#disk(path, async () => {
+    await this.#withStorageErrors(path, async () => {
       await file.close()
       await this.#files.rename(temporary, path)
       await this.#files.syncDir(this.#dir)
@@ -170,7 +170,7 @@ export class SnapshotStore {
     // Update the list before renaming, or a concurrent prune would look for the old name.
     this.#incoming = undefined
     this.#partials = this.#partials.filter((one) => !isSameDigest(one, partial.digest))
-    await this.#disk(this.#dir, async () => {
+    await this.#withStorageErrors(this.#dir, async () => {
       await this.#files.rename(this.#partialPath(partial.digest), this.#path(partial.digest))
       await this.#files.syncDir(this.#dir)
     })
@@ -214,7 +214,7 @@ export class SnapshotStore {
     // Update the list first, because a local and an incoming snapshot may clean up concurrently.
     this.#partials = this.#partials.filter((one) => !gone.includes(one))
     if (this.#incoming !== undefined && isGone(this.#incoming.digest)) await this.close()
-    await this.#disk(this.#dir, async () => {
+    await this.#withStorageErrors(this.#dir, async () => {
       for (const one of gone) await this.#files.remove(this.#partialPath(one))
     })
   }
@@ -222,7 +222,7 @@ export class SnapshotStore {
   async #remove(ids: readonly SnapshotId[]): Promise<void> {
     if (ids.length === 0) return
     this.#found = this.#found.filter((id) => !ids.includes(id))
-    await this.#disk(this.#dir, async () => {
+    await this.#withStorageErrors(this.#dir, async () => {
       for (const id of ids) await this.#files.remove(this.#path(id))
       await this.#files.syncDir(this.#dir)
     })
@@ -237,14 +237,14 @@ export class SnapshotStore {
     let [position, crc, count, total, syncedTo] = [snapshotMagic.length, 0, 0, 0, 0]
     const put = async (payload: Uint8Array) => {
       const record = encodeRecord(payload, crc)
-      await this.#disk(path, () => file.write(record.bytes, position))
+      await this.#withStorageErrors(path, () => file.write(record.bytes, position))
       position += record.bytes.length
       crc = record.crc
       if (position - syncedTo < syncEveryBytes) return
-      await this.#disk(path, () => file.sync())
+      await this.#withStorageErrors(path, () => file.sync())
       syncedTo = position
     }
-    await this.#disk(path, () => file.write(snapshotMagic, 0))
+    await this.#withStorageErrors(path, () => file.write(snapshotMagic, 0))
     await put(encodeSnapshotMeta(meta))
     for await (const chunk of chunks) {
       if (chunk.length > chunkLimitBytes) {
@@ -266,11 +266,11 @@ export class SnapshotStore {
     return position
   }
 
-  async #disk<T>(path: string, action: () => Promise<T>): Promise<T> {
+  async #withStorageErrors<T>(path: string, action: () => Promise<T>): Promise<T> {
     try {
       return await action()
     } catch (error) {
-      throw storageFailure(path, error, consequence)
+      throw storageFailure(path, error, failureAdvice)
     }
   }
 

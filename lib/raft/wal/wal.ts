@@ -120,8 +120,8 @@ export class Wal {
     const [before, last] = [segments.at(-2), segments.at(-1)]
     assert(last !== undefined, 'a recovered log has a last segment')
     // A killed process may leave writes that are readable but not durable. Sync them before this peer relies on them.
-    if (before !== undefined) await settle(options.files, before)
-    await settle(options.files, last)
+    if (before !== undefined) await makeDurable(options.files, before)
+    await makeDurable(options.files, last)
     await options.files.syncDir(options.dir)
     const segment = new WalSegment(await options.files.open(last.path), { ...last, growBytes: options.growBytes })
     segment.maxIndex = last.maxIndex
@@ -259,7 +259,7 @@ export class Wal {
  * Makes a segment's readable contents durable. A failed write may stay in the page cache marked clean, where a sync ignores it
  * (Rebello et al., ATC '20). Only the last write can have failed, so that write is repeated.
  */
-async function settle(files: WalFiles, { path, lastWriteAt, sizeBytes }: SegmentFound): Promise<void> {
+async function makeDurable(files: WalFiles, { path, lastWriteAt, sizeBytes }: SegmentFound): Promise<void> {
   const file = await files.open(path)
   try {
     await file.write(await file.read(lastWriteAt, sizeBytes - lastWriteAt), lastWriteAt)

@@ -48,15 +48,15 @@ export async function openSession(parts: SessionParts, hello: SessionHello, sign
  * Runs one open session: sends heartbeats, applies assignments and reports task states. Never resolves. Rejects with the first
  * error of these three loops, after all three have ended.
  */
-export async function liveSession(parts: SessionParts, opened: SessionOpened, signal: AbortSignal): Promise<never> {
+export async function runSession(parts: SessionParts, opened: SessionOpened, signal: AbortSignal): Promise<never> {
   const over = new AbortController()
   const end = (): void => over.abort(signal.reason)
   signal.addEventListener('abort', end, { once: true })
   if (signal.aborted) end()
   const loops = [
     sendHeartbeats(parts, opened, over.signal),
-    follow(parts, opened, over.signal),
-    report(parts, opened, over.signal),
+    followAssignments(parts, opened, over.signal),
+    reportStates(parts, opened, over.signal),
   ]
   try {
     return await Promise.race(loops)
@@ -67,7 +67,7 @@ export async function liveSession(parts: SessionParts, opened: SessionOpened, si
   }
 }
 
-async function report(
+async function reportStates(
   { api, clock, node, reporter, worker }: SessionParts,
   { session }: SessionOpened,
   signal: AbortSignal,
@@ -87,7 +87,7 @@ async function report(
 }
 
 /** Applies assignments. After a gap in the sequence it reopens the stream, which starts with a complete assignment. */
-async function follow(parts: SessionParts, { session }: SessionOpened, signal: AbortSignal): Promise<never> {
+async function followAssignments(parts: SessionParts, { session }: SessionOpened, signal: AbortSignal): Promise<never> {
   const { api, logger, node } = parts
   for (;;) {
     const stream = new AbortController()

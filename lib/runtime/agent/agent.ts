@@ -22,7 +22,7 @@ import {
 import type { DriverHost, RuntimeDriver } from '../drivers/driver.js'
 import { DriverRegistry } from '../drivers/registry.js'
 import type { TaskBlobs } from '../drivers/task-blobs.js'
-import { liveSession, openSession, type SessionParts } from './agent-session.js'
+import { openSession, runSession, type SessionParts } from './agent-session.js'
 import { taskLogs } from './logs.js'
 import { ProbeErrors } from './probe-errors.js'
 import { type ReportSink, StatusReporter } from './reporter.js'
@@ -227,7 +227,7 @@ export class Agent implements AsyncDisposable {
       this.#stopping.abort()
       return error
     })
-    const loop = this.#sessions(signal)
+    const loop = this.#sessionLoop(signal)
       .then(
         () => undefined,
         (error: unknown) => error,
@@ -349,11 +349,11 @@ export class Agent implements AsyncDisposable {
   }
 
   /** Runs sessions one after another until stopped. Rejects if the cluster has removed this node or never knew it. */
-  async #sessions(signal: AbortSignal): Promise<void> {
+  async #sessionLoop(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#options
     let attempt = 0
     // Reconnect at once when the leader is lost, but back off if that happens again before a session has opened.
-    let mayHurry = true
+    let maySkipBackoff = true
     let redirects = 0
     while (!signal.aborted) {
       const outcome = await this.#oneSession(signal)
@@ -366,12 +366,12 @@ export class Agent implements AsyncDisposable {
       this.#logger.info({ node: this.#options.node, why: messageOf(outcome.error) }, 'session ended')
       if (outcome.wasOpen) {
         attempt = 0
-        mayHurry = true
+        maySkipBackoff = true
         redirects = 0
       }
       if (outcome.isRedirected && redirects++ < redirectsMax) continue
-      if (outcome.isLeaderGone && mayHurry) {
-        mayHurry = false
+      if (outcome.isLeaderGone && maySkipBackoff) {
+        maySkipBackoff = false
         continue
       }
       const waitMs = requestedWaitMs(outcome.error)
@@ -408,7 +408,7 @@ export class Agent implements AsyncDisposable {
       this.#session = { id: opened.session, api: link.api }
       parts.onManagers(opened.managers)
       this.#logger.info({ node, session: opened.session, heartbeatMs: opened.heartbeatMs }, 'session opened')
-      return await liveSession(parts, opened, over.signal)
+      return await runSession(parts, opened, over.signal)
     } catch (error) {
       const isNotLeader = isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')
       const isRedirected = isNotLeader && error.detail.leader !== undefined

@@ -10,7 +10,7 @@ import type { TaskRunner } from './task-runner.js'
 /** Resolves with the exit code after all output. */
 export async function attachToTask(runner: TaskRunner, { signal, input, onOutput }: ExecOptions): Promise<number> {
   const { attach, stopGraceMs } = runner.task.spec
-  let isHalfFed = false
+  let hasPartialInput = false
   /**
    * If the caller disconnects, the input stays open until the task has ended, so that the task cannot mistake truncated input for
    * complete input.
@@ -18,15 +18,15 @@ export async function attachToTask(runner: TaskRunner, { signal, input, onOutput
   async function* fullInput() {
     for await (const item of input ?? []) {
       if (signal.aborted) break
-      isHalfFed = attach?.terminal === undefined
+      hasPartialInput = attach?.terminal === undefined
       yield item
     }
     if (signal.aborted) await unit.wait()
-    isHalfFed = false
+    hasPartialInput = false
   }
   const { unit, relayed } = runner.attach({ input: input && fullInput(), onOutput })
   // If this fails, the runner tries again when the job is removed.
-  whenAborted(signal, () => void invokeCallback('unit.stop', () => unit.stop(isHalfFed ? 0 : stopGraceMs)).catch(() => {}))
+  whenAborted(signal, () => void invokeCallback('unit.stop', () => unit.stop(hasPartialInput ? 0 : stopGraceMs)).catch(() => {}))
   await relayed
   return (await unit.wait()).code
 }

@@ -51,7 +51,10 @@ export async function callDriver<T>(
 }
 
 /** Checks the result of `recover` or `kept`. */
-export function byTask<T>(method: 'recover' | 'kept', result: ReadonlyMap<string, T> | undefined): ReadonlyMap<string, T> {
+export function requireMapByTask<T>(
+  method: 'recover' | 'kept',
+  result: ReadonlyMap<string, T> | undefined,
+): ReadonlyMap<string, T> {
   try {
     return new Map(result)
   } catch (cause) {

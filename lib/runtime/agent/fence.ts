@@ -24,13 +24,13 @@ export interface FenceDecision {
  * Decides which tasks must stop now. Pure.
  * @param contact The last confirmed contact with the leader. Undefined if there was none since this process started.
  */
-export function ruleFence(tasks: Iterable<FencedTask>, contact: Moment | undefined, now: Moment): FenceDecision {
-  const silentMs = contact === undefined ? Number.POSITIVE_INFINITY : sinceMs(contact, now)
+export function decideFencing(tasks: Iterable<FencedTask>, contact: Moment | undefined, now: Moment): FenceDecision {
+  const sinceContactMs = contact === undefined ? Number.POSITIVE_INFINITY : sinceMs(contact, now)
   const due: FencedTask[] = []
   let nextMs: number | undefined
   for (const task of tasks) {
-    if (silentMs >= task.afterMs) due.push(task)
-    else nextMs = Math.min(nextMs ?? Number.POSITIVE_INFINITY, task.afterMs - silentMs)
+    if (sinceContactMs >= task.afterMs) due.push(task)
+    else nextMs = Math.min(nextMs ?? Number.POSITIVE_INFINITY, task.afterMs - sinceContactMs)
   }
   return { due, nextMs }
 }
@@ -50,7 +50,7 @@ const checkIntervalMs = 250
 export class Fence {
   readonly #deps: FenceDeps
   #contact: Moment | undefined
-  #shut: HaltReason | undefined
+  #shutReason: HaltReason | undefined
   #cancel: (() => void) | undefined
   #isClosed = false
 
@@ -74,15 +74,15 @@ export class Fence {
     this.#cancel = undefined
     if (this.#isClosed) return
     const { clock, stop, tasks } = this.#deps
-    if (this.#shut !== undefined) for (const { id } of [...tasks()]) stop(id, this.#shut)
-    const { due, nextMs } = ruleFence([...tasks()], this.#contact, momentOf(clock))
+    if (this.#shutReason !== undefined) for (const { id } of [...tasks()]) stop(id, this.#shutReason)
+    const { due, nextMs } = decideFencing([...tasks()], this.#contact, momentOf(clock))
     for (const { id, afterMs } of due) stop(id, this.#haltReason(afterMs))
     if (nextMs !== undefined) this.#cancel = clock.after(Math.min(Math.ceil(nextMs), checkIntervalMs), () => this.check())
   }
 
   /** Stops every present and future self-fencing task, as if no manager were reachable. */
   shut(reason: HaltReason): void {
-    this.#shut ??= reason
+    this.#shutReason ??= reason
     this.check()
   }
 

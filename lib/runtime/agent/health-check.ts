@@ -55,20 +55,20 @@ async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy
   const beganMs = clock.now()
   let was: TaskHealth = { state: from }
   // The time of probes without a result does not count against a slow start.
-  let lostMs = 0
+  let inconclusiveMs = 0
   let onHeldUp = from === 'starting' ? watch.onHeldUp : undefined
   for (;;) {
     const roundAtMs = clock.now()
     await pauseOrThrow(clock, probeDelayMs(was, clock.now() - beganMs, times), signal)
     const fault = await probeTask(watch, times.timeoutMs, signal)
     if (typeof fault === 'object') {
-      lostMs += clock.now() - roundAtMs
-      if (lostMs < startAllowanceMs(times)) continue
+      inconclusiveMs += clock.now() - roundAtMs
+      if (inconclusiveMs < startAllowanceMs(times)) continue
       onHeldUp?.(fault.reason)
       onHeldUp = undefined
       continue
     }
-    const health = healthAfter(was, fault, clock.now() - beganMs - lostMs, times)
+    const health = healthAfter(was, fault, clock.now() - beganMs - inconclusiveMs, times)
     onProbe(fault)
     if (health.state === 'unhealthy' && check.reportOnly && from === 'healthy') continue
     if (health.state === 'unhealthy' || (health.state === 'healthy' && from === 'starting')) return health

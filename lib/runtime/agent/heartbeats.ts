@@ -6,7 +6,7 @@ import { abortable } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { momentOf } from '../../base/moment.js'
-import { afterFairly, noResponseError } from '../../overlay/transport/lateness.js'
+import { noResponseError, stallTolerantTimeout } from '../../overlay/transport/lateness.js'
 import type { SessionApi, SessionOpened } from '../../protocol/contract/peers/session.js'
 import type { StatusReporter } from './reporter.js'
 import type { AgentWorker } from './worker.js'
@@ -40,7 +40,7 @@ export async function sendHeartbeats(
   const failed = deferred<never>()
   let isOver = false
   let dueMs = 0
-  let isRequested = false
+  let isObservationRequested = false
   const sendAfter = (periodMs: number): (() => void) => {
     dueMs = clock.now() + periodMs
     // An early heartbeat has as long for its reply as any other.
@@ -50,12 +50,17 @@ export async function sendHeartbeats(
   const send = async (timeoutMs: number): Promise<void> => {
     if (signal.aborted) return
     const sent = momentOf(clock)
-    cancel = afterFairly(clock, timeoutMs, () => failed.reject(noResponseError('heartbeat', timeoutMs)))
-    const response = await api.beat(node, opened.session, undefined, isRequested ? worker.observer.observation() : undefined)
+    cancel = stallTolerantTimeout(clock, timeoutMs, () => failed.reject(noResponseError('heartbeat', timeoutMs)))
+    const response = await api.beat(
+      node,
+      opened.session,
+      undefined,
+      isObservationRequested ? worker.observer.observation() : undefined,
+    )
     if (isOver || signal.aborted) return
     cancel()
     if (response.ledAgoMs !== undefined) worker.confirmContact(sent, response.ledAgoMs)
-    isRequested = response.observe !== undefined
+    isObservationRequested = response.observe !== undefined
     if (response.observe !== undefined) worker.observer.replied(response.observe)
     cancel = sendAfter(response.heartbeatMs)
   }

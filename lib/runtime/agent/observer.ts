@@ -43,7 +43,7 @@ const responseTimeoutMs = 3_000
 /** The time between pings while no monitor period waits for one. */
 const idlePingMs = 5_000
 /** The time between pings without a session. A monitor period may be running, and there is no leader to request pings. */
-const lonePingMs = 1_000
+const sessionlessPingMs = 1_000
 /** Heartbeats repeat a gap for this long after its end, so that a new leader needs no history. */
 const retentionMs = 3_600_000
 /** Stands for an unknown age. */
@@ -57,7 +57,7 @@ export class ObservationTracker {
   readonly #pings = new Map<string, Pings>()
   readonly #closed = new AbortController()
   #repliedMs = 0
-  #endLonePings: (() => void) | undefined
+  #stopSessionlessPings: (() => void) | undefined
 
   constructor(deps: ObserverDeps) {
     this.#deps = deps
@@ -70,20 +70,20 @@ export class ObservationTracker {
    */
   replied(wanted: 'fresh' | 'recent'): void {
     this.#repliedMs = this.#deps.clock.now()
-    this.#endLonePings?.()
-    this.#endLonePings = undefined
+    this.#stopSessionlessPings?.()
+    this.#stopSessionlessPings = undefined
     this.#pingDrivers(wanted)
   }
 
   /** Keeps pinging until the next reply. Otherwise an engine outage during an election would go unnoticed. */
   sessionEnded(): void {
     if (this.#pings.size === 0 || this.#closed.signal.aborted) return
-    this.#endLonePings ??= this.#deps.clock.every(lonePingMs, () => this.#pingDrivers('fresh'))
+    this.#stopSessionlessPings ??= this.#deps.clock.every(sessionlessPingMs, () => this.#pingDrivers('fresh'))
   }
 
   close(): void {
     this.#closed.abort()
-    this.#endLonePings?.()
+    this.#stopSessionlessPings?.()
   }
 
   /**
@@ -91,14 +91,14 @@ export class ObservationTracker {
    * @param reason Why the probe has no result. Undefined if it has one.
    */
   probed(task: string, check: 'health' | 'ready', sentMs: number, reason: string | undefined): void {
-    if (reason === undefined) this.#close(task, check)
-    else this.#open(task, check, sentMs, reason)
+    if (reason === undefined) this.#closeGap(task, check)
+    else this.#openGap(task, check, sentMs, reason)
   }
 
   /** Records a gap for a task that survived a restart of the peer, and so was not probed for an unknown time. */
   adopted(task: string): void {
-    this.#open(task, 'peer', this.#deps.clock.now() - longAgoMs, 'its peer was restarted')
-    this.#close(task, 'peer')
+    this.#openGap(task, 'peer', this.#deps.clock.now() - longAgoMs, 'its peer was restarted')
+    this.#closeGap(task, 'peer')
   }
 
   forget(task: string): void {
@@ -110,7 +110,7 @@ export class ObservationTracker {
     let lagMs = 0
     for (const [driver, { ackedPingMs, why }] of this.#pings) {
       if (why === undefined) lagMs = Math.max(lagMs, this.#repliedMs - ackedPingMs)
-      else for (const task of this.#deps.tasksOf(driver)) this.#open(task, 'driver', ackedPingMs, why)
+      else for (const task of this.#deps.tasksOf(driver)) this.#openGap(task, 'driver', ackedPingMs, why)
     }
     // The tasks of one engine have the same gap.
     const gaps = new Map<string, ReportedGap & { readonly tasks: string[] }>()
@@ -154,13 +154,13 @@ export class ObservationTracker {
     pings.isPending = true
     try {
       await responseWithin(clock, responseTimeoutMs, Promise.resolve(driver.ping?.(over.signal)), signal, 'ping')
-      if (pings.why !== undefined) for (const task of this.#deps.tasksOf(driver.name)) this.#close(task, 'driver')
+      if (pings.why !== undefined) for (const task of this.#deps.tasksOf(driver.name)) this.#closeGap(task, 'driver')
       Object.assign(pings, { ackedPingMs: sentMs, why: undefined })
     } catch (error) {
       if (signal.aborted) return
       const isSlow = isSkeinError(error, 'ERR_SKEIN_TIMEOUT')
       pings.why = isSlow ? `the ${driver.name} driver gets no response within ${responseTimeoutMs / 1000} s` : messageOf(error)
-      for (const task of this.#deps.tasksOf(driver.name)) this.#open(task, 'driver', pings.ackedPingMs, pings.why)
+      for (const task of this.#deps.tasksOf(driver.name)) this.#openGap(task, 'driver', pings.ackedPingMs, pings.why)
     } finally {
       pings.isPending = false
       over.abort()
@@ -168,7 +168,7 @@ export class ObservationTracker {
   }
 
   /** The first reason stays while the gap lasts, because each new reason of a rollout is written to the Raft log. */
-  #open(task: string, cause: Cause, sinceMs: number, why: string): void {
+  #openGap(task: string, cause: Cause, sinceMs: number, why: string): void {
     const gap = this.#gaps.get(task) ?? { sinceMs, untilMs: sinceMs, why, causes: new Set() }
     this.#gaps.set(task, gap)
     if (gap.causes.size === 0) gap.why = why.slice(0, gapReasonMax)
@@ -176,7 +176,7 @@ export class ObservationTracker {
     gap.causes.add(cause)
   }
 
-  #close(task: string, cause: Cause): void {
+  #closeGap(task: string, cause: Cause): void {
     const gap = this.#gaps.get(task)
     if (gap?.causes.delete(cause)) gap.untilMs = this.#deps.clock.now()
   }

@@ -14,7 +14,7 @@ export class PayloadVault {
   /** Values by id. Undefined means that the cluster cannot provide the value. */
   readonly #values = new Map<string, Uint8Array | undefined>()
   /** The pieces received so far of each incomplete value. */
-  readonly #begun = new Map<string, readonly Uint8Array[]>()
+  readonly #partial = new Map<string, readonly Uint8Array[]>()
   #changed: Deferred<void> = deferred()
 
   constructor(kind: PayloadKind) {
@@ -29,9 +29,9 @@ export class PayloadVault {
   take(payloads: readonly AssignedPayload[]): void {
     if (payloads.length === 0) return
     for (const { id, data, hasMore } of payloads) {
-      const before = this.#begun.get(id)
+      const before = this.#partial.get(id)
       if (hasMore && data !== undefined) {
-        this.#begun.set(id, [...(before ?? []), data])
+        this.#partial.set(id, [...(before ?? []), data])
         continue
       }
       const full = before === undefined || data === undefined ? data : concatBytes([...before, data])
@@ -46,7 +46,7 @@ export class PayloadVault {
 
   /** Discards incomplete values, because a new stream sends them again from the start. */
   beginAnew(): void {
-    for (const id of [...this.#begun.keys()]) this.#dropBegun(id)
+    for (const id of [...this.#partial.keys()]) this.#dropPartial(id)
   }
 
   drop(ids: Iterable<string>): void {
@@ -54,7 +54,7 @@ export class PayloadVault {
   }
 
   keepOnly(ids: ReadonlySet<string>): void {
-    this.drop([...this.#values.keys(), ...this.#begun.keys()].filter((id) => !ids.has(id)))
+    this.drop([...this.#values.keys(), ...this.#partial.keys()].filter((id) => !ids.has(id)))
   }
 
   /**
@@ -78,11 +78,11 @@ export class PayloadVault {
   #drop(id: string): void {
     this.#values.get(id)?.fill(0)
     this.#values.delete(id)
-    this.#dropBegun(id)
+    this.#dropPartial(id)
   }
 
-  #dropBegun(id: string): void {
-    for (const piece of this.#begun.get(id) ?? []) piece.fill(0)
-    this.#begun.delete(id)
+  #dropPartial(id: string): void {
+    for (const piece of this.#partial.get(id) ?? []) piece.fill(0)
+    this.#partial.delete(id)
   }
 }

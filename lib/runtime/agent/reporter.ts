@@ -33,7 +33,7 @@ export class StatusReporter {
    */
   readonly #sink: ReportSink | undefined
   readonly #latest = new Map<string, TaskReport>()
-  readonly #due = new Set<string>()
+  readonly #unacknowledged = new Set<string>()
   #changed: Deferred<void> = deferred()
   #hasSession = false
   readonly #startListeners = new Set<() => void>()
@@ -48,7 +48,7 @@ export class StatusReporter {
     const isFirst = last === undefined || isOtherTask(last, report)
     if (!isFirst && !canAdvance(last.state, report.state) && !changesHealth(last, report)) return false
     this.#latest.set(report.id, report)
-    this.#due.add(report.id)
+    this.#unacknowledged.add(report.id)
     if (!this.#hasSession || isTerminal(report.state)) this.#sink?.set(report)
     this.#wake()
     return true
@@ -70,7 +70,7 @@ export class StatusReporter {
   /** Stops reporting on the task. */
   forget(id: string): void {
     this.#latest.delete(id)
-    this.#due.delete(id)
+    this.#unacknowledged.delete(id)
     this.#sink?.delete(id)
     this.#wake()
   }
@@ -81,7 +81,7 @@ export class StatusReporter {
    * @throws what `send` rejects with, ERR_SKEIN_ABORTED
    */
   async run(send: SendReports, onForget: (ids: readonly string[]) => void, signal: AbortSignal): Promise<never> {
-    for (const id of this.#latest.keys()) this.#due.add(id)
+    for (const id of this.#latest.keys()) this.#unacknowledged.add(id)
     this.#hasSession = true
     try {
       for (;;) {
@@ -108,14 +108,14 @@ export class StatusReporter {
 
   /** At most `max` unacknowledged reports, terminal states first. After a restart all reports are unacknowledged. */
   due(max: number): readonly TaskReport[] {
-    const due = [...this.#due].flatMap((id) => this.#latest.get(id) ?? [])
+    const due = [...this.#unacknowledged].flatMap((id) => this.#latest.get(id) ?? [])
     return due.sort((a, b) => Number(isTerminal(b.state)) - Number(isTerminal(a.state))).slice(0, max)
   }
 
   async #sendBatch(batch: readonly TaskReport[], send: SendReports): Promise<readonly string[]> {
     const { forget } = await send(batch)
     for (const report of batch) {
-      if (this.#latest.get(report.id) === report) this.#due.delete(report.id)
+      if (this.#latest.get(report.id) === report) this.#unacknowledged.delete(report.id)
     }
     if (batch.some(({ state }) => state === 'running')) for (const listener of this.#startListeners) listener()
     this.#wake()
@@ -127,7 +127,7 @@ export class StatusReporter {
 
   #nextBatch(): TaskReport[] {
     const batch: TaskReport[] = []
-    for (const id of this.#due) {
+    for (const id of this.#unacknowledged) {
       const report = this.#latest.get(id)
       if (report !== undefined) batch.push(report)
       if (batch.length >= reportsMax) break

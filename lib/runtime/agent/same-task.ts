@@ -12,7 +12,7 @@ const isSameProgram = comparisonOf({ level: 1, change: 'replace', fields: resolv
 
 export function isAsAssigned(present: AssignedTask, assigned: AssignedTask): boolean {
   const { labelled = [] } = assigned
-  return isSameProgram(lastingPart(present, labelled), lastingPart(assigned, labelled))
+  return isSameProgram(comparablePart(present, labelled), comparablePart(assigned, labelled))
 }
 
 /** Whether a task can serve as the one that a restored manager has created under its id. */
@@ -24,7 +24,7 @@ export function canContinue(present: AssignedTask, state: TaskState, isStopping:
 }
 
 /** Leaves out what the leader fills in from records that may change while the task runs: labels, networks and a job's runs. */
-function lastingPart({ spec }: AssignedTask, labelled: readonly string[]): unknown {
+function comparablePart({ spec }: AssignedTask, labelled: readonly string[]): unknown {
   const { SKEIN_SCHEDULED_FOR: _, ...env } = spec.env
   const lasting = {
     ...spec,

@@ -107,13 +107,13 @@ export class UnitLifecycle {
   /** @throws what `unit.stop` throws, or ERR_SKEIN_ABORTED once the agent no longer waits */
   async stop(): Promise<TaskEnd> {
     const { clock, task } = this.#options
-    const patiently = <T>(name: string, call: Promise<T>): Promise<T> =>
+    const awaitWithWarning = <T>(name: string, call: Promise<T>): Promise<T> =>
       warnIfSlow(name, abortable(call, this.#overdue, 'stop'), clock, (message) => this.#warn(message), task.spec.stopGraceMs)
-    await patiently('unit.stop', this.#callStop())
+    await awaitWithWarning('unit.stop', this.#callStop())
     const end = endOfUnit(this.unit)
     try {
       // The `wait` of a unit that has never run may never resolve.
-      return endOf(await (this.#isStartUnfinished ? this.#bounded('unit.wait', end) : patiently('unit.wait', end)))
+      return endOf(await (this.#isStartUnfinished ? this.#bounded('unit.wait', end) : awaitWithWarning('unit.wait', end)))
     } catch (error) {
       if (this.#overdue.aborted) throw error
       return { code: 1, reason: driverReason(error) }

@@ -1,7 +1,7 @@
 import { abortable } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
-import { afterFairly, noResponseError } from '../../overlay/transport/lateness.js'
+import { noResponseError, stallTolerantTimeout } from '../../overlay/transport/lateness.js'
 
 /** @throws {SkeinError} ERR_SKEIN_ABORTED */
 export async function pauseOrThrow(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
@@ -26,7 +26,7 @@ export async function responseWithin<T>(
   what: string,
 ): Promise<T> {
   const late = deferred<never>()
-  const cancel = afterFairly(clock, timeoutMs, () => late.reject(noResponseError(what, timeoutMs)))
+  const cancel = stallTolerantTimeout(clock, timeoutMs, () => late.reject(noResponseError(what, timeoutMs)))
   try {
     const result = Promise.race([work, late.promise])
     return await (signal === undefined ? result : abortable(result, signal, what))

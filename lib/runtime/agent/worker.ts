@@ -20,7 +20,7 @@ import { emptyCatalog } from '../../model/traffic/catalog.js'
 import type { AssignedTask, Assignments, TaskReport } from '../../protocol/contract/peers/session.js'
 import type { KeptLog, Unit } from '../drivers/driver.js'
 import type { DriverRegistry } from '../drivers/registry.js'
-import { byTask, callDriver, type DriverCaller } from './driver-calls.js'
+import { callDriver, type DriverCaller, requireMapByTask } from './driver-calls.js'
 import { Fence, type FencedTask } from './fence.js'
 import { GenericPool } from './generic-pool.js'
 import { ObservationTracker } from './observer.js'
@@ -84,7 +84,7 @@ export class AgentWorker {
   /** The unfinished tasks whose units report resource usage. They are scanned every two seconds. */
   readonly #measurable = new Set<TaskRunner>()
   /** Tasks being removed, each with any new assignment that has arrived for its id meanwhile. */
-  readonly #leaving = new Map<string, AssignedTask | undefined>()
+  readonly #removing = new Map<string, AssignedTask | undefined>()
   readonly #removals = new Set<Promise<void>>()
   /** Logs of unknown tasks from before this start. The next complete assignment decides which logs stay. */
   readonly #retainedLogs = new Map<string, KeptLog>()
@@ -138,7 +138,7 @@ export class AgentWorker {
       for (const { task, report } of this.#closing ? [] : some) {
         this.#report(task, report)
         if (units.has(task.id)) this.observer.adopted(task.id)
-        this.#begin(task, report, units.get(task.id))
+        this.#startRunner(task, report, units.get(task.id))
       }
     })
     this.#fence.check()
@@ -199,7 +199,7 @@ export class AgentWorker {
     if (catalog !== undefined) this.#options.traffic?.updateCatalog(catalog)
     if (assignments.routedPlan !== undefined || type === 'complete') this.#options.routes?.setPlan(assignments.routedPlan ?? null)
     await inTickBatches(set, (some) => {
-      this.#forgetOthers(some, assignments.checksSpecs === true)
+      this.#removeMismatched(some, assignments.checksSpecs === true)
       return this.#assign(some)
     })
     if (this.#closing) return
@@ -225,10 +225,10 @@ export class AgentWorker {
    * Removes each task that differs from the one now assigned under its id, which happens after a manager is restored. `#assign`
    * then queues the new task until the removal is done.
    */
-  #forgetOthers(tasks: readonly AssignedTask[], checksSpecs: boolean): void {
+  #removeMismatched(tasks: readonly AssignedTask[], checksSpecs: boolean): void {
     for (const task of tasks) {
       const runner = this.#runners.get(task.id)
-      if (runner === undefined || this.#leaving.has(task.id)) continue
+      if (runner === undefined || this.#removing.has(task.id)) continue
       const { state } = runner.report
       const differs = isOtherTask(runner.task, task)
         ? !canContinue(runner.task, state, runner.isStopping, task)
@@ -246,7 +246,7 @@ export class AgentWorker {
     const continued: TaskRunner[] = []
     for (const task of tasks) {
       const runner = this.#runners.get(task.id)
-      if (this.#leaving.has(task.id)) this.#leaving.set(task.id, task)
+      if (this.#removing.has(task.id)) this.#removing.set(task.id, task)
       else if (runner === undefined) put.push({ task, report: newReport(task, db.hasForgotten) })
       else {
         const isOther = isOtherTask(runner.task, task)
@@ -256,7 +256,7 @@ export class AgentWorker {
         }
         if (!runner.desire(task.desired) && !isOther) continue
         put.push({ task: runner.task, report: runner.report })
-        this.#saw(runner)
+        this.#notifyStateChange(runner)
       }
     }
     if (put.length > 0) await this.writes.awaitBriefly(db.write({ put }))
@@ -265,7 +265,7 @@ export class AgentWorker {
       if (this.#runners.has(task.id)) continue
       // The task counts as failed because this node lost its stored task states. The managers do not know that yet.
       if (task.ended === undefined && isTerminal(report.state)) this.#report(task, report)
-      this.#begin(task, report, undefined)
+      this.#startRunner(task, report, undefined)
     }
     if (put.length > 0) this.#fence.check()
   }
@@ -282,13 +282,13 @@ export class AgentWorker {
     for (const id of ids) {
       const runner = this.#runners.get(id)
       if (runner === undefined || this.#closing) continue
-      if (this.#leaving.has(id)) this.#leaving.set(id, undefined)
+      if (this.#removing.has(id)) this.#removing.set(id, undefined)
       else {
-        this.#leaving.set(id, undefined)
+        this.#removing.set(id, undefined)
         this.#options.reporter.forget(id)
         const removal = this.#guarded(this.#remove(id, runner)).finally(() => this.#removals.delete(removal))
         this.#removals.add(removal)
-        this.#saw(runner)
+        this.#notifyStateChange(runner)
       }
     }
   }
@@ -308,7 +308,7 @@ export class AgentWorker {
       for (const { task, report } of some) this.#options.witness?.saw({ ...task, desired: 'remove' }, report)
     })
     await Promise.all(halts)
-    await this.#removed()
+    await this.#awaitRemovals()
     this.#keepPayloadsOf([])
   }
 
@@ -329,12 +329,12 @@ export class AgentWorker {
     await this.shutFence(reason)
     this.#fence.close()
     await Promise.all([...this.#runners.values()].map((runner) => this.#guarded(runner.leave())))
-    await this.#removed()
+    await this.#awaitRemovals()
     this.#keepPayloadsOf([])
   }
 
   /** Waits for pending removals, with a time limit so that a hung driver cannot block shutdown. */
-  async #removed(): Promise<void> {
+  async #awaitRemovals(): Promise<void> {
     const { clock, logger } = this.#options
     try {
       await responseWithin(clock, removalMaxMs, Promise.all(this.#removals), undefined, 'removal of tasks')
@@ -401,7 +401,7 @@ export class AgentWorker {
     this.#configs.keepOnly(new Set(wanted.flatMap(({ spec }) => spec.configs.map(({ id }) => id))))
   }
 
-  async #gather(task: AssignedTask, signal: AbortSignal): Promise<TaskPayloads> {
+  async #gatherPayloads(task: AssignedTask, signal: AbortSignal): Promise<TaskPayloads> {
     const { id, spec } = task
     const workingDir = spec.files === undefined ? undefined : await this.#options.folders?.prepare(task, signal)
     const configs = await this.#configs.gather(id, spec.configs, signal)
@@ -426,7 +426,12 @@ export class AgentWorker {
     const { drivers, logger } = this.#options
     for (const driver of drivers.all()) {
       try {
-        const retained = await callDriver(driver, 'kept', async () => byTask('kept', await driver.kept?.()), this.#driverCaller)
+        const retained = await callDriver(
+          driver,
+          'kept',
+          async () => requireMapByTask('kept', await driver.kept?.()),
+          this.#driverCaller,
+        )
         for (const [id, log] of retained) this.#retainedLogs.set(id, log)
       } catch (error) {
         logger.warn({ driver: driver.name, why: messageOf(error) }, 'the lines of earlier tasks cannot be read')
@@ -444,7 +449,7 @@ export class AgentWorker {
     this.#retainedLogs.clear()
   }
 
-  #begin(task: AssignedTask, report: TaskReport, unit: Unit | undefined): void {
+  #startRunner(task: AssignedTask, report: TaskReport, unit: Unit | undefined): void {
     if (this.#closing) return // stopped while the assignment was being written
     const { drivers, logs, clock, random, logger } = this.#options
     logs?.add(task, (options) => runner.logs(options))
@@ -455,7 +460,7 @@ export class AgentWorker {
       unit,
       retainedLog: this.#retainedLogs.get(task.id),
       driver: (name) => drivers.get(name),
-      payloads: (task, signal) => this.#gather(task, signal),
+      payloads: (task, signal) => this.#gatherPayloads(task, signal),
       predecessors: () => this.#predecessorsOf(task),
       traffic: this.#options.traffic,
       probeErrors: this.#options.probeErrors,
@@ -464,7 +469,7 @@ export class AgentWorker {
       logs,
       ending: this.#ending.signal,
       healthChanged: () => {
-        this.#saw(runner)
+        this.#notifyStateChange(runner)
         this.#report(runner.task, runner.report)
         // Store the readiness, so that an unready task that survives a restart of the peer does not get traffic again. If the
         // write fails, the first probes decide.
@@ -485,7 +490,7 @@ export class AgentWorker {
     this.#recordMeasurable(runner)
     if (!isTerminal(report.state)) this.#reserve(task, 1)
     if (task.spec.selfFenceAfterMs !== undefined) this.#fenced.set(task.id, runner)
-    this.#saw(runner)
+    this.#notifyStateChange(runner)
     logs?.reached(task.id, report.state)
     void this.#guarded(runner.run())
   }
@@ -538,7 +543,7 @@ export class AgentWorker {
   }
 
   #report({ id, createdAtMs }: AssignedTask, report: TaskReport): void {
-    if (!this.#leaving.has(id)) this.#options.reporter.update(createdAtMs === undefined ? report : { ...report, createdAtMs })
+    if (!this.#removing.has(id)) this.#options.reporter.update(createdAtMs === undefined ? report : { ...report, createdAtMs })
   }
 
   async #remove(id: string, runner: TaskRunner): Promise<void> {
@@ -550,16 +555,16 @@ export class AgentWorker {
     this.#fenced.delete(id)
     this.#options.witness?.gone(id)
     this.#options.folders?.sweep()
-    const again = this.#leaving.get(id)
-    this.#leaving.delete(id)
+    const again = this.#removing.get(id)
+    this.#removing.delete(id)
     if (again === undefined || this.#closing) return
     const report = newReport(again)
     await this.writes.awaitBriefly(this.#options.db.write({ put: [{ task: again, report }] }))
-    this.#begin(again, report, undefined)
+    this.#startRunner(again, report, undefined)
     this.#fence.check()
   }
 
-  #saw(runner: TaskRunner): void {
+  #notifyStateChange(runner: TaskRunner): void {
     const { task, report } = runner
     recordServing(runner)
     this.#options.witness?.saw(task, report)

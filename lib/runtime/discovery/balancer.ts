@@ -44,14 +44,14 @@ export class Balancer {
    */
   readonly #canaryCursors = new Map<string, number>()
   /** By service, an accumulator that grows by the canary percentage with each pick. A canary is chosen whenever it reaches 100. */
-  readonly #owed = new Map<string, number>()
+  readonly #canaryCredit = new Map<string, number>()
 
   constructor(catalog: Catalog, random: Random) {
     this.#catalog = catalog
     this.#random = random
     catalog.observe(({ removed }) => {
       for (const id of removed)
-        for (const each of [this.#avoidedUntilMs, this.#withdrawn, this.#cursors, this.#canaryCursors, this.#owed])
+        for (const each of [this.#avoidedUntilMs, this.#withdrawn, this.#cursors, this.#canaryCursors, this.#canaryCredit])
           each.delete(id)
     })
   }
@@ -132,8 +132,8 @@ export class Balancer {
   #isCanaryDue(service: string, percent: number, after: string | undefined): boolean {
     const failed = after === undefined ? undefined : this.#catalog.task(after)
     if (failed !== undefined) return failed.canary !== undefined
-    const owed = (this.#owed.get(service) ?? this.#random() * 100) + percent
-    this.#owed.set(service, owed % 100)
+    const owed = (this.#canaryCredit.get(service) ?? this.#random() * 100) + percent
+    this.#canaryCredit.set(service, owed % 100)
     return owed >= 100
   }
 

@@ -19,7 +19,7 @@ export interface OpenTraffic {
  * Requests that clients abandon after at least `waitedMs` count as errors, once there are more than `excused` without a success
  * in between.
  */
-const leavers = { waitedMs: 900, excused: 3, idsMax: 10_000 }
+const abandonLimits = { waitedMs: 900, excused: 3, idsMax: 10_000 }
 
 /**
  * Counts one proxy's requests, errors and latencies, for usage metrics and autoscaling. An id is that of a service or of a task.
@@ -27,7 +27,7 @@ const leavers = { waitedMs: 900, excused: 3, idsMax: 10_000 }
 export class TrafficCounter {
   #counts = new Map<string, Counts>()
   #sinceMs: number
-  readonly #leavers = new Map<string, number>()
+  readonly #abandonedCounts = new Map<string, number>()
   /** The counts that the previous report took. */
   #before: { readonly counts: ReadonlyMap<string, Counts>; readonly sinceMs: number }
 
@@ -43,7 +43,7 @@ export class TrafficCounter {
   /** Counts successes whose end comes late, or is not seen here. */
   served(id: string, requests = 1): void {
     this.#of(id).served += requests
-    this.#leavers.delete(id)
+    this.#abandonedCounts.delete(id)
   }
 
   /** Counts a connection that no task has accepted. */
@@ -57,7 +57,7 @@ export class TrafficCounter {
     const { status, durationMs = 0 } = outcome
     if (result === 'failed') counts.errors++
     if (result === 'served' && !outcome.isCounted) this.served(id)
-    if (result === 'abandoned' && durationMs >= leavers.waitedMs) this.#left(id)
+    if (result === 'abandoned' && durationMs >= abandonLimits.waitedMs) this.#countAbandoned(id)
     if (result === 'abandoned' || status === 101) return // the life of a WebSocket is no latency
     const bucket = bucketOf(durationMs)
     counts.buckets[bucket] = (counts.buckets[bucket] as number) + 1
@@ -94,11 +94,11 @@ export class TrafficCounter {
   }
 
   /** Counts an abandoned request. A task that hangs causes no other error if its clients have short timeouts. */
-  #left(id: string): void {
-    const count = (this.#leavers.get(id) ?? 0) + 1
-    if (this.#leavers.size >= leavers.idsMax) this.#leavers.clear()
-    this.#leavers.set(id, count)
-    if (count > leavers.excused) this.failed(id)
+  #countAbandoned(id: string): void {
+    const count = (this.#abandonedCounts.get(id) ?? 0) + 1
+    if (this.#abandonedCounts.size >= abandonLimits.idsMax) this.#abandonedCounts.clear()
+    this.#abandonedCounts.set(id, count)
+    if (count > abandonLimits.excused) this.failed(id)
   }
 
   #of(id: string): Counts {

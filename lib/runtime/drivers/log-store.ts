@@ -51,7 +51,7 @@ export class LogStore {
 
   /** Keeps an ended task's log and counts it against `endedBytesMax`. */
   ended(task: string, taskLog: TaskLog): void {
-    this.#shelve(task, { sizeBytes: taskLog.sizeBytes, drop: () => taskLog.drop() })
+    this.#addEnded(task, { sizeBytes: taskLog.sizeBytes, drop: () => taskLog.drop() })
   }
 
   /** Deletes a task's log and directory. */
@@ -92,14 +92,14 @@ export class LogStore {
     const found: { readonly task: string; readonly ended: Ended; readonly endedMs: number }[] = []
     for (const task of this.#uncounted) {
       const dir = this.dirOf(task) as string
-      const { sizeBytes, endedMs } = await weightOf(dir)
+      const { sizeBytes, endedMs } = await measureDir(dir)
       found.push({ task, ended: { sizeBytes, drop: () => rm(dir, { recursive: true, force: true }) }, endedMs })
     }
     for (const { task, ended } of found.sort((a, b) => a.endedMs - b.endedMs))
-      if (this.#uncounted.has(task)) this.#shelve(task, ended)
+      if (this.#uncounted.has(task)) this.#addEnded(task, ended)
   }
 
-  #shelve(task: string, ended: Ended): void {
+  #addEnded(task: string, ended: Ended): void {
     this.#forget(task)
     this.#ended.set(task, ended)
     this.#endedBytes += ended.sizeBytes
@@ -128,7 +128,7 @@ function taskOf(name: string): string | undefined {
 }
 
 /** Bytes of the files in a directory, and when the last of them was written to. */
-async function weightOf(dir: string): Promise<{ readonly sizeBytes: number; readonly endedMs: number }> {
+async function measureDir(dir: string): Promise<{ readonly sizeBytes: number; readonly endedMs: number }> {
   let [sizeBytes, endedMs] = [0, 0]
   for (const name of await readdir(dir).catch(() => [])) {
     const found = await stat(join(dir, name)).catch(() => undefined) // removed meanwhile

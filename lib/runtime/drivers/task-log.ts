@@ -20,7 +20,7 @@ export interface TaskLogOptions {
 }
 
 const newline = 0x0a
-const goesOn = 0x2b
+const continuationMarker = 0x2b
 
 /**
  * A task's bounded log. The oldest lines are dropped first, and the log can be read while it grows. Each record is `<ISO time>
@@ -208,7 +208,7 @@ export function gapRecord(records: Uint8Array): Uint8Array {
 export function recordAt(records: Buffer, offset: number) {
   const atMs = Date.parse(records.toString('latin1', offset, offset + 24)) || 0
   const isIndented = [0x09, 0x20].includes(records[offset + headChars] ?? 0)
-  return { atMs, continues: records[offset + headChars - 1] === goesOn, isIndented }
+  return { atMs, continues: records[offset + headChars - 1] === continuationMarker, isIndented }
 }
 
 function fileOf(number: number): string {
@@ -233,7 +233,7 @@ function recordOf(head: Uint8Array, lines: readonly Uint8Array[]): Uint8Array {
     record.set(line, at + head.length)
     at += head.length + line.length
     if (isComplete(line)) continue
-    record[at - line.length - 1] = goesOn
+    record[at - line.length - 1] = continuationMarker
     record[at++] = newline
   }
   return record

@@ -39,7 +39,7 @@ export const ignoreFile = '.skeinignore'
 /** Larger files are streamed. */
 const bufferedBytesMax = 256 * 1024
 /** Keeps the thread pool busy, without a long queue for a peer's own writes. */
-export const atOnce = 16
+export const fileReadConcurrency = 16
 
 /**
  * Undefined if nothing is at the path, or a socket or a device. A link at the path itself is followed, as an engine does.
@@ -50,11 +50,11 @@ export async function folderOnDisk(
   { name, use, withheld = [] }: FolderOptions,
   platform = process.platform,
 ): Promise<Folder | undefined> {
-  const top = await stat(path).catch(absent)
+  const top = await stat(path).catch(ignoreMissing)
   if (top === undefined || typeOf(top) === undefined) return undefined
   const root = await realpath(path)
   const onDisk = (at: string): Buffer => Buffer.concat([Buffer.from(root), Buffer.from(at.slice(rootName.length), 'latin1')])
-  const ignored = top.isDirectory() ? await readFile(join(root, ignoreFile)).catch(absent) : undefined
+  const ignored = top.isDirectory() ? await readFile(join(root, ignoreFile)).catch(ignoreMissing) : undefined
   const rules = rulesOf(ignored)
   const isWindows = platform === 'win32'
   const keyOf = (inside: string): string => (isWindows ? inside.toLowerCase() : inside)
@@ -77,8 +77,8 @@ export async function folderOnDisk(
       const isLeftOut = skipped.has(keyOf(displayPath)) || (excluded && !rules.mayIncludeBelow(displayPath))
       return isLeftOut ? [] : [{ path: `${at}/${each}`, excluded }]
     })
-    for (let from = 0; from < children.length; from += atOnce) {
-      const some = children.slice(from, from + atOnce)
+    for (let from = 0; from < children.length; from += fileReadConcurrency) {
+      const some = children.slice(from, from + fileReadConcurrency)
       const found = await Promise.all(some.map(async (child) => ({ ...child, stats: await lstat(onDisk(child.path)) })))
       for (const child of found) await visit(child.path, child.stats, child.excluded)
     }
@@ -99,7 +99,7 @@ async function namesInside(folder: string, realFolder: string, files: readonly s
 }
 
 function withModesByContent(entries: readonly TarEntry[], onDisk: (path: string) => Buffer): Promise<readonly TarEntry[]> {
-  const limit = limitConcurrency(atOnce)
+  const limit = limitConcurrency(fileReadConcurrency)
   const withMode = async (entry: TarEntry): Promise<TarEntry> =>
     entry.type === 'file' ? { ...entry, mode: await limit(() => modeByContent(onDisk(entry.path))) } : entry
   return Promise.all(entries.map(withMode))
@@ -171,7 +171,7 @@ async function* streamOf(file: Buffer, sizeBytes: number): AsyncGenerator<Uint8A
   yield* createReadStream(file, { end: sizeBytes, highWaterMark: bufferedBytesMax })
 }
 
-function absent(error: NodeJS.ErrnoException): undefined {
+function ignoreMissing(error: NodeJS.ErrnoException): undefined {
   if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') throw error
   return undefined
 }

@@ -19,7 +19,7 @@ export function seenPathOf({ isSent }: ImportDestination): string {
  * other archive holds only the folder's contents. Either kind of archive can go into either kind of volume.
  * @throws {PermanentMirrorError}
  */
-export async function* laidOut<Item extends { readonly entry: Entry }>(
+export async function* adaptLayout<Item extends { readonly entry: Entry }>(
   items: AsyncIterable<Item>,
   destination: ImportDestination,
 ): AsyncGenerator<Item> {

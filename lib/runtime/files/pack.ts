@@ -4,14 +4,14 @@
  */
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
-import { atOnce, type Folder } from './folder.js'
+import { type Folder, fileReadConcurrency } from './folder.js'
 import { senderPath } from './sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from './tar.js'
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if a file's size has changed since it was listed */
 export async function* packFolder({ name, entries, read }: Folder): AsyncGenerator<Uint8Array, void> {
-  for (let from = 0; from < entries.length; from += atOnce) {
-    const some = entries.slice(from, from + atOnce)
+  for (let from = 0; from < entries.length; from += fileReadConcurrency) {
+    const some = entries.slice(from, from + fileReadConcurrency)
     const contents = await Promise.all(some.map(async (entry) => (entry.sizeBytes === 0 ? [] : await read(entry))))
     let buffered: Uint8Array[] = []
     for (const [index, entry] of some.entries()) {

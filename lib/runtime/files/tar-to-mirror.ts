@@ -3,7 +3,7 @@
  * the volume's current files, so only differences are sent. In entry paths, the volume's root is `0`. Entries that lead outside
  * the volume are rejected.
  */
-import { laidOut, seenPathOf } from './import-layout.js'
+import { adaptLayout, seenPathOf } from './import-layout.js'
 import { attributesWarning, namedMax } from './mirror/attributes.js'
 import {
   displayPath,
@@ -31,7 +31,7 @@ interface ImportRules {
 }
 
 /** For a directory that an archive has files in, but no entry for. */
-const unlisted = { mode: 0o755, uid: 0, gid: 0 }
+const impliedDirectory = { mode: 0o755, uid: 0, gid: 0 }
 
 /** @throws {PermanentMirrorError}, and what `readTar` throws */
 export async function* changesOfTar(
@@ -50,12 +50,12 @@ export async function* changesOfTar(
       )
     yield* parents(parentOf(path), of)
     directories.add(path)
-    const { mode, uid, gid } = (isAtOrBelow(path, seenPath) && destination.top) || unlisted
+    const { mode, uid, gid } = (isAtOrBelow(path, seenPath) && destination.top) || impliedDirectory
     yield* remote.enter({ ...of, path, type: 'directory', mode, uid, gid, sizeBytes: 0, link: '', isSparse: false })
   }
   const withAttributes: string[] = []
   let [totalBytes, hasFiles, attributed] = [0, false, 0]
-  for await (const { entry, read } of laidOut(itemsOf(archive), destination)) {
+  for await (const { entry, read } of adaptLayout(itemsOf(archive), destination)) {
     const { path, type, link } = entry
     if (read.mask !== undefined && attributed++ < namedMax) withAttributes.push(path)
     hasFiles ||= isAtOrBelow(path, seenPath) && (path !== seenPath || type === 'file')

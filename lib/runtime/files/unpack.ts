@@ -5,7 +5,7 @@
 import { chmod, lstat, mkdir, open, readdir, rm, rmdir, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { filesLimits } from '../../model/data/files.js'
-import { atOnce } from './folder.js'
+import { fileReadConcurrency } from './folder.js'
 import { readSent, rootName } from './sent-archive.js'
 
 /** Smaller files are written in the background. */
@@ -29,7 +29,7 @@ export async function unpackFolder(chunks: AsyncIterable<Uint8Array>, dir: strin
         for await (const part of content) parts.push(part)
         const written = write(file, mode, parts)
         written.catch(() => {}) // it is awaited below
-        if (writes.push(written) > atOnce) await writes.shift()
+        if (writes.push(written) > fileReadConcurrency) await writes.shift()
       }
     }
     await Promise.all(writes)
@@ -58,8 +58,8 @@ export async function changedIn(dir: string, sinceMs: number, below = ''): Promi
   const changed: (readonly string[])[] = []
   const found = await readdir(join(dir, below), { withFileTypes: true }).catch(() => [])
   const files = found.filter((each) => each.isFile()).map(({ name }) => join(below, name))
-  for (let from = 0; from < files.length; from += atOnce) {
-    const some = files.slice(from, from + atOnce)
+  for (let from = 0; from < files.length; from += fileReadConcurrency) {
+    const some = files.slice(from, from + fileReadConcurrency)
     const stats = await Promise.all(some.map((path) => lstat(join(dir, path)).catch(() => undefined)))
     changed.push(some.filter((_path, index) => (stats[index]?.ctimeMs ?? 0) > sinceMs))
   }

@@ -24,7 +24,7 @@ const responseTimeoutMs = 15_000
 
 /** The newest comes first. Removes the sockets of dead proxies, and kills frozen ones. @param local Serves a proxy's calls. */
 export async function findProxies(dir: SocketDir, local: (pid: number) => object): Promise<readonly FoundProxy[]> {
-  const found = await Promise.all(dir.pids().map((pid) => reach(dir.socketOf(pid), pid, local(pid))))
+  const found = await Promise.all(dir.pids().map((pid) => connectToProxy(dir.socketOf(pid), pid, local(pid))))
   return found.flatMap((each) => each ?? []).sort((a, b) => Number(b.greeting.startedAt - a.greeting.startedAt))
 }
 
@@ -44,7 +44,7 @@ export async function persistentProxiesOf(
   return { count: found.length, end: async () => void (await Promise.all(found.map(end))), leave }
 }
 
-async function reach(path: string, pid: number, local: object): Promise<FoundProxy | undefined> {
+async function connectToProxy(path: string, pid: number, local: object): Promise<FoundProxy | undefined> {
   const carrier = HandleCarrier.connect(path)
   try {
     await once(carrier.socket, 'connect')

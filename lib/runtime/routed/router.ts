@@ -36,7 +36,7 @@ export class RouteReconciler {
   readonly #stopping = new AbortController()
   #plan: RoutedPlan = { revision: 0, networks: [], peers: [] }
   /** The plan comes from the leader, and not from the disk. */
-  #isCurrent = false
+  #isPlanFromLeader = false
   #loop: Promise<void> | undefined
   #pause = new AbortController()
   /** Resolves at the end of the next round to begin. */
@@ -57,7 +57,7 @@ export class RouteReconciler {
 
   follow(plan: RoutedPlan, source: 'stored' | 'current'): void {
     this.#plan = plan
-    this.#isCurrent = source === 'current'
+    this.#isPlanFromLeader = source === 'current'
     this.#repairSoon()
     this.#loop ??= this.#run()
   }
@@ -137,7 +137,7 @@ export class RouteReconciler {
   /** Never rejects. */
   async #round(): Promise<void> {
     const { logger } = this.#deps
-    const [plan, isCurrent] = [this.#plan, this.#isCurrent]
+    const [plan, isCurrent] = [this.#plan, this.#isPlanFromLeader]
     // Retry once with a full repair, so that a device that has just vanished is created again before a failure is reported.
     const blocker = await this.#apply(plan, isCurrent)
       .catch(() => this.#apply(plan, isCurrent, { repairs: true }))

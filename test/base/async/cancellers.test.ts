@@ -1,9 +1,9 @@
 /** Tests `Cancellers`, a pool of reusable abort signals. `lend(parent)` borrows a signal, and `release()` returns it. */
 import t from 'tap'
-import { Cancellers } from '../../../lib/base/async/cancellers.js'
+import { AbortControllerPool } from '../../../lib/base/async/cancellers.js'
 
 t.test('an earlier borrower cannot abort a reused signal', async (t) => {
-  const cancellers = new Cancellers()
+  const cancellers = new AbortControllerPool()
   const first = cancellers.lend(undefined)
   first.release()
   const second = cancellers.lend(undefined)
@@ -13,7 +13,7 @@ t.test('an earlier borrower cannot abort a reused signal', async (t) => {
 })
 
 t.test('a signal takes its parent’s reason, and is not reused after an abort', async (t) => {
-  const cancellers = new Cancellers()
+  const cancellers = new AbortControllerPool()
   t.equal(cancellers.lend(AbortSignal.abort('why')).signal.reason, 'why')
   const lent = cancellers.lend(undefined)
   lent.abort()

@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { SkeinBug } from '../../../lib/base/assert.js'
 import { isSkeinError } from '../../../lib/base/errors.js'
-import { decode, encode, encodeLent } from '../../../lib/base/wire/index.js'
+import { decode, encode, encodeBorrowed } from '../../../lib/base/wire/index.js'
 import { depthMax, scanMessagePack } from '../../../lib/base/wire/scan.js'
 
 const limitBytes = 1_000_000
@@ -140,7 +140,7 @@ function bytesAsText(_key: string, value: unknown): unknown {
 
 t.test('encodeLent reuses one buffer, and does not overwrite earlier results of encode', async (t) => {
   const retained = encode('kept')
-  const buffers = new Set([2, 1, 2, 1].map((mebibytes) => encodeLent(new Uint8Array(mebibytes << 20)).buffer))
+  const buffers = new Set([2, 1, 2, 1].map((mebibytes) => encodeBorrowed(new Uint8Array(mebibytes << 20)).buffer))
   t.equal(buffers.size, 1)
   t.equal(decode(retained, 100), 'kept')
 })

@@ -7,7 +7,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Peer } from '../../../lib/index.js'
-import { hasMemory } from '../../../lib/peer/directory/control-file-location.js'
+import { hasTmpfs } from '../../../lib/peer/directory/control-file-location.js'
 import { unlockPeerDir } from '../../../lib/peer/offline/passphrase-lock.js'
 import { KeyStore, makeSealKey } from '../../../lib/protocol/security/index.js'
 import { encodeCommand } from '../../../lib/protocol/store/index.js'
@@ -101,7 +101,7 @@ t.test('with a passphrase, no file reveals a key, and the peer starts only with 
   const peer = await startPeer(t, { dir, passphrase, availability: 'drain' })
   await fill(peer)
   const control = join(dir, 'control.json')
-  if (hasMemory()) t.ok(lstatSync(control).isSymbolicLink(), 'nor the key by which commands reach it while it runs')
+  if (hasTmpfs()) t.ok(lstatSync(control).isSymbolicLink(), 'nor the key by which commands reach it while it runs')
   else t.notOk(existsSync(control))
   await peer.stop()
   const keys = await new KeyStore(dir).read(passphrase)

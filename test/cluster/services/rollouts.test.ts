@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { clientUrl, fetchText, leaderOf } from '../../../lib/frontends/cli/demo/observe.js'
-import { foundCluster } from '../../../lib/frontends/cli/demo/scenario.js'
+import { bootstrapDemoCluster } from '../../../lib/frontends/cli/demo/scenario.js'
 import { connect, inlineDriver } from '../../../lib/index.js'
 import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { openFleet } from '../../support/fleet.js'
@@ -17,7 +17,7 @@ t.setTimeout(900_000)
 const slow = { timeout: 300_000 }
 const fleet = await openFleet()
 t.teardown(() => fleet.stop())
-const { cluster } = await foundCluster(fleet, () => undefined)
+const { cluster } = await bootstrapDemoCluster(fleet, () => undefined)
 t.teardown(() => cluster[Symbol.asyncDispose]())
 
 /** The client is a task of an embedded peer, so it knows the endpoints also while there is no leader. */

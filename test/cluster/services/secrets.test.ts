@@ -8,7 +8,7 @@ import { dirname } from 'node:path'
 import { inspect } from 'node:util'
 import t from 'tap'
 import { clientUrl, leaderOf } from '../../../lib/frontends/cli/demo/observe.js'
-import { foundCluster } from '../../../lib/frontends/cli/demo/scenario.js'
+import { bootstrapDemoCluster } from '../../../lib/frontends/cli/demo/scenario.js'
 import { type Cluster, connect } from '../../../lib/index.js'
 import { payloadBytesMax } from '../../../lib/model/data/payload.js'
 import { openFleet } from '../../support/fleet.js'
@@ -157,7 +157,7 @@ t.test(
   async (t) => {
     const fleet = await openFleet()
     t.teardown(() => fleet.stop())
-    const { cluster } = await foundCluster(fleet, () => undefined)
+    const { cluster } = await bootstrapDemoCluster(fleet, () => undefined)
     await cluster.secrets.create({ name: 'password', data: plaintext })
     await cluster.services.create({
       name: 'web',

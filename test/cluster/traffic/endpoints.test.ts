@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
-import { foundCluster } from '../../../lib/frontends/cli/demo/scenario.js'
+import { bootstrapDemoCluster } from '../../../lib/frontends/cli/demo/scenario.js'
 import { type Endpoint, inlineDriver, type Peer } from '../../../lib/index.js'
 import { anyPeer, LinkFaults } from '../../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../../lib/peer/index.js'
@@ -145,7 +145,7 @@ t.test(
   async (t) => {
     const fleet = await openFleet()
     t.teardown(() => fleet.stop())
-    const { cluster } = await foundCluster(fleet, () => undefined)
+    const { cluster } = await bootstrapDemoCluster(fleet, () => undefined)
     t.teardown(() => cluster[Symbol.asyncDispose]())
     await cluster.services.create({ name: 'web', mode: { replicas: 6 }, task: { command }, restart: { delayMs: 0 } })
     const eligible = async (): Promise<readonly Endpoint[]> =>

@@ -3,7 +3,7 @@
  * counts as successful. `taskOf(service, slot)` makes a running task; a slot is one replica.
  */
 import t from 'tap'
-import { progressOfEnds, progressOfService, trialLeftMs, trialMs } from '../../../lib/control/client/follow/progress.js'
+import { progressOfService, progressOfShutdown, trialLeftMs, trialMs } from '../../../lib/control/client/follow/progress.js'
 import { trialMs as updaterTrialMs } from '../../../lib/control/orchestrator/update.js'
 import type { Task } from '../../../lib/protocol/contract/tasks.js'
 import { serviceOf, taskOf } from './tables.js'
@@ -84,7 +84,7 @@ for (const { name, desired, tasks, is } of cases) {
 t.test('a drain waits for every task that has not ended, whatever its desired state', (t) => {
   const tasks = [taskOf('web', 1), taskOf('db', 1, { desired: 'shutdown' }), taskOf('job', 1, { observed: 'complete' })]
   t.same(
-    progressOfEnds(tasks).progress.ending?.map(({ name }) => name),
+    progressOfShutdown(tasks).progress.ending?.map(({ name }) => name),
     ['web.1', 'db.1'],
   )
   t.end()

@@ -2,13 +2,13 @@
  * Tests the history and events of job runs (executions), and their deadlines, suspension and draining.
  *
  * In the simulated `JobCluster(nodes, featureLevel)`, `after(ms)` jumps ahead and then plans, `end` finishes a service's running
- * tasks, `where` names their nodes, and `behindMs` sets the wall clock back. `newTry` returns the operations with which a
+ * tasks, `where` names their nodes, and `behindMs` sets the wall clock back. `retryFailedOps` returns the operations with which a
  * repeated deploy retries a failure.
  */
 import fc from 'fast-check'
 import t from 'tap'
 import { decode, encode } from '../../../lib/base/wire/codec.js'
-import { drainOps, newTry } from '../../../lib/control/orchestrator/index.js'
+import { drainOps, retryFailedOps } from '../../../lib/control/orchestrator/index.js'
 import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import { eventsRetained } from '../../../lib/model/event.js'
 import type { Schedule } from '../../../lib/model/spec/mode.js'
@@ -74,7 +74,7 @@ t.test('a deadline also ends a run that finds no node, fails its dependants, and
   cluster.node('late')
   cluster.settle()
   t.match([status(), cluster.running(id).length, cluster.present(web).gate], [{ state: 'failed' }, 0, { state: 'failed' }])
-  cluster.apply(...newTry(cluster.tables, id))
+  cluster.apply(...retryFailedOps(cluster.tables, id))
   cluster.settle()
   t.match(status(), { state: 'running', runs: [{ state: 'running' }, { state: 'timed-out' }] })
 })

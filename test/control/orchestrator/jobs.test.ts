@@ -7,7 +7,7 @@
  */
 import fc from 'fast-check'
 import t from 'tap'
-import { newTry } from '../../../lib/control/orchestrator/index.js'
+import { retryFailedOps } from '../../../lib/control/orchestrator/index.js'
 import { oneOffRetentionMs } from '../../../lib/control/orchestrator/jobs/plan-runs.js'
 import { settledRunOf } from '../../../lib/control/orchestrator/jobs/run.js'
 import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
@@ -69,7 +69,7 @@ await t.test('a job fails after three restarts of a slot, and a new deploy conti
   }
   t.same(cluster.present(job).job, { state: 'failed', completed: 1, exitCode: 1 })
   t.same(cluster.inSlot(job, 3), [])
-  cluster.apply(...newTry(cluster.tables, job))
+  cluster.apply(...retryFailedOps(cluster.tables, job))
   cluster.settle()
   t.same(
     cluster.running(job).map(({ slot }) => slot),

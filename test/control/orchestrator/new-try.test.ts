@@ -6,7 +6,7 @@
  * up to a minute.
  */
 import t from 'tap'
-import { exhaustedTask, newTry, slotEnd } from '../../../lib/control/orchestrator/index.js'
+import { exhaustedTask, retryFailedOps, slotEnd } from '../../../lib/control/orchestrator/index.js'
 import type { RestartPolicy } from '../../../lib/model/spec/service.js'
 import { BenchCluster } from './bench-cluster.js'
 
@@ -35,12 +35,12 @@ t.test('a new try restarts exhausted slots, keeps running tasks, and resets the 
   fail(c, web, 2)
   t.same(picture(c, web), ['2.2 running'])
 
-  const ops = newTry(c.tables, web)
+  const ops = retryFailedOps(c.tables, web)
   t.same(ops, [{ op: 'service.restart', id: web, tasks: 'failed' }])
   c.apply(...ops)
   c.settle()
   t.same(picture(c, web), ['1.3 running', '2.2 running'], 'at once, without a delay')
-  t.same(newTry(c.tables, web), [], 'and a second deploy writes nothing')
+  t.same(retryFailedOps(c.tables, web), [], 'and a second deploy writes nothing')
 
   for (const slot of [1, 2]) {
     fail(c, web, slot)
@@ -54,7 +54,7 @@ t.test('a new try does not wait for the restart delay of the old one', async (t)
   const { cluster: c, web } = cluster({ delayMs: 3_600_000 })
   fail(c, web)
   t.same(picture(c, web), ['1.2 ready'])
-  c.apply(...newTry(c.tables, web))
+  c.apply(...retryFailedOps(c.tables, web))
   c.settle()
   t.same(picture(c, web), ['1.2 running'])
 })
@@ -68,7 +68,7 @@ t.test('a new try leaves a completed task alone, but a restart of all tasks runs
   c.settle()
   t.match(slotEnd(c.tables, web, 1), { kind: 'finished' })
   t.match(slotEnd(c.tables, web, 2), { kind: 'exhausted' })
-  c.apply(...newTry(c.tables, web))
+  c.apply(...retryFailedOps(c.tables, web))
   c.settle()
   t.same(picture(c, web), ['2.2 running'])
   c.apply({ op: 'service.restart', id: web, tasks: 'all' })
@@ -103,7 +103,7 @@ t.test('a new try takes effect even if an older plan then shuts down the failed 
   const older = c.planOnly()
   t.match(older, [{ op: 'tasks.desire', desired: 'shutdown' }])
   c.nowMs += 1
-  c.apply(...newTry(c.tables, web))
+  c.apply(...retryFailedOps(c.tables, web))
   c.apply(...older)
   c.settle()
   t.same(picture(c, web), ['1.2 running'])

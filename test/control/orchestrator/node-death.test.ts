@@ -6,7 +6,7 @@
  * `settleWithin` also advances time.
  */
 import t from 'tap'
-import { delayText, newTry, slotEnd, waitsFor } from '../../../lib/control/orchestrator/index.js'
+import { delayText, retryFailedOps, slotEnd, waitsFor } from '../../../lib/control/orchestrator/index.js'
 import { deathsText } from '../../../lib/control/orchestrator/node-death.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
@@ -190,7 +190,7 @@ for (const level of [2, 3]) {
     const { cluster, web } = quarantined(level)
     t.match(waitsFor(cluster.tables, newest(cluster, web), cluster.silence, cluster.nowMs), /^waits 600 s .* service restart web/)
     t.equal(delayText(cluster.tables, newest(cluster, web)), 'delayed by 600 s: 2 nodes died while they ran it')
-    cluster.apply(...newTry(cluster.tables, web))
+    cluster.apply(...retryFailedOps(cluster.tables, web))
     cluster.settle()
     t.equal(cluster.running(web).length, 1)
   })

@@ -9,7 +9,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { progressOfService } from '../../../lib/control/client/follow/progress.js'
 import { presentService, presentTask } from '../../../lib/control/manager/api/present/present.js'
-import { isCurrent, newTry, slotEnd } from '../../../lib/control/orchestrator/index.js'
+import { isCurrent, retryFailedOps, slotEnd } from '../../../lib/control/orchestrator/index.js'
 import { provenMs } from '../../../lib/control/orchestrator/shrink.js'
 import { isTerminal, type Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
@@ -104,7 +104,7 @@ t.test('a scale-down at any moment keeps the slots that run well, and reports no
       for (let idleSteps = 0; idleSteps < 3; ) {
         if (!isScaled && cluster.nowMs >= beganMs + scaledAtMs) {
           cluster.update(web, { replicas: goodSlots.length, restart })
-          const again = newTry(cluster.tables, web)
+          const again = retryFailedOps(cluster.tables, web)
           if (again.length > 0) cluster.apply(...again)
           isScaled = true
         }

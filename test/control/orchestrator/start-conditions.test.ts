@@ -6,7 +6,7 @@
  * lists tasks as `slot.generation desired observed`.
  */
 import t from 'tap'
-import { newTry } from '../../../lib/control/orchestrator/index.js'
+import { retryFailedOps } from '../../../lib/control/orchestrator/index.js'
 import { legacyTaskText } from '../../../lib/model/legacy-text/tasks.js'
 import { startingReason } from '../../../lib/model/spec/health.js'
 import { JobCluster } from './job-cluster.js'
@@ -111,7 +111,7 @@ await t.test('a pre-deploy task that takes too long fails, and the same deploy t
   cluster.settle()
   cluster.after(300_000)
   t.match(cluster.present(web).why, /pre-deploy task failed: did not end within 300000 ms/)
-  cluster.apply(...newTry(cluster.tables, web))
+  cluster.apply(...retryFailedOps(cluster.tables, web))
   cluster.settle()
   cluster.end(jobIn(cluster), 'complete')
   t.equal(cluster.running(web).length, 1)

@@ -9,7 +9,7 @@ import t from 'tap'
 import {
   choosePin,
   digestOfTag,
-  isHomemade,
+  isLocallyBuilt,
   rebuiltDigests,
   unprovenDigests,
   withoutDigests,
@@ -93,7 +93,7 @@ t.test('a digest that may be that of a local build counts only if the registry h
   )
   t.same(unprovenDigests(new Map([...nodeImages, ['classic', { id: 'l', digest: 'm' }]])), ['i', 'k'])
   t.same(
-    [['i'], ['i', 'k']].map((unknown) => isHomemade(withoutDigests(nodeImages, unknown))),
+    [['i'], ['i', 'k']].map((unknown) => isLocallyBuilt(withoutDigests(nodeImages, unknown))),
     [false, true],
   )
   t.ok(choosePin('x', { type: 'unreachable', why: '' }, nodeImages)?.localImage, 'without an answer, the engine’s image runs')

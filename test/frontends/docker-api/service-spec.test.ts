@@ -18,7 +18,7 @@ import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { haveSameVersion } from '../../../lib/model/spec/spec-change.js'
 import { taskId } from '../../../lib/model/tasks/task.js'
-import { withoutValues } from '../../../lib/model/tenants/hidden.js'
+import { redactValues } from '../../../lib/model/tenants/hidden.js'
 import { fieldValues, sentSpecs, specWith } from './sent-specs.js'
 
 const runs = { seed: 1, numRuns: 30 }
@@ -80,7 +80,7 @@ t.test('a viewer sees the sent spec without values', async (t) => {
   const spec = store(
     specWith({ Labels: users, [`${container}.Labels`]: users, [`${container}.Env`]: ['B=hush', 'A=x=hush', 'C'] }),
   )
-  const seen = withoutValues(spec) as ServiceSpec
+  const seen = redactValues(spec) as ServiceSpec
   t.notMatch(JSON.stringify(seen), /hush/)
   t.strictSame(valueAt(translated(seen), `${container}.Env`), ['B=(hidden)', 'A=(hidden)', 'C'])
 })
@@ -92,7 +92,7 @@ t.test('the note hides driver credentials from viewers, and a deployer still rea
     [`${container}.Mounts`]: [{ Type: 'volume', Source: 'share', Target: '/share', VolumeOptions: { DriverConfig } }],
   })
   const spec = store(sent)
-  t.notMatch(JSON.stringify(withoutValues(spec)), /hush/)
+  t.notMatch(JSON.stringify(redactValues(spec)), /hush/)
   t.hasStrict(translated(spec), sent)
   t.strictSame(store(sent, spec), spec)
 })

@@ -8,7 +8,7 @@ import t from 'tap'
 import { builtInCourse, resolveLink } from '../../../lib/lab/raft-lab/course.js'
 import { type LessonRun, lessons } from '../../../lib/lab/raft-lab/lessons.js'
 import { formatLink, type LabLink, parseLink } from '../../../lib/lab/raft-lab/link.js'
-import { departureSince, latestMoment, tellingOf } from '../../../lib/lab/raft-lab/moments.js'
+import { departureSince, latestMoment, lessonRunOf } from '../../../lib/lab/raft-lab/moments.js'
 import { mainRules } from '../../../lib/lab/raft-lab/rules.js'
 import { Timeline } from '../../../lib/lab/raft-lab/timeline.js'
 
@@ -164,8 +164,8 @@ t.test('a lesson pauses at its captions and where a property breaks, and other r
   const { link } = lesson.contrast!
   t.same(pauses(link, lesson.contrast), [400, 600, 800, 930, 990, 1040, 1100])
   t.same(pauses(link), [400, 450, 540, 800, 900, 970, 1040, 1100])
-  t.equal(tellingOf(lesson, resolveLink('#lesson=4&off=up-to-date&present=1', builtInCourse)), lesson.contrast)
-  t.equal(tellingOf(lesson, { ...parseLink(link), script: [] }), undefined, 'a changed run gets no captions')
+  t.equal(lessonRunOf(lesson, resolveLink('#lesson=4&off=up-to-date&present=1', builtInCourse)), lesson.contrast)
+  t.equal(lessonRunOf(lesson, { ...parseLink(link), script: [] }), undefined, 'a changed run gets no captions')
 })
 
 t.test('each question is shown at the moment that it asks about', async (t) => {

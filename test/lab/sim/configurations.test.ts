@@ -3,7 +3,7 @@
  * `voters` and the old `votersOutgoing`.
  */
 import t from 'tap'
-import { configFault, configText, hasQuorum, quorumsMeet } from '../../../lib/lab/sim/configurations.js'
+import { configFault, configText, hasQuorum, quorumsIntersect } from '../../../lib/lab/sim/configurations.js'
 
 const none = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 const among =
@@ -26,11 +26,11 @@ t.test('a joint configuration decides only with a majority of both halves', (t) 
 
 t.test('quorums overlap when one voter changes or the configuration is joint, but not when two change at once', (t) => {
   const three = { ...none, voters: [1, 2, 3] }
-  t.ok(quorumsMeet(three, { ...none, voters: [1, 2, 3, 4] }))
-  t.ok(quorumsMeet(three, { ...none, voters: [1, 2] }))
-  t.notOk(quorumsMeet(three, { ...none, voters: [1, 4, 5] }))
-  t.notOk(quorumsMeet(three, { ...none, voters: [1, 2, 3, 4, 5] }))
-  t.ok(quorumsMeet(three, { ...none, voters: [4, 5, 6], votersOutgoing: [1, 2, 3] }))
+  t.ok(quorumsIntersect(three, { ...none, voters: [1, 2, 3, 4] }))
+  t.ok(quorumsIntersect(three, { ...none, voters: [1, 2] }))
+  t.notOk(quorumsIntersect(three, { ...none, voters: [1, 4, 5] }))
+  t.notOk(quorumsIntersect(three, { ...none, voters: [1, 2, 3, 4, 5] }))
+  t.ok(quorumsIntersect(three, { ...none, voters: [4, 5, 6], votersOutgoing: [1, 2, 3] }))
   t.end()
 })
 

@@ -1,12 +1,12 @@
 /**
  * Tests the rotation of the keys that encrypt UDP datagrams between peers. The ring holds a previous, a primary and a next key.
- * `foundKeyring` creates a cluster's first ring. The optional last argument of the rotation functions counts the nodes removed so
+ * `initialKeyring` creates a cluster's first ring. The optional last argument of the rotation functions counts the nodes removed so
  * far.
  */
 import t from 'tap'
 import {
   checkKeyring,
-  foundKeyring,
+  initialKeyring,
   keyOf,
   removalPeriodMs,
   rotateKeyring,
@@ -17,7 +17,7 @@ import {
 const secret = (n: number): Uint8Array => new Uint8Array(32).fill(n)
 
 t.test('a rotation promotes the next key and keeps the old primary for one period', async (t) => {
-  let ring = foundKeyring([secret(0), secret(1)], 1_000)
+  let ring = initialKeyring([secret(0), secret(1)], 1_000)
   t.equal(ring.previous, undefined)
   for (let n = 2; n < 600; n++) {
     const was = ring
@@ -31,14 +31,14 @@ t.test('a rotation promotes the next key and keeps the old primary for one perio
 })
 
 t.test('a rotation is due after twelve hours, and never later than that however the wall clock jumps', async (t) => {
-  const ring = foundKeyring([secret(0), secret(1)], 1_000_000)
+  const ring = initialKeyring([secret(0), secret(1)], 1_000_000)
   t.equal(rotationDueInMs(ring, 1_000_000), rotationPeriodMs)
   t.equal(rotationDueInMs(ring, 1_000_000 + rotationPeriodMs), 0)
   t.equal(rotationDueInMs(ring, 5), rotationPeriodMs)
 })
 
 t.test('a ring with a short secret or a duplicate key id is refused', async (t) => {
-  const ring = foundKeyring([secret(0), secret(1)], 0)
+  const ring = initialKeyring([secret(0), secret(1)], 0)
   t.throws(() => checkKeyring({ ...ring, next: { id: 1, secret: new Uint8Array(31), removals: 0 } }), {
     code: 'ERR_SKEIN_INVALID_SPEC',
   })
@@ -46,7 +46,7 @@ t.test('a ring with a short secret or a duplicate key id is refused', async (t) 
 })
 
 t.test('after a removal rotations come half a minute apart until no key is left that the removed node had', async (t) => {
-  let ring = rotateKeyring(foundKeyring([secret(0), secret(1)], 0), secret(2), 0)
+  let ring = rotateKeyring(initialKeyring([secret(0), secret(1)], 0), secret(2), 0)
   const had = [ring.previous, ring.primary, ring.next]
   t.equal(rotationDueInMs(ring, 1_000, 0), rotationPeriodMs - 1_000)
   t.equal(rotationDueInMs(ring, 1_000, 1), removalPeriodMs - 1_000)

@@ -1,9 +1,9 @@
 /**
- * Tests `withoutValues`, which redacts a spec for the viewer role. A spec's `note` holds, as JSON, what a Docker client sent for
+ * Tests `redactValues`, which redacts a spec for the viewer role. A spec's `note` holds, as JSON, what a Docker client sent for
  * it.
  */
 import t from 'tap'
-import { hiddenValue, withoutValues } from '../../../lib/model/tenants/hidden.js'
+import { hiddenValue, redactValues } from '../../../lib/model/tenants/hidden.js'
 
 t.test('a viewer sees driver options without their credentials', async (t) => {
   const taskWith = (o: string, token: string, url: string) => ({
@@ -12,12 +12,12 @@ t.test('a viewer sees driver options without their credentials', async (t) => {
     container: { logging: { options: { 'max-size': '1m', 'splunk-token': token, 'loki-url': url } } },
   })
   t.strictSame(
-    withoutValues(taskWith('username=a,password=b', 'c', 'https://d:e@logs.example/push')),
+    redactValues(taskWith('username=a,password=b', 'c', 'https://d:e@logs.example/push')),
     taskWith(hiddenValue, hiddenValue, hiddenValue),
   )
 })
 
 t.test('a viewer sees no credentials in a note written by release 0.5.0', async (t) => {
   const specWith = (token: string) => ({ note: JSON.stringify({ docker: [{ Options: { token } }, { DriverOpts: { token } }] }) })
-  t.strictSame(withoutValues(specWith('a')), specWith(hiddenValue))
+  t.strictSame(redactValues(specWith('a')), specWith(hiddenValue))
 })

@@ -10,7 +10,7 @@ import { specFields } from '../../../lib/model/spec/spec-fields.js'
 import { coversHost, hostOverlap, readPortRange } from '../../../lib/model/tenants/grants.js'
 import { buildViolations, groupsOfNetwork, groupsOfSpec } from '../../../lib/model/tenants/isolation.js'
 import { checkSettings } from '../../../lib/model/tenants/namespace-settings.js'
-import { guardedIn, type TenantRows } from '../../../lib/model/tenants/tenant.js'
+import { restrictedSettingsIn, type TenantRows } from '../../../lib/model/tenants/tenant.js'
 import { hostPatterns } from '../../../lib/model/traffic/http-route.js'
 import { quotas } from '../../../lib/protocol/store/resources/namespace/quotas.js'
 
@@ -67,7 +67,7 @@ t.test('the permission group that a setting needs depends on its value', async (
 
 t.test('a field without an isolation rule needs the group `all`, and every current field has a rule', async (t) => {
   t.strictSame(
-    [...guardedIn({ task: [{ later: false }] }, { task: { tenant: true, fields: { later: {} } } })],
+    [...restrictedSettingsIn({ task: [{ later: false }] }, { task: { tenant: true, fields: { later: {} } } })],
     [{ path: 'task[0].later', group: 'all' }],
   )
   const silent = (rows: TenantRows): string[] =>

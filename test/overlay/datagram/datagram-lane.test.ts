@@ -3,13 +3,13 @@
  * encrypt and authenticate, and to "open" is the reverse. A sender's "epoch" increases when it restarts.
  *
  * `MemoryDatagrams` is a fake network that holds packets until `deliver()`. Its `delivery` hook returns the copies of each packet
- * that arrive. `foundKeyring` creates a cluster's first keys.
+ * that arrive. `initialKeyring` creates a cluster's first keys.
  */
 import { createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import t from 'tap'
 import { randomBelow, seededRandom } from '../../../lib/base/random.js'
-import { foundKeyring, type Keyring, rotateKeyring } from '../../../lib/model/nodes/keyring.js'
+import { initialKeyring, type Keyring, rotateKeyring } from '../../../lib/model/nodes/keyring.js'
 import {
   DatagramLane,
   type DatagramPacket,
@@ -22,7 +22,7 @@ import { PacketCipher } from '../../../lib/overlay/datagram/packet-cipher.js'
 import { MemoryDatagrams } from './memory-datagrams.js'
 
 const cluster = 'cluster00001'
-const firstRing = foundKeyring([randomBytes(32), randomBytes(32)], 0)
+const firstRing = initialKeyring([randomBytes(32), randomBytes(32)], 0)
 
 interface Station {
   readonly lane: DatagramLane
@@ -205,7 +205,7 @@ t.test('an oversized packet is dropped unread, and the largest one fits', async 
 
 t.test('a packet with a wrong key, another cluster or an unknown key id is dropped and counted by reason', async (t) => {
   const { net, b } = pair()
-  const wrongKey = station(net, 'c:1', 'cccccccccccc', { ring: foundKeyring([randomBytes(32), randomBytes(32)], 0) })
+  const wrongKey = station(net, 'c:1', 'cccccccccccc', { ring: initialKeyring([randomBytes(32), randomBytes(32)], 0) })
   const elsewhere = station(net, 'd:1', 'dddddddddddd', { cluster: 'cluster00002' })
   const later = station(net, 'e:1', 'eeeeeeeeeeee', {
     ring: rotateKeyring(rotateKeyring(firstRing, randomBytes(32), 1), randomBytes(32), 2),
@@ -390,7 +390,7 @@ t.test('over UDP: unauthenticated packets get no reply', async (t) => {
     node: 'aaaaaaaaaaaa',
     cluster,
     epoch: 1,
-    keyring: () => foundKeyring([randomBytes(32), randomBytes(32)], 0),
+    keyring: () => initialKeyring([randomBytes(32), randomBytes(32)], 0),
   })
   const sent = [
     Buffer.from('hello?'),

@@ -10,7 +10,7 @@ import t from 'tap'
 import { pick, type Random, randomBelow, seededRandom } from '../../../lib/base/random.js'
 import { natural } from '../../../lib/base/wire/decode.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { defaultSpaceTiming, GossipScope, ownerMaxBytes, ownerMaxRows } from '../../../lib/overlay/gossip/gossip-scope.js'
+import { defaultGossipTiming, GossipScope, ownerMaxBytes, ownerMaxRows } from '../../../lib/overlay/gossip/gossip-scope.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
 import type { Delta, GossipRow } from '../../../lib/overlay/gossip/keyspace.js'
 import { decodeGossip, encodeGossip, type GossipMessage, gossipMessageMaxBytes } from '../../../lib/overlay/gossip/messages.js'
@@ -407,7 +407,7 @@ t.test('temporarily refused owners are listed, in as many messages as needed', a
     heard(space, owner, deltas(owner, 2 ** 40 + 1, 0, [{ table: 't', key: '', version: 2 ** 40, value: Uint8Array.of(1) }]))
     space.setOwnerState(owner, 'failed', 0)
   }
-  space.tick(defaultSpaceTiming.hideMs)
+  space.tick(defaultGossipTiming.hideMs)
   const listed = new Set<string>()
   for (let round = 0; round < 40; round++)
     for (const response of heard(space, 'm2', { type: 'buckets', scope: 's', hashes: new Uint8Array(2_048).fill(1) }))

@@ -23,8 +23,8 @@ import {
   readSnapshot,
   rosterOf,
   snapshotOf,
-  stillRemembered,
   withGoneTimes,
+  withoutExpiredMembers,
 } from '../../../lib/overlay/swim/snapshot.js'
 import { deadAtMs, type SuspicionState } from '../../../lib/overlay/swim/suspicion.js'
 import { SwimCore } from '../../../lib/overlay/swim/swim-core.js'
@@ -113,20 +113,23 @@ t.test('the ping timeout is three times the round-trip time, within its bounds',
   t.equal(trips.pingTimeoutMs(100, 500), 500)
 })
 
-t.test('rumours are sent a limited number of times: the least sent first, then our own, then live before dead members', async (t) => {
-  const rumours = new Rumours(nodeId(1))
-  rumours.add(record(5, { state: 'dead', profile: undefined }))
-  rumours.add(record(4, { profile: undefined }))
-  rumours.add(record(1, { profile: undefined }))
-  const sent = (availableBytes: number): number[] => rumours.take(0, availableBytes, 2).map(({ id }) => Number.parseInt(id, 36))
-  t.strictSame(sent(42), [1, 4])
-  t.strictSame(sent(42), [5, 1], 'unsent rumours go first')
-  t.strictSame(sent(1000), [4, 5])
-  t.strictSame(sent(1000), [])
-  rumours.add(record(7))
-  rumours.add(record(7, { incarnation: 2 }))
-  t.equal(rumours.size, 1, 'the newer word replaces the older')
-})
+t.test(
+  'rumours are sent a limited number of times: the least sent first, then our own, then live before dead members',
+  async (t) => {
+    const rumours = new Rumours(nodeId(1))
+    rumours.add(record(5, { state: 'dead', profile: undefined }))
+    rumours.add(record(4, { profile: undefined }))
+    rumours.add(record(1, { profile: undefined }))
+    const sent = (availableBytes: number): number[] => rumours.take(0, availableBytes, 2).map(({ id }) => Number.parseInt(id, 36))
+    t.strictSame(sent(42), [1, 4])
+    t.strictSame(sent(42), [5, 1], 'unsent rumours go first')
+    t.strictSame(sent(1000), [4, 5])
+    t.strictSame(sent(1000), [])
+    rumours.add(record(7))
+    rumours.add(record(7, { incarnation: 2 }))
+    t.equal(rumours.size, 1, 'the newer word replaces the older')
+  },
+)
 
 t.test('at the rumour limit the most-sent rumour is evicted', async (t) => {
   const rumours = new Rumours(nodeId(1))
@@ -320,12 +323,12 @@ t.test('a tombstone expires after a day, however often the peer restarts', async
   const dayMs = 86_400_000
   let saved = withGoneTimes(snapshotOf([record(1), record(2, { state: 'dead' }), record(3, { state: 'left' })]), new Map(), 1_000)
   for (let hour = 1; hour < 24; hour++) {
-    saved = stillRemembered(saved, hour * 3_600_000, dayMs)
+    saved = withoutExpiredMembers(saved, hour * 3_600_000, dayMs)
     t.equal(saved.members.length, 3)
     saved = withGoneTimes(saved, goneTimesOf(saved), hour * 3_600_000)
   }
   t.strictSame(
-    stillRemembered(saved, 1_000 + dayMs, dayMs).members.map(({ id }) => id),
+    withoutExpiredMembers(saved, 1_000 + dayMs, dayMs).members.map(({ id }) => id),
     [nodeId(1)],
   )
   t.strictSame(readSnapshot(decode(encode(saved), 100_000)), saved)

@@ -9,7 +9,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { foundKeyring } from '../../../lib/model/nodes/keyring.js'
+import { initialKeyring } from '../../../lib/model/nodes/keyring.js'
 import { DatagramLane, UdpSocket } from '../../../lib/overlay/datagram/index.js'
 import {
   encodePacket,
@@ -25,7 +25,7 @@ import { freePort } from '../../support/ports.js'
 import { cluster, makeHost, networks, Pools } from '../transport/support.js'
 
 const [ws] = networks()
-const keyring = foundKeyring([new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)], 0)
+const keyring = initialKeyring([new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)], 0)
 
 interface Running {
   readonly runner: SwimRunner

@@ -4,12 +4,12 @@
  */
 import t from 'tap'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { afterFairly, evaluateSilence } from '../../../lib/overlay/transport/lateness.js'
+import { evaluateSilence, stallTolerantTimeout } from '../../../lib/overlay/transport/lateness.js'
 
 t.test('a timer that fires on time runs its action at once', async (t) => {
   const clock = new ManualClock()
   let acted = false
-  afterFairly(clock, 100, () => {
+  stallTolerantTimeout(clock, 100, () => {
     acted = true
   })
   clock.advance(100)
@@ -19,8 +19,8 @@ t.test('a timer that fires on time runs its action at once', async (t) => {
 t.test('a timer late after a stall gives the loop a turn, in which it can be cancelled', async (t) => {
   const clock = new ManualClock()
   const acted: string[] = []
-  const cancel = afterFairly(clock, 100, () => acted.push('cancelled'))
-  afterFairly(clock, 100, () => acted.push('kept'))
+  const cancel = stallTolerantTimeout(clock, 100, () => acted.push('cancelled'))
+  stallTolerantTimeout(clock, 100, () => acted.push('kept'))
   clock.stall(1000)
   t.strictSame(acted, [])
   cancel()

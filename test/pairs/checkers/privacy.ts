@@ -1,8 +1,8 @@
 /**
  * Checks at the end of a pairwise test case that no operation has exposed the service's password to a user with the viewer role.
- * `withoutValues` is the filter that redacts API responses for viewers.
+ * `redactValues` is the filter that redacts API responses for viewers.
  */
-import { withoutValues } from '../../../lib/model/tenants/hidden.js'
+import { redactValues } from '../../../lib/model/tenants/hidden.js'
 import { names, password } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 
@@ -14,6 +14,6 @@ export async function checkPrivacy({ cluster, checker }: PairSimulation): Promis
     problems: await cluster.problems(),
   }
   for (const [what, response] of Object.entries(responses))
-    if (JSON.stringify(withoutValues(response)).includes(password))
+    if (JSON.stringify(redactValues(response)).includes(password))
       checker.finds({ promise: 'privacy', text: `a viewer reads the password in the ${what}` })
 }

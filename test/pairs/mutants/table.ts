@@ -53,7 +53,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   'an alert about crashes never clears': {
     file: 'features/problems/of-crashes',
     returns: [
-      'ofCrashes',
+      'crashLoopProblem',
       "({ id: 'crashes/' + service.id, kind: 'tasks', severity: 'warning', title: 'planted', detail: '', remedy: '' })",
     ],
     pair: 'start-first: deploy-crashing',
@@ -109,7 +109,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   "a viewer reads a driver's login": {
     file: 'model/tenants/hidden',
-    returns: ['isLogin', 'false'],
+    returns: ['isCredentialOption', 'false'],
     pair: 'start-first: docker-deploy; rollback',
     promise: 'privacy',
   },

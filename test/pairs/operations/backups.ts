@@ -8,7 +8,7 @@ import { deferred } from '../../../lib/base/async/deferred.js'
 import { completeRun } from '../../../lib/features/backup/off-site/manifest.js'
 import { writeRun } from '../../../lib/features/backup/off-site/write-run.js'
 import type { MountBackup } from '../../../lib/model/data/backup-mode.js'
-import { isRunCopy } from '../../../lib/model/data/copy-volume.js'
+import { isBackupCopy } from '../../../lib/model/data/copy-volume.js'
 import { key, memoryTarget } from '../../features/backup/off-site/support.js'
 import { names } from '../simulation/shapes.js'
 import type { Operation } from './operation.js'
@@ -57,7 +57,7 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
       })
       await meanwhile()
       await ended
-      const hasNoCopy = async () => !(await operator.insist(() => cluster.volumes.copies())).items.some(isRunCopy)
+      const hasNoCopy = async () => !(await operator.insist(() => cluster.volumes.copies())).items.some(isBackupCopy)
       if (!(await sim.within(20_000, hasNoCopy))) sim.checker.finds({ promise: 'settling', text: 'the copy of a run stays' })
     },
   }

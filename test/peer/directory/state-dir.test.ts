@@ -20,7 +20,7 @@ import {
 import { dirname } from 'node:path'
 import t from 'tap'
 import { createPeer } from '../../../lib/index.js'
-import { hasMemory, removeControlFile, writeControlFile } from '../../../lib/peer/directory/control-file-location.js'
+import { hasTmpfs, removeControlFile, writeControlFile } from '../../../lib/peer/directory/control-file-location.js'
 import { openStateDir, readIdentity, writeIdentity } from '../../../lib/peer/directory/state-dir.js'
 
 const identity = {
@@ -69,7 +69,7 @@ t.test('a control file that others could read is replaced, not overwritten', asy
   t.equal(statSync(`${dir.path}/control.json`).mode & 0o777, 0o600)
 })
 
-t.test('the control file of an encrypted directory is in tmpfs', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+t.test('the control file of an encrypted directory is in tmpfs', { skip: !hasTmpfs() && 'no tmpfs' }, async (t) => {
   const dir = await openStateDir(t.testdir())
   const file = `${dir.path}/control.json`
   await writeControlFile(dir, 'skein://x@127.0.0.1:1', 'memory')
@@ -88,7 +88,7 @@ t.test('the control file of an encrypted directory is in tmpfs', { skip: !hasMem
   t.ok(existsSync(`${elsewhere}/kept/control.json`), 'a link that leads elsewhere is not followed')
 })
 
-t.test('a copy of a directory does not remove the original’s control file', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+t.test('a copy of a directory does not remove the original’s control file', { skip: !hasTmpfs() && 'no tmpfs' }, async (t) => {
   const path = t.testdir()
   const [original, copy] = [await openStateDir(`${path}/original`), await openStateDir(`${path}/copy`)]
   const [file, copied] = [`${original.path}/control.json`, `${copy.path}/control.json`]
@@ -104,7 +104,7 @@ t.test('a copy of a directory does not remove the original’s control file', { 
   for (const dir of [original, copy]) await removeControlFile(dir)
 })
 
-t.test('no key stays in tmpfs after the peer’s directory is replaced', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+t.test('no key stays in tmpfs after the peer’s directory is replaced', { skip: !hasTmpfs() && 'no tmpfs' }, async (t) => {
   const path = t.testdir()
   const [original, restored] = [await openStateDir(`${path}/original`), await openStateDir(`${path}/restored`)]
   const url = 'skein://x@127.0.0.1:1'
@@ -138,7 +138,7 @@ t.test('the first start with a passphrase deletes a leftover unencrypted control
   t.notOk(isThere)
 })
 
-t.test('nothing stays in tmpfs if the symlink cannot be created', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+t.test('nothing stays in tmpfs if the symlink cannot be created', { skip: !hasTmpfs() && 'no tmpfs' }, async (t) => {
   const dir = await openStateDir(t.testdir({ 'control.json': { in: 'the way' } }))
   const url = `skein://${randomUUID()}@127.0.0.1:1`
   await t.rejects(writeControlFile(dir, url, 'memory'), { code: 'ERR_SKEIN_DIR_UNUSABLE' })

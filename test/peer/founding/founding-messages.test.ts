@@ -7,14 +7,14 @@ import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'
 import { decode, encode } from '../../../lib/base/wire/index.js'
 import {
+  decodeAcceptorState,
+  decodeInitialState,
+  encodeAcceptorState,
+  encodeInitialState,
   type InitialClusterState,
-  packBeginning,
-  packMemory,
-  readBeginning,
   readDecided,
   readMeetRequest,
   readMeetResponse,
-  readMemory,
 } from '../../../lib/peer/founding/founding-messages.js'
 
 const member = {
@@ -41,19 +41,22 @@ const beginning: InitialClusterState = {
   members: [member, { ...member, id: 'cccccccccccc', name: 'm2', isEphemeral: true }],
 }
 const ballot = { round: 3, id: 'aaaaaaaaaaaa' }
-const value = packBeginning(beginning)
+const value = encodeInitialState(beginning)
 
 t.test('the initial state and the acceptor state survive encoding', async (t) => {
-  t.strictSame(readBeginning(value), beginning)
+  t.strictSame(decodeInitialState(value), beginning)
   const memory = { promised: ballot, accepted: { ballot, value: new Uint8Array(value) }, decided: true }
-  const packed = packMemory('root', memory)
-  t.strictSame(readMemory('root', packed), memory)
+  const packed = encodeAcceptorState('root', memory)
+  t.strictSame(decodeAcceptorState('root', packed), memory)
   t.strictSame(readDecided(packed), beginning)
-  t.equal(readDecided(packMemory('root', { ...memory, decided: false })), undefined)
+  t.equal(readDecided(encodeAcceptorState('root', { ...memory, decided: false })), undefined)
 })
 
 t.test('a Paxos promise that was saved under another join token is ignored', async (t) => {
-  t.equal(readMemory('other', packMemory('root', { promised: ballot, accepted: undefined, decided: false })), undefined)
+  t.equal(
+    decodeAcceptorState('other', encodeAcceptorState('root', { promised: ballot, accepted: undefined, decided: false })),
+    undefined,
+  )
 })
 
 const request = {
@@ -69,7 +72,7 @@ t.test('corrupted founding messages either parse or fail as bad messages', async
   const readers: readonly (readonly [Uint8Array, (bytes: Uint8Array) => unknown])[] = [
     [encode(request), (bytes) => readMeetRequest(decode(bytes, 1e6))],
     [encode(response), (bytes) => readMeetResponse(decode(bytes, 1e6))],
-    [value, readBeginning],
+    [value, decodeInitialState],
   ]
   let rejected = 0
   for (const [full, read] of readers) {

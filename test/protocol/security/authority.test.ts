@@ -1,5 +1,5 @@
 /**
- * Tests the cluster's certificate authority and join tokens. The access record, which `foundAccess` creates for a new cluster,
+ * Tests the cluster's certificate authority and join tokens. The access record, which `createInitialAccess` creates for a new cluster,
  * holds the root certificates with the signing key and the token secrets. Its secrets are encrypted (sealed) with the cluster's
  * data key.
  */
@@ -11,9 +11,9 @@ import {
   bindingBytes,
   checkPossession,
   checkSecret,
+  createInitialAccess,
   digestOf,
   formatKeyString,
-  foundAccess,
   issueFrom,
   issuingRoot,
   makeKeyPair,
@@ -33,7 +33,7 @@ import {
 const random = seededRandom(11)
 const dayMs = 86_400_000
 const context = { cluster: 'cluster00001', dataKey: makeSealKey(), nowMs: Date.UTC(2026, 10, 21) }
-const access = await foundAccess(context, random)
+const access = await createInitialAccess(context, random)
 const keys = await makeKeyPair()
 const node = { cluster: context.cluster, role: 'worker', id: 'node00000001' } as const
 

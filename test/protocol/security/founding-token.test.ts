@@ -10,9 +10,9 @@ import { p256Order, publicPointOf, signDeterministically } from '../../../lib/pr
 import {
   certificateLifetimes,
   checkSecret,
+  createInitialAccess,
   digestOf,
   formatToken,
-  foundAccess,
   foundingRoot,
   identifyPeer,
   issueFrom,
@@ -99,7 +99,7 @@ t.test('a founding token mistyped anywhere is refused for the part that is wrong
 t.test('a founding token authenticates the nodes of its cluster and carries the manager secret', async (t) => {
   const before = foundingRoot(seed)
   const context = { cluster: before.cluster, dataKey: makeSealKey(), nowMs }
-  const access = await foundAccess(context, seededRandom(1), before)
+  const access = await createInitialAccess(context, seededRandom(1), before)
   const keys = await makeKeyPair()
   const subject = { cluster: before.cluster, role: 'manager', id: 'node00000001' } as const
   const certificate = issueFrom(access, context, subject, keys.publicKey, certificateLifetimes.nodeMs)

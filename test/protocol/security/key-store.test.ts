@@ -7,7 +7,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import {
-  foundAccess,
+  createInitialAccess,
   KeyStore,
   makeKeyPair,
   makeSealKey,
@@ -16,7 +16,7 @@ import {
 } from '../../../lib/protocol/security/index.js'
 
 const dataKey = makeSealKey()
-const founding = await foundAccess({ cluster: 'cluster00001', dataKey, nowMs: Date.now() }, seededRandom(5))
+const founding = await createInitialAccess({ cluster: 'cluster00001', dataKey, nowMs: Date.now() }, seededRandom(5))
 const stored: StoredKeys = {
   keys: await makeKeyPair(),
   certificate: Uint8Array.of(1, 2, 3),

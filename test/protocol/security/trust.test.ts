@@ -13,13 +13,13 @@ import {
   addRoot,
   type CertifiedRole,
   type Credentials,
-  foundAccess,
+  createInitialAccess,
   identifyPeer,
   issueFrom,
   type LinkSide,
   makeKeyPair,
+  type PresentedCertificates,
   retireRoots,
-  type Shown,
   type Trust,
   trustOf,
 } from '../../../lib/protocol/security/index.js'
@@ -32,7 +32,7 @@ const { trust } = authority
 
 const subject = { cluster: 'cluster00001', role: 'worker', id: 'node00000001' } as const
 
-const presented = (who: Credentials): Shown => ({ certificate: who.certificate?.der, chain: who.chain })
+const presented = (who: Credentials): PresentedCertificates => ({ certificate: who.certificate?.der, chain: who.chain })
 const verify = (by: Trust, who: Credentials, side: LinkSide = 'dialler', atMs = nowMs) =>
   identifyPeer(by, presented(who), side, atMs)
 const make = (role: CertifiedRole, id = 'node00000001', agoMs = 0): Credentials =>
@@ -131,7 +131,7 @@ t.test('a clock that was years off when a root was made locks nobody out', async
   const random = seededRandom(5)
   for (const offMs of [-50 * 365 * dayMs, 10 * 365 * dayMs]) {
     const off = { ...authority.world(), nowMs: nowMs + offMs }
-    const founded = await foundAccess(off, random)
+    const founded = await createInitialAccess(off, random)
     const rotated = await addRoot(founded, off, random)
     for (const access of [founded, rotated]) {
       const certificate = issueFrom(access, authority.world(nowMs), subject, (await makeKeyPair()).publicKey, dayMs)

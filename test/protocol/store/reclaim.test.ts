@@ -6,7 +6,7 @@
  * test blob is identified by one digit.
  */
 import t from 'tap'
-import { rejectEndState } from '../../../lib/control/manager/api/present/end-state.js'
+import { checkEndStateQuotas } from '../../../lib/control/manager/api/present/end-state.js'
 import { planBlobs } from '../../../lib/features/blobs/leader/placement.js'
 import { keyIn } from '../../../lib/model/apps/lease.js'
 import { jobKey } from '../../../lib/model/apps/queue.js'
@@ -70,32 +70,35 @@ t.test('a blob that is missing after a restore pauses garbage collection only in
   t.strictSame([digitsIn(cluster, 'shop'), digitsIn(cluster, 'blog'), planBlobs(tables, cluster.nowMs).ops], ['12', '', []])
 })
 
-t.test('completed jobs are evicted: a namespace’s own at its quota, and from the largest history at the shared limit', async (t) => {
-  const mebibyte = 2 ** 20
-  const ample = { quota: { queueBytes: 200 * mebibyte } }
-  const cluster = new TenantCluster({ large: ample, small: ample, tight: { quota: { queues: 1, queueJobs: 1 } }, late: {} }, 6)
-  const { tables } = cluster
-  const add = (namespace: string, id: string, queue = 'q', sizeBytes = 0) =>
-    cluster.apply({ op: 'queue.add', namespace, queue, jobs: [[id, new Uint8Array(sizeBytes), 0, 0, '', [1, 0, 0, 0]]] })
-  const complete = (namespace: string, id: string, sizeBytes: number): void => {
-    add(namespace, id)
-    const job = tables.queues.index(keyIn(namespace, 'q')).get(id)!
-    tables.write({
-      kind: 'queueJob',
-      key: jobKey(job.queue, id),
-      record: { ...job, state: 'completed', data: 'x'.repeat(sizeBytes) },
-    })
-  }
-  const counts = () => ['large', 'small', 'tight', 'late'].map((name) => tables.queues.use.jobs.of(name))
-  complete('small', 'a', 28 * mebibyte - 1_000)
-  for (const id of 'ab') complete('large', id, 50 * mebibyte)
-  complete('tight', 'a', 1)
-  add('tight', 'b', 'other')
-  t.throws(() => add('tight', 'c', 'other'), /queueJobs/)
-  t.strictSame(counts(), [2, 1, 1, 0])
-  add('late', 'a', 'q', 2_000)
-  t.strictSame(counts(), [1, 1, 1, 1])
-})
+t.test(
+  'completed jobs are evicted: a namespace’s own at its quota, and from the largest history at the shared limit',
+  async (t) => {
+    const mebibyte = 2 ** 20
+    const ample = { quota: { queueBytes: 200 * mebibyte } }
+    const cluster = new TenantCluster({ large: ample, small: ample, tight: { quota: { queues: 1, queueJobs: 1 } }, late: {} }, 6)
+    const { tables } = cluster
+    const add = (namespace: string, id: string, queue = 'q', sizeBytes = 0) =>
+      cluster.apply({ op: 'queue.add', namespace, queue, jobs: [[id, new Uint8Array(sizeBytes), 0, 0, '', [1, 0, 0, 0]]] })
+    const complete = (namespace: string, id: string, sizeBytes: number): void => {
+      add(namespace, id)
+      const job = tables.queues.index(keyIn(namespace, 'q')).get(id)!
+      tables.write({
+        kind: 'queueJob',
+        key: jobKey(job.queue, id),
+        record: { ...job, state: 'completed', data: 'x'.repeat(sizeBytes) },
+      })
+    }
+    const counts = () => ['large', 'small', 'tight', 'late'].map((name) => tables.queues.use.jobs.of(name))
+    complete('small', 'a', 28 * mebibyte - 1_000)
+    for (const id of 'ab') complete('large', id, 50 * mebibyte)
+    complete('tight', 'a', 1)
+    add('tight', 'b', 'other')
+    t.throws(() => add('tight', 'c', 'other'), /queueJobs/)
+    t.strictSame(counts(), [2, 1, 1, 0])
+    add('late', 'a', 'q', 2_000)
+    t.strictSame(counts(), [1, 1, 1, 1])
+  },
+)
 
 t.test('volumes count from the specs, and a namespace that is then over its quota works without growth', async (t) => {
   const cluster = new TenantCluster({ shop: { quota: { volumes: 1 } }, blog: { quota: { volumes: 1 } } })
@@ -110,7 +113,7 @@ t.test('volumes count from the specs, and a namespace that is then over its quot
   cluster.write('shop/all', { mode: 'global', task: mounting('bb', 'aa') })
   t.throws(() => cluster.write('shop/more', { task: mounting('cc') }), /quota volumes/)
   const services = ['a', 'b'].map((name) => ({ name, task: mounting(name + name) }))
-  t.throws(() => rejectEndState(tables, findNamespace(tables, 'blog'), { services }), /service b: over the quota volumes/)
+  t.throws(() => checkEndStateQuotas(tables, findNamespace(tables, 'blog'), { services }), /service b: over the quota volumes/)
   const task = mounting('slot-{{.Task.Slot}}')
   cluster.write('blog/db', { task })
   t.throws(() => cluster.write('blog/db', { task, mode: { replicas: 2 } }), /quota volumes/)

@@ -12,7 +12,7 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import { momentOf } from '../../../lib/base/moment.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.js'
-import { Fence, type FencedTask, ruleFence } from '../../../lib/runtime/agent/fence.js'
+import { decideFencing, Fence, type FencedTask } from '../../../lib/runtime/agent/fence.js'
 import { SetClock } from '../../base/set-clock.js'
 import { type Bench, bench } from './bench.js'
 import { aTask, complete, FakeUnit, incremental, settle } from './fakes.js'
@@ -72,7 +72,7 @@ t.test('a task is due when the last confirmed contact reaches its limit on eithe
     [6_000, 10_000, ['a'], 15_000], // its wall clock was set back
     [21_000, 70_000, ['a', 'b'], undefined],
   ] as const) {
-    const ruling = ruleFence(tasks, contact, { nowMs, wallMs })
+    const ruling = decideFencing(tasks, contact, { nowMs, wallMs })
     t.same(
       ruling.due.map(({ id }) => id),
       due,
@@ -80,8 +80,8 @@ t.test('a task is due when the last confirmed contact reaches its limit on eithe
     )
     t.equal(ruling.nextMs, nextMs)
   }
-  t.equal(ruleFence(tasks, undefined, contact).due.length, 2, 'without any contact nothing may run')
-  t.same(ruleFence([], undefined, contact), { due: [], nextMs: undefined })
+  t.equal(decideFencing(tasks, undefined, contact).due.length, 2, 'without any contact nothing may run')
+  t.same(decideFencing([], undefined, contact), { due: [], nextMs: undefined })
 })
 
 t.test('the rule never lets a task run past its deadline, and never schedules a check after it', async () => {
@@ -89,7 +89,7 @@ t.test('the rule never lets a task run past its deadline, and never schedules a 
   fc.assert(
     fc.property(fc.array(ms), ms, ms, (times, silentMs, wallMs) => {
       const tasks = times.map((each, at) => ({ id: `${at}`, afterMs: each + 1 }))
-      const { due, nextMs } = ruleFence(tasks, { nowMs: 7, wallMs: 7 }, { nowMs: 7 + silentMs, wallMs: 7 + wallMs })
+      const { due, nextMs } = decideFencing(tasks, { nowMs: 7, wallMs: 7 }, { nowMs: 7 + silentMs, wallMs: 7 + wallMs })
       const left = tasks.filter((task) => !due.includes(task))
       const since = Math.max(silentMs, wallMs)
       return (

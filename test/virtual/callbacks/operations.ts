@@ -10,7 +10,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { Readable } from 'node:stream'
-import { outlastingOutages, targetOutage } from '../../../lib/features/backup/off-site/outages.js'
+import { targetOutage, withOutageRetries } from '../../../lib/features/backup/off-site/outages.js'
 import { imagesClient } from '../../../lib/features/images/client.js'
 import { interpolate, loadEnvFile, loadStack } from '../../../lib/features/stacks/compose/index.js'
 import { isConfirmed } from '../../../lib/frontends/servers/confirm.js'
@@ -145,7 +145,7 @@ export const operationRows: readonly Row[] = [
     run({ faulty }) {
       let tries = 0
       const list = async () => (tries++ === 0 ? Promise.reject(targetOutage('bucket', 'is down')) : [])
-      return outlastingOutages({ list } as never, clock, faulty()).list('')
+      return withOutageRetries({ list } as never, clock, faulty()).list('')
     },
   },
   {

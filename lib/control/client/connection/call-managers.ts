@@ -38,8 +38,8 @@ const [dialMinMs, dialMaxMs] = [1_000, 5_000]
 const betweenMs = { firstMs: 50, maxMs: 1_000 } as const
 
 /** True if the error only shows that the dialled address belongs to an unrelated or incompatible peer. */
-export function isOfSomebodyElse(error: unknown): boolean {
-  return isOneOf(error, somebodyElse)
+export function isWrongPeerError(error: unknown): boolean {
+  return isOneOf(error, wrongPeerCodes)
 }
 
 /** True if the cluster has removed `node`. The same code with another id means that this peer refused the other end. */
@@ -52,12 +52,12 @@ function isOwnRejection(node: string | undefined, error: unknown): boolean {
 }
 
 /** True for a transient error. Here that includes a failed precondition, such as a cluster that is still bootstrapping. */
-export function mayPass(error: unknown): boolean {
+export function mayBeTransient(error: unknown): boolean {
   return retryClassOf(error) !== undefined || isSkeinError(error, 'ERR_SKEIN_PRECONDITION')
 }
 
 /** Dial errors that rule out one address only. The address may have been reassigned, and its response cannot be trusted. */
-const somebodyElse = [
+const wrongPeerCodes = [
   'ERR_SKEIN_BAD_CERTIFICATE',
   'ERR_SKEIN_OTHER_CLUSTER',
   'ERR_SKEIN_WIRE_VERSION',
@@ -79,12 +79,12 @@ export async function callManagers<T>(options: CallManagersOptions, call: (link:
   let isReported = false
   const orAborted = <A>(work: Promise<A>): Promise<A> => (signal === undefined ? work : abortable(work, signal, what))
   /** The latest error for each address. */
-  const missed = new Map<string, unknown>()
+  const errorsByAddress = new Map<string, unknown>()
   for (let round = 0; ; round++) {
     if (signal?.aborted) throw aborted(what)
     const queue = [...(addresses instanceof SeedResolver ? await orAborted(addresses.list()) : addresses)]
     const deadlineMs = Math.min(dialMaxMs, Math.max(dialMinMs, timeoutMs / (2 * queue.length)))
-    let hope = false
+    let sawTransientError = false
     let redirects = 0
     for (let address = queue.shift(); address !== undefined; address = queue.shift()) {
       if (signal?.aborted) throw aborted(what)
@@ -95,12 +95,12 @@ export async function callManagers<T>(options: CallManagersOptions, call: (link:
         link = await pool.dial(address, { deadlineMs, purpose: 'bulk', ...(signal && { signal }) })
         return await orAborted(call(link))
       } catch (error) {
-        const isPassing = mayPass(error)
-        const isSomebodyElse = link === undefined && (isOfSomebodyElse(error) || isOwnRejection(options.node, error))
-        if (!isPassing && !isSomebodyElse) throw error
-        hope ||= isPassing
-        missed.set(address, error)
-        if (clock.now() >= endMs) throw combinedError(options, missed)
+        const isTransient = mayBeTransient(error)
+        const isWrongPeer = link === undefined && (isWrongPeerError(error) || isOwnRejection(options.node, error))
+        if (!isTransient && !isWrongPeer) throw error
+        sawTransientError ||= isTransient
+        errorsByAddress.set(address, error)
+        if (clock.now() >= endMs) throw combinedError(options, errorsByAddress)
         const { address: other } = isSkeinError(error, 'ERR_SKEIN_NOT_LEADER') ? error.detail : {}
         if (other !== undefined && other !== address && redirects++ < redirectsMax) leader = other
       } finally {
@@ -109,24 +109,24 @@ export async function callManagers<T>(options: CallManagersOptions, call: (link:
       if (leader !== undefined) queue.unshift(leader)
       else if (queue.length > 0) await pause(clock, backoffMs(round, betweenMs, random), signal)
     }
-    if (missed.size > 0 && !hope) throw combinedError(options, missed)
+    if (errorsByAddress.size > 0 && !sawTransientError) throw combinedError(options, errorsByAddress)
     if (!isReported && clock.now() - beganMs >= reportAfterMs) {
       isReported = true
-      options.waits?.(messageOf(combinedError(options, missed)))
+      options.waits?.(messageOf(combinedError(options, errorsByAddress)))
     }
-    if (clock.now() >= endMs) throw combinedError(options, missed)
+    if (clock.now() >= endMs) throw combinedError(options, errorsByAddress)
     await pause(clock, backoffMs(round, betweenMs, random), signal)
   }
 }
 
 /** Builds one error that groups the addresses by reason. The code comes from a peer that answered, if there was one. */
-function combinedError({ addresses, what }: CallManagersOptions, missed: ReadonlyMap<string, unknown>): unknown {
+function combinedError({ addresses, what }: CallManagersOptions, errorsByAddress: ReadonlyMap<string, unknown>): unknown {
   const unknown = addresses instanceof SeedResolver ? addresses.unknown : []
   const reasons = new Map<string, string[]>()
   const add = (reason: string, address: string): void => void reasons.set(reason, [...(reasons.get(reason) ?? []), address])
-  for (const [address, error] of missed) add(without(address, messageOf(error)), address)
+  for (const [address, error] of errorsByAddress) add(without(address, messageOf(error)), address)
   for (const { said, why } of unknown) add(why, said)
-  const errors = [...missed.values()]
+  const errors = [...errorsByAddress.values()]
   const error = errors.find((each) => !isSkeinError(each, 'ERR_SKEIN_UNREACHABLE')) ?? errors[0]
   if (errors.length === 1 && unknown.length === 0) return error
   const all = [...reasons].map(([reason, of]) => `${reason} (${of.join(', ')})`)

@@ -16,14 +16,14 @@ import {
  * The most calls in flight. More would add no throughput, and each turn of the event loop would take longer. One connection
  * allows 1,024 calls and streams.
  */
-const atOnceMax = 900
+const inFlightMax = 900
 /**
  * The initial limit of calls in flight. With this many, even a manager with a sixteenth of a CPU core still handles lease
  * renewals.
  */
-const atOnceMin = 128
+const inFlightMin = 128
 /** A slower response means that the call has queued in the cluster. */
-const promptMs = 1_000
+const slowResponseMs = 1_000
 /** A waiting call takes about a kilobyte, besides its values. */
 const waitingMax = 100_000
 
@@ -37,7 +37,7 @@ const waitingMax = 100_000
 export class CallQueue implements ControlCaller {
   readonly #caller: ControlCaller
   readonly #clock: Clock
-  readonly #semaphore = new Semaphore(atOnceMin)
+  readonly #semaphore = new Semaphore(inFlightMin)
   readonly stream: ControlCaller['stream']
   readonly stopping?: AbortSignal
 
@@ -55,7 +55,7 @@ export class CallQueue implements ControlCaller {
 
   call<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     if (!traitsOf(method).isQueued) return this.#caller.call(method, params, head)
-    if (this.isIdle) this.#semaphore.atOnce = atOnceMin
+    if (this.isIdle) this.#semaphore.atOnce = inFlightMin
     if (this.#semaphore.hasCapacity) return this.#semaphore.pass(() => this.#caller.call(method, params, head))
     if (this.#semaphore.waiting < waitingMax) return this.#callLater(method, withOwnBytes(params), head)
     return pause(this.#clock, busyPauseMs).then(() => Promise.reject(busy(method, `${waitingMax} calls of this process wait`)))
@@ -95,8 +95,8 @@ export class CallQueue implements ControlCaller {
   }
 
   #adapt(latencyMs: number): void {
-    const wanted = this.#semaphore.atOnce + (latencyMs < promptMs ? 1 : -1)
-    this.#semaphore.atOnce = Math.max(atOnceMin, Math.min(wanted, atOnceMax))
+    const wanted = this.#semaphore.atOnce + (latencyMs < slowResponseMs ? 1 : -1)
+    this.#semaphore.atOnce = Math.max(inFlightMin, Math.min(wanted, inFlightMax))
   }
 }
 

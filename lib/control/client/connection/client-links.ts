@@ -24,21 +24,21 @@ import {
   trustOfToken,
 } from '../../../protocol/security/index.js'
 import { clientPool } from './client-pool.js'
-import { managersAsOf, requestCredential } from './join-requests.js'
-import type { ManagerSelector, ManagersInReach, OtherManager } from './manager-selector.js'
+import { fetchManagerAddresses, requestCredential } from './join-requests.js'
+import type { ManagerSelector, OtherManager, ReachableManagers } from './manager-selector.js'
 import { SeedResolver } from './seeds.js'
 
 /** The dial timeout per address in the first and second pass. Setting up a link takes about five round trips. */
-const [promptMs, patientMs] = [2_000, 10_000]
+const [firstPassMs, secondPassMs] = [2_000, 10_000]
 /** How long to wait for a lagging manager. This covers several Raft heartbeats, which tell a follower what is committed. */
 const catchUpMs = 500
 /**
  * The errors with which a lagging manager rejects a valid access key, while it lacks the key's record or a certificate from a new
  * root CA.
  */
-const ofLaggingManager = ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_BAD_CERTIFICATE'] as const
+const laggingManagerCodes = ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_BAD_CERTIFICATE'] as const
 /** The errors of a peer that cannot exchange a token yet, because it is not a manager or has not loaded the cluster state. */
-const ofStartingManager = ['ERR_SKEIN_NOT_LEADER', 'ERR_SKEIN_PRECONDITION'] as const
+const startingManagerCodes = ['ERR_SKEIN_NOT_LEADER', 'ERR_SKEIN_PRECONDITION'] as const
 /** Beyond this many addresses, suggestions from workers are ignored. A worker's key may be compromised. */
 const knownMax = 32
 /** How often `discoverManagers` refreshes the managers' addresses. */
@@ -64,7 +64,7 @@ export interface ClientNetwork {
 }
 
 /** Manages a client's links to the addresses in its URL. */
-export class ClientLinks implements ManagersInReach {
+export class ClientLinks implements ReachableManagers {
   readonly #clock: Clock
   readonly #loginMs: number
   #url: string
@@ -80,7 +80,7 @@ export class ClientLinks implements ManagersInReach {
   #dialing: Promise<Link> | undefined
   #cursor = 0
   /** The error for a revoked or expired access key. It is permanent, so no manager is asked again. */
-  #ended: unknown
+  #keyRejection: unknown
 
   /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
   constructor({ clock, transport, loginMs = 0 }: ClientNetwork, url: string, reread?: () => Promise<string>) {
@@ -114,12 +114,12 @@ export class ClientLinks implements ManagersInReach {
 
   /** Opens the first link. It waits for managers that are still starting, because an app's processes often start together. */
   async open(signal: AbortSignal | undefined): Promise<Link> {
-    const endMs = this.#clock.now() + patientMs
+    const endMs = this.#clock.now() + secondPassMs
     while (this.#clock.now() < endMs) {
       try {
         return await this.#reach(signal)
       } catch (error) {
-        if (!isOneOf(error, ofStartingManager)) throw error
+        if (!isOneOf(error, startingManagerCodes)) throw error
       }
       await pause(this.#clock, catchUpMs, this.stopping)
     }
@@ -129,7 +129,7 @@ export class ClientLinks implements ManagersInReach {
   /** Like `any`, without a deadline. */
   async #reach(signal: AbortSignal | undefined): Promise<Link> {
     if (this.#current?.isUp === true) return this.#current
-    if (this.#ended !== undefined) throw this.#ended
+    if (this.#keyRejection !== undefined) throw this.#keyRejection
     // Concurrent callers share one dial. The dial continues if one caller aborts.
     this.#dialing ??= this.#dialShared()
     return signal === undefined ? await this.#dialing : await abortable(this.#dialing, signal, 'dial')
@@ -148,15 +148,15 @@ export class ClientLinks implements ManagersInReach {
   }
 
   async dial(address: string): Promise<Link> {
-    await this.#renew()
-    return await this.#dialOne(address, { deadlineMs: promptMs, purpose: 'bulk' })
+    await this.#reloadUrl()
+    return await this.#dialOne(address, { deadlineMs: firstPassMs, purpose: 'bulk' })
   }
 
   /** Keeps the addresses of all managers as fallbacks, until the client stops. Never rejects. */
   async discoverManagers(choice: Pick<ManagerSelector, 'chosen'>): Promise<void> {
     while (!this.stopping.aborted) {
       const link = choice.chosen ?? this.#current
-      const named = link?.isUp === true ? await managersAsOf(link) : []
+      const named = link?.isUp === true ? await fetchManagerAddresses(link) : []
       if (named.length > 0) this.#discovered = named.slice(0, knownMax)
       await pause(this.#clock, discoverEveryMs, this.stopping)
     }
@@ -169,8 +169,8 @@ export class ClientLinks implements ManagersInReach {
 
   async #dialShared(): Promise<Link> {
     try {
-      await this.#renew()
-      const link = await this.#dialNext(promptMs)
+      await this.#reloadUrl()
+      const link = await this.#dialNext(firstPassMs)
       // An operator can do little through a worker, so do not reuse that link. The next call searches for a manager again.
       if (link.identity.role === 'manager' || !this.#needsManager) this.#current = link
       return link
@@ -180,7 +180,7 @@ export class ClientLinks implements ManagersInReach {
   }
 
   /** Rereads the URL, and adopts its credentials and addresses if it has changed. */
-  async #renew(): Promise<void> {
+  async #reloadUrl(): Promise<void> {
     const url = await invokeCallback('reread', () => this.#reread?.()).catch(() => undefined) // the peer is away, and other managers may accept the last key
     if (url === undefined || url === this.#url) return
     if (typeof url !== 'string') return warnAbout('reread', `returned ${kindOf(url)}; expected a URL as a string`)
@@ -212,12 +212,12 @@ export class ClientLinks implements ManagersInReach {
           closeAll(workers)
           return link
         }
-        if (this.#needsManager) await this.#hear(link)
+        if (this.#needsManager) await this.#learnManagersFrom(link)
         workers.push(link)
       } catch (error) {
         if (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY') && error.detail.reason !== 'unknown') {
           closeAll(workers)
-          this.#ended = error
+          this.#keyRejection = error
           throw error
         }
         if (!isSkeinError(last, 'ERR_SKEIN_BAD_ACCESS_KEY')) last = error
@@ -226,13 +226,13 @@ export class ClientLinks implements ManagersInReach {
         mayRespondYet ||= evidenceOf(error) === 'silent' || isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
       }
     }
-    if (this.#target.credentials.role === 'key' && deadlineMs < patientMs && isOneOf(last, ofLaggingManager)) {
+    if (this.#target.credentials.role === 'key' && deadlineMs < secondPassMs && isOneOf(last, laggingManagerCodes)) {
       await pause(this.#clock, catchUpMs, signal)
       mayRespondYet = true
     }
-    if (mayRespondYet && deadlineMs < patientMs && !signal.aborted && (workers.length === 0 || this.#needsManager)) {
+    if (mayRespondYet && deadlineMs < secondPassMs && !signal.aborted && (workers.length === 0 || this.#needsManager)) {
       closeAll(workers)
-      return await this.#dialNext(patientMs)
+      return await this.#dialNext(secondPassMs)
     }
     const [worker, ...others] = workers
     closeAll(others)
@@ -267,7 +267,7 @@ export class ClientLinks implements ManagersInReach {
       const { own, trust } = await requestCredential(link, keys, { role, secret }, systemRandom)
       credentials.replace({ own, trust })
     } catch (error) {
-      if (isOneOf(error, ofStartingManager)) await this.#hear(link)
+      if (isOneOf(error, startingManagerCodes)) await this.#learnManagersFrom(link)
       throw error
     } finally {
       link.close('answered')
@@ -278,8 +278,8 @@ export class ClientLinks implements ManagersInReach {
    * Adds the managers that this peer knows. A manager in the URL may have been demoted, or may have only just become one.
    * @throws {SkeinError} ERR_SKEIN_LINK_LOST, because a peer closes its links when its role changes
    */
-  async #hear(link: Link): Promise<void> {
-    const named = (await managersAsOf(link)).filter((address) => !this.#known.includes(address))
+  async #learnManagersFrom(link: Link): Promise<void> {
+    const named = (await fetchManagerAddresses(link)).filter((address) => !this.#known.includes(address))
     if (this.#known.length < knownMax) this.#known.push(...named)
     if (!link.isUp)
       throw new SkeinError('ERR_SKEIN_LINK_LOST', `${link.remote} closed the connection`, { node: link.identity.node })

@@ -18,14 +18,14 @@ import {
   type TokenClaim,
 } from '../../../protocol/contract/peers/join.js'
 import {
-  checkNew,
+  checkNewCertificate,
   digestOf,
   type KeyPair,
   type OwnCertificate,
   provePossession,
   readCertificate,
 } from '../../../protocol/security/index.js'
-import { type CallManagersOptions, callManagers, isOfSomebodyElse, mayPass } from './call-managers.js'
+import { type CallManagersOptions, callManagers, isWrongPeerError, mayBeTransient } from './call-managers.js'
 
 export interface JoinAttempt extends Omit<CallManagersOptions, 'what' | 'timeoutMs'> {
   readonly keys: KeyPair
@@ -38,7 +38,7 @@ export interface JoinAttempt extends Omit<CallManagersOptions, 'what' | 'timeout
 const joinTimeoutMs = 30_000
 const callMs = 5_000
 /** The most manager addresses accepted from a worker, whose key may be compromised. */
-const namedMax = 16
+const suggestedManagersMax = 16
 /**
  * How long to wait for a name that another node holds. Managers detect a dead holder within seconds, so after `heldNameMs` a
  * live holder keeps the name. A holder behind NAT can only be detected by timeout, which takes half a minute.
@@ -54,57 +54,58 @@ const [heldNameMs, silentNameMs] = [10_000, 45_000]
  */
 export async function joinCluster(attempt: JoinAttempt): Promise<JoinResponse> {
   const { clock, root } = attempt
-  const response = await retryUntilFree(attempt)
+  const response = await retryUntilNameIsFree(attempt)
   const { roots, retired } = response.trust
   if (![...roots, ...retired].some((each) => digestOf(each) === root)) {
     throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'the answer to join.join: the pinned root is not among its roots', {
       path: 'trust',
     })
   }
-  checkNew(readCertificate(response.certificate), clock.wallMs())
+  checkNewCertificate(readCertificate(response.certificate), clock.wallMs())
   return response
 }
 
-async function retryUntilFree({ keys, root: _, request, ...options }: JoinAttempt): Promise<JoinResponse> {
+async function retryUntilNameIsFree({ keys, root: _, request, ...options }: JoinAttempt): Promise<JoinResponse> {
   const { publicKey } = keys
   const { clock } = options
   const beganMs = clock.now()
   /** The leader's latest response, if it was that the node with this name is unresponsive but not yet marked down. */
-  let silence: SkeinError | undefined
+  let unresponsiveHolderError: SkeinError | undefined
   /** Rotates through the managers that a worker suggests, because some may be down. */
   let cursor = 0
   const sendRequest = async (link: Link): Promise<JoinResponse> => {
     if (link.identity.role !== 'manager') {
-      const named = await managersAsOf(link)
+      const named = await fetchManagerAddresses(link)
       throw noManager(link, named[cursor++ % named.length])
     }
     const proof = provePossession(keys, { purpose: 'join', id: request.id, publicKey, binding: link.binding })
     try {
       return readJoinResponse(await link.call('join.join', { ...request, publicKey, proof }, { deadlineMs: callMs }))
     } catch (error) {
-      if (isHeld(error, 'silent')) silence = error
-      else if (!isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) silence = undefined
-      throw isHeld(error, 'alive') && clock.now() - beganMs >= heldNameMs ? taken(error, request.name) : error
+      if (isNameHeld(error, 'silent')) unresponsiveHolderError = error
+      else if (!isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) unresponsiveHolderError = undefined
+      throw isNameHeld(error, 'alive') && clock.now() - beganMs >= heldNameMs ? nameTakenError(error, request.name) : error
     }
   }
   let endMs = beganMs
   const attempt = (): Promise<JoinResponse> => {
-    const timeoutMs = silence === undefined ? joinTimeoutMs : Math.min(joinTimeoutMs, beganMs + silentNameMs - clock.now())
+    const timeoutMs =
+      unresponsiveHolderError === undefined ? joinTimeoutMs : Math.min(joinTimeoutMs, beganMs + silentNameMs - clock.now())
     endMs = clock.now() + timeoutMs
     return callManagers({ ...options, what: 'join', timeoutMs }, sendRequest)
   }
   return await retry(attempt, (error) => {
-    const isOver = clock.now() >= endMs && (mayPass(error) || isOfSomebodyElse(error))
-    if (silence === undefined || !isOver) throw error // aborted, or permanently refused
-    if (clock.now() - beganMs >= silentNameMs) throw taken(silence, request.name)
+    const isOver = clock.now() >= endMs && (mayBeTransient(error) || isWrongPeerError(error))
+    if (unresponsiveHolderError === undefined || !isOver) throw error // aborted, or permanently refused
+    if (clock.now() - beganMs >= silentNameMs) throw nameTakenError(unresponsiveHolderError, request.name)
   })
 }
 
-function isHeld(error: unknown, how: keyof typeof heldName): error is SkeinError<'ERR_SKEIN_PRECONDITION'> {
+function isNameHeld(error: unknown, how: keyof typeof heldName): error is SkeinError<'ERR_SKEIN_PRECONDITION'> {
   return isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === heldName[how]
 }
 
-function taken(cause: SkeinError, name: string): SkeinError {
+function nameTakenError(cause: SkeinError, name: string): SkeinError {
   return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', cause.message, { kind: 'node', name }, { cause })
 }
 
@@ -121,9 +122,9 @@ function noManager({ identity, remote }: Link, address?: string): SkeinError {
 }
 
 /** Asks the peer for the managers' addresses. Returns an empty list on any failure. */
-export async function managersAsOf(link: Link): Promise<readonly string[]> {
+export async function fetchManagerAddresses(link: Link): Promise<readonly string[]> {
   try {
-    return readManagersResponse(await link.call('join.managers', null, { deadlineMs: callMs })).slice(0, namedMax)
+    return readManagersResponse(await link.call('join.managers', null, { deadlineMs: callMs })).slice(0, suggestedManagersMax)
   } catch {
     return []
   }

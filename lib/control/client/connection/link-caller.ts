@@ -3,7 +3,7 @@
  * that may have been applied without a response fails with ERR_SKEIN_OUTCOME_UNKNOWN.
  */
 import { anySignal } from '../../../base/async/any-signal.js'
-import { Cancellers } from '../../../base/async/cancellers.js'
+import { AbortControllerPool } from '../../../base/async/cancellers.js'
 import { backoffMs } from '../../../base/backoff.js'
 import type { Clock } from '../../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
@@ -70,7 +70,7 @@ const noQuorumMs = 3_000
  */
 export class LinkCaller implements ControlCaller {
   readonly #deps: LinkCallerDeps
-  readonly #cancellers = new Cancellers()
+  readonly #cancellers = new AbortControllerPool()
   readonly #order: WriteOrder
 
   constructor(deps: LinkCallerDeps) {
@@ -88,7 +88,7 @@ export class LinkCaller implements ControlCaller {
     const beginMs = clock.now()
     const endMs = beginMs + head.deadlineMs
     const writes = traitsOf(method).effect === 'write'
-    let lost: unknown
+    let lostAttemptError: unknown
     let link: Link | undefined
     const attempt = async (): Promise<MethodResult<M>> => {
       link = undefined
@@ -105,13 +105,13 @@ export class LinkCaller implements ControlCaller {
       return (await (writes ? this.#order.send(sendRequest) : sendRequest())) as MethodResult<M>
     }
     return await retry(attempt, async (error, retries) => {
-      const misleading = this.#isMisled(error) ? link : undefined
+      const misleading = this.#wasRelayedByWorker(error) ? link : undefined
       // The peer was demoted after it was dialled. Close the link so that the retry goes to a manager.
       misleading?.close('the peer is no longer a manager')
       const mayRetry =
         misleading !== undefined ||
         isDisconnect(error) ||
-        isTooEarly(error) ||
+        awaitsCertificateRenewal(error) ||
         (link && (await this.#mayFindLeader(link, error, beginMs, head)))
       if (!mayRetry) {
         if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(clock, busyPauseMs)
@@ -119,22 +119,24 @@ export class LinkCaller implements ControlCaller {
         // A manager that did not respond may still have applied the write.
         if (link !== undefined && isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw unknownOutcome(method, head.requestId, error)
         // An earlier attempt whose link was lost may have been applied too, whatever stopped this attempt.
-        throw lost !== undefined && ((link === undefined && !head.signal?.aborted) || isInconclusive(error))
-          ? unknownOutcome(method, head.requestId, lost)
+        throw lostAttemptError !== undefined && ((link === undefined && !head.signal?.aborted) || isInconclusive(error))
+          ? unknownOutcome(method, head.requestId, lostAttemptError)
           : error
       }
-      if (link !== undefined && isDisconnect(error)) lost = error
-      if (lost !== undefined && 'isSentOnce' in traitsOf(method)) throw unknownOutcome(method, head.requestId, lost)
+      if (link !== undefined && isDisconnect(error)) lostAttemptError = error
+      if (lostAttemptError !== undefined && 'isSentOnce' in traitsOf(method))
+        throw unknownOutcome(method, head.requestId, lostAttemptError)
       // A manager whose stop waits for a hung disk keeps its links open.
       if (link?.isUp && isSkeinError(error, 'ERR_SKEIN_STOPPED')) void choice.better(link)
       const waitMs = backoffMs(retries, { firstMs: 50, maxMs: 500 }, random)
       const isLast = stopping.aborted || clock.now() + waitMs >= endMs
-      if (isLast) throw writes && lost !== undefined ? unknownOutcome(method, head.requestId, lost) : error
+      if (isLast)
+        throw writes && lostAttemptError !== undefined ? unknownOutcome(method, head.requestId, lostAttemptError) : error
       await pause(clock, waitMs, head.signal)
     })
   }
 
-  #isMisled(error: unknown): boolean {
+  #wasRelayedByWorker(error: unknown): boolean {
     return this.#deps.isClient === true && isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.role === 'worker'
   }
 
@@ -194,7 +196,7 @@ export class LinkCaller implements ControlCaller {
     head: StreamHead = {},
   ): AsyncGenerator<MethodResult<M>> {
     const cursor = traitsOf(method).cursor?.(params)
-    const goesOn = cursor !== undefined
+    const isResumable = cursor !== undefined
     for (let attempt = 0; ; attempt++) {
       if (signal?.aborted) return
       let link: Link | undefined
@@ -208,8 +210,12 @@ export class LinkCaller implements ControlCaller {
         }
         return
       } catch (error) {
-        if (signal?.aborted || (goesOn && this.#deps.stopping.aborted)) return
-        if (!goesOn || !(isDisconnect(error) || isTooEarly(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER'))) throw error
+        if (signal?.aborted || (isResumable && this.#deps.stopping.aborted)) return
+        if (
+          !isResumable ||
+          !(isDisconnect(error) || awaitsCertificateRenewal(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER'))
+        )
+          throw error
         // If the stream ended but the link is up, the manager has lost the leader and its data may be stale.
         if (link?.isUp) await this.#hasBetter(link, 10_000, signal)
         await pause(this.#deps.clock, backoffMs(attempt, { firstMs: 50, maxMs: 2_000 }, this.#deps.random), signal)
@@ -270,11 +276,11 @@ function rejectOldPeer({ version }: Link, { namespace }: StreamHead): void {
 }
 
 /** This peer's calls are forbidden until it has renewed its certificate, which it is about to do. */
-function isTooEarly(error: unknown): boolean {
+function awaitsCertificateRenewal(error: unknown): boolean {
   return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && ['returning', 'demoted'].includes(error.detail.role)
 }
 
 /** True if this error leaves open whether an earlier attempt, whose response was lost, was applied. */
 export function isInconclusive(error: unknown): boolean {
-  return isDisconnect(error) || isTooEarly(error) || retryClassOf(error) === 'refused'
+  return isDisconnect(error) || awaitsCertificateRenewal(error) || retryClassOf(error) === 'refused'
 }

@@ -15,7 +15,7 @@ export interface OtherManager {
 }
 
 /** The managers that a caller knows, and how to reach them. */
-export interface ManagersInReach {
+export interface ReachableManagers {
   /** Returns a link to any available manager. @throws {SkeinError} ERR_SKEIN_UNREACHABLE and the handshake's rejections */
   any(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link>
   /** All known managers except, as far as can be determined, the peer of this link. */
@@ -30,7 +30,7 @@ export interface ManagersInReach {
  * leader, so the choice cannot oscillate.
  */
 export class ManagerSelector {
-  readonly #managers: ManagersInReach
+  readonly #managers: ReachableManagers
   readonly #shortcut: LeaderShortcut | undefined
   #chosen: Link | undefined
   #searching: Promise<boolean> | undefined
@@ -43,7 +43,7 @@ export class ManagerSelector {
   readonly #detours = new WeakMap<Link, Promise<boolean> | undefined>()
   readonly #observers = new Set<(move: LinkSwitch) => void>()
 
-  constructor(managers: ManagersInReach, shortcut?: LeaderShortcut) {
+  constructor(managers: ReachableManagers, shortcut?: LeaderShortcut) {
     this.#managers = managers
     this.#shortcut = shortcut
   }
@@ -53,7 +53,7 @@ export class ManagerSelector {
     return this.#chosen?.isUp === true ? this.#chosen : undefined
   }
 
-  /** @throws as `ManagersInReach.any` */
+  /** @throws as `ReachableManagers.any` */
   async link(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link> {
     return this.chosen ?? (await this.#managers.any(deadlineMs, signal))
   }
@@ -73,10 +73,11 @@ export class ManagerSelector {
   }
 
   onResponse(link: Link, tookMs: number): void {
-    if ((this.chosen ?? link) === link && this.#shortcut?.isDueAfter(tookMs)) void this.#shorten(link, this.#shortcut)
+    if ((this.chosen ?? link) === link && this.#shortcut?.isDueAfter(tookMs))
+      void this.#switchToLeaderIfFaster(link, this.#shortcut)
   }
 
-  async #shorten(from: Link, shortcut: LeaderShortcut): Promise<void> {
+  async #switchToLeaderIfFaster(from: Link, shortcut: LeaderShortcut): Promise<void> {
     const direct = await shortcut.find(from, [...this.#dialled.values()])
     if (direct === undefined) return
     for (const link of [from, direct]) this.#remember(link)
@@ -127,7 +128,7 @@ export class ManagerSelector {
   async #findBetter(than: Link): Promise<boolean> {
     if (await knowsLeader(than)) return false
     let isFound = false
-    const sendRequest = async ({ address, link: linked = this.#dialled.get(address) }: OtherManager): Promise<Link> => {
+    const probeManager = async ({ address, link: linked = this.#dialled.get(address) }: OtherManager): Promise<Link> => {
       const isLinked = linked?.isUp === true
       const link = isLinked ? linked : await this.#managers.dial(address)
       const { node, role } = link.identity
@@ -141,7 +142,7 @@ export class ManagerSelector {
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', `${address} knows no leader, or another one was found`, { leader: undefined })
     }
     try {
-      this.#choose(await Promise.any(this.#managers.others(than).map(sendRequest)), { from: than, reason: 'failure' })
+      this.#choose(await Promise.any(this.#managers.others(than).map(probeManager)), { from: than, reason: 'failure' })
       return true
     } catch {
       // No manager is better, or this process has stopped its links.
@@ -161,7 +162,7 @@ export interface PeerManagers {
 }
 
 /** The managers that a peer can reach. Existing links are preferred to dialling. */
-export function managersOf({ self, random, pool, managers }: PeerManagers): ManagersInReach {
+export function managersOf({ self, random, pool, managers }: PeerManagers): ReachableManagers {
   const others = (): readonly ManagerAddress[] => managers().filter(({ node }) => node !== self())
   return {
     async any(deadlineMs, signal) {

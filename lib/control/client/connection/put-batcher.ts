@@ -2,7 +2,7 @@ import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { queueMicrotask, realTimers } from '../../../base/timers.js'
-import { gatheredPutBytesMax, gatheredPutsMax } from '../../../protocol/contract/apps/kv.js'
+import { batchedPutBytesMax, batchedPutsMax } from '../../../protocol/contract/apps/kv.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import {
   type ControlCaller,
@@ -19,7 +19,7 @@ import { isInconclusive } from './link-caller.js'
  * The most batched puts in flight. Further puts are sent singly, so that the connection's limit on calls keeps one caller from
  * filling the leader's queue.
  */
-const underWayMax = 4 * gatheredPutsMax
+const batchedInFlightMax = 4 * batchedPutsMax
 /** How often to probe whether the leader supports `kv.puts`. It may have been upgraded since the last probe. */
 const pollEveryMs = 60_000
 
@@ -46,9 +46,9 @@ export class PutBatcher implements ControlCaller {
   /** The batch that is being collected, if any. */
   #group: { readonly head: SharedHead; readonly puts: Waiting[] } | undefined
   /** The number of puts that await a response, counted separately for batched and single puts. */
-  #underWay = 0
-  #alone = 0
-  #isKnown = false
+  #batchedInFlight = 0
+  #singleInFlight = 0
+  #leaderSupportsBatches = false
   #requestedMs = Number.NEGATIVE_INFINITY
   readonly stopping?: AbortSignal
 
@@ -62,14 +62,14 @@ export class PutBatcher implements ControlCaller {
     const traits = traitsOf(method)
     const put = traits.effect === 'write' && traits.isPut ? plainPut(params as MethodParams<'kv.put'>, head) : undefined
     if (put !== undefined && this.#group?.head.deadlineMs === head.deadlineMs && this.#group.head.namespace === head.namespace) {
-      if (this.#mayGather) return this.#add(put) as Promise<MethodResult<M>>
-      this.#requestIfDue(head)
+      if (this.#mayBatch) return this.#add(put) as Promise<MethodResult<M>>
+      this.#probeSupportIfDue(head)
     }
     this.#flush()
     if (put !== undefined) {
       this.#group = { head, puts: [] }
       this.#flushSoon()
-      if (this.#mayGather) return this.#add(put) as Promise<MethodResult<M>>
+      if (this.#mayBatch) return this.#add(put) as Promise<MethodResult<M>>
     }
     return put === undefined ? this.#caller.call(method, params, head) : (this.#sendAlone(put, head) as Promise<MethodResult<M>>)
   }
@@ -84,19 +84,19 @@ export class PutBatcher implements ControlCaller {
     return this.#caller.stream(method, params, signal, head)
   }
 
-  get #mayGather(): boolean {
-    return this.#isKnown && this.#underWay < underWayMax
+  get #mayBatch(): boolean {
+    return this.#leaderSupportsBatches && this.#batchedInFlight < batchedInFlightMax
   }
 
   /**
    * Sends an empty batch to find out whether the leader's release supports `kv.puts`. Real puts would have to be resent after a
    * rejection, and later calls would overtake them.
    */
-  #requestIfDue(head: CallHead): void {
-    if (this.#isKnown || this.#clock.now() < this.#requestedMs + pollEveryMs) return
+  #probeSupportIfDue(head: CallHead): void {
+    if (this.#leaderSupportsBatches || this.#clock.now() < this.#requestedMs + pollEveryMs) return
     this.#requestedMs = this.#clock.now()
     this.#caller.call('kv.puts', { puts: [] }, head).then(
-      () => (this.#isKnown = true),
+      () => (this.#leaderSupportsBatches = true),
       () => undefined, // puts go on travelling alone
     )
   }
@@ -104,13 +104,13 @@ export class PutBatcher implements ControlCaller {
   #add([requestId, key, value]: GatheredPut): Promise<unknown> {
     const version = deferred<unknown>()
     // The caller may reuse its buffer for the next put.
-    if (this.#group?.puts.push({ put: [requestId, key, Buffer.from(value)], version }) === gatheredPutsMax) this.#flush()
+    if (this.#group?.puts.push({ put: [requestId, key, Buffer.from(value)], version }) === batchedPutsMax) this.#flush()
     return version.promise
   }
 
   /** While earlier puts await their responses, the group stays open for the other timers and requests of this event loop turn. */
   #flushSoon(): void {
-    if (this.#underWay + this.#alone > 0) realTimers.setImmediate(() => this.#flush())
+    if (this.#batchedInFlight + this.#singleInFlight > 0) realTimers.setImmediate(() => this.#flush())
     else queueMicrotask(() => this.#flush())
   }
 
@@ -125,7 +125,7 @@ export class PutBatcher implements ControlCaller {
   /** Never rejects. */
   async #sendTogether(puts: readonly Waiting[], shared: SharedHead): Promise<void> {
     const endMs = this.#clock.now() + shared.deadlineMs
-    this.#underWay += puts.length
+    this.#batchedInFlight += puts.length
     try {
       const head = { ...shared, requestId: (puts[0] as Waiting).put[0] }
       const responses = await this.#caller.call('kv.puts', { puts: puts.map(({ put }) => put) }, head)
@@ -138,7 +138,7 @@ export class PutBatcher implements ControlCaller {
       const rest = { ...shared, deadlineMs: Math.max(1, endMs - this.#clock.now()) }
       for (const { put, version } of puts) this.#recover(put, error, rest).then(version.resolve, version.reject)
     } finally {
-      this.#underWay -= puts.length
+      this.#batchedInFlight -= puts.length
     }
   }
 
@@ -147,18 +147,18 @@ export class PutBatcher implements ControlCaller {
     if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) throw unknownOutcome('kv.put', put[0], error)
     if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
     // A manager of an earlier release has taken over. Its predecessor may have written the group.
-    this.#isKnown = false
+    this.#leaderSupportsBatches = false
     return await this.#sendAlone(put, head).catch((later: unknown) => {
       throw isInconclusive(later) ? unknownOutcome('kv.put', put[0], later) : later
     })
   }
 
   async #sendAlone([requestId, key, value]: GatheredPut, head: SharedHead): Promise<unknown> {
-    this.#alone++
+    this.#singleInFlight++
     try {
       return await this.#caller.call('kv.put', { key, value }, { ...head, requestId })
     } finally {
-      this.#alone--
+      this.#singleInFlight--
     }
   }
 }
@@ -166,5 +166,5 @@ export class PutBatcher implements ControlCaller {
 /** Undefined for a put that is large, has a condition, or can be aborted. */
 function plainPut({ key, value, ifVersion }: MethodParams<'kv.put'>, head: CallHead): GatheredPut | undefined {
   const isPlain = ifVersion === undefined && head.signal === undefined && head.by === undefined
-  return isPlain && key.length + value.length <= gatheredPutBytesMax ? [head.requestId, key, value] : undefined
+  return isPlain && key.length + value.length <= batchedPutBytesMax ? [head.requestId, key, value] : undefined
 }

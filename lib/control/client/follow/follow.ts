@@ -29,8 +29,8 @@ import {
   lastFailure,
   notConvergedText,
   type ProgressCheck,
-  progressOfEnds,
-  restsText,
+  progressOfShutdown,
+  stillRunningText,
   trialLeftMs,
   trialMs,
   unobservedReason,
@@ -150,9 +150,9 @@ class GoalTracker {
    * The service's full `update.monitorMs`, if the goal waits for it. It may exceed `progressTimeoutMs`, so it extends the
    * timeout.
    */
-  #proofMs: number | undefined
+  #fullMonitorMs: number | undefined
   /** The cached list of the service's tasks, and when it expires. */
-  #reading: { readonly tasks: TaskListing; readonly specVersion: number; readonly untilMs: number } | undefined
+  #cachedTasks: { readonly tasks: TaskListing; readonly specVersion: number; readonly untilMs: number } | undefined
   /** Since when the observed state has matched the goal. */
   #stableSinceMs: number | undefined
   #pollAtMs: number
@@ -284,7 +284,7 @@ class GoalTracker {
       Math.max(this.#beganMs, this.#rollingAtMs) + deadlineMsMax + this.#drainMs,
       this.#advancedMs + progressTimeoutMs,
     )
-    return endMs + (this.#proofMs ?? 0)
+    return endMs + (this.#fullMonitorMs ?? 0)
   }
 
   readonly #head = (): CallHead => ({
@@ -318,7 +318,7 @@ class GoalTracker {
     const ownMs = this.#monitorMs ?? (isShort ? shortMs : undefined)
     this.#hasSeenRollout ||= isUnderWay(service.rollout)
     // A longer `update.monitorMs` applies to rollouts only, not to creating or scaling, unless the goal asks for it.
-    this.#proofMs = goal.awaitsProof && service.rollout === undefined ? policyMs : undefined
+    this.#fullMonitorMs = goal.awaitsProof && service.rollout === undefined ? policyMs : undefined
     // It is better to let the leader finish the rollout, so a short timeout shortens the final trial period only just before the
     // deadline.
     const monitorMs = this.#endMs - this.#clock.now() < 1.5 * pollIntervalMs ? ownMs : this.#monitorMs
@@ -329,7 +329,7 @@ class GoalTracker {
     if (isUnderWay(service.rollout) && !isHeld && service.networkProblem === undefined && !stale)
       this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
-    const periodMs = ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs)
+    const periodMs = ownMs ?? this.#fullMonitorMs ?? Math.min(policyMs ?? trialMs, trialMs)
     // Keep the rollout's reason if there is one.
     const reason = checked.progress.reason === undefined ? unobservedReason(checked, reports, periodMs) : undefined
     const startFailure = startFailureOf(service, items, atMs)
@@ -373,17 +373,17 @@ class GoalTracker {
    * displayed, so a long list is cached.
    */
   async #tasksOf({ id, rollout, desired, specVersion }: Service): Promise<TaskListing> {
-    const [last, nowMs] = [this.#reading, this.#clock.now()]
+    const [last, nowMs] = [this.#cachedTasks, this.#clock.now()]
     if (isUnderWay(rollout) && last?.specVersion === specVersion && nowMs < last.untilMs) return last.tasks
     const tasks = await readTasks(this.#caller, { service: id }, this.#head)
-    this.#reading = { tasks, specVersion, untilMs: desired < manySlots ? nowMs : nowMs + desired * restPerSlotMs }
+    this.#cachedTasks = { tasks, specVersion, untilMs: desired < manySlots ? nowMs : nowMs + desired * restPerSlotMs }
     return tasks
   }
 
   async #readRemoved(service: string): Promise<PollResult> {
     this.#id = service
     const { items, stale } = await readTasksOfRemoved(this.#caller, service, this.#head)
-    return this.#ends(items[0]?.serviceName ?? service, items, stale)
+    return this.#shutdownResult(items[0]?.serviceName ?? service, items, stale)
   }
 
   async #readStopped(ref: string): Promise<PollResult> {
@@ -392,7 +392,7 @@ class GoalTracker {
     this.#id = service.id
     this.#awaitsCounts = fallsShort(service, this.#goal)
     this.#drainMs = (service.spec.drainMs ?? 0) + (service.spec.task.stopGraceMs ?? 0)
-    return { ...this.#ends(service.name, items, stale), ...evaluateStopGoal(service, items) }
+    return { ...this.#shutdownResult(service.name, items, stale), ...evaluateStopGoal(service, items) }
   }
 
   async #readNode(ref: string): Promise<PollResult> {
@@ -410,14 +410,14 @@ class GoalTracker {
     }))
     const message = `node ${node.name} is ${node.availability}, no longer drained: its tasks stay`
     const failure = new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node is not drained', reason: 'superseded' })
-    return { ...this.#ends(node.name, tasks, stale), failure: node.availability === 'drain' ? undefined : failure }
+    return { ...this.#shutdownResult(node.name, tasks, stale), failure: node.availability === 'drain' ? undefined : failure }
   }
 
-  #ends(name: string, tasks: readonly Task[], isStale: boolean): PollResult {
-    const checked = progressOfEnds(tasks)
+  #shutdownResult(name: string, tasks: readonly Task[], isStale: boolean): PollResult {
+    const checked = progressOfShutdown(tasks)
     const { progress } = checked
     const describe = (afterMs: number): SkeinError =>
-      notConverged(`${name}: after ${this.#timeoutMs ?? afterMs} ms ${restsText(progress.ending ?? [])}`, name, progress)
+      notConverged(`${name}: after ${this.#timeoutMs ?? afterMs} ms ${stillRunningText(progress.ending ?? [])}`, name, progress)
     return { checked, isStale, leaderMs: undefined, failure: undefined, describe }
   }
 }

@@ -5,7 +5,14 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 
 /** With one of these obstacles, another node may take the task in a moment. */
-const passing: readonly PlacementObstacle[] = ['node-unknown', 'node-degraded', 'engine-unavailable', 'cpu', 'memory', 'port']
+const transientObstacles: readonly PlacementObstacle[] = [
+  'node-unknown',
+  'node-degraded',
+  'engine-unavailable',
+  'cpu',
+  'memory',
+  'port',
+]
 
 /**
  * Returns an error if a slot (one replica of the service) cannot start for a reason that only the user can fix, such as a missing
@@ -36,5 +43,5 @@ export function lastingRejectionOf({ specVersion }: Service, tasks: readonly Tas
 /** An engine that is too old or full stays so until an operator acts. One that is down or slow often recovers by itself. */
 function hasOnlyUnfitEngines(reason: TaskReason): boolean {
   const obstacles = reason.code === 'unschedulable' ? reason.obstacles : []
-  return obstacles.includes('engine-unfit') && !obstacles.some((obstacle) => passing.includes(obstacle))
+  return obstacles.includes('engine-unfit') && !obstacles.some((obstacle) => transientObstacles.includes(obstacle))
 }

@@ -14,7 +14,7 @@ import { type ProgressCheck, progressOfService } from './progress.js'
  * Ignores slots that cannot be scheduled, because a rollout skips them and a deploy ends with its rollout. They are still waited
  * for if a scale-up added them, or if the service has no other slots.
  */
-export function progressWithoutNodeless(service: Service, tasks: readonly Task[]): ProgressCheck {
+export function progressIgnoringUnschedulable(service: Service, tasks: readonly Task[]): ProgressCheck {
   const { rollout, desired, previous } = service
   // The caller has not asked for the slots that autoscaling adds.
   const isAutoscaled = service.spec.autoscale !== undefined

@@ -34,7 +34,7 @@ export interface ProgressCheck {
 export function progressOfService(service: Service, tasks: readonly Task[]): ProgressCheck {
   const newest = newestBySlot(tasks)
   const running = newest.filter((task) => isDone(task) || awaitsNextRun(service, task, tasks))
-  const rests = restsOf(tasks.filter((task) => !shouldRun(task)))
+  const rests = remainingTasksOf(tasks.filter((task) => !shouldRun(task)))
   const isOutdated = tasks.some((task) => task.desired !== 'remove' && task.observed === 'running' && !isDone(task))
   const failed = new Map(tasks.flatMap((task) => (task.observed === 'failed' ? [[`${task.slot}.${task.generation}`, task]] : [])))
   const progress: Progress = {
@@ -65,8 +65,8 @@ export function progressOfService(service: Service, tasks: readonly Task[]): Pro
 }
 
 /** The goal is that all these tasks end, as after removing a service or draining a node. */
-export function progressOfEnds(tasks: readonly Task[]): ProgressCheck {
-  const rests = restsOf(tasks)
+export function progressOfShutdown(tasks: readonly Task[]): ProgressCheck {
+  const rests = remainingTasksOf(tasks)
   const progress: Progress = { desired: 0, running: rests.ending?.length ?? 0, phase: 'rolling', slots: [], ...rests }
   return { progress, isReached: rests.ending === undefined, onTrial: [], exhausted: undefined }
 }
@@ -153,12 +153,12 @@ export function notConvergedText(
     (blocked === undefined ? '' : `; ${blocked.name} is ${blocked.why}`) +
     (waiting === undefined || isRetrying(waiting, failed) ? '' : `; ${waitingText(waiting)}`) +
     (failed === undefined ? '' : `; ${failureText(failed)}${logsHint(failed)}`) +
-    (ending.length === 0 ? '' : `; ${restsText(ending)}`)
+    (ending.length === 0 ? '' : `; ${stillRunningText(ending)}`)
   )
 }
 
 /** For example `web.3 on w1 has not ended yet (and 2 more)`. */
-export function restsText(ending: readonly TaskRest[]): string {
+export function stillRunningText(ending: readonly TaskRest[]): string {
   const [first] = ending
   if (first === undefined) return 'nothing runs any more'
   const more = ending.length > 1 ? ` (and ${ending.length - 1} more)` : ''
@@ -203,13 +203,16 @@ function shouldRun({ desired }: Task): boolean {
 }
 
 /** Lists the tasks that have not ended yet. Unassigned tasks have no process and are skipped. */
-function restsOf(tasks: readonly Task[]): Pick<Progress, 'ending' | 'away'> {
+function remainingTasksOf(tasks: readonly Task[]): Pick<Progress, 'ending' | 'away'> {
   const left = tasks.filter(({ node, observed }) => node !== undefined && !isTerminal(observed))
-  const [ending, away] = [left.filter((task) => !task.away).map(restOf), left.filter((task) => task.away).map(restOf)]
+  const [ending, away] = [
+    left.filter((task) => !task.away).map(toRemainingTask),
+    left.filter((task) => task.away).map(toRemainingTask),
+  ]
   return { ...(ending.length > 0 && { ending }), ...(away.length > 0 && { away }) }
 }
 
-function restOf({ id, name, node = '', nodeName = node, observed, desired, reason }: Task): TaskRest {
+function toRemainingTask({ id, name, node = '', nodeName = node, observed, desired, reason }: Task): TaskRest {
   return {
     task: id,
     name,

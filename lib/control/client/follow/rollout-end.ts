@@ -49,8 +49,9 @@ export async function failureOf(
   const unpromoted = promotionError(service)
   if (unpromoted !== undefined) return unpromoted
   if (service.gate?.state === 'failed' && !isUnderWay(service.rollout) && !service.spec.mode?.schedule)
-    return await closedGateError(caller, service)
-  if (service.portCheck?.state === 'failed' && !isUnderWay(service.rollout)) return await deafPortError(caller, service, tasks)
+    return await failedPrerequisiteError(caller, service)
+  if (service.portCheck?.state === 'failed' && !isUnderWay(service.rollout))
+    return await portNotListeningError(caller, service, tasks)
   const run = service.job?.state === 'failed' && !service.spec.mode?.schedule ? service.job.runs?.[0] : undefined
   if (run?.state === 'timed-out') return await failedRunError(caller, service, tasks, run)
   if (exhausted === undefined || isUnderWay(service.rollout)) return undefined
@@ -124,7 +125,7 @@ export async function failedRunError(
 }
 
 /** The error for a first version or a job whose dependency or pre-deploy task failed. Neither has a rollout to report that. */
-async function closedGateError(caller: ControlCaller, { name, gate, why: reason = '' }: Service): Promise<SkeinError> {
+async function failedPrerequisiteError(caller: ControlCaller, { name, gate, why: reason = '' }: Service): Promise<SkeinError> {
   const ref = gate?.failedTask
   const head = { requestId: nanoid(), deadlineMs: linesWaitMs }
   const task = ref && (await caller.call('tasks.get', { ref }, head).catch(() => undefined))
@@ -137,7 +138,7 @@ async function closedGateError(caller: ControlCaller, { name, gate, why: reason 
 }
 
 /** The error for a first version that accepts no connection. Its tasks keep running. */
-async function deafPortError(
+async function portNotListeningError(
   caller: ControlCaller,
   { name, portCheck, why }: Service,
   tasks: readonly Task[],

@@ -12,7 +12,7 @@ import { isHeldBack } from './canary-wait.js'
 import type { ServiceGoal } from './goals.js'
 import { lastingRejectionOf } from './lasting-rejection.js'
 import { type ProgressCheck, progressOfService } from './progress.js'
-import { progressInPause, progressWithoutNodeless } from './progress-exceptions.js'
+import { progressIgnoringUnschedulable, progressInPause } from './progress-exceptions.js'
 import { progressInMode } from './progress-modes.js'
 import { failedRunError, failureOf, progressInRollout, supersededError } from './rollout-end.js'
 import { stoppedError } from './stop-wait.js'
@@ -47,7 +47,7 @@ export async function evaluateService(caller: ControlCaller, reading: ServiceObs
   if (acceptsPause && isHeldBack(service)) return await evaluatePause(caller, service, tasks, awaited)
   // A wait that follows a change ignores slots that cannot be scheduled. A plain `converge` waits until they run again.
   const followsChange = (awaited !== undefined || hasSeenRollout) && !isUnderWay(service.rollout) && service.job === undefined
-  const inMode = progressInMode(service, tasks, followsChange ? progressWithoutNodeless : progressOfService)
+  const inMode = progressInMode(service, tasks, followsChange ? progressIgnoringUnschedulable : progressOfService)
   const inRollout = progressInRollout(service, awaitsPort(service, inMode) ? { ...inMode, isReached: false } : inMode, monitorMs)
   const checked = withNetworkProblem(service, inRollout)
   const failure = await failureOf(caller, service, tasks, { awaited, exhausted: checked.exhausted })

@@ -4,13 +4,13 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { isTerminal, taskStateRank } from '../../../model/tasks/task.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import { type ProgressCheck, progressOfEnds } from './progress.js'
+import { type ProgressCheck, progressOfShutdown } from './progress.js'
 
 export function evaluateStopGoal(
   { name, stopped }: Service,
   tasks: readonly Task[],
 ): { readonly checked: ProgressCheck; readonly failure: SkeinError | undefined } {
-  const ends = progressOfEnds(tasks)
+  const ends = progressOfShutdown(tasks)
   // The leader tells the tasks to stop a moment after the write. Until then a pending task may still get a node.
   const isStopRequested = tasks.every(
     ({ desired, observed }) => taskStateRank(desired) > taskStateRank('running') || isTerminal(observed),

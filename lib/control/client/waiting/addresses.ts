@@ -4,7 +4,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Workflow } from '../workflow.js'
 
 /** Ports on which well-known servers do not speak HTTP. */
-const plainPorts = new Set(
+const nonHttpPorts = new Set(
   [
     [25, 110, 143, 465, 587, 993, 995, 1025, 4190], // mail
     [1433, 3306, 5432, 6379, 11211, 27017], // databases
@@ -15,7 +15,7 @@ const plainPorts = new Set(
 )
 
 function schemeOf(port: number, published: number | undefined, name = ''): string {
-  if (plainPorts.has(port) || published === 22 || /^(?:ssh|sftp)\b/.test(name)) return 'tcp'
+  if (nonHttpPorts.has(port) || published === 22 || /^(?:ssh|sftp)\b/.test(name)) return 'tcp'
   return port === 443 || port === 8443 ? 'https' : 'http'
 }
 

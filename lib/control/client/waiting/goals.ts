@@ -39,7 +39,7 @@ export async function waitForGoals(
 /** @throws {SkeinError} the most severe failure, once all goals have finished; ERR_SKEIN_ABORTED */
 export async function reachAll(flow: Workflow, goals: readonly NamedGoal[]): Promise<readonly GoalOutcome[]> {
   const outcomes = await followAll(flow, goals)
-  throwGravest(flow, outcomes)
+  throwMostSevere(flow, outcomes)
   return outcomes
 }
 
@@ -86,7 +86,7 @@ export async function followAll(
   return outcomes()
 }
 
-export function throwGravest(flow: Workflow, outcomes: readonly GoalOutcome[]): void {
+export function throwMostSevere(flow: Workflow, outcomes: readonly GoalOutcome[]): void {
   const errors = outcomes.flatMap(({ error }) => error ?? []).sort((a, b) => rankOf(a) - rankOf(b))
   const [gravest] = errors
   if (gravest === undefined) return

@@ -11,7 +11,7 @@ import type { GoalOutcome, NamedGoal, ServiceOutcome } from '../../../protocol/c
 import { isPromotionError } from '../follow/canary-wait.js'
 import { goalAfter, type ServiceGoal } from '../follow/goals.js'
 import type { Workflow } from '../workflow.js'
-import { followAll, throwGravest, timeoutCodes } from './goals.js'
+import { followAll, throwMostSevere, timeoutCodes } from './goals.js'
 
 /**
  * The timeout of the final read of the services, for when the call's own deadline has run out. It is short, because an aborted
@@ -74,8 +74,8 @@ export class ServiceOutcomes {
       follow,
     )
     const outcomes = awaited.flatMap(({ name }) => this.#outcomes.get(name) ?? [])
-    for (const outcome of outcomes) if (outcome.error === undefined) this.#reportUnplaced(outcome)
-    throwGravest(this.#flow, outcomes)
+    for (const outcome of outcomes) if (outcome.error === undefined) this.#reportCaveats(outcome)
+    throwMostSevere(this.#flow, outcomes)
   }
 
   /**
@@ -91,7 +91,7 @@ export class ServiceOutcomes {
       untried.filter(({ name }) => this.#services.get(name)?.desired !== 0),
       undefined,
     )
-    throwGravest(this.#flow, [...this.#outcomes.values()])
+    throwMostSevere(this.#flow, [...this.#outcomes.values()])
   }
 
   entries(): readonly ServiceOutcome[] {
@@ -125,7 +125,7 @@ export class ServiceOutcomes {
     return lastMs - outcome.tookMs >= outdatedAfterMs && service.running < outcome.running
   }
 
-  #reportUnplaced({ name, unplaced }: GoalOutcome): void {
+  #reportCaveats({ name, unplaced }: GoalOutcome): void {
     const flow = this.#flow
     const { rollout } = this.#services.get(name) ?? {}
     const more = unplaced.length - displayedUnplacedMax

@@ -27,7 +27,7 @@ export function accessHandlers(deps: ControlDeps, { submit, once }: CommandWrite
   const view = () => deps.store.view()
   /** Keys that are created at the same time share the new anchor. */
   let newest: { readonly root: string; readonly anchor: Promise<KeyAnchor> } | undefined
-  const presentAnchor = async (): Promise<KeyAnchor> => {
+  const currentAnchor = async (): Promise<KeyAnchor> => {
     const { cluster } = view()
     if (cluster === undefined)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still bootstrapping; try again', {
@@ -42,7 +42,7 @@ export function accessHandlers(deps: ControlDeps, { submit, once }: CommandWrite
   return {
     'access.create': async ({ name, role, fingerprint, expiresInMs }, context) => {
       checkKeyName(name)
-      const anchor = await presentAnchor()
+      const anchor = await currentAnchor()
       const key = {
         name,
         keyRole: role,
@@ -56,18 +56,18 @@ export function accessHandlers(deps: ControlDeps, { submit, once }: CommandWrite
       const first = view().keyAnchor(anchor.id) === undefined ? [{ op: 'access.anchor', ...anchor } as const] : []
       await submit([{ op: 'access.create', ...key }, ...first], context)
       const record = view().accessKey(idOfKey(fingerprint))
-      if (record === undefined || namespaceOf(record) !== context.namespace) throw madeBefore(name)
-      return { created: present(record), anchor: record.anchor, addresses: deps.managerAddresses() }
+      if (record === undefined || namespaceOf(record) !== context.namespace) throw alreadyCreatedError(name)
+      return { created: toAccessKey(record), anchor: record.anchor, addresses: deps.managerAddresses() }
     },
     'access.list': async (_, context) => {
       const keys = keysFor(view(), context).sort(
         (a, b) => byName({ name: namespaceOf(a) }, { name: namespaceOf(b) }) || byName(a, b),
       )
-      return { items: keys.map(present), version: view().version, stale: false }
+      return { items: keys.map(toAccessKey), version: view().version, stale: false }
     },
     'access.self': async (_, { principal }) => {
       const record = principal.key && view().accessKey(principal.key.id)
-      return record === undefined ? {} : { key: present(record) }
+      return record === undefined ? {} : { key: toAccessKey(record) }
     },
     'access.revoke': async ({ ref }, context) => {
       let survivors: readonly string[] = []
@@ -108,7 +108,7 @@ function findKey(keys: readonly KeyRecord[], ref: string): KeyRecord {
   throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { ...detail, candidates: some.map(({ id }) => id) })
 }
 
-function present({
+function toAccessKey({
   id,
   name,
   role,
@@ -135,7 +135,7 @@ function present({
   }
 }
 
-function madeBefore(name: string): SkeinError {
+function alreadyCreatedError(name: string): SkeinError {
   const message = `access key ${name}: an earlier call with this requestId has created a key, which cannot be shown again; revoke it, and use a new requestId`
   return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'access key', name })
 }

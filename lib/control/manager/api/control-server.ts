@@ -3,7 +3,7 @@
  * the leader, retries them across leader changes, and applies namespace scoping, auditing and redaction. A method's traits
  * (`traitsOf`) declare whether it reads or writes, and whether a stale response is allowed.
  */
-import { Cancellers } from '../../../base/async/cancellers.js'
+import { AbortControllerPool } from '../../../base/async/cancellers.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { retry, retryClassOf } from '../../../base/retry.js'
@@ -51,7 +51,7 @@ export class ControlServer implements ControlCaller {
   readonly audit: Auditor
   readonly #deps: ControlDeps
   readonly #handlers: Handlers<AnyMethod>
-  readonly #cancellers = new Cancellers()
+  readonly #cancellers = new AbortControllerPool()
   #lists: Promise<void> = Promise.resolve()
   readonly #absence: LeaderAbsence
 
@@ -101,7 +101,7 @@ export class ControlServer implements ControlCaller {
       const kind = retryClassOf(error)
       if (kind === 'unknown' && 'isSentOnce' in traitsOf(method)) throw outcomeUnknown(method, head, error)
       // If an earlier attempt may have been executed, a later rejection does not settle the outcome.
-      if (kind === 'refused' && isOpen(method, lastError)) throw outcomeUnknown(method, head, lastError)
+      if (kind === 'refused' && mayHaveBeenWritten(method, lastError)) throw outcomeUnknown(method, head, lastError)
       if (kind === 'refused' || kind === undefined) throw error
       if (error !== noLeader && retryClassOf(lastError) !== 'unknown') lastError = error
       // There was a leader until now, so the wait for the next leader starts here.
@@ -109,7 +109,7 @@ export class ControlServer implements ControlCaller {
       // Time that a leader spent on the call before it stepped down does not count as waiting for a leader.
       if (isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) giveUpMs = Math.min(endMs, giveUpMs + clock.now() - requestedAtMs)
       if (clock.now() >= giveUpMs) {
-        if (isOpen(method, lastError)) throw outcomeUnknown(method, head, lastError)
+        if (mayHaveBeenWritten(method, lastError)) throw outcomeUnknown(method, head, lastError)
         throw withoutLeader(method, this.#deps.status().quorum, lastError)
       }
       await this.#deps.leaderChange(Math.min(retryMs, Math.max(1, giveUpMs - clock.now())), head.signal)
@@ -128,7 +128,7 @@ export class ControlServer implements ControlCaller {
 
   /** The error for a call on a stopped manager. The caller may retry on another manager with the same request id. */
   #stopped(method: UnaryMethod, lastError: unknown): SkeinError {
-    if (!isOpen(method, lastError))
+    if (!mayHaveBeenWritten(method, lastError))
       return new SkeinError('ERR_SKEIN_STOPPED', `${method}: this peer has stopped`, { what: 'peer' })
     const { node } = this.#deps.status()
     const message = `${method}: this peer stopped being a manager before the response arrived; it may have happened`
@@ -185,7 +185,7 @@ export class ControlServer implements ControlCaller {
   #handle<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
     const unredacted = this.#handlers[method] as (params: MethodParams<M>, context: CallContext) => Promise<MethodResult<M>>
     const principal = head.principal ?? { role: 'manager', node: head.by }
-    const redact = this.#admit(method, principal)
+    const redact = this.#checkAccessKey(method, principal)
     const handler: typeof unredacted = redact === undefined ? unredacted : (...call) => unredacted(...call).then(redact)
     const visibility = visibilityOf(principal, head.namespace, method)
     const audit = this.audit.entryOfChange(method, params, { principal, namespace: visibility.namespace })
@@ -208,7 +208,10 @@ export class ControlServer implements ControlCaller {
    * @returns The function that redacts responses for this key, if any.
    * @throws {SkeinError} ERR_SKEIN_BAD_ACCESS_KEY
    */
-  #admit<M extends AnyMethod>(method: M, principal: Principal): ((response: MethodResult<M>) => MethodResult<M>) | undefined {
+  #checkAccessKey<M extends AnyMethod>(
+    method: M,
+    principal: Principal,
+  ): ((response: MethodResult<M>) => MethodResult<M>) | undefined {
     if (principal.key === undefined) return undefined
     const { store, clock } = this.#deps
     const rejection = rejectionOfKey(store.view(), principal.key.id, clock.wallMs())
@@ -281,7 +284,7 @@ export class ControlServer implements ControlCaller {
     if (namespace !== defaultNamespace && this.#deps.store.view().namespace(namespace) === undefined)
       await this.#awaitNamespace(namespace)
     const context = { ...visibility, signal, principal }
-    const redact = this.#admit(method, principal)
+    const redact = this.#checkAccessKey(method, principal)
     await this.audit.before(method, params, context)
     if (redact === undefined) return yield* handler(params, context)
     for await (const item of handler(params, context)) yield redact(item)
@@ -310,7 +313,7 @@ export class ControlServer implements ControlCaller {
 }
 
 /** True if an attempt left the outcome of a write unknown. Always false for a read. */
-function isOpen(method: UnaryMethod, lastError: unknown): boolean {
+function mayHaveBeenWritten(method: UnaryMethod, lastError: unknown): boolean {
   return traitsOf(method).effect === 'write' && retryClassOf(lastError) === 'unknown'
 }
 

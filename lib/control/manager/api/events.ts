@@ -7,7 +7,7 @@ import type { StoreView } from '../../../protocol/store/view.js'
 import type { Handlers } from './handlers.js'
 
 /** A worker's key may not list these objects, so it must not learn their names from events. */
-const operatorsKinds = new Set<EventKind>(['secret', 'config'])
+const operatorOnlyKinds = new Set<EventKind>(['secret', 'config'])
 
 export function eventHandlers(view: () => StoreView): Handlers<keyof typeof eventMethods> {
   return {
@@ -17,7 +17,7 @@ export function eventHandlers(view: () => StoreView): Handlers<keyof typeof even
       const isHidden = ({ kind }: StoredEvent): boolean =>
         kind === 'namespace'
           ? confinedNamespaceOf(context.principal) !== undefined
-          : restrictedTo !== undefined && operatorsKinds.has(kind)
+          : restrictedTo !== undefined && operatorOnlyKinds.has(kind)
       const retained = context.seesAll ? [...events.values()] : events.valuesIn(context.namespace)
       const found = retained.filter((event) => event.id > after && (event.wallMs ?? event.atMs) >= sinceMs && !isHidden(event))
       const items = found.map(presentEvent)

@@ -53,8 +53,8 @@ export class ApiGate {
     requested: CallHead & { readonly principal: Principal },
   ): Promise<MethodResult<M>> {
     try {
-      let params = admit(method, input, requested.principal)
-      let head = placed(method, requested)
+      let params = authorizeAndValidate(method, input, requested.principal)
+      let head = restrictNamespace(method, requested)
       const { server, relay, own, admission } = this.#deps
       // Only ordinary calls queue when the manager is busy. Lease renewals, locks and status probes never wait behind an app's
       // reads and writes.
@@ -83,7 +83,12 @@ export class ApiGate {
     head: StreamHead & { readonly principal: Principal },
   ): AsyncGenerator<MethodResult<M>> {
     try {
-      const request = [method, admit(method, input, head.principal), signal, placed(method, head)] as const
+      const request = [
+        method,
+        authorizeAndValidate(method, input, head.principal),
+        signal,
+        restrictNamespace(method, head),
+      ] as const
       const { server, relay, own } = this.#deps
       if (origin === 'process') return yield* own.stream(...request)
       const here = server()
@@ -123,7 +128,7 @@ export class ApiGate {
  * Authorises the principal (the authenticated caller), and returns the validated parameters. For a restricted method, it adds
  * `restrictedTo`, so that the handler can limit what a non-operator may do.
  */
-function admit<M extends AnyMethod>(methodName: M, input: unknown, principal: Principal): MethodParams<M> {
+function authorizeAndValidate<M extends AnyMethod>(methodName: M, input: unknown, principal: Principal): MethodParams<M> {
   const wireName = wireNameOf(methodName)
   // The role comes first, so that a caller without access learns nothing from the validation.
   const scope = authorizeKey(principal, methodName) ?? authorize(principal.role, wireName)
@@ -141,7 +146,7 @@ function admit<M extends AnyMethod>(methodName: M, input: unknown, principal: Pr
  * Narrows the requested namespace to what the caller may access. This must happen here, because a worker relays the call with its
  * own, wider rights.
  */
-function placed<Head extends StreamHead & { readonly principal: Principal }>(method: AnyMethod, head: Head): Head {
+function restrictNamespace<Head extends StreamHead & { readonly principal: Principal }>(method: AnyMethod, head: Head): Head {
   if (head.namespace === undefined) return head
   const { namespace, seesAll, node } = visibilityOf(head.principal, head.namespace, method)
   return seesAll || node !== undefined ? head : { ...head, namespace }

@@ -9,15 +9,15 @@ import { confinedNamespaceOf } from '../../../protocol/contract/principal.js'
 import { grantViolations } from '../../../protocol/store/resources/namespace/grants.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import type { CallContext } from './handlers.js'
-import { rejectEndState } from './present/end-state.js'
+import { checkEndStateQuotas } from './present/end-state.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
-export function rejectClosedSpec(view: StoreView, namespace: string, spec: ServiceSpec): void {
+export function rejectDisallowedSpec(view: StoreView, namespace: string, spec: ServiceSpec): void {
   isolation.rejectViolations(namespace, `service ${spec.name}`, violationsOf(view, namespace, spec))
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED */
-export function rejectClosedBuild(view: StoreView, namespace: string, settings: { readonly image: string }): void {
+export function rejectDisallowedBuild(view: StoreView, namespace: string, settings: { readonly image: string }): void {
   const tenant = view.namespace(namespace)
   if (tenant) isolation.rejectViolations(namespace, `build of ${settings.image}`, isolation.buildViolations(tenant, settings))
 }
@@ -54,6 +54,6 @@ export function checkChange(
     ),
     ...builds.flatMap((settings) => of('build', settings.image, isolation.buildViolations(tenant, settings))),
   ]
-  if (problems.length === 0) rejectEndState(view, tenant, change)
+  if (problems.length === 0) checkEndStateQuotas(view, tenant, change)
   return problems
 }

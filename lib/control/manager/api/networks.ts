@@ -21,7 +21,7 @@ import { byName, matchesListFilter } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { presentNetwork } from './present/present.js'
-import { awaitNodeReports, chooseSubnets, presentRouting, surveyFor } from './routed-networks.js'
+import { awaitNodeReports, chooseSubnets, presentRouting, surveyUsedRanges } from './routed-networks.js'
 import type { CommandWriter } from './writer.js'
 
 type NetworkMethod = keyof typeof networkMethods
@@ -37,7 +37,7 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: CommandWrit
   const oneAtATime = limitConcurrency(1)
   const createRouted = async (op: Extract<Op, { op: 'network.create' }>, context: CallContext): Promise<void> => {
     rejectTakenName(view(), op.name, op.namespace)
-    const ofHosts = await surveyFor(deps, [op], context)
+    const ofHosts = await surveyUsedRanges(deps, [op], context)
     await oneAtATime(() => submit([{ ...op, routedSubnet: chooseSubnets(view(), [op], ofHosts)[0] as string }], context))
     await awaitNodeReports(deps, context)
   }
@@ -58,7 +58,7 @@ export function networkHandlers(deps: ControlDeps, { submit, once }: CommandWrit
     },
     'networks.plan': async (params, context) => {
       const networks = params.networks.map(checked)
-      const ofHosts = await surveyFor(deps, networks, context)
+      const ofHosts = await surveyUsedRanges(deps, networks, context)
       return { subnets: chooseSubnets(view(), networks, ofHosts) }
     },
     'networks.setPool': async ({ range }, context) => {

@@ -49,7 +49,7 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: CommandWriter)
       const live = liveState()
       const items = nodes.map((each) => withOwnTasks(presentNode(view(), each, live), principal))
       const isLong = nodes.length > fullLoadsMax
-      return { items: isLong ? items.map(withBusynessOnly) : items, version: view().version, stale: false }
+      return { items: isLong ? items.map(withBasicLoadOnly) : items, version: view().version, stale: false }
     },
     'nodes.get': async ({ ref }, context) => present(ref, context),
     'nodes.availability': async ({ ref, availability, holdMs }, context) => {
@@ -91,7 +91,7 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: CommandWriter)
   }
 }
 
-function withBusynessOnly(node: Node): Node {
+function withBasicLoadOnly(node: Node): Node {
   if (node.role === 'manager' || node.load === undefined) return node
   const { cpu, memoryFreeBytes, lagMs } = node.load
   return { ...node, load: { cpu, memoryFreeBytes, lagMs } }

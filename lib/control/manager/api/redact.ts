@@ -2,7 +2,7 @@
  * Redacts from a manager's response what the caller's access key may not see. The handlers have already filtered it by namespace.
  */
 
-import { withoutValues } from '../../../model/tenants/hidden.js'
+import { redactValues } from '../../../model/tenants/hidden.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { AnyMethod, MethodResult } from '../../../protocol/contract/control.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
@@ -10,10 +10,10 @@ import { hasRole, type Principal } from '../../../protocol/contract/principal.js
 import type { StoreView } from '../../../protocol/store/view.js'
 import { reservationsOf } from './present/present.js'
 
-type Cut = (node: Node) => Node
+type RedactNode = (node: Node) => Node
 
 /** The RPC methods that respond with nodes, which all namespaces share. */
-const withNodes: { readonly [M in AnyMethod]?: (response: MethodResult<M>, cut: Cut) => MethodResult<M> } = {
+const withNodes: { readonly [M in AnyMethod]?: (response: MethodResult<M>, cut: RedactNode) => MethodResult<M> } = {
   'nodes.get': (node, cut) => cut(node),
   'nodes.list': (list, cut) => ({ ...list, items: list.items.map(cut) }),
   watch(change, cut) {
@@ -31,10 +31,10 @@ export function redactionOf<M extends AnyMethod>(
 ): ((response: MethodResult<M>) => MethodResult<M>) | undefined {
   const namespace = principal.key?.namespace
   if (namespace === undefined) return undefined
-  const nodes = withNodes[method] as ((response: MethodResult<M>, cut: Cut) => MethodResult<M>) | undefined
+  const nodes = withNodes[method] as ((response: MethodResult<M>, cut: RedactNode) => MethodResult<M>) | undefined
   const ofNodes = nodes && ((response: MethodResult<M>) => nodes(response, (node) => nodeFor(view(), namespace, node)))
   const isViewer = hasRole(principal, 'viewer') && !hasRole(principal, 'deployer')
-  return isViewer ? (response) => withoutValues(ofNodes ? ofNodes(response) : response) as MethodResult<M> : ofNodes
+  return isViewer ? (response) => redactValues(ofNodes ? ofNodes(response) : response) as MethodResult<M> : ofNodes
 }
 
 /** Counts only the namespace's own tasks, and hides the host's load, which would reveal the activity of other namespaces. */

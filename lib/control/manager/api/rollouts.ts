@@ -17,19 +17,19 @@ import { rejectStopped } from '../../../protocol/store/resources/service/stopped
 import {
   dryRun,
   dryRunDrain,
-  newTry,
   promotionOps,
   rebalancePlanOf,
   rejectBusyRebalance,
   rejectDrainOverBudget,
   requestedAbort,
   requestedRollback,
+  retryFailedOps,
 } from '../../orchestrator/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import type { ControlDeps } from './deps.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { containerWarnings } from './present/container-warnings.js'
-import { rejectEndState } from './present/end-state.js'
+import { checkEndStateQuotas } from './present/end-state.js'
 import { presentService, withWarnings } from './present/present.js'
 import { presentVersions } from './present/present-rollout.js'
 import { withChanges } from './present/version-changes.js'
@@ -56,7 +56,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWrit
     'rollouts.steer': async ({ ref, action }, context) => {
       const { id } = findStarted(ref, context)
       const steer: Op = { op: 'rollout.steer', id, action }
-      await submit(action === 'resume' ? [steer, ...newTry(view(), id)] : [steer], context)
+      await submit(action === 'resume' ? [steer, ...retryFailedOps(view(), id)] : [steer], context)
       return present(id, context)
     },
     'rollouts.decide': async ({ ref, action }, context) => {
@@ -103,7 +103,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWrit
         specs.push((await prepareSpec(deps, write)).spec)
       }
       const tenant = view().namespace(context.namespace)
-      if (tenant) rejectEndState(view(), tenant, { services: specs, removed })
+      if (tenant) checkEndStateQuotas(view(), tenant, { services: specs, removed })
       const bindings = await deps.features().offers.bindingsFor(specs, context.namespace)
       const options = {
         bindings,

@@ -43,7 +43,7 @@ const reportWaitMs = 5_000
 const pollMs = 50
 
 /** Checks that the caller may create these routed networks, and asks the hosts which ranges they use. */
-export async function surveyFor(
+export async function surveyUsedRanges(
   deps: ControlDeps,
   networks: readonly NewNetwork[],
   context: CallContext,

@@ -29,7 +29,14 @@ import { preDeployJobOf } from '../../../protocol/store/resources/service/migrat
 import { rejectStopped } from '../../../protocol/store/resources/service/stopped.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { StoreView } from '../../../protocol/store/view.js'
-import { dependenciesIn, newDeploy, newTry, rejectUpdateOverBudget, startOps, wakeOps } from '../../orchestrator/index.js'
+import {
+  dependenciesIn,
+  redeployOps,
+  rejectUpdateOverBudget,
+  retryFailedOps,
+  startOps,
+  wakeOps,
+} from '../../orchestrator/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import type { ControlDeps } from './deps.js'
 import { byName, matchesListFilter } from './filter.js'
@@ -92,9 +99,9 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
       await submit(
         [
-          ...releases(view(), takeFrom, record, spec),
+          ...takeoverOps(view(), takeFrom, record, spec),
           update,
-          ...(record.stopped && context.amend === undefined ? [] : newDeploy(view(), record.id, spec)),
+          ...(record.stopped && context.amend === undefined ? [] : redeployOps(view(), record.id, spec)),
           ...hooks().opsAfterWrite(view(), context.namespace, record.id, spec),
           ...ops,
         ],
@@ -172,7 +179,7 @@ function refsOf({ id, spec }: ServiceRecord): readonly string[] {
  * Implements `takeFrom`: removes from the `holders` services the routes and ports that `spec` claims. A holder without such a
  * conflict is left unchanged.
  */
-function releases(view: StoreView, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
+function takeoverOps(view: StoreView, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
   if (holders.length === 0) return []
   if (levelOf(view.cluster) < 5)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'takeFrom needs feature level 5; see skein level show', {
@@ -239,7 +246,7 @@ async function changeSpec(
     ({ view, add }) => {
       const { spec, version } = findService(view, id)
       add({ op: 'service.update', id, spec: newServiceSpec(change(spec), spec), ifVersion: version })
-      for (const op of newTry(view, id)) add(op)
+      for (const op of retryFailedOps(view, id)) add(op)
     },
     { ...submissionOf(context), retriesMax: 10 },
   )

@@ -37,7 +37,7 @@ export async function* watch(
     ...(since !== undefined && { since }),
     ...(signal && { signal }),
   })
-  const checkNamespace = guardOf(deps, visibility.namespace, since)
+  const checkNamespace = namespaceCheckOf(deps, visibility.namespace, since)
   let isBegun = false
   for await (const change of changes) {
     // Installing a Raft snapshot emits no individual changes, so check here whether the namespace has been removed.
@@ -55,7 +55,7 @@ export async function* watch(
 }
 
 /** Returns a function that throws once the namespace is removed or replaced. Tables behind `since` may still hold its predecessor. */
-function guardOf({ store }: ControlDeps, namespace: string, since = 0): () => void {
+function namespaceCheckOf({ store }: ControlDeps, namespace: string, since = 0): () => void {
   let first: string | undefined
   const check = (): void => {
     if (namespace === defaultNamespace || store.view().version < since) return

@@ -47,7 +47,7 @@ export class Auditor {
     params: unknown,
     { principal, namespace, signal, deadlineMs = 10_000 }: Caller,
   ): Promise<unknown> | undefined {
-    if (auditingOf(method, params) !== 'always' || !this.#isRetained) return undefined
+    if (auditingOf(method, params) !== 'always' || !this.#isAuditSupported) return undefined
     const entries = [describeCall(this.#deps.view(), method, params, principal, namespace)]
     return this.#deps.control.call('audit.report', { entries }, { requestId: nanoid(), deadlineMs, ...(signal && { signal }) })
   }
@@ -65,14 +65,14 @@ export class Auditor {
 
   /** Never rejects. */
   async recordRejection(fields: AuditFacts): Promise<void> {
-    if (this.#isRetained) await this.#rejections.add(fields)
+    if (this.#isAuditSupported) await this.#rejections.add(fields)
   }
 
   stop(): void {
     this.#rejections.stop()
   }
 
-  get #isRetained(): boolean {
+  get #isAuditSupported(): boolean {
     return levelOf(this.#deps.view().cluster) >= auditLevel
   }
 }

@@ -92,9 +92,9 @@ export function describeRejection(
   const named = requested === allNamespaces ? undefined : requested
   const namespace = confinedNamespaceOf(principal) ?? named ?? defaultNamespace
   if (code !== 'ERR_SKEIN_FORBIDDEN') {
-    const isOpen = retryClassOf(error) !== undefined || notRejections.has(code)
+    const isTransient = retryClassOf(error) !== undefined || notRejections.has(code)
     const isWatched = principal.key !== undefined || namespace !== defaultNamespace
-    if (isOpen || !isWatched || !isAudited(method)) return undefined
+    if (isTransient || !isWatched || !isAudited(method)) return undefined
   }
   const fields = describeCall(view, method, params, principal, namespace)
   const cause =

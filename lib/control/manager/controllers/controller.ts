@@ -82,7 +82,7 @@ export class ControllerLoop implements Controller {
 
   start(): void {
     const { wakeOn, subscribe, gatherMs } = this.#spec
-    if (wakeOn !== undefined) this.#undo.push(this.#deps.store.onChange((changes) => this.#notice(changes, wakeOn)))
+    if (wakeOn !== undefined) this.#undo.push(this.#deps.store.onChange((changes) => this.#onChanges(changes, wakeOn)))
     this.#undo.push(...(subscribe?.(this.wake) ?? []))
     this.#waitMs = gatherMs ?? 0
     if (gatherMs === undefined) this.#runNow()
@@ -132,7 +132,7 @@ export class ControllerLoop implements Controller {
     this.#jobs.set(key, run().then(ended, failed))
   }
 
-  #notice(changes: readonly RecordChange[], wakeOn: NonNullable<ControllerSpec['wakeOn']>): void {
+  #onChanges(changes: readonly RecordChange[], wakeOn: NonNullable<ControllerSpec['wakeOn']>): void {
     let isWanted = changes.length === 0
     for (const change of changes) {
       try {
@@ -186,16 +186,16 @@ export class ControllerLoop implements Controller {
 
   readonly #roundEnded = (next: NextRound): void => {
     this.#recordSuccess()
-    this.#plan(next)
+    this.#scheduleNext(next)
   }
 
   /** Once failures repeat, changes no longer cut the backoff short, because the failing round itself may cause them. */
   readonly #roundFailed = (error: unknown): void => {
     const pauseMs = this.#recordError(error, this)
-    this.#plan(this.health.isRepeating ? { restMs: pauseMs } : { againMs: pauseMs })
+    this.#scheduleNext(this.health.isRepeating ? { restMs: pauseMs } : { againMs: pauseMs })
   }
 
-  #plan(next: NextRound): void {
+  #scheduleNext(next: NextRound): void {
     const { restMs, againMs = restMs } = next ?? {}
     this.#round = undefined
     if (restMs !== undefined) this.#forgetWakes()

@@ -58,12 +58,12 @@ export class EventRecorder {
     this.#deps = deps
     this.loop = controllerLoop(deps, {
       name: 'events',
-      wakeOn: (change) => this.#notice(change),
+      wakeOn: (change) => this.#onChange(change),
       round: (round) => this.#round(round),
     })
   }
 
-  #notice(change: RecordChange): boolean {
+  #onChange(change: RecordChange): boolean {
     if (change.kind !== 'task' || change.type !== 'set') return change.kind === 'cluster'
     const { object: task, was } = change
     const hasFailed = (task.observed === 'failed' || task.observed === 'rejected') && task.observed !== was?.observed

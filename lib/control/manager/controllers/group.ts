@@ -13,8 +13,8 @@ export class ControllerGroup implements Controller {
   readonly #startup: ControllerLoop
   readonly #running: Controller[] = []
 
-  constructor(deps: ControllerDeps, makers: readonly (() => Controller)[]) {
-    this.#unstarted = new Set(makers)
+  constructor(deps: ControllerDeps, factories: readonly (() => Controller)[]) {
+    this.#unstarted = new Set(factories)
     this.#startup = controllerLoop(deps, {
       name: 'startup',
       round: () => settleAll([...this.#unstarted].map((make) => this.#start(make))),

@@ -13,7 +13,7 @@ const lastingMs = 30_000
 /** The longest backoff. More would delay the work after the cause has gone. */
 const pauseMaxMs = 30_000
 /** This many faults in a row are retried like ordinary errors. */
-const patientFaults = 2
+const faultsBeforeBackoff = 2
 
 export class ControllerHealth {
   readonly name: string
@@ -31,11 +31,11 @@ export class ControllerHealth {
   }
 
   get isRepeating(): boolean {
-    return this.#faults > patientFaults
+    return this.#faults > faultsBeforeBackoff
   }
 
   pauseMs(retryMs: number): number {
-    return Math.max(retryMs, Math.min(pauseMaxMs, retryMs * 2 ** (this.#faults - patientFaults)))
+    return Math.max(retryMs, Math.min(pauseMaxMs, retryMs * 2 ** (this.#faults - faultsBeforeBackoff)))
   }
 
   succeeded(): void {

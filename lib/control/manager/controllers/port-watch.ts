@@ -48,13 +48,13 @@ export class PortWatch {
     this.#deps = deps
     this.loop = controllerLoop(deps, {
       name: 'ports',
-      wakeOn: (change) => this.#notice(change),
+      wakeOn: (change) => this.#onChange(change),
       round: (round) => this.#round(round),
     })
     this.#noticeAll()
   }
 
-  #notice(change: RecordChange): boolean {
+  #onChange(change: RecordChange): boolean {
     if (change.kind === 'cluster') this.#noticeAll()
     else if (change.kind === 'node') for (const changed of this.#changed.values()) changed.resolve()
     else if (change.kind === 'service') this.#noticeService((change.type === 'set' ? change.object : change.was).id)

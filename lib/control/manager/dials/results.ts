@@ -25,7 +25,7 @@ const periodMs = 30_000
  */
 const hubDialsLastMs = 150_000
 /** After a failure the rounds come this many times as often, so that a repair shows soon. */
-const haste = 3
+const failureSpeedup = 3
 /** A new failure is tried again after this time, because a stalled host looks like a firewall. */
 const confirmMs = 3_000
 /** The rounds that one call of `due` begins, apart from those of hubs. */
@@ -38,17 +38,17 @@ export class DialResults {
   readonly #rounds = new Map<string, Round>()
   #hubs: readonly string[] = []
   #hubStamp = ''
-  #sites: ReadonlyMap<string, DialNode> = new Map()
+  #nodes: ReadonlyMap<string, DialNode> = new Map()
   /** The hubs, and the nodes that are involved in a failed dial. */
   #notableNodes: ReadonlySet<string> = new Set()
   #notable: readonly DialResult[] | undefined
 
   /** Forgets the results for nodes that are gone, and for addresses that have changed. */
   follow(sites: readonly DialNode[], hubs: readonly DialNode[]): void {
-    this.#sites = new Map(sites.map((node) => [node.id, node]))
+    this.#nodes = new Map(sites.map((node) => [node.id, node]))
     this.#hubs = hubs.map(({ id }) => id)
     this.#hubStamp = hubs.map(({ id, address, state }) => `${id} ${address} ${state === 'down'}`).join()
-    for (const id of this.#rounds.keys()) if (!this.#sites.has(id)) this.#rounds.delete(id)
+    for (const id of this.#rounds.keys()) if (!this.#nodes.has(id)) this.#rounds.delete(id)
     this.adopt([...this.#dials.values()])
   }
 
@@ -61,8 +61,8 @@ export class DialResults {
 
   record(dial: DialResult): void {
     const { from, to, address } = dial
-    const isRequested = this.isHub(to) ? this.#sites.has(from) : this.isHub(from)
-    if (!isRequested || this.#sites.get(to)?.address !== address) return
+    const isRequested = this.isHub(to) ? this.#nodes.has(from) : this.isHub(from)
+    if (!isRequested || this.#nodes.get(to)?.address !== address) return
     const isNotable = dial.fault !== undefined || (this.#notableNodes.has(from) && this.#notableNodes.has(to))
     if (isNotable && !isDeepStrictEqual(this.get(from, to), dial)) this.#notable = undefined
     this.#dials.set(this.#keyOf(from, to), dial)
@@ -111,7 +111,7 @@ export class DialResults {
   }
 
   untried(): readonly string[] {
-    return [...this.#sites.keys()].filter((id) => this.#isUp(id) && this.#resultsOf(id).some((dial) => !dial || dial.isInferred))
+    return [...this.#nodes.keys()].filter((id) => this.#isUp(id) && this.#resultsOf(id).some((dial) => !dial || dial.isInferred))
   }
 
   /** The failures among the dials of a node's round. */
@@ -121,7 +121,7 @@ export class DialResults {
 
   /** Call once a second. A node is due at once when its record or a hub has changed; the latest records come first. */
   due(nowMs: number): readonly string[] {
-    const ready = [...this.#sites.values()].filter(({ state }) => state === 'ready')
+    const ready = [...this.#nodes.values()].filter(({ state }) => state === 'ready')
     const dueMs = ({ id }: DialNode): number => this.#rounds.get(id)?.dueMs ?? 0
     const isNew = ({ id }: DialNode): boolean => this.#rounds.get(id)?.stamp !== this.#stampOf(id)
     const due = ready.filter((node) => dueMs(node) <= nowMs || (Number.isFinite(dueMs(node)) && isNew(node)))
@@ -152,7 +152,8 @@ export class DialResults {
       const failures = this.failures(node)
       const restMs = this.#restMs(node)
       if (!skipsHubs) round.hubsAtMs = nowMs
-      round.dueMs = nowMs + (failures > before ? confirmMs : failures > 0 || outcome === 'partial' ? restMs / haste : restMs)
+      round.dueMs =
+        nowMs + (failures > before ? confirmMs : failures > 0 || outcome === 'partial' ? restMs / failureSpeedup : restMs)
     }
   }
 
@@ -163,20 +164,20 @@ export class DialResults {
   }
 
   #restMs(node: string): number {
-    return Math.max(periodMs, 1_000 * (this.isHub(node) ? this.#hubs.length ** 2 / 2 : this.#sites.size))
+    return Math.max(periodMs, 1_000 * (this.isHub(node) ? this.#hubs.length ** 2 / 2 : this.#nodes.size))
   }
 
   #resultsOf(node: string): readonly (DialResult | undefined)[] {
     const own = this.#hubs.filter((hub) => hub !== node && this.#isUp(hub)).map((hub) => this.get(node, hub))
-    return this.isHub(node) || this.#sites.get(node)?.address === '' ? own : [...own, this.dialOf(node)]
+    return this.isHub(node) || this.#nodes.get(node)?.address === '' ? own : [...own, this.dialOf(node)]
   }
 
   #isUp(node: string): boolean {
-    return this.#sites.get(node)?.state !== 'down'
+    return this.#nodes.get(node)?.state !== 'down'
   }
 
   #stampOf(node: string): string {
-    return `${this.#sites.get(node)?.version} ${this.#hubStamp}`
+    return `${this.#nodes.get(node)?.version} ${this.#hubStamp}`
   }
 
   /** One leader's dial of a node replaces that of the leader before. */

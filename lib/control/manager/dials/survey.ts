@@ -180,8 +180,8 @@ export class DialSurvey {
     const before = book.dialOf(id)?.fault
     const hubs = this.#hubs.filter((hub) => hub.id !== id && (hub.state !== 'down' || this.#deps.pool.link(hub.id)))
     const areComplete = await Promise.all([
-      this.#isOlder(id) ? this.#inferLinks(id, hubs) : this.#try(id, skipsHubs ? [] : hubs),
-      book.isHub(id) || node.address === '' || this.#try(self, [node]),
+      this.#isOlder(id) ? this.#inferLinks(id, hubs) : this.#dialFrom(id, skipsHubs ? [] : hubs),
+      book.isHub(id) || node.address === '' || this.#dialFrom(self, [node]),
     ])
     if (book.dialOf(id)?.fault !== before) void this.#sendRequest(id, [])
     end(clock.now(), areComplete.includes(false) ? 'partial' : 'whole')
@@ -207,7 +207,7 @@ export class DialSurvey {
   }
 
   /** Resolves with whether every dial has a result. A failure counts only if the same process was there before and after it. */
-  async #try(from: string, targets: readonly Node[]): Promise<boolean> {
+  async #dialFrom(from: string, targets: readonly Node[]): Promise<boolean> {
     const processOf = (id: string): string | undefined => this.#deps.pool.link(id)?.instance
     const before = targets.map(({ id }) => processOf(id))
     const response = await this.#sendRequest(from, targets)

@@ -38,7 +38,7 @@ const textSchema = v.string()
 const saved = v.object({ digest, blobs: v.array(v.object({ digest, sizeBytes: count })) })
 const size = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const top = v.object({ holds: v.picklist(['nothing', 'files', 'one-file']), mode: size, uid: size, gid: size })
-const sentence = v.pipe(
+const truncatedText = v.pipe(
   textSchema,
   v.transform((text) => text.slice(0, 1_000)),
 )
@@ -75,12 +75,12 @@ const responseSchemas: { readonly [M in EngineMethod]: v.GenericSchema<unknown, 
   listContainers: v.array(
     v.object({
       id: v.pipe(textSchema, v.hexadecimal()),
-      name: sentence,
+      name: truncatedText,
       slot: size,
       isRunning: v.boolean(),
       imageId: v.pipe(textSchema, v.regex(/^[\w:]+$/)),
       imageBytes: size,
-      ports: v.array(v.object({ target: size, protocol: sentence, address: v.pipe(textSchema, v.ip()), published: size })),
+      ports: v.array(v.object({ target: size, protocol: truncatedText, address: v.pipe(textSchema, v.ip()), published: size })),
     }),
   ),
   surveyHost: v.object({ machines: v.array(textSchema), networks: v.array(textSchema) }),
@@ -91,7 +91,7 @@ const responseSchemas: { readonly [M in EngineMethod]: v.GenericSchema<unknown, 
           textSchema,
           v.check((text) => parseSubnet(text) !== undefined),
         ),
-        user: sentence,
+        user: truncatedText,
       }),
     ),
     addresses: v.array(textSchema),
@@ -160,15 +160,15 @@ const responseSchemas: { readonly [M in EngineMethod]: v.GenericSchema<unknown, 
     startBytes: v.exactOptional(v.number()),
     stranger: v.exactOptional(v.pipe(textSchema, v.maxLength(256))),
   }),
-  checkCopy: v.nullable(sentence),
+  checkCopy: v.nullable(truncatedText),
   offerPass: offerSchema,
   startPass: v.null(),
   readPass: v.object({
     doneBytes: size,
     totalBytes: size,
     changedBytes: v.exactOptional(size),
-    warning: v.exactOptional(sentence),
-    failure: v.exactOptional(v.object({ why: sentence, isFinal: v.boolean() })),
+    warning: v.exactOptional(truncatedText),
+    failure: v.exactOptional(v.object({ why: truncatedText, isFinal: v.boolean() })),
   }),
   readPause: size,
   offerUpload: offerSchema,

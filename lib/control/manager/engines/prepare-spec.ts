@@ -2,7 +2,7 @@
 
 import { rejectUnsent } from '../../../model/spec/checks/check-files.js'
 import type { ControlDeps } from '../api/deps.js'
-import { rejectClosedSpec } from '../api/namespace-policy.js'
+import { rejectDisallowedSpec } from '../api/namespace-policy.js'
 import type { PreparedSpec, SpecWrite } from '../feature.js'
 import { rejectUnsupportedOnRemote } from './reject-remote.js'
 
@@ -14,7 +14,7 @@ export async function prepareSpec({ store, features }: ControlDeps, write: SpecW
     // Check this first. The isolation error would advise allowing `drivers`, which permits processes on the hosts but still no
     // remote driver.
     rejectUnsupportedOnRemote(view, context.namespace, spec)
-    rejectClosedSpec(view, context.namespace, spec)
+    rejectDisallowedSpec(view, context.namespace, spec)
   }
   for (const feature of features().all) feature.checkSpec?.(write)
   // A retried request must get its first outcome, even if the registry has gone since.

@@ -49,7 +49,7 @@ import {
   withNextKeyring,
 } from '../../../protocol/security/index.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { broughtLabelsBytesMax, labelsBytes } from '../../../protocol/store/labels.js'
+import { joinLabelsBytesMax, labelsBytes } from '../../../protocol/store/labels.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { isOnRecord } from './admit.js'
 import { checkSupersededKey, supersededAdvice, tokenTimesLevel } from './superseded-key.js'
@@ -76,9 +76,9 @@ export interface JoinDeps {
 export class JoinServer implements JoinApi {
   readonly #deps: JoinDeps
   /** Cached per version of the tables, because every subscribed member needs this list. */
-  #called: { readonly at: number; readonly nodes: readonly string[] } | undefined
+  #managerIdsCache: { readonly at: number; readonly nodes: readonly string[] } | undefined
   /** Caches the decrypted datagram keys. */
-  #opened: { readonly sealed: Keyring; readonly ring: Keyring } | undefined
+  #keyringCache: { readonly sealed: Keyring; readonly ring: Keyring } | undefined
 
   constructor(deps: JoinDeps) {
     this.#deps = deps
@@ -86,10 +86,10 @@ export class JoinServer implements JoinApi {
 
   async join(request: JoinRequest, binding: Uint8Array): Promise<JoinResponse> {
     const { id, role } = request
-    await this.#rejectSecret(role, request.secret)
+    await this.#verifySecret(role, request.secret)
     checkProof('join', id, request, binding)
     this.#rejectRemoved(id)
-    if (request.isReturning) return await this.#takeBack(request)
+    if (request.isReturning) return await this.#readmit(request)
     if (role === 'manager' && request.address === '') {
       const message = 'listen: a manager must accept connections; give it an address to listen on, or join as a worker'
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'listen', got: 'none' })
@@ -106,18 +106,18 @@ export class JoinServer implements JoinApi {
     } catch (error) {
       // An earlier attempt by the same node committed while this attempt was in progress.
       if (known === undefined && this.#deps.store.view().node(id) !== undefined) return await this.join(request, binding)
-      throw withWayToName(error, this.#deps.store.view().nodeByName(request.name), id)
+      throw withNameConflictAdvice(error, this.#deps.store.view().nodeByName(request.name), id)
     }
     return this.#admitted(id, certificate)
   }
 
   /** Certifies a node whose certificate has expired, or whose key is superseded. The caller has checked the token and the proof. */
-  async #takeBack(request: JoinRequest): Promise<JoinResponse> {
+  async #readmit(request: JoinRequest): Promise<JoinResponse> {
     const { id, publicKey } = request
     // A rejection stops the peer, so it must not rest on stale tables.
     await this.#deps.confirm()
     // The token may have been rotated meanwhile, and the old secret must not count as fresh.
-    const cluster = await this.#rejectSecret(request.role, request.secret)
+    const cluster = await this.#verifySecret(request.role, request.secret)
     const view = this.#deps.store.view()
     const known = view.node(id)
     if (known === undefined || known.isEphemeral) {
@@ -174,7 +174,7 @@ export class JoinServer implements JoinApi {
    * Throws if the token's secret is wrong. An unknown secret may be new, so this manager catches up and checks again.
    * @returns the cluster record against which the token was verified
    */
-  async #rejectSecret(role: TokenRole, secret: string): Promise<ClusterRecord> {
+  async #verifySecret(role: TokenRole, secret: string): Promise<ClusterRecord> {
     const check = (cluster: ClusterRecord): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined =>
       checkSecret(cluster.access, this.#authority(), role, secret)
     if (check(this.#cluster())?.detail.part === 'secret') await this.#deps.confirm()
@@ -190,7 +190,7 @@ export class JoinServer implements JoinApi {
     if (token === undefined && caller.role === 'newcomer')
       throw new SkeinError('ERR_SKEIN_FORBIDDEN', 'a newcomer needs a join token', { role: caller.role, verb: 'join.credential' })
     // Issue from the record that verified the token. A root created meanwhile to lock out that token must not sign for it.
-    const { id, access } = token === undefined ? this.#cluster() : await this.#rejectSecret(token.role, token.secret)
+    const { id, access } = token === undefined ? this.#cluster() : await this.#verifySecret(token.role, token.secret)
     checkProof('credential', request.id, request, binding)
     const role: CertifiedRole = (token?.role ?? caller.role) === 'manager' ? 'operator' : 'app'
     const certificate = this.#issue(
@@ -227,7 +227,7 @@ export class JoinServer implements JoinApi {
       trust: trustOf(id, access),
       removed: rejectedNodes(cluster),
       demoted: demotedNodes,
-      called: this.#calledNodes(),
+      called: this.#currentAndFutureManagers(),
       keyring,
       version,
     }
@@ -307,21 +307,21 @@ export class JoinServer implements JoinApi {
   }
 
   /** Lists nodes being promoted and current managers. A node that crashed before the response may not know it is a manager. */
-  #calledNodes(): readonly string[] {
+  #currentAndFutureManagers(): readonly string[] {
     const view = this.#deps.store.view()
-    if (this.#called?.at !== view.version) {
+    if (this.#managerIdsCache?.at !== view.version) {
       const nodes = [...view.nodes()].flatMap(({ id, role, becoming }) =>
         role === 'manager' || becoming === 'manager' ? [id] : [],
       )
-      this.#called = { at: view.version, nodes }
+      this.#managerIdsCache = { at: view.version, nodes }
     }
-    return this.#called.nodes
+    return this.#managerIdsCache.nodes
   }
 
   #keyring(access: Access): Keyring | undefined {
-    if (this.#opened?.sealed !== access.keyring)
-      this.#opened = access.keyring && { sealed: access.keyring, ring: openKeyring(access.keyring, this.#authority()) }
-    return this.#opened?.ring
+    if (this.#keyringCache?.sealed !== access.keyring)
+      this.#keyringCache = access.keyring && { sealed: access.keyring, ring: openKeyring(access.keyring, this.#authority()) }
+    return this.#keyringCache?.ring
   }
 
   #recordOf(request: JoinRequest): Op {
@@ -420,9 +420,9 @@ function renamed({ id, name, labels: were }: Node, { name: requested, labels }: 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
 function rejectManyLabels(were: Node['labels'], brought: Node['labels']): void {
   const size = labelsBytes({ ...were, ...brought })
-  if (size <= broughtLabelsBytesMax || size <= labelsBytes(were)) return
-  const message = `labels: ${size} bytes together, at most ${broughtLabelsBytesMax} of a node that joins; join with fewer, and let an operator set the others`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'labels', size, limit: broughtLabelsBytesMax })
+  if (size <= joinLabelsBytesMax || size <= labelsBytes(were)) return
+  const message = `labels: ${size} bytes together, at most ${joinLabelsBytesMax} of a node that joins; join with fewer, and let an operator set the others`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'labels', size, limit: joinLabelsBytesMax })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
@@ -451,7 +451,7 @@ function checkProof(
 }
 
 /** Adds advice to a name conflict, because a reinstalled host finds its name taken by its own earlier node. */
-function withWayToName(error: unknown, holder: Node | undefined, id: string): unknown {
+function withNameConflictAdvice(error: unknown, holder: Node | undefined, id: string): unknown {
   if (holder === undefined || holder.id === id || !isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS')) return error
   const command = `skein node rm ${holder.state === 'down' ? '' : '--force '}${holder.name}`
   const message = `${error.message}. If this host was installed anew, run \`${command}\` on a manager, and start this peer again`

@@ -10,7 +10,7 @@ import { parseHostPort } from '../../../base/host-port.js'
 import { holderOf, hourOf, idOfKey, type KeyAnchor, type KeyHolder, labelOfKey } from '../../../model/tenants/access-key.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
-import { chainToAnchor, type KeyDesk, serverNameOfPin, trustOf } from '../../../protocol/security/index.js'
+import { type AccessKeyLookup, chainToAnchor, serverNameOfPin, trustOf } from '../../../protocol/security/index.js'
 import { rejectionOfKey, unknownKey } from '../../../protocol/store/resources/access-key/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import type { ControlServer } from '../api/control-server.js'
@@ -37,7 +37,7 @@ const closeReasons = {
   unknown: 'the access key is unknown',
 }
 
-export class KeyLinks implements KeyDesk {
+export class KeyLinks implements AccessKeyLookup {
   readonly #deps: KeyLinksDeps
   /** By anchor, for one version of the roots. */
   readonly #chains = new Map<string, { readonly version: number; readonly chain: readonly Uint8Array[] }>()

@@ -21,7 +21,7 @@ const retireWithinMs = 4_000
  * Finds the unlinked in-memory managers with the address or name of a joining in-memory manager. A manager with a data directory
  * is never replaced. It may return, even at another address, and removal is permanent.
  */
-export function lostBefore(
+export function managersReplacedBy(
   { id, role, name, address, isEphemeral }: Newcomer,
   nodes: Iterable<Node>,
   isLinked: (node: string) => boolean,
@@ -37,7 +37,7 @@ export function lostBefore(
  */
 export async function replaceLost(deps: ReplaceDeps, request: JoinRequest): Promise<void> {
   const { store, logger, checkRemovable, isLinked } = deps
-  for (const lost of lostBefore(request, store.view().nodes(), isLinked)) {
+  for (const lost of managersReplacedBy(request, store.view().nodes(), isLinked)) {
     const { id, name, state, address } = lost
     if (address !== request.address && state !== 'down') {
       const message = `a manager named ${name} (${id}, ${state}) is not known to be gone; if it is, try again in half a minute; if not, give this one another name`

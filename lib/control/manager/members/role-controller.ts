@@ -50,7 +50,7 @@ export function planMembers(
   const absent = voterCheck?.absent
   const step = planRoles({ self, conf, commitIndex, wanted, leaving, votes, absent, progress, responsive }) ?? voterCheck?.step
   if (step !== undefined) return { step, againMs: 0 }
-  return { againMs: leaving.length === 0 && equal(wanted, conf, votes, absent) ? voterCheck?.againMs : recheckMs }
+  return { againMs: leaving.length === 0 && confMatchesRecords(wanted, conf, votes, absent) ? voterCheck?.againMs : recheckMs }
 }
 
 async function carryOut({ raft, store }: RoleControllerDeps, step: VotesStep, signal: AbortSignal): Promise<unknown> {
@@ -76,7 +76,7 @@ function untilDecided(signal: AbortSignal): WaitOptions {
   return { deadlineMs: Number.POSITIVE_INFINITY, signal }
 }
 
-function equal(
+function confMatchesRecords(
   wanted: readonly { readonly raftId: number }[],
   conf: { readonly voters: readonly number[]; readonly learners: readonly number[] },
   votes: RolesView['votes'],

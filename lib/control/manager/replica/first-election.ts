@@ -12,7 +12,7 @@ export interface FirstElectionDeps {
 /** A live leader's heartbeat arrives over a working link within this many ticks. */
 const quietTicks = 2
 /** The extra wait while some voters are not linked yet. Campaigning without them risks competing candidates. */
-const companyTicks = 5
+const missingVoterTicks = 5
 /** Managers that start together campaign this far apart, to avoid a split vote. */
 const staggerMs = 40
 
@@ -46,7 +46,7 @@ export class FirstElection {
     this.#waiting?.cancel()
     this.#waiting = undefined
     if (!mayCampaign) return
-    const ticks = isComplete ? quietTicks : quietTicks + companyTicks
+    const ticks = isComplete ? quietTicks : quietTicks + missingVoterTicks
     const cancel = clock.after(ticks * tickMs + rank * staggerMs, () => {
       this.stop()
       const now = raft.status()

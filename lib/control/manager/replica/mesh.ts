@@ -19,14 +19,14 @@ export interface MeshDeps {
 }
 
 /** The link to a demoted manager is kept this long, so that the node can learn of its demotion. */
-const goodbyeMs = 1_000
+const releaseDelayMs = 1_000
 const user = 'mesh'
 
 /** Keeps a link to every other manager in the records, so that the managers form a full mesh. */
 export class ManagerMesh {
   readonly #deps: MeshDeps
   readonly #linked = new Set<string>()
-  readonly #goodbyes = new Map<string, () => void>()
+  readonly #pendingReleases = new Map<string, () => void>()
   readonly #rejectedNodeTracker = new RejectedNodeTracker()
 
   constructor(deps: MeshDeps) {
@@ -40,16 +40,16 @@ export class ManagerMesh {
     for (const { id, raftId } of managers) if (raftId !== undefined) links.learn(raftId, id)
     const wanted = managers.length > 0 ? this.#deps.managers().map(({ id, address }) => ({ node: id, address })) : known
     for (const { node: id, address } of wanted) if (id !== node) this.#keep(id, address)
-    for (const id of this.#linked) if (!wanted.some((each) => each.node === id)) this.#takeLeave(id)
+    for (const id of this.#linked) if (!wanted.some((each) => each.node === id)) this.#releaseLater(id)
     for (const gone of this.#rejectedNodeTracker.since(view().cluster)) {
-      this.#stay(gone)
+      this.#cancelRelease(gone)
       this.#linked.delete(gone)
       pool.forget(gone)
     }
   }
 
   stop(): void {
-    for (const id of [...this.#goodbyes.keys()]) this.#stay(id)
+    for (const id of [...this.#pendingReleases.keys()]) this.#cancelRelease(id)
   }
 
   /** Releases all mesh links. Called after `stop` on a peer that continues as a worker. */
@@ -58,27 +58,27 @@ export class ManagerMesh {
   }
 
   #keep(id: string, address: string): void {
-    this.#stay(id)
+    this.#cancelRelease(id)
     this.#linked.add(id)
     this.#deps.pool.keep(id, address, user)
   }
 
-  #takeLeave(id: string): void {
-    if (!this.#goodbyes.has(id))
-      this.#goodbyes.set(
+  #releaseLater(id: string): void {
+    if (!this.#pendingReleases.has(id))
+      this.#pendingReleases.set(
         id,
-        this.#deps.clock.after(goodbyeMs, () => this.#release(id)),
+        this.#deps.clock.after(releaseDelayMs, () => this.#release(id)),
       )
   }
 
   #release(id: string): void {
-    this.#stay(id)
+    this.#cancelRelease(id)
     this.#linked.delete(id)
     this.#deps.pool.release(id, user)
   }
 
-  #stay(id: string): void {
-    this.#goodbyes.get(id)?.()
-    this.#goodbyes.delete(id)
+  #cancelRelease(id: string): void {
+    this.#pendingReleases.get(id)?.()
+    this.#pendingReleases.delete(id)
   }
 }

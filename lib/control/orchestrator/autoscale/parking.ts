@@ -62,11 +62,11 @@ export function parkedForBackup(view: StoreView, service: Service): Service {
 function isToBeParked(service: Service, spec: ResolvedServiceSpec, surplus: readonly Task[]): boolean {
   // Only the record of the slot tells later on which node such data has stayed.
   if (spec.mode.replicas === 0 && returnsToItsNode(service, spec)) return true
-  return (isUnasked(service) || stopsWithGaps(service.id, spec, surplus)) && hasSlotData(service, spec)
+  return (isImplicitScale(service) || stopsWithGaps(service.id, spec, surplus)) && hasSlotData(service, spec)
 }
 
 /** True unless an operator has named the present count. A rollback and the end of autoscaling change it as a side effect. */
-function isUnasked({ autoscaled, previous, rollout, updatedAtMs }: Service): boolean {
+function isImplicitScale({ autoscaled, previous, rollout, updatedAtMs }: Service): boolean {
   return (
     (autoscaled ?? previous?.autoscale) !== undefined || (rollout?.rollback !== undefined && rollout.startedAtMs >= updatedAtMs)
   )
@@ -81,7 +81,7 @@ function stopsWithGaps(service: string, spec: ResolvedServiceSpec, surplus: read
 }
 
 /** The numbers of the parked slots that are not among `slotStates`, in the order of their return. */
-export function parkedBeside({ parked }: Service, slotStates: readonly SlotState[]): readonly number[] {
+export function unusedParkedSlots({ parked }: Service, slotStates: readonly SlotState[]): readonly number[] {
   if (parked === undefined) return []
   const taken = new Set(slotStates.map(({ slot }) => slot.number))
   return parked.map(({ slot }) => slot).filter((slot) => !taken.has(slot))

@@ -7,7 +7,7 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { keyIn } from '../../../model/apps/lease.js'
 import { nodeLevelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
-import { leastAwake, type ScalingObstacle } from '../../../model/spec/autoscale.js'
+import { minReplicasAwake, type ScalingObstacle } from '../../../model/spec/autoscale.js'
 import type { Service } from '../../../model/spec/service.js'
 import { instantReports } from '../../../model/tasks/reports.js'
 import { hasEnded, isProven, lastGood } from '../../../model/tasks/rollout.js'
@@ -68,7 +68,7 @@ export function scalableOf(
     hasYoungTask:
       unsteady.size > 0 ||
       [...cohorts.values()].some(({ steadySince }) => [...steadySince.keys()].some((sinceMs) => nowMs - sinceMs < youngMs)),
-    least: Math.max(leastAwake(spec), replicasForRollout),
+    least: Math.max(minReplicasAwake(spec), replicasForRollout),
     needed() {
       const bySlot = new Map([...view.tasksOfService(id)].filter(isServing).map((task) => [task.slot, task]))
       const { spared } = evaluateStops(new TaskRanking(view, service, nowMs, reports), [...bySlot.values()], 'remove')

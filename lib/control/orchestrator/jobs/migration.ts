@@ -8,7 +8,7 @@ import { type Task, taskStateRank } from '../../../model/tasks/task.js'
 import { isMigration } from '../../../protocol/store/resources/service/migrations.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { isSameProgram } from '../program.js'
-import { ableTasks } from '../slots.js'
+import { viableTasks } from '../slots.js'
 
 interface PreviousRun {
   readonly tasks: ReadonlySet<Task>
@@ -33,7 +33,7 @@ export function runningMigrationOf(view: StoreView, job: Service, spec: Resolved
 
 /** A task that was told to run may have started, although its node has not reported that yet. */
 export function startedTasksOf(view: StoreView, { id }: Service): readonly Task[] {
-  return ableTasks(view, [...view.tasksOfService(id)]).filter(
+  return viableTasks(view, [...view.tasksOfService(id)]).filter(
     ({ desired, observed }) => desired === 'running' && taskStateRank(observed) >= taskStateRank('ready'),
   )
 }

@@ -37,14 +37,14 @@ export function* planJob(view: StoreView, job: Service, nowMs: number, silence: 
     for (const task of slot.tasks) if (isMeantToRun(task) && !spared?.tasks.has(task)) changes.shutdown(task)
   let wakeAtMs = spared?.untilMs
   for (const slotState of run.active) stopReplaced(view, slotState, changes)
-  for (const slotState of [...(job.starting ? [] : run.active), ...beginning(view, run)]) {
+  for (const slotState of [...(job.starting ? [] : run.active), ...slotsToStart(view, run)]) {
     wakeAtMs = earlier(wakeAtMs, advance(view, slotState, changes, nowMs, silence))
   }
   yield { ops: changes.ops(job.id, run.service.specVersion), wakeAtMs }
 }
 
 /** The slots that begin with this plan. Two runs never overlap, so the tasks of an earlier run must end first. */
-function beginning(view: StoreView, run: ServiceRun): readonly SlotState[] {
+function slotsToStart(view: StoreView, run: ServiceRun): readonly SlotState[] {
   const slotStates = nextSlots(run)
   const mayStillRun = (task: Task): boolean => task.node !== undefined && !isOver(task) && !nodeIsGone(view, task)
   if (slotStates.length === 0 || isSkipped(run.service) || run.waiting.some(({ slot }) => slot.tasks.some(mayStillRun))) return []

@@ -45,7 +45,7 @@ export function preDeployGate(view: StoreView, service: Service): StartGate {
   if (spec.preDeploy === undefined || preDeployedVersion === specVersion) return { state: 'open' }
   const reason = `waits for its pre-deploy task ${preDeployNameOf(service)}`
   const job = preDeployJobOf(view, service)
-  if (job === undefined) return creation(view, service, spec.preDeploy, reason)
+  if (job === undefined) return planJobCreation(view, service, spec.preDeploy, reason)
   const run = runOf(view, job)
   const failed = run?.failed[0]
   if (!isAwaited(job, service)) {
@@ -77,7 +77,7 @@ export function overdueStep(view: StoreView, job: Service, nowMs: number): PlanS
 }
 
 /** Checks everything that the store would refuse, because a refused plan holds up all other services. */
-function creation(
+function planJobCreation(
   view: StoreView,
   service: Service,
   { command, env, timeoutMs = timeoutDefaultMs }: PreDeploy,

@@ -12,8 +12,8 @@ import type { Task } from '../../../model/tasks/task.js'
 import type { TaskPort } from '../../../model/traffic/port.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { StoreView } from '../../../protocol/store/index.js'
-import { portWaitOf, routedIn } from '../../../protocol/store/resources/service/port-wait.js'
-import { ableTasks } from '../slots.js'
+import { portWaitOf, routeTargetPortsOf } from '../../../protocol/store/resources/service/port-wait.js'
+import { viableTasks } from '../slots.js'
 import { isServing } from '../task-predicates.js'
 import { isCurrent } from '../update.js'
 
@@ -27,7 +27,7 @@ export function awaitedPortsOf(view: StoreView, service: Service, task: Task, su
   // A version that has never accepted a connection has no clients to lose.
   if (isCurrent(view, successor) && portWaitOf(view, service) !== undefined && !restoresGood(service)) return []
   const spec = view.spec(service.id, successor.specVersion)
-  return spec?.task.ready || effectiveHealth(spec?.task.health, undefined) ? [] : routedIn(spec)
+  return spec?.task.ready || effectiveHealth(spec?.task.health, undefined) ? [] : routeTargetPortsOf(spec)
 }
 
 export interface ArrivingTask {
@@ -53,5 +53,5 @@ export function arrivalOps(view: StoreView, service: Service, accepting: readonl
 }
 
 function servingIn(view: StoreView, { id }: Service, slot: number): readonly Task[] {
-  return ableTasks(view, [...view.tasksOfSlot(id, slot)]).filter(isServing)
+  return viableTasks(view, [...view.tasksOfSlot(id, slot)]).filter(isServing)
 }

@@ -8,7 +8,7 @@ import { canaryCountOf, type OpenCanary } from '../../../model/tasks/canary.js'
 import { awaitedUntilMs } from '../../../model/tasks/outliving.js'
 import { endedByOwnFault, type Task } from '../../../model/tasks/task.js'
 import { inSteps, type PlanStep } from '../plan.js'
-import { ableTasks } from '../slots.js'
+import { viableTasks } from '../slots.js'
 import { isMeantToRun, isOver, isServing, mustLeave } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
 import { hasCanariesBeside, isStopped, type RolloutContext } from './context.js'
@@ -47,7 +47,7 @@ export function* canariesOf(
   const isAwaited = (task: Task): boolean =>
     isServing(task) && summary.waitsUntil(awaitedUntilMs(task, context.spec.task, view.node(task.node ?? '')) ?? 0)
   const canaryIn = (slotState: SlotState): Task | undefined => {
-    const able = ableTasks(view, ownOf(slotState)).filter(canStay)
+    const able = viableTasks(view, ownOf(slotState)).filter(canStay)
     return able.find(isServing) ?? able.at(-1) ?? ownOf(slotState).find((task) => canStay(task) && isAwaited(task))
   }
   // Lower ranks are chosen first. With stop-first, a canary replaces the least valuable task. A slot that is merely starting is
@@ -55,7 +55,7 @@ export function* canariesOf(
   const rankOf = (slotState: SlotState): number => {
     if (ownOf(slotState).some(isMeantToRun)) return -2
     if (!isBeside && isBroken(context, canary, slotState)) return -1
-    const task = ableTasks(view, slotState.slot.tasks).find(isServing)
+    const task = viableTasks(view, slotState.slot.tasks).find(isServing)
     return isBeside ? 0 : task === undefined ? Number.MAX_SAFE_INTEGER : context.ranking.worthOf(task)
   }
   const chosen = slotStates.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, countOf(context, canary, slotStates))

@@ -55,7 +55,7 @@ export function decideRollout(
   if (failure !== undefined && hasTooManyFailures(policy, failed.size, total)) return halt(context, step, failure)
   // While its tasks cannot reach each other, a version neither passes nor fails.
   const networkProblem = awaitsNetwork(context) ? networkProblemOf(view, service) : undefined
-  if (networkProblem !== undefined) return record(context, rollout, { ...step, reason: networkProblem })
+  if (networkProblem !== undefined) return recordStep(context, rollout, { ...step, reason: networkProblem })
   if (port?.hasFailed) {
     // No task has accepted a connection, so no policy tolerates this failure.
     const task = view.taskById(port.task ?? '')
@@ -65,21 +65,21 @@ export function decideRollout(
     const proof = restoresGood(service) ? 'confirmed' : proofOf(context, summary, silence)
     if (proof === 'confirmed') {
       const reason = failed.size === 0 ? '' : `the version failed in ${failed.size} of ${total} slots, which the policy allows`
-      return record(context, rollout, { ...step, phase: phase === 'updating' ? 'completed' : 'rolled-back', reason })
+      return recordStep(context, rollout, { ...step, phase: phase === 'updating' ? 'completed' : 'rolled-back', reason })
     }
-    if (proof === 'unconfirmed') return { ...record(context, rollout, step), wakeAtMs: nowMs + confirmAfterMs }
+    if (proof === 'unconfirmed') return { ...recordStep(context, rollout, step), wakeAtMs: nowMs + confirmAfterMs }
     if (failed.size > 0 && summary.failedAgain.size === failed.size)
       return halt(context, step, { task: failure?.task, reason: 'the version failed in every slot that it reached' })
   }
   // Neither wait is the version's fault, so neither has a deadline.
   if (isIdle(view, service.id, spec))
-    return record(context, rollout, { ...step, reason: legacyServiceText({ code: 'rollout-untried' }) })
+    return recordStep(context, rollout, { ...step, reason: legacyServiceText({ code: 'rollout-untried' }) })
   if (![...view.nodes()].some(({ state }) => state === 'ready'))
-    return record(context, rollout, { ...step, reason: 'no node is ready' })
+    return recordStep(context, rollout, { ...step, reason: 'no node is ready' })
   if (canary !== undefined && gate.state === 'open')
     return followCanary(context, rollout, { ...step, ...(deadlineAtMs !== undefined && { deadlineAtMs }) }, summary, canary)
   if (gate.state === 'wait' && gate.canaryOf !== undefined && isDownOnSuperseded(context))
-    return stuck(context, rollout, step, { reason: `${gate.reason}, and no task works meanwhile` })
+    return runProgressDeadline(context, rollout, step, { reason: `${gate.reason}, and no task works meanwhile` })
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
   if (gate.state === 'wait' ? !gate.isStuck : (summary.isMoving && !isOnlyLooping(context, summary)) || hasMoves) {
     const { waitingForData: task, unresponsive } = summary
@@ -87,29 +87,29 @@ export function decideRollout(
     const ownReason =
       task === undefined ? (summary.unobserved ?? port?.why ?? unreported ?? '') : `${nameOf(context, task)} ${taskText(task)}`
     const reason = gate.state === 'wait' ? gate.reason : ownReason
-    return record(context, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
+    return recordStep(context, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
   }
   if (gate.state === 'open' && policy.order === 'start-first' && summary.open > 0 && summary.open <= summary.failedAgain.size)
     return pause(context, step, leftBehind(context, summary.open))
-  if (gate.state === 'wait') return stuck(context, rollout, step, gate)
-  return blocked(context, rollout, step, summary, unreadyIn(context, summary.unready))
+  if (gate.state === 'wait') return runProgressDeadline(context, rollout, step, gate)
+  return handleBlocked(context, rollout, step, summary, unreadyIn(context, summary.unready))
 }
 
 /**
  * Handles a rollout in which no slot can advance. The progress deadline runs, unless the cause may be a task that its node cannot
  * observe, and no new task is to blame.
  */
-function blocked(
+function handleBlocked(
   context: RolloutContext,
   rollout: Rollout,
   step: RolloutStep,
   summary: SlotSummary,
   unready: RolloutFailure | undefined,
 ): RolloutDecision {
-  if (unready !== undefined) return stuck(context, rollout, step, unready)
+  if (unready !== undefined) return runProgressDeadline(context, rollout, step, unready)
   if (summary.unobserved !== undefined && summary.failedAgain.size === 0)
-    return record(context, rollout, { ...step, reason: summary.unobserved })
-  return stuck(context, rollout, step, {
+    return recordStep(context, rollout, { ...step, reason: summary.unobserved })
+  return runProgressDeadline(context, rollout, step, {
     reason: `${context.canary ? 'a canary cannot start: ' : ''}${blockerOf(context, summary)}`,
   })
 }
@@ -134,12 +134,12 @@ function followCanary(
   decision: CanaryDecision,
 ): RolloutDecision {
   if (decision.type === 'failed') return halt(context, step, decision.failure)
-  if (decision.type === 'waits') return record(context, rollout, { ...step, reason: summary.unobserved ?? decision.reason })
-  if (decision.type === 'doubted') return stuck(context, rollout, step, decision.failure)
-  if (decision.type === 'stuck') return blocked(context, rollout, step, summary, unreadyIn(context, decision.task))
+  if (decision.type === 'waits') return recordStep(context, rollout, { ...step, reason: summary.unobserved ?? decision.reason })
+  if (decision.type === 'doubted') return runProgressDeadline(context, rollout, step, decision.failure)
+  if (decision.type === 'stuck') return handleBlocked(context, rollout, step, summary, unreadyIn(context, decision.task))
   const { type: stage, ...fields } = decision
   const advance: Op = { op: 'rollout.canary', id: context.service.id, specVersion: rollout.specVersion, stage, ...fields }
-  return { ...noRolloutDecision, ops: [...record(context, rollout, step).ops, advance] }
+  return { ...noRolloutDecision, ops: [...recordStep(context, rollout, step).ops, advance] }
 }
 
 function unreadyIn(context: RolloutContext, task: Task | undefined): RolloutFailure | undefined {
@@ -148,19 +148,24 @@ function unreadyIn(context: RolloutContext, task: Task | undefined): RolloutFail
 }
 
 /** Lets the deadline run, and fails the rollout at its end. */
-function stuck(context: RolloutContext, rollout: Rollout, step: RolloutStep, { reason, task }: RolloutFailure): RolloutDecision {
+function runProgressDeadline(
+  context: RolloutContext,
+  rollout: Rollout,
+  step: RolloutStep,
+  { reason, task }: RolloutFailure,
+): RolloutDecision {
   const { view, service, policy, nowMs } = context
   // Data may take hours to return from a backup. A rollback would undo the change that lets it return, such as a new constraint.
   const [hold] = (view.cluster?.rebuild ? pendingTasks(view, service.id) : []).flatMap((each) => {
     const reason = rebuildHold(view, each)
     return reason === undefined ? [] : `slot ${each.slot} ${reason}`
   })
-  if (hold !== undefined) return record(context, rollout, { ...step, reason: hold })
+  if (hold !== undefined) return recordStep(context, rollout, { ...step, reason: hold })
   const stuckSinceMs = rollout.stuckSinceMs ?? nowMs
   const endMs = stuckSinceMs + policy.progressDeadlineMs
   if (nowMs >= endMs)
     return halt(context, step, { task, reason: `no progress for ${policy.progressDeadlineMs / 1000} s: ${reason}` })
-  return record(context, rollout, { ...step, reason, stuckSinceMs, deadlineAtMs: endMs })
+  return recordStep(context, rollout, { ...step, reason, stuckSinceMs, deadlineAtMs: endMs })
 }
 
 /** Crash loops keep tasks on trial. If the budget lets no further slot begin, that is no progress, and the deadline must run. */
@@ -172,7 +177,7 @@ function isOnlyLooping({ policy }: RolloutContext, { done, down, doubled, failed
 }
 
 /** Stores the rollout's new status, unless it is unchanged. */
-function record({ service }: RolloutContext, rollout: Rollout, step: RolloutStep): RolloutDecision {
+function recordStep({ service }: RolloutContext, rollout: Rollout, step: RolloutStep): RolloutDecision {
   const keys = ['phase', 'done', 'total', 'reason', 'deadlineAtMs', 'stuckSinceMs'] as const
   const isKnown = step.failed.length === 0 && keys.every((key) => step[key] === rollout[key])
   return { ops: isKnown ? [] : [{ op: 'rollout.step', id: service.id, step }], wakeAtMs: step.deadlineAtMs, isHalted: false }

@@ -22,7 +22,7 @@ import type { AddressHandover } from '../../../model/traffic/served.js'
 import { applyCommand } from '../../../protocol/store/apply.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { blobKey } from '../../../protocol/store/resources/blob/rows.js'
-import { foundIn } from '../../../protocol/store/resources/release/queries.js'
+import { findServiceForPlanner } from '../../../protocol/store/resources/release/queries.js'
 import { resolveServiceOps } from '../../../protocol/store/resources/service/decide.js'
 import { portWaitOf } from '../../../protocol/store/resources/service/port-wait.js'
 import { boundVolumesOfTask } from '../../../protocol/store/resources/volume/queries.js'
@@ -32,7 +32,7 @@ import { Tables } from '../../../protocol/store/tables.js'
 import type { RecordChange } from '../../../protocol/store/watch/changes.js'
 import { type PlacementReport, placementSteps } from '../../../scheduler/index.js'
 import { chunksOf } from '../chunks.js'
-import { newDeploy } from '../new-try.js'
+import { redeployOps } from '../new-try.js'
 import { planService } from '../replicated.js'
 import { isMeantToRun, nodeIsGone } from '../task-predicates.js'
 import { arrivalOps, arrivalsOf } from './arrivals.js'
@@ -64,7 +64,7 @@ export function* dryRun(
   specs: readonly ServiceSpec[],
   options: DryRunOptions,
 ): Generator<void, readonly ServicePlan[]> {
-  const stage = new Stage(options)
+  const stage = new SimulatedCluster(options)
   for (const row of rows) yield stage.copy(row)
   stage.assume(options.bindings ?? [])
   if (options.release !== undefined) return yield* playRelease(stage, specs, options.release)
@@ -79,7 +79,7 @@ export function* dryRun(
 
 /** Plays the steps that the leader would execute, and assumes that each wait succeeds. */
 function* playRelease(
-  stage: Stage,
+  stage: SimulatedCluster,
   specs: readonly ServiceSpec[],
   { pruned, unbuilt }: NonNullable<DryRunOptions['release']>,
 ): Generator<void, readonly ServicePlan[]> {
@@ -112,7 +112,7 @@ export function* dryRunDrain(
   node: Node,
   options: DryRunOptions,
 ): Generator<void, readonly DrainedService[]> {
-  const stage = new Stage(options)
+  const stage = new SimulatedCluster(options)
   for (const row of rows) yield stage.copy(row)
   return yield* stage.drain(node)
 }
@@ -120,7 +120,7 @@ export function* dryRunDrain(
 const most = Number.MAX_SAFE_INTEGER
 const unbounded = { tasks: most, services: most, specBytes: most, routes: most, ports: most }
 
-class Stage {
+class SimulatedCluster {
   readonly #tables = new Tables()
   readonly #namespace: string | undefined
   #nowMs: number
@@ -137,7 +137,7 @@ class Stage {
   }
 
   find(name: string): FoundService | undefined {
-    return foundIn(this.#tables, name, this.#namespace)
+    return findServiceForPlanner(this.#tables, name, this.#namespace)
   }
 
   *remove(name: string): Generator<void> {
@@ -145,7 +145,7 @@ class Stage {
     if (id === undefined) return
     this.#apply([{ op: 'service.remove', id }])
     yield
-    this.#apply([{ op: 'tasks.observe', updates: this.#obedientReports(id) }])
+    this.#apply([{ op: 'tasks.observe', updates: this.#simulatedReports(id) }])
   }
 
   assume(ops: readonly Op[]): void {
@@ -192,7 +192,7 @@ class Stage {
     const write: Op = was
       ? { op: 'service.update', id, spec: ungated }
       : { op: 'service.create', id, spec: ungated, ...inNamespace(this.#namespace) }
-    this.#applyOverQuota([{ ...write, ...(handover && { handover }) }, ...newDeploy(tables, id, spec)])
+    this.#applyOverQuota([{ ...write, ...(handover && { handover }) }, ...redeployOps(tables, id, spec)])
     // Only a deploy that starts a stopped service may change it.
     if (was?.stopped) this.#apply([{ op: 'service.start', id, isChanged: true }])
     const log = new StepLog(tables, id)
@@ -249,7 +249,7 @@ class Stage {
         if (step.report?.group.startsWith(id)) report = step.report
         yield* this.#carryOut(step.ops, log)
       }
-      yield* this.#carryOut([{ op: 'tasks.observe', updates: this.#obedientReports(id) }], log)
+      yield* this.#carryOut([{ op: 'tasks.observe', updates: this.#simulatedReports(id) }], log)
       log.endRound()
       const service = tables.service(id) as Service
       const moved = arrivalsOf(tables, service).map(({ task }) => task)
@@ -269,12 +269,12 @@ class Stage {
     ])
   }
 
-  #obedientReports(id: string): readonly TaskObservation[] {
+  #simulatedReports(id: string): readonly TaskObservation[] {
     const tables = this.#tables
     const updates: TaskObservation[] = []
     for (const slot of tables.taskCounts(id).unsteady) {
       for (const task of tables.tasksOfSlot(id, slot)) {
-        const state = nodeIsGone(tables, task) ? undefined : obedientState(task)
+        const state = nodeIsGone(tables, task) ? undefined : simulatedState(task)
         if (state !== undefined) updates.push({ task: task.handle, state, message: '' })
       }
     }
@@ -309,7 +309,7 @@ class Stage {
   }
 }
 
-function obedientState(task: Task): TaskState | undefined {
+function simulatedState(task: Task): TaskState | undefined {
   if (task.node === undefined || isTerminal(task.observed)) return undefined
   if (!isMeantToRun(task)) return 'shutdown'
   return taskStateRank(task.observed) < taskStateRank(task.desired) ? task.desired : undefined

@@ -7,7 +7,7 @@ import { endedByOwnFault, isTerminal, type Task, taskStateRank } from '../../../
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasCapacityFor, nodeIsLost } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
-import { ableTasks, holderOf, type Slot } from '../slots.js'
+import { holderOf, type Slot, viableTasks } from '../slots.js'
 import { isMeantToRun, lostItsNode } from '../task-predicates.js'
 import { isHeld, type RolloutContext } from './context.js'
 import { timeToHealthMs } from './policy.js'
@@ -57,7 +57,7 @@ function versionForClients(context: RolloutContext, tasks: readonly Task[]): num
     cutOffAt >= 0 &&
     (task.specVersion !== good || nodeIsLost(view, task)) &&
     !endedByOwnFault(task) &&
-    ableTasks(view, [task]).length === 0
+    viableTasks(view, [task]).length === 0
   const [first, second] = tasks.slice(cutOffAt + 1).filter((task) => task.desired !== 'remove' && !isGivenUp(task))
   if (
     first !== undefined &&
@@ -93,7 +93,7 @@ const hasCapacityCache = new WeakMap<RolloutContext, boolean>()
 /** False if no other node can take the good version. The new version may be the fix for that, and must not wait. */
 function runsElsewhere(context: RolloutContext, tasks: readonly Task[], good: number): boolean {
   const { view, service } = context
-  if (ableTasks(view, tasks).some(({ node }) => node !== undefined)) return true
+  if (viableTasks(view, tasks).some(({ node }) => node !== undefined)) return true
   if (tasks.some((task) => task.pinnedNode !== undefined || volumeOwnersOfTask(view, task).length > 0)) return false
   const spec = view.spec(service.id, good)
   const hasCapacity = hasCapacityCache.get(context) ?? (spec !== undefined && hasCapacityFor(view, service, spec, () => true))

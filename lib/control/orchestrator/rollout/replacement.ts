@@ -10,7 +10,7 @@ import type { Task } from '../../../model/tasks/task.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasCapacityFor, hasCapacityToReplace, volumeGiverOf } from '../../../scheduler/index.js'
 import { waitsForDisk } from '../stalled-nodes.js'
-import { evaluateStops, inOrderOfGoing } from '../stops/evaluate-stops.js'
+import { evaluateStops, inStopOrder } from '../stops/evaluate-stops.js'
 import { isServing, leavesAtShutdown, mustLeave } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
 import { awaitedPortsOf } from './arrivals.js'
@@ -41,7 +41,9 @@ export function nextMoves(context: RolloutContext, summary: SlotSummary, resting
   const { view, service, spec, freshness } = context
   const needsCapacity = summary.leaving.length > 0 || summary.replacements.some(({ isUnplaced }) => isUnplaced)
   const isFull = needsCapacity && !hasCapacityFor(view, service, spec, () => true)
-  const relieved = summary.replacements.filter((replacement) => isRelieved(context, summary, replacement)).map(({ task }) => task)
+  const relieved = summary.replacements
+    .filter((replacement) => canTakeOver(context, summary, replacement))
+    .map(({ task }) => task)
   const stranded = strandedTasks(context, summary)
   // `evaluateStops` reads the tables, which do not have this plan's stops yet.
   const interrupted = stranded.length > 0 ? [] : interruptedTasks(context, summary, { isFull })
@@ -51,11 +53,11 @@ export function nextMoves(context: RolloutContext, summary: SlotSummary, resting
 }
 
 /** True if the successor has run for long enough to take over. */
-function isRelieved(context: RolloutContext, summary: SlotSummary, { task, successor }: SlotReplacement): boolean {
+function canTakeOver(context: RolloutContext, summary: SlotSummary, { task, successor }: SlotReplacement): boolean {
   const { view, service, policy, port, freshness } = context
   if (!isServing(successor) || isFailing(successor)) return false
-  const isSilent = awaitedPortsOf(view, service, task, successor).length > 0
-  if (isSilent && summary.waitsUntil(successor.observedAtMs + policy.progressDeadlineMs)) return false
+  const isNotListening = awaitedPortsOf(view, service, task, successor).length > 0
+  if (isNotListening && summary.waitsUntil(successor.observedAtMs + policy.progressDeadlineMs)) return false
   if (mustLeave(view, task) && successor.specVersion === versionForMove(context, task)) return true
   if (port !== undefined && freshness.isCurrent(successor) && !freshness.isCurrent(task)) return false
   return !summary.monitors(successor, trialFromMs(service, successor.observedAtMs), overlapMs(policy, summary.total))
@@ -84,11 +86,11 @@ function interruptedTasks(
   { isFull }: { readonly isFull: boolean },
 ): readonly Task[] {
   const { view, service, spec, policy, freshness } = context
-  const cramped = summary.replacements.filter(({ task, isUnplaced }) => isUnplaced && !mustLeave(view, task))
+  const withoutCapacity = summary.replacements.filter(({ task, isUnplaced }) => isUnplaced && !mustLeave(view, task))
   // Another replacement or a draining task will free its capacity, so start-first can wait for that instead of interrupting a slot.
   const canWait =
     policy.order === 'start-first' &&
-    (summary.doubled > cramped.length || (cramped.length > 0 && summary.waitsUntil(summary.drainedAtMs)))
+    (summary.doubled > withoutCapacity.length || (withoutCapacity.length > 0 && summary.waitsUntil(summary.drainedAtMs)))
   const needsItsCapacity = ({ task, successor }: SlotReplacement): boolean => {
     if (view.node(task.node ?? '')?.isStalled) return false
     const owners = [
@@ -102,10 +104,10 @@ function interruptedTasks(
   const prepared = summary.replacements.filter(
     ({ successor }) => successor.desired === 'ready' && successor.observed === 'ready' && !waitsForDisk(view, successor),
   )
-  const due = [...prepared, ...(canWait ? [] : cramped.filter(needsItsCapacity))]
+  const due = [...prepared, ...(canWait ? [] : withoutCapacity.filter(needsItsCapacity))]
     .filter((each) => !awaitsTrial(context, summary, each))
     .map(({ task }) => task)
-  const paced = inOrderOfGoing(context.ranking, due).slice(0, stopsAllowed(policy, summary))
+  const paced = inStopOrder(context.ranking, due).slice(0, stopsAllowed(policy, summary))
   const decision = evaluateStops(context.ranking, paced, 'replace')
   const { going: tasks, spared } = decision
   summary.recordSpared(decision)

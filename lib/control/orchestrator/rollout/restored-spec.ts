@@ -67,7 +67,7 @@ function restoredWith(view: StoreView, service: Service, cause: RollbackCause, c
   // The version's own routes, ports or dependencies may be impossible by now. A rescue then leaves the present ones.
   const fallbacks = isRescue ? [[], ['routes'], ['ports'], ['dependsOn'], ['routes', 'ports', 'dependsOn']] : [[]]
   for (const fields of fallbacks) {
-    const found = withWhatFits(changes, (some) => guarded([...some, ...asTheyAre(service, fields)]))
+    const found = withWhatFits(changes, (some) => guarded([...some, ...currentSettings(service, fields)]))
     if (found !== undefined) return found
   }
   return fullSpec
@@ -94,14 +94,14 @@ function changesSince(view: StoreView, service: Service, to: number): readonly C
     })
   if (scaledVersion <= to && !changes.some(isScale)) return changes
   // Keep the current scale, which reflects the current load, and the `availability` that fits it.
-  return [...changes.filter((change) => !isScale(change)), ...asTheyAre(service, ['mode', 'autoscale', 'availability'])]
+  return [...changes.filter((change) => !isScale(change)), ...currentSettings(service, ['mode', 'autoscale', 'availability'])]
 }
 
 function isScale({ path: [field], madeVersion }: CarriedSetting): boolean {
   return !madeVersion && (field === 'mode' || field === 'autoscale')
 }
 
-function asTheyAre({ spec, specVersion }: Service, fields: readonly string[]): readonly CarriedSetting[] {
+function currentSettings({ spec, specVersion }: Service, fields: readonly string[]): readonly CarriedSetting[] {
   return fields.map((field) => ({ path: [field], specVersion, from: spec }))
 }
 

@@ -7,7 +7,7 @@ import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { hasCapacityFor } from '../../../scheduler/index.js'
-import { ableTasks } from '../slots.js'
+import { viableTasks } from '../slots.js'
 import { endedByItself, isMeantToRun, isMigrating, leavesAtShutdown } from '../task-predicates.js'
 import { orderAcrossNodes } from './policy.js'
 
@@ -36,6 +36,6 @@ function isMoving(view: StoreView, task: Task, sinceMs: number): boolean {
   const current = view.spec(service.id, service.specVersion) ?? spec
   const mayNoneStop = current.mode.replicas <= (service.spec.availability?.minRunning ?? 0)
   if (mayNoneStop && orderAcrossNodes(service, current) === 'stop-first') return false
-  if (ableTasks(view, later).some(({ node }) => node !== undefined)) return true
+  if (viableTasks(view, later).some(({ node }) => node !== undefined)) return true
   return volumeOwnersOfTask(view, task).length === 0 && hasCapacityFor(view, service, spec, () => true)
 }

@@ -3,7 +3,7 @@
 
 import type { Task } from '../../../model/tasks/task.js'
 import { hasCapacityFor } from '../../../scheduler/index.js'
-import { ableTasks, occupancyOf, type Slot } from '../slots.js'
+import { occupancyOf, type Slot, viableTasks } from '../slots.js'
 import { taskTier } from '../stops/task-ranking.js'
 import { isServing, mustLeave } from '../task-predicates.js'
 import type { SlotState } from '../update.js'
@@ -25,7 +25,7 @@ export function slotStateOf(context: RolloutContext, fullSlot: Slot): SlotState 
     slot,
     occupancy: occupancyOf(view, counted, isCurrent ? service : { ...service, specVersion }, spec, nowMs),
   }
-  const able = slot.tasks.length < 2 ? [] : ableTasks(view, slot.tasks)
+  const able = slot.tasks.length < 2 ? [] : viableTasks(view, slot.tasks)
   const [incumbent, successor] = [able.find(isServing), able.at(-1)]
   if (incumbent === undefined || successor === undefined || incumbent === successor) return slotState
   const occupancy = { state: 'filled', task: incumbent } as const

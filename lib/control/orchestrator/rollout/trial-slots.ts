@@ -14,7 +14,7 @@ import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { lacksNode, lostCapacityEarlier } from '../../../scheduler/index.js'
 import { inSteps, type PlanStep } from '../plan.js'
-import { ableTasks, holderOf } from '../slots.js'
+import { holderOf, viableTasks } from '../slots.js'
 import { isMeantToRun, isServing, lostItsNode } from '../task-predicates.js'
 import { isHeld, type RolloutContext, type VersionTrial } from './context.js'
 import { placementMs } from './policy.js'
@@ -71,7 +71,7 @@ function lowestSlotOf(view: StoreView, service: string): number {
 
 /** A successor that is only prepared does not count, because its slot can still drop it. */
 function triesVersion(view: StoreView, { specVersion, trialSlots }: Rollout, slot: number, tasks: readonly Task[]): boolean {
-  if (trialSlots?.includes(slot) && !ableTasks(view, tasks).some((task) => task.specVersion < specVersion)) return true
+  if (trialSlots?.includes(slot) && !viableTasks(view, tasks).some((task) => task.specVersion < specVersion)) return true
   if (tasks.every(({ node }) => node === undefined)) return false
   if (trialSlots !== undefined && !tasks.some(isMeantToRun)) return false
   const started = tasks.findLast(({ desired, node }) => desired === 'running' && node !== undefined)
@@ -86,7 +86,7 @@ function findsNoNode({ view, nowMs }: RolloutContext, tasks: readonly Task[]): b
 }
 
 function isDownOnOldVersion(view: StoreView, { specVersion }: Rollout, tasks: readonly Task[]): boolean {
-  return tasks.some((task) => task.specVersion < specVersion) && !ableTasks(view, tasks).some(isServing)
+  return tasks.some((task) => task.specVersion < specVersion) && !viableTasks(view, tasks).some(isServing)
 }
 
 /** True if the slot is down because of its node or a stop. That can hit all slots at once, and says nothing about their version. */

@@ -30,7 +30,7 @@ export interface StopDecision {
  */
 export function evaluateStops(ranking: TaskRanking, candidates: readonly Task[], purpose: 'replace' | 'remove'): StopDecision {
   const { spec, policy } = ranking
-  const ranked = inOrderOfGoing(ranking, candidates)
+  const ranked = inStopOrder(ranking, candidates)
   const best = ranked.at(-1)
   if (best === undefined) return { going: [], spared: [], reason: undefined, isOverBudget: false }
   const leaving = new Set(ranked.map(({ slot }) => slot))
@@ -76,7 +76,7 @@ function isInOutage(ranking: TaskRanking, task: Task): boolean {
 }
 
 /** Sorts the least valuable tasks first. Tasks of equal worth keep their order. */
-export function inOrderOfGoing({ worthOf }: TaskRanking, tasks: readonly Task[]): readonly Task[] {
+export function inStopOrder({ worthOf }: TaskRanking, tasks: readonly Task[]): readonly Task[] {
   const weighed = tasks.map((task) => ({ task, worth: worthOf(task) }))
   return weighed.sort((a, b) => a.worth - b.worth).map(({ task }) => task)
 }

@@ -14,7 +14,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
 import { type Task, taskId, taskStateRank } from '../../../model/tasks/task.js'
 import { checkPlan } from '../../../protocol/store/resources/transfer/ops.js'
-import { activeTransferOf, sourcesWithData, standsFor } from '../../../protocol/store/resources/transfer/queries.js'
+import { activeTransferOf, countsAsAttemptFor, sourcesWithData } from '../../../protocol/store/resources/transfer/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { onWallClock } from '../jobs/schedule.js'
 import type { PlanStep } from '../plan.js'
@@ -42,7 +42,7 @@ export function* planCopies(
     .sort((a, b) => b.startedAtMs - a.startedAtMs)
   const schedules = schedulesOf(view)
   // A schedule counts from its last attempt, so that record stays.
-  const lasts = schedules.map((schedule) => attempts.find((each) => standsFor(view, each, schedule)))
+  const lasts = schedules.map((schedule) => attempts.find((each) => countsAsAttemptFor(view, each, schedule)))
   for (const old of attempts)
     if (!isActive(old) && nowMs >= old.phaseAtMs + listedMs && !lasts.includes(old))
       yield { ops: [{ op: 'transfer.forget', id: old.id }], wakeAtMs: undefined }

@@ -3,7 +3,7 @@
  * move once the tasks are healthy on the target. They are marked as dropped here, and a controller on the leader deletes the
  * data.
  */
-import { isRunCopy } from '../../../model/data/copy-volume.js'
+import { isBackupCopy } from '../../../model/data/copy-volume.js'
 import type { DataCopy } from '../../../model/data/transfer.js'
 import { instantReports, type NodeReports } from '../../../model/tasks/reports.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -33,7 +33,7 @@ function planCleanupOf(view: StoreView, copy: DataCopy, nowMs: number, reports: 
   const isLost =
     kind === 'copy' || kind === 'upload' || copy.retired ? isDropped && !nodeOfCopy(view, copy) : view.node(node) === undefined
   if (isLost) return only({ op: 'spare.forget', id })
-  if (isDropped || isInUse(view, copy) || isRunCopy(copy)) return emptyStep
+  if (isDropped || isInUse(view, copy) || isBackupCopy(copy)) return emptyStep
   // After a restore that was abandoned midway, the undo copy is the only complete version of the data.
   if (copy.isUndo && names.some((name) => view.volume(name)?.awaits === 'restore')) return emptyStep
   if (expiresAtMs !== undefined)

@@ -6,9 +6,9 @@
  * target is authoritative, and only an operator can go back.
  */
 
-import { canRevert, legIdOf, warnedMs } from '../../../model/data/restore.js'
+import { canRevert, legIdOf, warningGraceMs } from '../../../model/data/restore.js'
 import { slotVolumeOf } from '../../../model/data/slot-volume.js'
-import { isActive, isHolding, type Transfer } from '../../../model/data/transfer.js'
+import { blocksTaskStarts, isActive, type Transfer } from '../../../model/data/transfer.js'
 import { describeData, shellName } from '../../../model/data/volume.js'
 import { legacyTransferText, transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import { isPlannedWait, type TransferReason } from '../../../model/reasons/transfer.js'
@@ -56,15 +56,15 @@ function activeOps(view: StoreView, transfer: Transfer, nowMs: number, reports: 
   if (failure !== undefined) return [{ op: 'transfer.abandon', id, as: 'failed', reason: failure }]
   const absent = absentEndOf(view, transfer)
   // Nothing is lost by a step back until the last pass overwrites data.
-  if (absent !== undefined && isHolding(transfer) && (phase === 'stopping' || hasEarlyPasses(transfer)))
+  if (absent !== undefined && blocksTaskStarts(transfer) && (phase === 'stopping' || hasEarlyPasses(transfer)))
     return opsToResume(transfer, absent)
-  if (absent !== undefined) return waits(transfer, { code: 'blocked', why: absent })
-  if (isHolding(transfer)) return holdingOps(view, transfer)
-  if (waitsForTurn(view, transfer)) return waits(transfer, { code: 'queued' })
-  if (phase !== 'copying' || (hasEarlyPasses(transfer) && !transfer.isCaughtUp)) return waits(transfer, undefined)
+  if (absent !== undefined) return recordWaitOps(transfer, { code: 'blocked', why: absent })
+  if (blocksTaskStarts(transfer)) return holdingOps(view, transfer)
+  if (waitsForTurn(view, transfer)) return recordWaitOps(transfer, { code: 'queued' })
+  if (phase !== 'copying' || (hasEarlyPasses(transfer) && !transfer.isCaughtUp)) return recordWaitOps(transfer, undefined)
   if (kind === 'copy') return [{ op: 'transfer.step', id, from: phase, to: 'syncing' }]
   const blocker = stopBlocker(view, transfer, nowMs, reports)
-  return blocker === undefined ? [{ op: 'transfer.step', id, from: phase, to: 'stopping' }] : waits(transfer, blocker)
+  return blocker === undefined ? [{ op: 'transfer.step', id, from: phase, to: 'stopping' }] : recordWaitOps(transfer, blocker)
 }
 
 function failureOf(view: StoreView, transfer: Transfer): string | undefined {
@@ -93,8 +93,8 @@ function holdingOps(view: StoreView, transfer: Transfer): readonly Op[] {
   const tasks = live.filter((task) => isMeantToRun(task) && !(isJobTask(view, task) && hasBegun(task) && awaited.includes(task)))
   if (tasks.length > 0) return [{ op: 'tasks.desire', tasks: tasks.map(({ handle }) => handle), desired: 'shutdown' }]
   const [first] = awaited
-  if (first !== undefined) return waits(transfer, { code: 'awaiting-task-exit', task: nameOfTask(view, first) })
-  return phase === 'stopping' ? [{ op: 'transfer.step', id, from: phase, to: 'syncing' }] : waits(transfer, undefined)
+  if (first !== undefined) return recordWaitOps(transfer, { code: 'awaiting-task-exit', task: nameOfTask(view, first) })
+  return phase === 'stopping' ? [{ op: 'transfer.step', id, from: phase, to: 'syncing' }] : recordWaitOps(transfer, undefined)
 }
 
 function hasBegun({ observed, desired }: Task): boolean {
@@ -102,7 +102,9 @@ function hasBegun({ observed, desired }: Task): boolean {
 }
 
 function warnedUntil({ warnings, safeguards, phase, phaseAtMs }: Transfer, nowMs: number): number | undefined {
-  return warnings && safeguards && phase === 'copying' && nowMs < phaseAtMs + warnedMs ? phaseAtMs + warnedMs : undefined
+  return warnings && safeguards && phase === 'copying' && nowMs < phaseAtMs + warningGraceMs
+    ? phaseAtMs + warningGraceMs
+    : undefined
 }
 
 function stopBlocker(view: StoreView, transfer: Transfer, nowMs: number, reports: NodeReports): TransferReason | undefined {
@@ -110,7 +112,7 @@ function stopBlocker(view: StoreView, transfer: Transfer, nowMs: number, reports
   if (warnedUntil(transfer, nowMs) !== undefined)
     return {
       code: 'grace-period',
-      seconds: warnedMs / 1000,
+      seconds: warningGraceMs / 1000,
       cancelCommand: `skein volume move ${shellName(names[0] ?? '')} --cancel`,
     }
   if (view.dataCopy(legIdOf(id, 'save'))?.isDropped) return { code: 'awaiting-cleanup' }
@@ -129,7 +131,7 @@ function stopBlocker(view: StoreView, transfer: Transfer, nowMs: number, reports
  * Records why the transfer is waiting. Without a cause, it clears only a reason that this planner set, and not one from the
  * transfer controller.
  */
-function waits(transfer: Transfer, cause: TransferReason | undefined): readonly Op[] {
+function recordWaitOps(transfer: Transfer, cause: TransferReason | undefined): readonly Op[] {
   const { id, pass } = transfer
   const reason = cause === undefined ? '' : legacyTransferText(cause)
   const isKnown = cause === undefined ? !isPlannedWait(transferReasonOf(transfer)) : reason === transfer.reason

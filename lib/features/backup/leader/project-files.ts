@@ -83,7 +83,7 @@ export function unsavedFiles(view: StoreView): readonly LeftOut[] {
   return [...view.stackNodes()].flatMap((stack) =>
     (stack.unsaved.length === 0 ? [] : projectPathsOf(view, stack)).flatMap((project) => {
       const { why } = stack.unsaved.find(({ path }) => path === project.path) ?? {}
-      return why === undefined || project.isSkipped ? [] : leftOutOf(project, why, cureOf(view, stack, project.path))
+      return why === undefined || project.isSkipped ? [] : leftOutOf(project, why, remedyOf(view, stack, project.path))
     }),
   )
 }
@@ -119,10 +119,10 @@ export async function* archiveFiles(
   }
   if (why !== stackNodeOf(store.view(), of)?.unsaved.find((each) => each.path === path)?.why)
     await store.submit([{ op: 'stackNode.filesRead', ...of, path, ...(why && { why }) }], { by: 'leader', signal })
-  yield why === undefined ? { type: 'archived', omissions } : { type: 'unsaved', why, cure: cureOf(store.view(), of, path) }
+  yield why === undefined ? { type: 'archived', omissions } : { type: 'unsaved', why, cure: remedyOf(store.view(), of, path) }
 }
 
-function cureOf(view: StoreView, of: StackRef, path: string): string {
+function remedyOf(view: StoreView, of: StackRef, path: string): string {
   const holder = knownBackups(view.backupHistory()).find(({ saved }) => saved.includes(checksumOfFiles({ ...of, path })))
   return `fix that, or back it up on its host${holder === undefined ? '' : `; the backup ${holder.run} has an earlier version`}`
 }

@@ -11,7 +11,7 @@ import { pause } from '../../../base/pause.js'
 import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { copyPlan, copyTargetFor } from '../../../control/orchestrator/volumes/plan-copies.js'
-import { isRunCopy, runCopyPrefix } from '../../../model/data/copy-volume.js'
+import { backupCopyPrefix, isBackupCopy } from '../../../model/data/copy-volume.js'
 import { modesAdvice } from '../../../model/data/restore-point.js'
 import { type DataCopy, isActive, sharesName, type Transfer } from '../../../model/data/transfer.js'
 import { transferReasonOf } from '../../../model/legacy-text/transfer.js'
@@ -53,7 +53,7 @@ export class BackupRunData {
 
   /** Discards the copies without a reader. The readers of an earlier leader's copies have all ended. */
   readonly controller = (): ControllerLoop => {
-    const isLeft = (each: Transfer | DataCopy): boolean => isRunCopy(each) && !this.#held.has(each.id)
+    const isLeft = (each: Transfer | DataCopy): boolean => isBackupCopy(each) && !this.#held.has(each.id)
     const end = (each: Transfer): Op =>
       isActive(each)
         ? { op: 'transfer.abandon', id: each.id, as: 'cancelled', reason: 'its backup has ended' }
@@ -146,7 +146,7 @@ export class BackupRunData {
     const { store, clock } = this.#deps
     let reason = ''
     for (const to of [from, copyTargetFor(store.view(), undefined, from) ?? []].flat()) {
-      const id = runCopyPrefix + makeId(this.#deps.random)
+      const id = backupCopyPrefix + makeId(this.#deps.random)
       const { keep: _, ...plan } = copyPlan(store.view(), id, names, from, to, undefined)
       ids.push(id)
       this.#held.add(id)

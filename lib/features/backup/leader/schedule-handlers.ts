@@ -11,7 +11,7 @@ import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { cronFault, defaultTimezone, timezoneFault } from '../../../model/apps/cron.js'
 import { type ScheduleRecord, scheduleDefaults } from '../../../model/data/off-site.js'
 import { invalidOption } from '../../../model/options.js'
-import { type BackupScheduleSpec, type BackupTarget, scheduleOvertaken } from '../../../protocol/contract/data/off-site.js'
+import { type BackupScheduleSpec, type BackupTarget, scheduleSupersededError } from '../../../protocol/contract/data/off-site.js'
 import { isRehearsal } from '../../../protocol/store/resources/cluster/rebuild.js'
 import { idOfTarget, isDirectory, resolveTarget } from '../off-site/open-target.js'
 import {
@@ -47,7 +47,7 @@ export function scheduleHandlers(
         const sealed = sealTarget(deps, { ...location, salt, key, marker: await mark(location, context) })
         await changes.pass(() => {
           const [was, target, updatedAtMs] = [store.view().backupSchedule(), idOfTarget(location), clock.wallMs()]
-          if (was?.target !== targetBefore && was?.target !== target) throw scheduleOvertaken()
+          if (was?.target !== targetBefore && was?.target !== target) throw scheduleSupersededError()
           const rules = rulesAfter(named, was)
           // An app may set its schedule at each start. A missed run stays due then.
           const isSame = was?.target === target && was.cron === rules.cron && was.timezone === rules.timezone && !was.isPaused

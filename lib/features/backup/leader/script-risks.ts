@@ -8,7 +8,7 @@ const heredoc = /<<-?\s*(['"]?)(\w+)\1([^\n]*)\n[\s\S]*?^\s*\2$/gm
 const opaque = /\\[\s\S]|'[^']*'|"(?:\\[\s\S]|[^"\\])*"|(?<!\S)#.*|`[^`]*`/g
 const substitution = /\$\([^()]*\)|\$\{[^{}]*\}/g
 /** Stands for an opaque part that runs a command. */
-const ran = '%'
+const commandPlaceholder = '%'
 /** A statement whose failure is harmless, or that is only a part of a compound command. */
 const harmless = /^(?:(?:export|set|unset|umask|trap|echo|test|for|case)\b|\[|(?:\w+=[^\s%]*(?:\s+|$))+$|(?:fi|done|esac)$)/
 const errexit = /^[-+][a-z]*e|^errexit$/
@@ -78,5 +78,5 @@ function scriptOf([shell = '', ...rest]: readonly string[]): Script | undefined 
 
 function standIn(found: string): string {
   if (found.startsWith('#')) return ''
-  return !found.startsWith("'") && /\$\((?!\()|`/.test(found) ? ran : '_'
+  return !found.startsWith("'") && /\$\((?!\()|`/.test(found) ? commandPlaceholder : '_'
 }

@@ -106,7 +106,7 @@ export async function markTarget(
   await target.put(markerKey, [toBytes(marker)], signal)
   await target.list(runsFolder, signal)
   const { url } = target
-  if (!isDirectory(url)) await proveListing(target, signal)
+  if (!isDirectory(url)) await checkBucketListing(target, signal)
   for (const id of isDirectory(url) ? deps.managers().filter((each) => each !== deps.node) : []) {
     const reason = await deps.forward(id, 'backups.marker', { url }, headOf('backups.schedule', { signal })).then(
       (seen) => (seen === marker ? undefined : 'does not see the same directory; mount it there, or use an s3: URL'),
@@ -122,7 +122,7 @@ export async function markTarget(
   return marker
 }
 
-async function proveListing(bucket: ObjectStore, signal: AbortSignal): Promise<void> {
+async function checkBucketListing(bucket: ObjectStore, signal: AbortSignal): Promise<void> {
   const listed = await bucket.list(markerKey, signal).catch(() => [])
   if (listed.some(({ key }) => key === markerKey)) return
   // Some servers list only whole folders, and a policy may allow only the folder of the backups.

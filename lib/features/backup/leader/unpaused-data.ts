@@ -28,7 +28,7 @@ import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import { changesIn, PermanentMirrorError } from '../../../runtime/files/mirror/changes.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
-import { faultOfData, inspectTimeoutMs, senderOf, transferError } from '../../volumes/transfers/begin.js'
+import { dataIntegrityProblem, inspectTimeoutMs, senderOf, transferError } from '../../volumes/transfers/begin.js'
 import { exportFrames } from '../../volumes/transfers/export.js'
 import { PermanentError, runBefore } from '../../volumes/transfers/passes.js'
 import { type ArchiveListener, directoriesTo, storedArchive, storedFile, type VolumeDirectory } from '../command-archive.js'
@@ -43,7 +43,7 @@ import { pipefailAdvice, pipefailCheck } from './script-risks.js'
 const modesLevel = 7
 const pollMs = 500
 /** Exits with 0 if the path exists, with 3 if it does not, and with 4 if the task's user may not look there. */
-const findPath = `[ ! -e "$1" ] || exit 0; up=$1; until [ -e "$up/" ]; do up=\${up%/*}; done; [ -x "$up/" ] && exit 3; exit 4`
+const findPathScript = `[ ! -e "$1" ] || exit 0; up=$1; until [ -e "$up/" ]; do up=\${up%/*}; done; [ -x "$up/" ] && exit 3; exit 4`
 
 /** The warnings collected while a volume is read. */
 interface ArchiveWarnings {
@@ -71,7 +71,10 @@ export class UnpausedData {
     const { omissions } = warnings
     if (nodeLevelOf(node) < modesLevel)
       throw transferError(`the backup mode ${mode} needs a newer release on ${node.name}; upgrade that node`)
-    const chunks = mode === 'live' ? this.#live(binding, node, omissions, signal) : this.#serially(choice, node, warnings, signal)
+    const chunks =
+      mode === 'live'
+        ? this.#readLive(binding, node, omissions, signal)
+        : this.#runCommandExclusively(choice, node, warnings, signal)
     for await (const bytes of chunks) yield { type: 'data', bytes }
     if (warnings.misfit === undefined) return yield { type: 'archived', binding, omissions }
     // The error makes the backup incomplete also for an older client, which does not keep the archive.
@@ -79,7 +82,7 @@ export class UnpausedData {
     throw transferError(warnings.misfit)
   }
 
-  async *#live(name: string, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  async *#readLive(name: string, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
     try {
       for (const task of tasksToPrepare(this.#deps.store.view(), { names: [name] }, 'any'))
         await runBefore(this.#deps, { task, from: refOf(node) }, 'backup', signal)
@@ -94,7 +97,7 @@ export class UnpausedData {
     }
   }
 
-  async *#serially(
+  async *#runCommandExclusively(
     choice: BackupModeChoice,
     node: Node,
     warnings: ArchiveWarnings,
@@ -109,13 +112,13 @@ export class UnpausedData {
     }
     this.#running.add(binding)
     try {
-      yield* this.#command(choice, node, warnings, signal)
+      yield* this.#runCommand(choice, node, warnings, signal)
     } finally {
       this.#running.delete(binding)
     }
   }
 
-  async *#command(
+  async *#runCommand(
     choice: BackupModeChoice,
     node: Node,
     warnings: ArchiveWarnings,
@@ -198,9 +201,11 @@ export class UnpausedData {
   /** Checks whether a path exists. The check runs inside the task, because an image's VOLUME may cover a part of the volume. */
   async #find(node: Node, task: string, path: string, signal: AbortSignal): Promise<'present' | 'missing' | 'hidden'> {
     const failure = (reason: string) => rereadError(`the task could not be checked for ${path}: ${reason}`)
-    const code = await this.#exitCodeOf(['/bin/sh', '-c', findPath, 'sh', path], node, task, signal).catch((error: unknown) => {
-      throw failure(withoutScopes(messageOf(error)))
-    })
+    const code = await this.#exitCodeOf(['/bin/sh', '-c', findPathScript, 'sh', path], node, task, signal).catch(
+      (error: unknown) => {
+        throw failure(withoutScopes(messageOf(error)))
+      },
+    )
     if (code === 0) return 'present'
     if (code === 3) return 'missing'
     if (code === 4) return 'hidden'
@@ -224,7 +229,7 @@ export class UnpausedData {
       folder: isCopyPath(binding) ? posix.join(rootName, path) : path,
     }))
     const [fault, inspections] = await Promise.all([
-      faultOfData(this.#deps, [binding], node.id, false),
+      dataIntegrityProblem(this.#deps, [binding], node.id, false),
       this.#deps.engines.call(node.id, 'lookAtData', { places }, inspectTimeoutMs, signal),
     ]).catch((error: unknown) => Promise.reject(rereadError(withoutScopes(messageOf(error)))))
     if (fault !== undefined) throw transferError(fault)

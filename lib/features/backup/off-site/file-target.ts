@@ -46,7 +46,7 @@ export function fileTarget(url: string, root: string): ObjectStore {
   return {
     url,
     put: (key, parts, signal) => run(signal, () => write(root, key, parts)),
-    get: (key, signal) => run(signal, () => read(join(root, key)).catch(unless('ENOENT'))),
+    get: (key, signal) => run(signal, () => read(join(root, key)).catch(ignoreErrorCode('ENOENT'))),
     list: (prefix, signal) => run(signal, () => stat(root).then(() => list(root, prefix))),
     delete: (key, signal) =>
       run(signal, async () => {
@@ -60,7 +60,7 @@ async function write(root: string, key: string, parts: readonly Uint8Array[]): P
   let file = root
   for (const name of key.split('/')) {
     // For the root of a drive, Windows reports EPERM instead of EEXIST.
-    if (dirname(file) !== file) await mkdir(file, 0o700).then(() => syncDirectory(dirname(file)), unless('EEXIST'))
+    if (dirname(file) !== file) await mkdir(file, 0o700).then(() => syncDirectory(dirname(file)), ignoreErrorCode('EEXIST'))
     file = join(file, name)
   }
   const temporary = `${file}.${randomBytes(4).toString('hex')}.part`
@@ -85,15 +85,15 @@ async function read(file: string): Promise<Uint8Array> {
 /** Another process may delete files meanwhile. */
 async function list(root: string, prefix: string): Promise<StoredObject[]> {
   const found: StoredObject[] = []
-  for (const name of (await readdir(join(root, prefix)).catch(unless('ENOENT'))) ?? []) {
-    const [key, stats] = [prefix + name, await stat(join(root, prefix, name)).catch(unless('ENOENT'))]
+  for (const name of (await readdir(join(root, prefix)).catch(ignoreErrorCode('ENOENT'))) ?? []) {
+    const [key, stats] = [prefix + name, await stat(join(root, prefix, name)).catch(ignoreErrorCode('ENOENT'))]
     if (stats?.isFile()) found.push({ key, sizeBytes: stats.size, modifiedAtMs: stats.mtimeMs })
     else if (stats?.isDirectory()) for (const each of await list(root, `${key}/`)) found.push(each)
   }
   return found
 }
 
-function unless(code: string): (error: unknown) => undefined {
+function ignoreErrorCode(code: string): (error: unknown) => undefined {
   return (error) => {
     if (codeOf(error) !== code) throw error
   }

@@ -24,11 +24,11 @@ export function retentionOf(
     const wallMs = (future[count - 1]?.startedAt ?? startedAt).getTime()
     return expiredRuns([...future.slice(0, count).reverse(), ...runs], { cluster, keep, timezone, wallMs }).map((run) => run.name)
   }
-  const anyway = expiredAfter(
+  const expiredAnyway = expiredAfter(
     1,
     listed.filter((run) => run.name !== name),
   )
-  const displaces = expiredAfter(1).filter((other) => other !== name && !anyway.includes(other))
+  const displaces = expiredAfter(1).filter((other) => other !== name && !expiredAnyway.includes(other))
   // An expired backup stays expired, so a binary search finds the first scheduled one that deletes it.
   let [low, high] = [0, future.length]
   while (low < high) {

@@ -36,8 +36,8 @@ export function objectName(number: number): string {
 }
 
 /** The name includes the number of data objects, so that a listing reveals lost objects without the passphrase. */
-export function manifestName(objects: number, lacking: number): string {
-  return `manifest-${objects}${lacking > 0 ? '-incomplete' : ''}`
+export function manifestName(objects: number, missingVolumes: number): string {
+  return `manifest-${objects}${missingVolumes > 0 ? '-incomplete' : ''}`
 }
 
 /** Groups a listing's objects into backups, newest first. Keys that belong to no backup are ignored. */

@@ -82,7 +82,7 @@ export function headLine(head: BackupRunHeader): string {
  * Parses the head. Returns undefined if the line is damaged.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if a newer release wrote it
  */
-export function headIn(line: string, location: string): BackupRunHeader | undefined {
+export function parseHeadLine(line: string, location: string): BackupRunHeader | undefined {
   if (Number(/^skein run (\d{1,9}) /.exec(line)?.[1]) > newestFormat) throw ofNewerRelease(location, undefined)
   const [, crc, json = ''] = /^skein run [12] ([0-9a-f]{8}) (\{.*\})\n$/.exec(line) ?? []
   let head: BackupRunHeader | undefined

@@ -23,7 +23,7 @@ export function targetOutage(location: string, reason: string, cause?: unknown):
 }
 
 /** Writes and listings are retried during an outage. Deletions are not, since a backup can do without them. */
-export function outlastingOutages(target: ObjectStore, clock: Clock, onRetry?: (error: SkeinError) => void): ObjectStore {
+export function withOutageRetries(target: ObjectStore, clock: Clock, onRetry?: (error: SkeinError) => void): ObjectStore {
   // Parallel uploads meet the same outage, which is reported once.
   let isReported = false
   async function retried<T>(request: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {

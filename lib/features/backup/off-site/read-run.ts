@@ -7,19 +7,19 @@ import { anySignal } from '../../../base/async/any-signal.js'
 import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { BackupRun, RunSource, StoredRun } from '../../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase, type PassphraseKey, unseal } from '../../../protocol/security/index.js'
-import { otherPassphrase } from '../faults.js'
+import { wrongPassphraseError } from '../faults.js'
 import { decompressed } from './compression.js'
 import { damagedName, headName, keyOf, type ListedBackup, presentStoredRun, runsFolder, runsIn } from './layout.js'
 import {
   type BackupManifest,
   completeRun,
-  headIn,
   labelOf,
   type ManifestStream,
   type ManifestVolume,
   objectBytes,
   objectSizesOf,
   objectsOf,
+  parseHeadLine,
   readManifest,
   type SavedFiles,
   sealBytes,
@@ -48,7 +48,7 @@ export interface OpenedBackup {
 }
 
 /** The leader has a key in place of the passphrase. */
-type Opener = Pick<RunSource, 'run' | 'signal'> & ({ readonly passphrase: string } | { readonly key: PassphraseKey })
+type OpenOptions = Pick<RunSource, 'run' | 'signal'> & ({ readonly passphrase: string } | { readonly key: PassphraseKey })
 
 /** Readers get pieces of this size, so that they can yield to the event loop. */
 const pieceBytes = 1024 * 1024
@@ -72,17 +72,17 @@ export async function objectsIn(
  * an older one.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_LOCKED, ERR_SKEIN_CORRUPT, ERR_SKEIN_PRECONDITION
  */
-export async function openRun(target: ObjectStore, o: Opener): Promise<OpenedBackup> {
+export async function openRun(target: ObjectStore, o: OpenOptions): Promise<OpenedBackup> {
   const runs = await listRuns(target, o.signal)
   const { run, keyed } = await choose(target, runs, o)
   const opened = await open(target, runs, run, keyed, o)
   if (o.run === undefined && run.state === 'damaged')
-    throw damaged(target, run, damagedName, 'shows that a verification has failed')
+    throw damagedBackupError(target, run, damagedName, 'shows that a verification has failed')
   return opened
 }
 
 /** Reads every byte of a backup. A damaged backup is marked on the target, so that the schedule does not rely on it. */
-export async function verifyRun(target: ObjectStore, o: Opener): Promise<BackupRun> {
+export async function verifyRun(target: ObjectStore, o: OpenOptions): Promise<BackupRun> {
   const runs = await listRuns(target, o.signal)
   const { run, keyed } = await choose(target, runs, o)
   const mark = keyOf(run.name, damagedName)
@@ -106,12 +106,16 @@ export async function verifyRun(target: ObjectStore, o: Opener): Promise<BackupR
  * The key of the cluster's newest run. Undefined if there is no such run, and `other` if the passphrase does not open it.
  * @throws {SkeinError} as `openRun`
  */
-export async function earlierKey(target: ObjectStore, cluster: string, o: Opener): Promise<PassphraseKey | 'other' | undefined> {
+export async function earlierKey(
+  target: ObjectStore,
+  cluster: string,
+  o: OpenOptions,
+): Promise<PassphraseKey | 'other' | undefined> {
   const run = (await listRuns(target, o.signal)).find((each) => each.cluster === cluster && each.manifest !== undefined)
   return run && ((await unlock(await headOf(target, run, o), o))?.key ?? 'other')
 }
 
-type Keyed = { readonly head: string; readonly key: PassphraseKey }
+type UnlockedHead = { readonly head: string; readonly key: PassphraseKey }
 
 /**
  * Chooses the backup to open. Several clusters may share a prefix, and the passphrase may tell them apart. A restored cluster
@@ -120,8 +124,8 @@ type Keyed = { readonly head: string; readonly key: PassphraseKey }
 async function choose(
   target: ObjectStore,
   runs: readonly ListedBackup[],
-  o: Opener,
-): Promise<{ run: ListedBackup; keyed?: Keyed }> {
+  o: OpenOptions,
+): Promise<{ run: ListedBackup; keyed?: UnlockedHead }> {
   const isWanted = ({ name, state, manifest }: ListedBackup) =>
     manifest !== undefined && (o.run === undefined ? state !== 'incomplete' : name === o.run)
   const newest = runs.filter(isWanted).filter((run, at, all) => all.findIndex(({ cluster }) => cluster === run.cluster) === at)
@@ -136,7 +140,7 @@ async function choose(
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'run', ref: o.run ?? 'newest' })
   }
   if (newest.length === 1) return { run: first }
-  const [newer, found] = [[] as { cluster: string; origin: string }[], [] as { run: ListedBackup; keyed: Keyed }[]]
+  const [newer, found] = [[] as { cluster: string; origin: string }[], [] as { run: ListedBackup; keyed: UnlockedHead }[]]
   const beganAfter = (cluster: string, { name }: ListedBackup) => runs.every((run) => run.cluster !== cluster || run.name > name)
   for (const run of newest) {
     const head = await headOf(target, run, o).catch((error: unknown) => {
@@ -153,11 +157,11 @@ async function choose(
   throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'run', ref: 'newest', candidates })
 }
 
-async function headOf(target: ObjectStore, run: ListedBackup, { signal }: Opener) {
+async function headOf(target: ObjectStore, run: ListedBackup, { signal }: OpenOptions) {
   const bytes = await objectOf(target, run, headName, signal)
   const line = Buffer.from(bytes ?? []).toString()
-  const head = headIn(line, `${target.url}/${keyOf(run.name, headName)}`)
-  if (head?.run !== run.name) throw damaged(target, run, headName, bytes ? changed : 'is missing')
+  const head = parseHeadLine(line, `${target.url}/${keyOf(run.name, headName)}`)
+  if (head?.run !== run.name) throw damagedBackupError(target, run, headName, bytes ? changed : 'is missing')
   return { ...head, line }
 }
 
@@ -172,24 +176,27 @@ async function objectOf(target: ObjectStore, run: ListedBackup, name: string, si
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'run', ref: run.name })
 }
 
-async function unlock({ run, salt, check, line }: Awaited<ReturnType<typeof headOf>>, o: Opener): Promise<Keyed | undefined> {
+async function unlock(
+  { run, salt, check, line }: Awaited<ReturnType<typeof headOf>>,
+  o: OpenOptions,
+): Promise<UnlockedHead | undefined> {
   const key = 'key' in o ? o.key : await keyFromPassphrase(o.passphrase, Buffer.from(salt, 'base64'))
-  return unsealed(key, run, Buffer.from(check, 'base64')) && { head: line, key }
+  return tryDecrypt(key, run, Buffer.from(check, 'base64')) && { head: line, key }
 }
 
 async function open(
   target: ObjectStore,
   runs: readonly ListedBackup[],
   run: ListedBackup,
-  input: Keyed | undefined,
-  o: Opener,
+  input: UnlockedHead | undefined,
+  o: OpenOptions,
 ): Promise<OpenedBackup> {
   const keyed = input ?? (await unlock(await headOf(target, run, o), o))
-  if (keyed === undefined) throw otherPassphrase(`${target.url}/${keyOf(run.name, '')}`)
+  if (keyed === undefined) throw wrongPassphraseError(`${target.url}/${keyOf(run.name, '')}`)
   const read = async (name: string, part: string, signal: AbortSignal | undefined, into?: Buffer): Promise<Uint8Array> => {
     const sealed = await objectOf(target, run, name, signal, into)
-    const plain = sealed && unsealed(keyed.key, keyed.head + name, sealed, into)
-    if (plain === undefined) throw damaged(target, run, name, `${part}${sealed ? changed : 'is missing'}`)
+    const plain = sealed && tryDecrypt(keyed.key, keyed.head + name, sealed, into)
+    if (plain === undefined) throw damagedBackupError(target, run, name, `${part}${sealed ? changed : 'is missing'}`)
     return plain
   }
   const manifest = readManifest(JSON.parse(Buffer.from(await read(run.manifest ?? '', '', o.signal)).toString()), 'manifest')
@@ -203,7 +210,7 @@ async function open(
     for (const [name, expectedBytes] of objectSizesOf(stream)) {
       const sizeBytes = run.objects.get(name)?.sizeBytes
       if (sizeBytes !== expectedBytes)
-        throw damaged(target, run, name, partOf(stream) + (sizeBytes === undefined ? 'is missing' : changed))
+        throw damagedBackupError(target, run, name, partOf(stream) + (sizeBytes === undefined ? 'is missing' : changed))
     }
   }
   const bytesOf = (stream: ManifestStream, signal?: AbortSignal) => {
@@ -251,7 +258,7 @@ async function* readAhead(
   }
 }
 
-function unsealed({ key }: PassphraseKey, purpose: string, sealed: Uint8Array, into?: Buffer): Uint8Array | undefined {
+function tryDecrypt({ key }: PassphraseKey, purpose: string, sealed: Uint8Array, into?: Buffer): Uint8Array | undefined {
   try {
     return unseal(key, purpose, sealed, into)
   } catch {
@@ -261,7 +268,7 @@ function unsealed({ key }: PassphraseKey, purpose: string, sealed: Uint8Array, i
 
 const changed = 'was changed, or replaced by another object'
 
-function damaged({ url }: ObjectStore, run: ListedBackup, name: string, how: string): SkeinError {
+function damagedBackupError({ url }: ObjectStore, run: ListedBackup, name: string, how: string): SkeinError {
   const file = `${url}/${keyOf(run.name, name)}`
   const message = `${file} ${how}, so this backup is damaged; choose another of \`skein backups ls\` with --run`
   return new SkeinError('ERR_SKEIN_CORRUPT', message, { file })

@@ -35,7 +35,7 @@ export function textIn(xml: Buffer | string, name: string): string {
  * Parses one page of a listing, or returns undefined if it is malformed. S3 may send broken XML with status 200, and a truncated
  * list would hide backups.
  */
-export function pageIn(body: Buffer): { readonly objects: readonly StoredObject[]; readonly next?: string } | undefined {
+export function parseListPage(body: Buffer): { readonly objects: readonly StoredObject[]; readonly next?: string } | undefined {
   const xml = body.toString()
   const objects = xml
     .split('<Contents>')
@@ -53,7 +53,7 @@ export function pageIn(body: Buffer): { readonly objects: readonly StoredObject[
 }
 
 /** True if the same request may succeed later. A new bucket responds with 307 until its name has propagated. */
-export function isPassing(status: number, code: string): boolean {
+export function isTransientS3Error(status: number, code: string): boolean {
   if (fullCodes.test(code)) return false
   // Proxies have statuses of their own, such as Cloudflare's 520 to 530.
   if (status >= 500) return ![501, 505, 507].includes(status)

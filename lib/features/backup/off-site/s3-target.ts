@@ -14,7 +14,7 @@ import { systemRandom } from '../../../base/system.js'
 import { providerMessage } from '../../../base/text/provider-message.js'
 import type { S3Access } from '../../../model/data/off-site.js'
 import { targetOutage } from './outages.js'
-import { describeS3Error, isPassing, pageIn, type S3Response, textIn } from './s3-responses.js'
+import { describeS3Error, isTransientS3Error, parseListPage, type S3Response, textIn } from './s3-responses.js'
 import { type ObjectStore, objectBytesMax, type StoredObject, targetFault, throwIfAborted } from './target.js'
 
 export interface Bucket extends S3Access {
@@ -35,13 +35,13 @@ interface Request {
 }
 
 /** The pauses between the attempts add up to about 40 s, which outlasts a server's restart. A stall is a time without any byte. */
-const usualLimits = { attempts: 10, firstMs: 200, maxMs: 15_000, stallMs: 30_000 }
+const defaultLimits = { attempts: 10, firstMs: 200, maxMs: 15_000, stallMs: 30_000 }
 /** The attempts allowed for an endpoint that has never responded, which is probably mistyped. */
 const firstAttempts = 3
 /** The regional endpoints of Alibaba OSS and Tencent COS reject a bucket in the path. */
 const virtualHostsOnly = /^https?:\/\/(?:(?:s3\.)?oss-[-\w]+\.aliyuncs|cos\.[-\w]+\.myqcloud)\.com\/*$/
 
-export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLimits): ObjectStore {
+export function s3Target(bucketLocation: Bucket, clock: Clock, limits = defaultLimits): ObjectStore {
   const { url, bucket, prefix, endpoint, accessKeyId = '', secretAccessKey = '', sessionToken } = bucketLocation
   // Viewers and webhooks see the errors of a schedule, and must not learn where the backups are.
   const location = [url, bucket, prefix.slice(0, -1), encodeURI(prefix.slice(0, -1)), endpoint && new URL(endpoint).hostname]
@@ -99,7 +99,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
         if (response.status === 404 && code === 'NoSuchKey' && request.method !== 'PUT') return undefined
         if (response.status >= 300)
           reason = describeS3Error(response.status, code, providerMessage(textIn(response.body, 'Message'), secrets))
-        if (response.status >= 300 && !isPassing(response.status, code)) {
+        if (response.status >= 300 && !isTransientS3Error(response.status, code)) {
           if (learnFrom(response, code, attempt)) continue
           throw targetFault(url, reason)
         }
@@ -137,7 +137,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = usualLim
         if (tokens.has(token)) throw targetFault(url, 'the server repeats a page of its list; check its log')
         tokens.add(token)
         const path: string = `?list-type=2&prefix=${escaped(prefix + folder)}${token && `&continuation-token=${escaped(token)}`}`
-        const page: ReturnType<typeof pageIn> = await sendRequest({ method: 'GET', path, signal }, pageIn)
+        const page: ReturnType<typeof parseListPage> = await sendRequest({ method: 'GET', path, signal }, parseListPage)
         if (page === undefined) await rejectBucketInEndpoint(signal)
         for (const each of page?.objects ?? []) found.push({ ...each, key: each.key.slice(prefix.length) })
         token = page?.next

@@ -35,7 +35,7 @@ import {
   streamsOf,
 } from './manifest.js'
 import { ObjectWriter } from './object-writer.js'
-import { outlastingOutages } from './outages.js'
+import { withOutageRetries } from './outages.js'
 import { objectsIn } from './read-run.js'
 import { heartbeatMs, removeRun } from './retention.js'
 import { type ObjectStore, requireListed, targetFault, throwIfAborted } from './target.js'
@@ -66,7 +66,7 @@ const cleanUpMs = 30_000
  */
 export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest: BackupManifest; readonly sizeBytes: number }> {
   const { clock, key } = deps
-  const target = outlastingOutages(deps.target, clock, deps.onRetry)
+  const target = withOutageRetries(deps.target, clock, deps.onRetry)
   const plan = await planOf(deps)
   if (deps.pin && plan.level < pinsLevel) {
     const message = `a pinned backup needs feature level ${pinsLevel}, and the cluster is at level ${plan.level}; upgrade the managers, or back up to a location without a schedule`
@@ -89,7 +89,7 @@ export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest
     await requireListed(target, keyOf(run, headName), signal)
     // The state is saved before the volumes. A job that finishes in between then runs again after a restore. In the opposite
     // order, its work would be lost.
-    const state = await repeated(deps, writer, () => saveState(deps, writer))
+    const state = await readWithRetries(deps, writer, () => saveState(deps, writer))
     deps.emit?.({ type: 'saved', sizeBytes: state.sizeBytes })
     // The state arrives encrypted, so only the volumes can shrink.
     if (plan.level >= compressionLevel) writer.startCompressing()
@@ -145,7 +145,11 @@ function leftOutBy({ leftOut, files = [] }: RunPlan): readonly LeftOut[] {
   return leftOut.filter((each) => !isSaved(each))
 }
 
-function repeated<T>({ clock, signal }: BackupRunDeps, writer: ObjectWriter, read: (attempt: number) => Promise<T>): Promise<T> {
+function readWithRetries<T>(
+  { clock, signal }: BackupRunDeps,
+  writer: ObjectWriter,
+  read: (attempt: number) => Promise<T>,
+): Promise<T> {
   let attempts = 0
   const attempt = () => {
     writer.begin()
@@ -162,13 +166,13 @@ function repeated<T>({ clock, signal }: BackupRunDeps, writer: ObjectWriter, rea
 async function saveState({ caller, key, signal }: BackupRunDeps, writer: ObjectWriter): Promise<ManifestStream> {
   let last: Uint8Array | undefined
   for await (last of caller.stream('backup', { ...key, images: true }, signal)) await writer.write(last)
-  if (last === undefined || !isLastPiece(last)) throw cutOff()
+  if (last === undefined || !isLastPiece(last)) throw truncatedStreamError()
   return await writer.end()
 }
 
 async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: RunPlan) {
   // The state was read between the two plans, so together they cover the volumes that it refers to.
-  const second = await repeated(outer, writer, () => planOf(outer))
+  const second = await readWithRetries(outer, writer, () => planOf(outer))
   const { skipped } = second
   const [saved, missing] = [new Map<string, ManifestVolume>(), new Map<string, BackupManifest['missing'][number]>()]
   const misplaced: ManifestVolume[] = []
@@ -180,10 +184,10 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
   async function save(data: RunBinding, writer: ObjectWriter): Promise<void> {
     const [{ binding, namespace, name }, group] = [data, all.indexOf(data)]
     if (saved.has(binding) || missing.has(binding)) return
-    const found: Found = { members: [data], misplaced: [] }
+    const found: GroupAttempt = { members: [data], misplaced: [] }
     try {
       const read = (attempt: number) => saveGroup(deps, writer, { name: binding, mustCopy: attempt > 0 }, found)
-      for (const volume of await repeated(deps, writer, read)) saved.set(volume.binding, { ...volume, group })
+      for (const volume of await readWithRetries(deps, writer, read)) saved.set(volume.binding, { ...volume, group })
     } catch (error) {
       throwIfAborted(deps.signal)
       if (writer.failure !== undefined || isOneOf(error, ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN'])) throw error
@@ -224,7 +228,7 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
 }
 
 /** What the last attempt to save a group received, even if it failed. */
-interface Found {
+interface GroupAttempt {
   /** The group's volumes. If the attempt fails, all of them count as missing. */
   members: readonly RunBinding[]
   misplaced: Omit<ManifestVolume, 'group'>[]
@@ -239,9 +243,9 @@ async function saveProjectFiles(deps: BackupRunDeps, writer: ObjectWriter, plann
         if (item.type !== 'data') return item
         await writer.write(item.bytes)
       }
-      throw cutOff()
+      throw truncatedStreamError()
     }
-    const outcome = await repeated(deps, writer, read).catch((error: unknown) => {
+    const outcome = await readWithRetries(deps, writer, read).catch((error: unknown) => {
       throwIfAborted(deps.signal)
       if (writer.failure !== undefined || isOneOf(error, ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN'])) throw error
       return { type: 'unsaved', why: messageOf(error), cure: 'back up again' } as const
@@ -262,7 +266,7 @@ async function saveGroup(
   { caller, signal, emit }: BackupRunDeps,
   writer: ObjectWriter,
   params: { readonly name: string; readonly mustCopy: boolean },
-  found: Found,
+  found: GroupAttempt,
 ): Promise<readonly Omit<ManifestVolume, 'group'>[]> {
   const archives = new Map<string, Pick<ManifestVolume, 'archive' | 'sizeBytes' | 'omissions' | 'pausedMs'>>()
   found.misplaced = []
@@ -291,7 +295,7 @@ async function saveGroup(
       return volumes
     }
   }
-  throw cutOff()
+  throw truncatedStreamError()
 }
 
 /**
@@ -331,6 +335,6 @@ async function checkedObjects(target: ObjectStore, run: string, sizes: ReadonlyM
   return objects
 }
 
-function cutOff(): SkeinError {
+function truncatedStreamError(): SkeinError {
   return new SkeinError('ERR_SKEIN_STOPPED', 'the manager stopped sending before the end', { what: 'backup' })
 }

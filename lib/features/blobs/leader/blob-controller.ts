@@ -14,7 +14,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import { blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { sealedSizeOf } from '../index.js'
-import { type BlobDeps, ofNode } from './deps.js'
+import { type BlobDeps, rethrowWithNodeName } from './deps.js'
 import { type BlobPlan, blobStoresOf, compareStore, holdOp, liveHolders, planBlobs } from './placement.js'
 import { BlobUploads } from './uploads.js'
 
@@ -174,7 +174,7 @@ export class BlobController {
     try {
       const from = liveHolders(store.view(), blob).map(blobStoreOf)
       await callBlobStore(id, { type: 'copy', file, sizeBytes: sealedSizeOf(blob.sizeBytes), from }, signal).catch(
-        ofNode(store.view(), id),
+        rethrowWithNodeName(store.view(), id),
       )
       await this.#submit([holdOp(blob, id, true)])
     } catch (error) {
@@ -190,10 +190,10 @@ export class BlobController {
   }
 
   #startSweep({ id, stateAtMs, description }: Node): void {
-    const start = `${stateAtMs} ${description?.pid} ${Math.floor(this.#deps.clock.now() / sweepEveryMs)}`
-    if (this.#sweeping.has(id) || this.#swept.get(id) === start) return
+    const sweepKey = `${stateAtMs} ${description?.pid} ${Math.floor(this.#deps.clock.now() / sweepEveryMs)}`
+    if (this.#sweeping.has(id) || this.#swept.get(id) === sweepKey) return
     this.#sweeping.add(id)
-    this.#swept.set(id, start)
+    this.#swept.set(id, sweepKey)
     const sweep = async (): Promise<void> => {
       try {
         await this.#limit(() => this.#sweep(id))

@@ -50,7 +50,7 @@ export function blobLocationFor(
 }
 
 /** Returns a `catch` handler that prefixes the error with the node's name. */
-export function ofNode(view: StoreView, node: string): (cause: unknown) => never {
+export function rethrowWithNodeName(view: StoreView, node: string): (cause: unknown) => never {
   const name = view.node(node)?.name ?? node
   return (cause) => {
     throw cause instanceof SkeinError

@@ -25,7 +25,7 @@ import { missingBlob } from '../../../protocol/store/resources/blob/ops.js'
 import { withLayers } from '../../../protocol/store/resources/blob/queries.js'
 import { sealedSizeOf } from '../index.js'
 import type { BlobController } from './blob-controller.js'
-import { type BlobDeps, blobLocationFor, ofNode } from './deps.js'
+import { type BlobDeps, blobLocationFor, rethrowWithNodeName } from './deps.js'
 import { blobStoresOf, isDurable, liveHolders, reportBlobs, takersOf } from './placement.js'
 
 export interface BlobHandlerDeps extends ControlDeps, Pick<BlobDeps, 'callBlobStore' | 'bulk'> {
@@ -75,7 +75,7 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: CommandWriter): 
       deps.blobController().uploads.write(namespace, digest, offset, data),
     'blobs.await': async ({ digests }, { namespace }) => {
       for (const endMs = clock.now() + awaitMs; ; ) {
-        const response = copiesOf(deps, digests, namespace)
+        const response = replicationStateOf(deps, digests, namespace)
         if (response.state === 'safe' || response.state === 'lost' || clock.now() >= endMs) return response
         await settlesWithin(deps.blobController().changed, clock, endMs - clock.now())
       }
@@ -121,7 +121,7 @@ async function receiversOf(
   const rejections: unknown[] = []
   for (const node of nodes.length === 0 ? [deps.node] : nodes.slice(0, requestsMax)) {
     try {
-      await deps.callBlobStore(node, request, signal).catch(ofNode(view, node))
+      await deps.callBlobStore(node, request, signal).catch(rethrowWithNodeName(view, node))
       return new Map(missing.map(({ digest }) => [digest, node]))
     } catch (error) {
       rejections.push(error)
@@ -131,7 +131,7 @@ async function receiversOf(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_STORAGE if every node that could take a second copy has a full disk */
-function copiesOf(deps: BlobHandlerDeps, digests: readonly string[], namespace: string): MethodResult<'blobs.await'> {
+function replicationStateOf(deps: BlobHandlerDeps, digests: readonly string[], namespace: string): MethodResult<'blobs.await'> {
   const [view, controller] = [deps.store.view(), deps.blobController()]
   const blobStores = blobStoresOf(view)
   let why: string | undefined

@@ -10,7 +10,7 @@ import { blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
 import { missingBlob } from '../../../protocol/store/resources/blob/ops.js'
 import { blobKey } from '../../../protocol/store/resources/blob/rows.js'
 import { openPieces, pieceBytes, pieceCountOf, sealedOffsetOf, sealPiece } from '../index.js'
-import { type BlobDeps, ofNode } from './deps.js'
+import { type BlobDeps, rethrowWithNodeName } from './deps.js'
 import { liveHolders } from './placement.js'
 
 /** What the leader has seen of one upload. */
@@ -83,10 +83,10 @@ export class BlobUploads {
     const progress = { blob, node: node.id, key, plain, sealed, pieces: 0 }
     try {
       const chunks = bulk.read(blobStoreOf(node), { name: `${blob.id}.part`, offset: 0 }, this.#signal)
-      for await (const piece of openPieces({ ...blob, key }, 0, chunks)) take(progress, piece.plain, piece.sealed)
+      for await (const piece of openPieces({ ...blob, key }, 0, chunks)) recordPiece(progress, piece.plain, piece.sealed)
     } catch (error) {
       // The upload goes on after its last good piece.
-      if (!isOneOf(error, ['ERR_SKEIN_NOT_FOUND', 'ERR_SKEIN_CORRUPT'])) ofNode(store.view(), node.id)(error)
+      if (!isOneOf(error, ['ERR_SKEIN_NOT_FOUND', 'ERR_SKEIN_CORRUPT'])) rethrowWithNodeName(store.view(), node.id)(error)
     }
     return progress
   }
@@ -101,7 +101,7 @@ export class BlobUploads {
     const pieces = Array.from({ length: pieceCountOf(data.length) }, (_, at) => {
       const plain = data.subarray(at * pieceBytes, (at + 1) * pieceBytes)
       const sealed = sealPiece({ ...blob, key }, first + at, plain)
-      take(progress, plain, sealed)
+      recordPiece(progress, plain, sealed)
       return sealed
     })
     await this.#sendRequest(node, {
@@ -135,12 +135,12 @@ export class BlobUploads {
       // The caller goes on with the next leader.
       if (this.#signal.aborted)
         throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager is no longer the leader', { leader: undefined })
-      ofNode(this.#deps.store.view(), node)(error)
+      rethrowWithNodeName(this.#deps.store.view(), node)(error)
     })
   }
 }
 
-function take(progress: Progress, plain: Uint8Array, sealed: Uint8Array): void {
+function recordPiece(progress: Progress, plain: Uint8Array, sealed: Uint8Array): void {
   progress.plain.update(plain)
   progress.sealed.update(sealed)
   progress.pieces++

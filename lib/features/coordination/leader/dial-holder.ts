@@ -8,7 +8,7 @@ import type { Clock } from '../../../base/clock.js'
 import type { DialResult } from '../../../control/dispatcher/exit-probes.js'
 import type { MembershipView } from '../../../control/dispatcher/index.js'
 import { type LeaseRecord, reserveMs } from '../../../model/apps/lease.js'
-import { afterFairly } from '../../../overlay/transport/index.js'
+import { stallTolerantTimeout } from '../../../overlay/transport/index.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
 export interface DialDeps {
@@ -22,7 +22,7 @@ const dialWithinMs = 200
 
 export async function dialBriefly({ clock, dial }: Omit<DialDeps, 'membership'>, address: string): Promise<DialResult> {
   const late = deferred<DialResult>()
-  const cancel = afterFairly(clock, dialWithinMs, () => late.resolve('silent'))
+  const cancel = stallTolerantTimeout(clock, dialWithinMs, () => late.resolve('silent'))
   return await Promise.race([dial(address), late.promise]).finally(cancel)
 }
 

@@ -37,10 +37,10 @@ const dialAfterMs = 30
  * The delay before duties are rebalanced. Processes that start together register their duties within this time, so each duty
  * moves only once.
  */
-const spreadAfterMs = 200
-const endAgainMs = 200
+const rebalanceAfterMs = 200
+const endRetryMs = 200
 
-interface Tracked {
+interface TrackedLease {
   readonly lease: LeaseRecord
   cancelExpiry?: () => void
   cancelDeath?: () => void
@@ -62,36 +62,41 @@ interface Feed {
 export class LeaseController implements Controller {
   readonly name = 'leases'
   readonly #deps: LeaseControllerDeps
-  readonly #tracked = new Map<string, Tracked>()
+  readonly #tracked = new Map<string, TrackedLease>()
   /** The claims whose holders have been asked to hand their duty over, by `ticketKey`. */
   readonly #yielding = new Set<string>()
   /** The namespaces whose duties are due to be rebalanced. */
-  readonly #unspread = new Set<string>()
+  readonly #namespacesToRebalance = new Set<string>()
   readonly #stopping = new AbortController()
-  readonly #dials: ExitProbes
+  readonly #exitProbes: ExitProbes
   #unobserve: (() => void) | undefined
-  #cancelSpread: (() => void) | undefined
+  #cancelRebalance: (() => void) | undefined
 
   constructor(deps: LeaseControllerDeps) {
     this.#deps = deps
     const { clock, dial } = deps
-    this.#dials = new ExitProbes({ clock, dial, address: (id) => this.#addressOf(id), refused: (id) => this.#refused(id) })
+    this.#exitProbes = new ExitProbes({
+      clock,
+      dial,
+      address: (id) => this.#addressOf(id),
+      refused: (id) => this.#onConnectionRefused(id),
+    })
   }
 
   start(): void {
-    this.#unobserve = this.#leases.observe((row) => queueMicrotask(() => this.#written(row)))
+    this.#unobserve = this.#leases.observe((row) => queueMicrotask(() => this.#onRowWritten(row)))
     // A holder may have died with the previous leader.
     for (const lease of this.#leases.all()) {
       this.#suspect(this.#track(lease))
-      this.#spreadSoon(namespaceOf(lease))
+      this.#scheduleRebalance(namespaceOf(lease))
     }
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort()
     this.#unobserve?.()
-    this.#cancelSpread?.()
-    this.#dials.end()
+    this.#cancelRebalance?.()
+    this.#exitProbes.end()
     for (const id of this.#tracked.keys()) this.#forget(id)
   }
 
@@ -153,7 +158,7 @@ export class LeaseController implements Controller {
     return this.#deps.store.view().leases
   }
 
-  #written({ kind, key }: LeaseRow): void {
+  #onRowWritten({ kind, key }: LeaseRow): void {
     if (this.#stopping.signal.aborted) return
     if (kind === 'lease') {
       const lease = this.#leases.lease(key)
@@ -162,7 +167,7 @@ export class LeaseController implements Controller {
     } else if (kind === 'claim') {
       const claim = this.#leases.claim(key)
       if (claim === undefined) this.#yielding.delete(key)
-      else if (claim.kind !== 'lock') this.#spreadSoon(namespaceOf(claim))
+      else if (claim.kind !== 'lock') this.#scheduleRebalance(namespaceOf(claim))
       this.#send(key)
     } else if (this.#leases.duty(key)?.requestedMs !== undefined) {
       const [holder] = this.#leases.queue(key)
@@ -180,12 +185,12 @@ export class LeaseController implements Controller {
     if (!wasFree) feed?.wake?.()
   }
 
-  #spreadSoon(namespace: string): void {
-    this.#unspread.add(namespace)
-    this.#cancelSpread ??= this.#deps.clock.after(spreadAfterMs, () => {
-      this.#cancelSpread = undefined
-      const tickets = [...this.#unspread].flatMap((each) => planYields(this.#leases, each, this.#yielding))
-      this.#unspread.clear()
+  #scheduleRebalance(namespace: string): void {
+    this.#namespacesToRebalance.add(namespace)
+    this.#cancelRebalance ??= this.#deps.clock.after(rebalanceAfterMs, () => {
+      this.#cancelRebalance = undefined
+      const tickets = [...this.#namespacesToRebalance].flatMap((each) => planYields(this.#leases, each, this.#yielding))
+      this.#namespacesToRebalance.clear()
       for (const ticket of tickets) {
         this.#yielding.add(ticket)
         this.#send(ticket)
@@ -193,28 +198,28 @@ export class LeaseController implements Controller {
     })
   }
 
-  #track(lease: LeaseRecord): Tracked {
-    const tracked: Tracked = { lease, expiresMs: 0, suspectedMs: 0, isEnding: false, feed: undefined }
+  #track(lease: LeaseRecord): TrackedLease {
+    const tracked: TrackedLease = { lease, expiresMs: 0, suspectedMs: 0, isEnding: false, feed: undefined }
     this.#tracked.set(lease.id, tracked)
     this.#extend(tracked)
     return tracked
   }
 
-  #renewable(id: string, namespace: string): Tracked | undefined {
+  #renewable(id: string, namespace: string): TrackedLease | undefined {
     const [tracked, { fenceBase = 0 }] = [this.#tracked.get(id), this.#deps.store.view().counters]
     if (tracked === undefined || namespaceOf(tracked.lease) !== namespace) return undefined
     return !tracked.isEnding && this.#leases.lease(id)?.fenceBase === fenceBase ? tracked : undefined
   }
 
-  #extend(tracked: Tracked): void {
+  #extend(tracked: TrackedLease): void {
     this.#cancelTimers(tracked)
     tracked.expiresMs = this.#deps.clock.now() + tracked.lease.ttlMs
     tracked.cancelExpiry = this.#deps.clock.after(tracked.lease.ttlMs, () => void this.#end(tracked, 'expired'))
   }
 
-  #suspect(tracked: Tracked): void {
+  #suspect(tracked: TrackedLease): void {
     tracked.suspectedMs = this.#deps.clock.now()
-    this.#dials.confirm(tracked.lease.id, dialAfterMs)
+    this.#exitProbes.confirm(tracked.lease.id, dialAfterMs)
   }
 
   /**
@@ -227,7 +232,7 @@ export class LeaseController implements Controller {
     return node === undefined || node.address === lease?.address ? lease?.address : undefined
   }
 
-  #refused(id: string): void {
+  #onConnectionRefused(id: string): void {
     const [tracked, { clock }] = [this.#tracked.get(id), this.#deps]
     if (tracked === undefined) return
     tracked.cancelDeath?.()
@@ -237,7 +242,7 @@ export class LeaseController implements Controller {
     )
   }
 
-  async #end(tracked: Tracked, reason: 'expired' | 'died'): Promise<void> {
+  async #end(tracked: TrackedLease, reason: 'expired' | 'died'): Promise<void> {
     if (tracked.isEnding) return
     tracked.isEnding = true
     const [{ store, clock }, { id: lease, namespace }] = [this.#deps, tracked.lease]
@@ -249,7 +254,7 @@ export class LeaseController implements Controller {
         return
       } catch {
         // Raft is busy or has no quorum. If the term ends, the next leader takes over.
-        await pause(clock, endAgainMs, anySignal([this.#stopping.signal]))
+        await pause(clock, endRetryMs, anySignal([this.#stopping.signal]))
       }
     }
   }
@@ -262,10 +267,10 @@ export class LeaseController implements Controller {
     replaceFeed(tracked, undefined)
   }
 
-  #cancelTimers(tracked: Tracked): void {
+  #cancelTimers(tracked: TrackedLease): void {
     tracked.cancelExpiry?.()
     tracked.cancelDeath?.()
-    this.#dials.drop(tracked.lease.id)
+    this.#exitProbes.drop(tracked.lease.id)
   }
 }
 
@@ -287,7 +292,7 @@ export function grantOf(leases: LeaseView, key: string): ClaimGrant | null {
   }
 }
 
-function replaceFeed(tracked: Tracked, feed: Feed | undefined): void {
+function replaceFeed(tracked: TrackedLease, feed: Feed | undefined): void {
   tracked.feed?.wake?.()
   tracked.feed = feed
 }

@@ -34,12 +34,12 @@ export const dutyProblems = { finders: [findDuties], endings: { duty: endOfDuty 
 
 function* findDuties(context: ProblemContext): Generator<FoundProblem> {
   for (const duty of context.view.leases.duties()) {
-    const problem = ofDuty(context, duty) ?? ofLostRun(context, duty) ?? ofHungRun(context, duty)
+    const problem = failingDutyProblem(context, duty) ?? lostRunProblem(context, duty) ?? hungRunProblem(context, duty)
     if (problem !== undefined) yield problem
   }
 }
 
-function ofDuty({ view, wallMs }: ProblemContext, duty: DutyRecord): FoundProblem | undefined {
+function failingDutyProblem({ view, wallMs }: ProblemContext, duty: DutyRecord): FoundProblem | undefined {
   const { name, kind, runs } = duty
   const [newest] = runs
   // A schedule's failure stays until a run succeeds. Work that is meant to last may also end by moving to another peer.
@@ -66,7 +66,7 @@ function ofDuty({ view, wallMs }: ProblemContext, duty: DutyRecord): FoundProble
   }
 }
 
-function ofLostRun({ view }: ProblemContext, duty: DutyRecord): FoundProblem | undefined {
+function lostRunProblem({ view }: ProblemContext, duty: DutyRecord): FoundProblem | undefined {
   const last = duty.runs.find(({ outcome }) => outcome !== 'running')
   if (duty.kind !== 'schedule' || last?.outcome !== 'lost' || view.leases.isIdle(nameKey(duty))) return undefined
   return {
@@ -81,7 +81,7 @@ function ofLostRun({ view }: ProblemContext, duty: DutyRecord): FoundProblem | u
   }
 }
 
-function ofHungRun({ view, wallMs }: ProblemContext, duty: DutyRecord): FoundProblem | undefined {
+function hungRunProblem({ view, wallMs }: ProblemContext, duty: DutyRecord): FoundProblem | undefined {
   const [run, skip] = [duty.runs[0], duty.skips?.[0]]
   if (run?.outcome !== 'running' || skip?.why !== 'busy' || skip.toMs <= run.startedMs) return undefined
   return {

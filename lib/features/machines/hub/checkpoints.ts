@@ -71,8 +71,8 @@ export class Checkpoints {
     const record = store.view().machines.get(name)
     if (record === undefined || this.#writing.has(name)) return this.#writing.get(name)
     const isDue = copy.isCurrent && (record.checkpoint === undefined || isCheckpointDue(record))
-    if (!isDue || this.#isResting(name)) return undefined
-    return this.#start(copy).then(() => this.#passOn(name))
+    if (!isDue || this.#isBackingOff(name)) return undefined
+    return this.#start(copy).then(() => this.#delegateAfterFailure(name))
   }
 
   /** Resolves once a checkpoint includes the commands from before the call, or was abandoned. @throws ERR_SKEIN_MACHINE_FAILED */
@@ -80,19 +80,19 @@ export class Checkpoints {
     const { name, lastIndex } = copy
     const isDone = (): boolean => (this.#deps.store.view().machines.get(name)?.checkpoint?.index ?? 0) >= lastIndex
     await this.#writing.get(name)
-    if (!isDone() && !this.#isResting(name)) await (this.#writing.get(name) ?? this.#start(copy))
+    if (!isDone() && !this.#isBackingOff(name)) await (this.#writing.get(name) ?? this.#start(copy))
     const reason = isDone() ? undefined : this.failureOf(name)
     if (reason !== undefined)
       throw new SkeinError('ERR_SKEIN_MACHINE_FAILED', reason, { machine: plainName(name), step: 'snapshot' })
   }
 
-  #isResting(name: string): boolean {
+  #isBackingOff(name: string): boolean {
     return this.#deps.clock.now() < (this.#failures.get(name)?.againAtMs ?? Number.NEGATIVE_INFINITY)
   }
 
   /** If the app's snapshot has just failed here, another manager takes it. Never rejects. */
-  async #passOn(name: string): Promise<void> {
-    if (this.#isResting(name)) await this.#deps.refresh(name).catch(() => undefined) // each copy logs its own failure
+  async #delegateAfterFailure(name: string): Promise<void> {
+    if (this.#isBackingOff(name)) await this.#deps.refresh(name).catch(() => undefined) // each copy logs its own failure
   }
 
   #start(copy: MachineCopy): Promise<void> {

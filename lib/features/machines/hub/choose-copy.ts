@@ -50,7 +50,7 @@ export function writerOf({ version: written = 0 }: Versions, copies: readonly Co
 }
 
 /** The managers that can write a checkpoint instead of `writer`. A copy with a fault may differ, so it comes last. */
-export function standInsOf(writer: string, copies: readonly CopyCandidate[]): readonly string[] {
+export function fallbackWritersOf(writer: string, copies: readonly CopyCandidate[]): readonly string[] {
   const version = copies.find(({ node }) => node === writer)?.version
   return copies
     .filter((each) => each.node !== writer && each.state === 'working' && each.version === version)

@@ -42,7 +42,7 @@ export interface MachineDeps extends CheckpointDeps {
 type Proposal = MachineCalls['propose'][0]
 
 /** An app may register its machine just after `createPeer`, when its peer is already the leader. Calls wait this long for that. */
-const namingMs = 2_000
+const registrationWaitMs = 2_000
 /** The share of a deadline that the copy uses. The rest lets its explanation reach the caller in time. */
 const deadlineShare = 0.9
 
@@ -73,11 +73,16 @@ export class CopyServer {
     const copy = this.#deps.machines.get(name)
     if (copy === undefined) return null
     const fault = copy.fault ?? this.#checkpoints.failureOf(name)
-    return { state: copy.state, version: copy.version, isClosing: this.#closes(copy), ...(fault !== undefined && { fault }) }
+    return {
+      state: copy.state,
+      version: copy.version,
+      isClosing: this.#isCopyClosing(copy),
+      ...(fault !== undefined && { fault }),
+    }
   }
 
   decode(proposal: MachineCalls['decode'][0]): MachineCalls['decode'][1] {
-    if (!this.#fits(proposal)) return null
+    if (!this.#canServe(proposal)) return null
     try {
       this.#deps.machines.get(proposal.name)?.decode({ data: proposal.command, version: proposal.version })
       return 'decodes'
@@ -93,18 +98,18 @@ export class CopyServer {
   async propose(proposal: Proposal, head: CallHead): Promise<MachineCalls['propose'][1]> {
     const { name, isLastResort } = proposal
     const copy = this.#deps.machines.get(name)
-    if (!isLastResort && !this.#fits(proposal)) return null
-    if (copy !== undefined && this.#closes(copy))
+    if (!isLastResort && !this.#canServe(proposal)) return null
+    if (copy !== undefined && this.#isCopyClosing(copy))
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${plainName(name)}: its replica is stopping; ask again`, {
         leader: undefined,
       })
-    const work = this.#propose(proposal, this.#share(head))
+    const work = this.#propose(proposal, this.#startCountdown(head))
     if ((copy?.version ?? 0) > 0) this.#proposals.add(work)
     try {
       const result = await work
-      return result.answer.type === 'missing' && !isLastResort && !this.#fits(proposal) ? null : result
+      return result.answer.type === 'missing' && !isLastResort && !this.#canServe(proposal) ? null : result
     } catch (error) {
-      const isAboutCopy = isOneOf(error, ['ERR_SKEIN_MACHINE_FAILED', 'ERR_SKEIN_PRECONDITION']) && !this.#fits(proposal)
+      const isAboutCopy = isOneOf(error, ['ERR_SKEIN_MACHINE_FAILED', 'ERR_SKEIN_PRECONDITION']) && !this.#canServe(proposal)
       if (!isLastResort && (isAboutCopy || error === notReady)) return null
       throw error
     } finally {
@@ -116,7 +121,7 @@ export class CopyServer {
     const deps = this.#deps
     const isUnfit = (): boolean => !isLastResort && deps.machines.get(name)?.state !== 'working'
     if (isUnfit()) return null
-    const left = this.#share(head)
+    const left = this.#startCountdown(head)
     const copy = await copyOf(deps, name, left())
     const { machine } = copy
     if (machine.query === undefined) {
@@ -163,16 +168,16 @@ export class CopyServer {
     return { index, answer }
   }
 
-  #fits({ name, version = 0 }: Pick<Proposal, 'name' | 'version'>): boolean {
+  #canServe({ name, version = 0 }: Pick<Proposal, 'name' | 'version'>): boolean {
     const copy = this.#deps.machines.get(name)
-    return copy?.state === 'working' && copy.isCurrent && copy.version >= version && !this.#closes(copy)
+    return copy?.state === 'working' && copy.isCurrent && copy.version >= version && !this.#isCopyClosing(copy)
   }
 
-  #closes({ version }: MachineCopy): boolean {
+  #isCopyClosing({ version }: MachineCopy): boolean {
     return this.#isClosing && version > 0
   }
 
-  #share(head: CallHead): () => CallHead {
+  #startCountdown(head: CallHead): () => CallHead {
     return countdown(this.#deps.clock, { ...head, deadlineMs: head.deadlineMs * deadlineShare })
   }
 }
@@ -200,7 +205,7 @@ async function append(
     )
       throw error
     // A rejection means that nothing was written. An attempt under the previous leader may not have reached the tables yet.
-    await deps.linearizable(Math.max(left().deadlineMs, namingMs))
+    await deps.linearizable(Math.max(left().deadlineMs, registrationWaitMs))
     if (store.view().outcomeOf(requestId) === undefined) throw error
   }
   const fingerprints = fingerprintsOf('machines.propose', proposal)
@@ -267,7 +272,7 @@ async function checkQuota(
 
 /** Only the last resort waits long for a `restore`, because another copy may be ready. */
 async function checkReady(deps: MachineDeps, copy: MachineCopy, { isLastResort }: Proposal, head: CallHead): Promise<void> {
-  if (isLastResort || head.deadlineMs <= 2 * briefRestoreMs) return await checkSound(deps, copy, head)
+  if (isLastResort || head.deadlineMs <= 2 * briefRestoreMs) return await requireUsableCopy(deps, copy, head)
   await copy
     .at(0, () => undefined, { ...head, deadlineMs: 2 * briefRestoreMs })
     .catch((error: unknown) => {
@@ -285,14 +290,14 @@ function tooNew(name: string, version: number): SkeinError {
  * error, so that the leader switches the version on the caller's next attempt.
  */
 async function awaitVersion(deps: MachineDeps, copy: MachineCopy, head: CallHead): Promise<never> {
-  await checkSound(deps, copy, head, copy.lastIndex)
+  await requireUsableCopy(deps, copy, head, copy.lastIndex)
   throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${plainName(copy.name)}: it is changing its version; ask again`, {
     leader: undefined,
   })
 }
 
 /** Waits while the copy restores, and throws if the copy has stopped. */
-async function checkSound(deps: MachineDeps, copy: MachineCopy, head: CallHead, index = 0): Promise<void> {
+async function requireUsableCopy(deps: MachineDeps, copy: MachineCopy, head: CallHead, index = 0): Promise<void> {
   try {
     await copy.at(index, () => undefined, head)
   } catch (error) {
@@ -337,7 +342,7 @@ async function resultAt(
 async function copyOf(deps: MachineDeps, name: string, head: CallHead): Promise<MachineCopy> {
   const { machines } = deps
   const copy =
-    machines.get(name) ?? (await machines.named(name, { ...head, deadlineMs: Math.min(namingMs, head.deadlineMs / 2) }))
+    machines.get(name) ?? (await machines.named(name, { ...head, deadlineMs: Math.min(registrationWaitMs, head.deadlineMs / 2) }))
   if (copy !== undefined) return copy
   const hint =
     tenantOf(name) === undefined

@@ -60,7 +60,7 @@ export class MachineHub {
     const isForLeader = request.type === 'write' || request.type === 'refresh'
     // The request is based on the leader's state, so catch up with that first.
     if (!isForLeader) await this.#deps.raft.read({ deadlineMs: request.deadlineMs, signal })
-    return await this.#carryOut(request, { ...request, signal })
+    return await this.#dispatch(request, { ...request, signal })
   }
 
   /**
@@ -107,7 +107,7 @@ export class MachineHub {
     return await this.#call(this.#leader(), 'refresh', { name }, { requestId: makeId(this.#deps.random), deadlineMs: refreshMs })
   }
 
-  #carryOut(request: MachineRequest, head: CallHead): Promise<unknown> {
+  #dispatch(request: MachineRequest, head: CallHead): Promise<unknown> {
     switch (request.type) {
       case 'report':
         return Promise.resolve(this.#server.report(request.name))
@@ -129,7 +129,7 @@ export class MachineHub {
   readonly #call: MachineCaller = (node, type, params, head) => {
     const { requestId, deadlineMs, by } = head
     const request = { type, ...params, requestId, deadlineMs, ...(by !== undefined && { by }) } as MachineRequest
-    return (node === this.#deps.node ? this.#carryOut(request, head) : this.#send(node, request, head.signal)) as never
+    return (node === this.#deps.node ? this.#dispatch(request, head) : this.#send(node, request, head.signal)) as never
   }
 
   async #send(node: string, request: MachineRequest, signal: AbortSignal | undefined): Promise<unknown> {

@@ -21,7 +21,7 @@ import {
   chooseForCommand,
   chooseForQuery,
   chooseUpgrade,
-  standInsOf,
+  fallbackWritersOf,
   writerOf,
 } from './choose-copy.js'
 import type { MachineCaller, MachineCalls } from './requests.js'
@@ -40,7 +40,12 @@ const checkpointMs = 60_000
 /** How often a replica is chosen for one call. Between a choice and its use, the replica can fail or more commands can arrive. */
 const choicesMax = 4
 /** Connection errors, which do not reveal whether the call was executed. */
-const lost = ['ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_STOPPED', 'ERR_SKEIN_UNKNOWN_METHOD'] as const
+const connectionErrorCodes = [
+  'ERR_SKEIN_LINK_LOST',
+  'ERR_SKEIN_UNREACHABLE',
+  'ERR_SKEIN_STOPPED',
+  'ERR_SKEIN_UNKNOWN_METHOD',
+] as const
 
 export class MachineRouter {
   readonly #deps: RouterDeps
@@ -124,7 +129,7 @@ export class MachineRouter {
     const { node: self, others } = this.#deps
     const attempt = (node: string): Promise<T | null> =>
       serve(node, false).catch((error: unknown) => {
-        if (node !== self && isOneOf(error, lost)) return null
+        if (node !== self && isOneOf(error, connectionErrorCodes)) return null
         throw error
       })
     const known = this.#servers.get(name)
@@ -160,7 +165,7 @@ export class MachineRouter {
       return await call(node, 'propose', params, head).finally(release)
     } catch (error) {
       // The lost manager may have written the command. The next copy must find it before refusing anything.
-      if (isOneOf(error, lost)) await store.barrier()
+      if (isOneOf(error, connectionErrorCodes)) await store.barrier()
       throw error
     }
   }
@@ -182,7 +187,7 @@ export class MachineRouter {
       await write(writer)
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_MACHINE_FAILED')) throw error
-      for (const node of standInsOf(writer, await this.#poll(name)))
+      for (const node of fallbackWritersOf(writer, await this.#poll(name)))
         if ((await write(node).catch(() => undefined)) !== undefined) return
       throw error
     }
@@ -195,13 +200,13 @@ export class MachineRouter {
       const report = await call(node, 'report', { name }, this.#head(reportMs)).catch(() => null) // it cannot serve either
       return report === null ? [] : [{ ...report, node }]
     }
-    return shared(this.#polls, name, async () => (await Promise.all([self, ...others()].map(reportOf))).flat())
+    return singleFlight(this.#polls, name, async () => (await Promise.all([self, ...others()].map(reportOf))).flat())
   }
 
   /** Commands wait meanwhile, so that the tail stays empty. If one slips in, the version stays and the caller chooses again. */
   #switch(name: string, { version, writer }: Extract<CopyChoice, { type: 'switch' }>): Promise<void> {
     const { store } = this.#deps
-    return shared(this.#switches, name, async () => {
+    return singleFlight(this.#switches, name, async () => {
       if (writer !== undefined) {
         await store.barrier()
         await this.#checkpoint(name, writer)
@@ -228,7 +233,7 @@ export class MachineRouter {
   }
 }
 
-function shared<T>(running: Map<string, Promise<T>>, name: string, start: () => Promise<T>): Promise<T> {
+function singleFlight<T>(running: Map<string, Promise<T>>, name: string, start: () => Promise<T>): Promise<T> {
   const work = running.get(name) ?? start().finally(() => running.delete(name))
   running.set(name, work)
   return work

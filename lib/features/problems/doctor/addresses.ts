@@ -42,8 +42,8 @@ export function linkIssues({ status, nodes, next, dials }: DoctorContext): reado
   if (failureTolerance(voters, staying, [...pairs.cut, ...pairs.unknown]) >= needed) return []
   if (pairs.cut.length === 0 || failureTolerance(voters, staying, pairs.cut) >= needed)
     return [{ ...unknownIssue(unchecked, 'try again'), state: 'stop' }]
-  const apart = among(nodes, pairs.cut.flat())
-  const text = describeCut(pairs.cut, (id) => namesOf(among(nodes, [id])))
+  const apart = nodesWithIds(nodes, pairs.cut.flat())
+  const text = describeCut(pairs.cut, (id) => namesOf(nodesWithIds(nodes, [id])))
   return [
     {
       state: 'stop',
@@ -56,7 +56,7 @@ export function linkIssues({ status, nodes, next, dials }: DoctorContext): reado
 export function findAddresses(context: DoctorContext): Finding {
   const { nodes, dials } = context
   if ('remedy' in dials) return findingOf('addresses', '', [unknownIssue({ code: 'unchecked', why: dials.why }, dials.remedy)])
-  const untried = among(nodes, dials.untried)
+  const untried = nodesWithIds(nodes, dials.untried)
   const remedy = untried.every(isOlder) ? 'upgrade them' : 'try again in a minute'
   const others = nodes.some(({ state }) => state === 'down') ? 'other nodes that are up' : 'other nodes'
   const fine = nodes.length === 1 ? 'there is no other node to connect to' : `the managers and the ${others} can reach each other`
@@ -70,7 +70,7 @@ export function findAddresses(context: DoctorContext): Finding {
 /** The nodes that are up, and that some node has failed to dial. */
 export function undiallableNodes({ nodes, dials }: DoctorContext): readonly Node[] {
   const ids = 'remedy' in dials ? [] : dials.dials.filter(isFailed).map(({ to }) => to)
-  return among(nodes, ids).filter(({ state }) => state !== 'down')
+  return nodesWithIds(nodes, ids).filter(({ state }) => state !== 'down')
 }
 
 /**
@@ -81,7 +81,7 @@ function dependantIssues({ nodes, next }: DoctorContext, { dials }: DialReport):
   const ids = managers.map(({ id }) => id)
   const byManager = dependentWorkers(ids, dials)
   const workersOf = (id: string) =>
-    among(nodes, byManager.get(id) ?? []).filter(({ availability, tasks }) => availability !== 'drain' || tasks > 0)
+    nodesWithIds(nodes, byManager.get(id) ?? []).filter(({ availability, tasks }) => availability !== 'drain' || tasks > 0)
   const cutOff = ids.length < 2 ? [] : nodes.filter((node) => ids.every((id) => workersOf(id).includes(node)))
   const ofSingle = managers.flatMap(({ id, name }): readonly CheckIssue[] => {
     const workers = workersOf(id).filter((each) => !cutOff.includes(each))
@@ -99,9 +99,9 @@ function closedPortIssues(context: DoctorContext, { dials }: DialReport): readon
   if (closed.length === 0) return []
   const details = closed.map(({ id, name, address }) => {
     const diallers = dials.filter((dial) => dial.to === id && isFailed(dial)).map(({ from }) => from)
-    return `${name} cannot be reached at ${address} (by ${namesOf(among(context.nodes, diallers))})`
+    return `${name} cannot be reached at ${address} (by ${namesOf(nodesWithIds(context.nodes, diallers))})`
   })
-  const witnesses = among(
+  const witnesses = nodesWithIds(
     context.nodes,
     dials.filter(isFailed).map(({ from }) => from),
   )
@@ -114,7 +114,7 @@ function isOlder(node: Node): boolean {
   return nodeLevelOf(node) < dialLevel
 }
 
-function among(nodes: readonly Node[], ids: readonly string[]): readonly Node[] {
+function nodesWithIds(nodes: readonly Node[], ids: readonly string[]): readonly Node[] {
   const wanted = new Set(ids)
   return nodes.filter(({ id }) => wanted.has(id))
 }

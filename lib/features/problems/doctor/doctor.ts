@@ -27,12 +27,12 @@ import { findSafety } from './safety.js'
 import { findServices, type ServiceReads } from './services.js'
 
 /** Read calls that span every namespace that the caller may access. */
-type Everywhere = ServiceReads & Pick<Cluster['volumes'], 'transfers'> & Pick<Cluster, 'problems'>
+type AllNamespaceReads = ServiceReads & Pick<Cluster['volumes'], 'transfers'> & Pick<Cluster, 'problems'>
 
 export async function diagnose(
   deps: ClientDeps,
   o: DoctorOptions | undefined,
-  everywhere = everywhereOver(deps),
+  everywhere = allNamespaceReads(deps),
 ): Promise<Diagnosis> {
   const own = ['node', 'only', 'health']
   headOf('doctor', o, own)
@@ -46,7 +46,7 @@ export async function diagnose(
   return { safe: findings.every(({ state }) => state !== 'stop'), findings }
 }
 
-function everywhereOver({ caller, clock, warnings }: ClientDeps): Everywhere {
+function allNamespaceReads({ caller, clock, warnings }: ClientDeps): AllNamespaceReads {
   const calls = callsOver(callerIn(allNamespaces, caller), clock, warnings)
   return {
     services: { list: (filter = {}, o) => calls.call('services.list', ...byFilter('services.list', filter, o)) },
@@ -58,7 +58,7 @@ function everywhereOver({ caller, clock, warnings }: ClientDeps): Everywhere {
 
 async function findAll(
   flow: Workflow,
-  everywhere: Everywhere,
+  everywhere: AllNamespaceReads,
   { node: ref, health }: DoctorOptions,
 ): Promise<readonly Finding[]> {
   const { cluster, calls, call } = flow

@@ -11,7 +11,7 @@ import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import type { HostReport, Node } from '../../../protocol/contract/nodes.js'
 import { findingOf, unknownIssue, watchIssue } from './findings.js'
 
-const fine = {
+const passedTexts = {
   rights: 'the engine, names and port 80 may be used',
   firewall: 'containers reach their node',
   names: 'they resolve in containers',
@@ -31,7 +31,7 @@ export function findHosts(reports: readonly HostReport[], known: readonly Node[]
         group.nodes.push(nodeName)
       }
     if (groups.size === 0)
-      return [{ check, state: 'fine', text: `${fine[check]} on ${listOf(reports.map(({ nodeName }) => nodeName))}` }]
+      return [{ check, state: 'fine', text: `${passedTexts[check]} on ${listOf(reports.map(({ nodeName }) => nodeName))}` }]
     return [...groups.values()].map(({ text, reason: problem = hostReasonOf(text), remedy, nodes }) => {
       const makeIssue = problem.code === 'unchecked' ? unknownIssue : watchIssue
       return findingOf(check, '', [makeIssue({ code: 'host-problem', nodes, problem, text }, remedy)])

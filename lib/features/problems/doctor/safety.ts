@@ -9,7 +9,7 @@
 import { formatMemory } from '../../../base/text/size-text.js'
 import { findLevel, softwareOf } from '../../../model/level.js'
 import { portsOf } from '../../../model/nodes/dials.js'
-import { formatRoundedDuration, type HostMeasure, hostMeasures, isPast } from '../../../model/nodes/host-measures.js'
+import { formatRoundedDuration, type HostMeasure, hostMeasures, reachesThreshold } from '../../../model/nodes/host-measures.js'
 import { lockedOutRemedy } from '../../../model/nodes/node.js'
 import { remedyUnlessLagging } from '../../../model/nodes/overload.js'
 import { describeStall, isStalled, stalledDiskRemedy } from '../../../model/nodes/stalled-disk.js'
@@ -37,7 +37,7 @@ export function findSafety(unsorted: DoctorContext): readonly Finding[] {
   }
   return [
     findQuorum(context),
-    findSilent(context),
+    findUnreadyNodes(context),
     findAddresses(context),
     findReleases(context),
     findCertificates(context),
@@ -56,10 +56,10 @@ function findQuorum(context: DoctorContext): Finding {
   const needed = Math.floor(voters / 2) + 1
   const stopping = nodes.find(({ id }) => id === next)
   const isVoting = stopping?.raft === 'leader' || stopping?.raft === 'voter'
-  const isMissed =
+  const losesVoter =
     !context.isHealthCheck && (stopping === undefined || (isVoting && stopping.state !== 'down' && !isStalled(stopping.load)))
   const isLed = !status.stale && !isStale
-  if (!isLed || reachable - Number(isMissed) < needed)
+  if (!isLed || reachable - Number(losesVoter) < needed)
     return findingOf('quorum', '', [
       {
         state: 'stop',
@@ -68,7 +68,7 @@ function findQuorum(context: DoctorContext): Finding {
       },
     ])
   const text = describeQuorum({ reachable, voters, needed })
-  const finding = findingOf('quorum', text, isMissed ? linkIssues(context) : [])
+  const finding = findingOf('quorum', text, losesVoter ? linkIssues(context) : [])
   return finding.state === 'fine' ? finding : { ...finding, text: `${text}; ${finding.text}` }
 }
 
@@ -94,7 +94,7 @@ function quorumRemedy(context: DoctorContext, isLed: boolean): string {
 }
 
 /** Finds nodes that are not ready, and nodes that report no health data for the other checks. */
-function findSilent({ nodes, isStale }: DoctorContext): Finding {
+function findUnreadyNodes({ nodes, isStale }: DoctorContext): Finding {
   const ready = nodes.filter(({ state }) => state === 'ready')
   return findingOf('nodes', `${nodes.length} of ${nodes.length} are ready`, [
     ...(isStale ? [unknownIssue({ code: 'no-leader' }, 'see quorum')] : []),
@@ -109,7 +109,7 @@ function findSilent({ nodes, isStale }: DoctorContext): Finding {
       'wait a moment',
     ),
     ...nodeIssues(
-      ready.filter((node) => node.load !== undefined && !isTelling(node.load) && softwareOf(node)?.level === 1),
+      ready.filter((node) => node.load !== undefined && !hasHealthData(node.load) && softwareOf(node)?.level === 1),
       'nodes-too-old',
       'check these manually',
       unknownIssue,
@@ -179,7 +179,7 @@ function routeIssues({ routes = [] }: CertificateAuthority): readonly CheckIssue
 }
 
 function findClocks(context: DoctorContext): Finding {
-  const missing = context.nodes.filter(({ load }) => load !== undefined && isTelling(load) && load.clockAheadMs === undefined)
+  const missing = context.nodes.filter(({ load }) => load !== undefined && hasHealthData(load) && load.clockAheadMs === undefined)
   return findMeasured(context, {
     check: 'clocks',
     fine: (most) => `within ${formatRoundedDuration(most)} of the leader's`,
@@ -251,9 +251,9 @@ function findMeasured({ nodes, next, nowMs }: DoctorContext, { check, fine, with
       return node.load === undefined || its === undefined ? [] : [{ node, load: node.load, value: its }]
     })
     .sort((a, b) => sign * (b.value - a.value))
-  const bad = measured.filter((each) => isPast(measure, each.value, 'watch'))
+  const bad = measured.filter((each) => reachesThreshold(measure, each.value, 'watch'))
   const isStop = bad.some(
-    (each) => isPast(measure, each.value, 'stop') && (each.node.role === 'manager' || each.node.id === next),
+    (each) => reachesThreshold(measure, each.value, 'stop') && (each.node.role === 'manager' || each.node.id === next),
   )
   const details = bad.map((each) => `${each.node.name} ${describe(each.value, each.load)}`)
   const reason = { code: 'limit-exceeded', nodes: bad.map(({ node }) => node.name), details } as const
@@ -270,15 +270,15 @@ function findMeasured({ nodes, next, nowMs }: DoctorContext, { check, fine, with
 /** Nodes that are down are skipped, because the `nodes` check reports them. */
 function unreportedIssues(nodes: readonly Node[]): readonly CheckIssue[] {
   const up = nodes.filter(({ state }) => state !== 'down')
-  const untold = up.filter(({ load }) => load === undefined || !isTelling(load))
-  if (untold.length === up.length) return [unknownIssue({ code: 'no-measurements' }, 'see nodes')]
-  return nodeIssues(untold, 'nodes-unmeasured', 'see nodes', unknownIssue)
+  const unreported = up.filter(({ load }) => load === undefined || !hasHealthData(load))
+  if (unreported.length === up.length) return [unknownIssue({ code: 'no-measurements' }, 'see nodes')]
+  return nodeIssues(unreported, 'nodes-unmeasured', 'see nodes', unknownIssue)
 }
 
 /**
  * Whether the load includes health data, which always has the certificate's expiry. Release 0.1.0 reports none, and very long
  * node lists omit it for workers.
  */
-function isTelling({ certificateEnds }: NodeLoad): boolean {
+function hasHealthData({ certificateEnds }: NodeLoad): boolean {
   return certificateEnds !== undefined
 }

@@ -27,7 +27,7 @@ export async function findServices(
 ): Promise<readonly Finding[]> {
   const { items } = await cluster.services.list({}, call)
   const services = items.filter(({ job }) => job === undefined)
-  const short = services.filter(isShort).sort((a, b) => a.running - b.running)
+  const short = services.filter(lacksTasks).sort((a, b) => a.running - b.running)
   const explained = short.slice(0, explainedMax).map(async (service) => {
     const { name, running, desired } = service
     const reason = service.why ?? (await explain(cluster, service, call))
@@ -41,7 +41,7 @@ export async function findServices(
   const list = short.some(({ namespace }) => namespace !== undefined) ? 'skein service ls --all-namespaces' : 'skein service ls'
   const rest =
     others.length === 0 ? [] : [checkWarning('services', { code: 'more-tasks-missing', services: others }, `see ${list}`)]
-  const unready = services.filter((each) => !isShort(each) && (each.ready ?? each.running) < each.running)
+  const unready = services.filter((each) => !lacksTasks(each) && (each.ready ?? each.running) < each.running)
   const notReady = unready.map((service) => {
     const { name, running, ready = running, why = '' } = service
     return checkWarning('services', { code: 'tasks-not-ready', service: qualifiedName(service, name), ready, running }, why)
@@ -51,7 +51,7 @@ export async function findServices(
   return [...(await Promise.all(explained)), ...rest, ...notReady, ...findListed(unnamed, await problems)]
 }
 
-function isShort({ running, completed = 0, desired }: Service): boolean {
+function lacksTasks({ running, completed = 0, desired }: Service): boolean {
   return running + completed < desired
 }
 

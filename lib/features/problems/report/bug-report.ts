@@ -19,7 +19,7 @@ const rejectionCodes = ['ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_BAD_ACCESS_KEY'] as co
 export async function collectBugReport(deps: ClientDeps, o: BugReportOptions | undefined): Promise<BugReport> {
   headOf('bugReport', o, ['node'])
   const flow = new Workflow(deps, 'bugReport', o, ['node'])
-  const gaps = new Gaps()
+  const gaps = new ReportGaps()
   const first = await fetchFirstReport(flow, o?.node, gaps)
   const [{ call }, all] = [flow, flow.cluster.namespace(allNamespaces)]
   const listed = gaps.list('nodes', all.nodes.list(call))
@@ -59,7 +59,11 @@ export async function collectBugReport(deps: ClientDeps, o: BugReportOptions | u
 }
 
 /** Proves that the caller is the admin before anything else is read. */
-async function fetchFirstReport({ calls, call }: Workflow, ref: string | undefined, gaps: Gaps): Promise<PeerReport | undefined> {
+async function fetchFirstReport(
+  { calls, call }: Workflow,
+  ref: string | undefined,
+  gaps: ReportGaps,
+): Promise<PeerReport | undefined> {
   try {
     return await calls.call('nodes.report', ref === undefined ? {} : { ref }, call)
   } catch (error) {
@@ -78,7 +82,7 @@ function readEvents({ caller }: ClientDeps, { call }: Workflow): Promise<{ reado
   return callerIn(allNamespaces, caller).call('events.list', { after: 0, sinceMs: 0 }, headOf('bugReport', call))
 }
 
-function fetchPeerReports({ calls, call }: Workflow, nodes: readonly Node[], gaps: Gaps) {
+function fetchPeerReports({ calls, call }: Workflow, nodes: readonly Node[], gaps: ReportGaps) {
   const targets = gaps.limit('peer logs', nodes.toSorted(byInterest), peersMax)
   return Promise.all(targets.map(({ id, name }) => gaps.attempt(`log of ${name}`, calls.call('nodes.report', { ref: id }, call))))
 }
@@ -94,7 +98,7 @@ function newestFirst(a: { readonly updatedAt: Date }, b: { readonly updatedAt: D
 }
 
 /** Records what the report lacks. */
-class Gaps {
+class ReportGaps {
   readonly missing: BugReport['missing'][number][] = []
 
   /** Only the error's code is kept, because its message may quote anything. */

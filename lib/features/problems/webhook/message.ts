@@ -31,7 +31,7 @@ export function testMessage(sender: WebhookSender): string {
 }
 
 function bodyOf(lines: readonly string[], events: readonly object[], { cluster, manager, wallMs }: WebhookSender): string {
-  const text = [...lines, `(skein cluster ${cluster}, from ${manager})`].map(plain).join('\n')
+  const text = [...lines, `(skein cluster ${cluster}, from ${manager})`].map(escapeForChat).join('\n')
   return JSON.stringify({ text, cluster, manager, sentAt: new Date(wallMs), events })
 }
 
@@ -57,7 +57,7 @@ function eventOf(change: EpisodeChange, { wallMs }: WebhookSender): object {
 }
 
 /** Escapes text for chat. A task's output must not be able to add a line, a disguised link, or a mention of a whole channel. */
-function plain(line: string): string {
+function escapeForChat(line: string): string {
   return escapeControls(line)
     .replaceAll('&', '&amp;')
     .replaceAll('<', '&lt;')

@@ -21,7 +21,7 @@ export interface QueueFollowerDeps extends EarlyTakeDeps {
   readonly store: Pick<Store, 'view' | 'submit' | 'time'>
 }
 
-interface Follower {
+interface ConnectedWorker {
   readonly lease: string
   readonly wasBlocked: boolean
   readonly feed: WakeFeed
@@ -58,7 +58,7 @@ export class ConnectedWorkers {
   readonly #deps: QueueFollowerDeps
   readonly #changed: (queue: string) => void
   /** By the queue's key, then by worker. The worker that has been idle longest comes first. */
-  readonly #byQueue = new Map<string, Map<string, Follower>>()
+  readonly #byQueue = new Map<string, Map<string, ConnectedWorker>>()
 
   /** @param changed Called when `wake` may have something new to do. */
   constructor(deps: QueueFollowerDeps, changed: (queue: string) => void) {
@@ -78,16 +78,16 @@ export class ConnectedWorkers {
   }
 
   hasBlockedWorker(queue: string): boolean {
-    return this.#of(queue).some(({ wasBlocked }) => wasBlocked)
+    return this.#followersOf(queue).some(({ wasBlocked }) => wasBlocked)
   }
 
   feeds(): readonly WakeFeed[] {
-    return [...this.#byQueue.keys()].flatMap((queue) => this.#of(queue).map(({ feed }) => feed))
+    return [...this.#byQueue.keys()].flatMap((queue) => this.#followersOf(queue).map(({ feed }) => feed))
   }
 
   /** Sends a notice to the workers of a lease. */
   notify(queue: string, lease: string | undefined): void {
-    for (const follower of this.#of(queue)) if (follower.lease === lease) follower.feed.poke()
+    for (const follower of this.#followersOf(queue)) if (follower.lease === lease) follower.feed.poke()
   }
 
   /** Opens a worker's stream of notices. Each notice has the full state, so the periodic heartbeat also makes up for a lost one. */
@@ -95,8 +95,17 @@ export class ConnectedWorkers {
     const [{ lease, worker, concurrency: free, wasBlocked = false }, feed] = [request, new WakeFeed()]
     // The previous leader may have taken jobs for it, and died before the worker heard of them.
     const mustExchange = this.#queues.countHeldBy(lease) > 0
-    const follower: Follower = { lease, wasBlocked, feed, free, woken: undefined, mustExchange, next: undefined, slowUntilMs: 0 }
-    const workers = this.#byQueue.get(queue) ?? new Map<string, Follower>()
+    const follower: ConnectedWorker = {
+      lease,
+      wasBlocked,
+      feed,
+      free,
+      woken: undefined,
+      mustExchange,
+      next: undefined,
+      slowUntilMs: 0,
+    }
+    const workers = this.#byQueue.get(queue) ?? new Map<string, ConnectedWorker>()
     const earlier = workers.get(worker)
     earlier?.feed.end()
     follower.mustExchange ||= earlier?.mustExchange === true
@@ -155,7 +164,7 @@ export class ConnectedWorkers {
   /** Wakes as many idle workers as the jobs need. Returns when to check again. */
   wake(queue: string, nowMs: number): number {
     let jobs = countStartableJobs(this.#queues, queue, nowMs)
-    const workers = jobs === 0 ? [] : this.#of(queue)
+    const workers = jobs === 0 ? [] : this.#followersOf(queue)
     for (const { woken } of workers) if (woken !== undefined && woken.untilMs > nowMs) jobs -= woken.jobs
     for (const follower of workers) {
       const { free, lease } = follower
@@ -175,7 +184,7 @@ export class ConnectedWorkers {
     return this.#deps.store.view().queues
   }
 
-  #of(queue: string): readonly Follower[] {
+  #followersOf(queue: string): readonly ConnectedWorker[] {
     return [...(this.#byQueue.get(queue)?.values() ?? [])]
   }
 
@@ -184,7 +193,7 @@ export class ConnectedWorkers {
    * @param isAtRest False on a busy queue, whose workers are about to ask anyway. A worker is then woken only for an early take.
    */
   #wakeAhead(queue: string, isAtRest: boolean): void {
-    const [workers, nowMs] = [this.#of(queue), this.#deps.store.time.now()]
+    const [workers, nowMs] = [this.#followersOf(queue), this.#deps.store.time.now()]
     if (this.#queues.record(queue)?.isPaused) return
     if (workers.some(({ woken }) => woken !== undefined && woken.jobs > 0 && woken.untilMs > nowMs)) return
     const follower = workers.find(({ free }) => free > 0)
@@ -195,13 +204,13 @@ export class ConnectedWorkers {
     this.#wakeUp(follower, isTaken ? follower.free : 1, nowMs)
   }
 
-  #wakeUp(follower: Follower, jobs: number, nowMs: number): void {
+  #wakeUp(follower: ConnectedWorker, jobs: number, nowMs: number): void {
     follower.woken = { jobs, untilMs: nowMs + wakeTimeoutMs }
     follower.free = 0
     follower.feed.poke()
   }
 
-  #takeEarly(queue: string, follower: Follower, nowMs: number): boolean {
+  #takeEarly(queue: string, follower: ConnectedWorker, nowMs: number): boolean {
     if (follower.next === undefined || follower.slowUntilMs > nowMs) return false
     const isTaken = this.prefetcher.begin(follower.next, follower.free, {
       committed: () => {
@@ -217,7 +226,7 @@ export class ConnectedWorkers {
     return isTaken
   }
 
-  #noticeFor(queue: string, { lease, mustExchange }: Follower): WorkerNotice {
+  #noticeFor(queue: string, { lease, mustExchange }: ConnectedWorker): WorkerNotice {
     const [queues, nowMs] = [this.#queues, this.#deps.store.time.now()]
     const next = countStartableJobs(queues, queue, nowMs) > 0 ? nextFor(queues, queue, lease) : undefined
     const [isReady, leaseMs] = [mustExchange || next !== undefined, next?.tries.leaseMsMin]

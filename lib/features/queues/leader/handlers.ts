@@ -70,20 +70,20 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     const { result: firstSeq = 0, version } = await submit({ op: 'queue.add', queue, ...entry }, own)
     const [{ queues }, key, nowMs] = [store.view(), keyIn(context.namespace, queue), store.time.peek()]
     const [seen, replacing] = [new Set<string>(), new Set(entry.replace)]
-    const news = entry.jobs.map(([id], at) => {
+    const outcomes = entry.jobs.map(([id], at) => {
       // Later commands may already have dropped the job, or reused its id.
       const [isFirst, job] = [seen.size < seen.add(id).size, jobAsOf(queues, key, id, version, nowMs)]
       const isAdded = job === undefined || (job.addedIn === 0 ? job.seq >= firstSeq : job.addedIn === version)
       return (isFirst && isAdded) || replacing.has(at) || (job?.state ?? false)
     })
-    return [...news, version]
+    return [...outcomes, version]
   }
 
   /**
    * Retries or purges jobs in batches. It handles only as many as are in `states` now, so that jobs which keep arriving cannot
    * prolong the call.
    */
-  const sweep = async (
+  const applyInBatches = async (
     op: Extract<QueueOp, { op: 'queue.retry' | 'queue.purge' }>,
     states: readonly QueueJobState[],
     context: CallContext,
@@ -166,12 +166,12 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       const job = indexOf(queue, context).get(id)
       return job === undefined ? null : presentFullJob(store, job, controller()?.activity.updates)
     },
-    'queues.retry': (params, context) => sweep({ op: 'queue.retry', ...params, count: 0 }, ['dead'], context),
+    'queues.retry': (params, context) => applyInBatches({ op: 'queue.retry', ...params, count: 0 }, ['dead'], context),
     'queues.purge': (params, context) => {
       const states: QueueJobState[] = purgeOrder.filter((state) => params.states.includes(state))
       if (hasJobControl(store.view()) && (states.includes('completed') || params.states.includes('cancelled')))
         states.push('cancelled')
-      return sweep({ op: 'queue.purge', ...params, states, count: 0 }, states, context)
+      return applyInBatches({ op: 'queue.purge', ...params, states, count: 0 }, states, context)
     },
     'queues.configure': async (change, context) => {
       await submit({ op: 'queue.configure', ...change }, context)

@@ -38,7 +38,7 @@ function ofDeadJobs({ view }: ProblemContext, queue: QueueRecord): FoundProblem 
   if (oldest === undefined) return undefined
   // A viewer reads the problems, but may not read jobs. So the entry quotes neither an id nor an error.
   return {
-    ...about(queue, 'dead', `has ${pluralize(index.count('dead'), 'dead job')}`),
+    ...commonFields(queue, 'dead', `has ${pluralize(index.count('dead'), 'dead job')}`),
     detail: 'a dead job has used up its attempts, or kept losing its worker',
     remedy: `skein queue jobs ${name} --state dead shows the errors; then run skein queue retry ${name}, or skein queue purge ${name} --state dead`,
     sinceMs: oldest.atMs,
@@ -50,7 +50,7 @@ function ofHungHandlers({ view, nowMs }: ProblemContext, queue: QueueRecord): Fo
   const hung = [...revoked].filter(({ hold }) => nowMs - (hold?.revokedAtMs ?? nowMs) >= hungMs)
   if (hung.length === 0) return undefined
   return {
-    ...about(queue, 'hung', `still runs ${pluralize(hung.length, 'cancelled or replaced job')}`),
+    ...commonFields(queue, 'hung', `still runs ${pluralize(hung.length, 'cancelled or replaced job')}`),
     detail: 'a handler ignores its signal, and its group and its replacement wait for it',
     remedy: `skein queue jobs ${name} --state active shows the node; restart that worker, or run skein queue cancel ${name} ID --force`,
   }
@@ -59,7 +59,7 @@ function ofHungHandlers({ view, nowMs }: ProblemContext, queue: QueueRecord): Fo
 function ofBlockedWorker({ hasBlockedWorker }: ProblemContext, queue: QueueRecord): FoundProblem | undefined {
   if (!hasBlockedWorker(nameKey(queue))) return undefined
   return {
-    ...about(queue, 'blocked', 'has a worker that blocks its event loop'),
+    ...commonFields(queue, 'blocked', 'has a worker that blocks its event loop'),
     detail: 'the worker could not renew its lease during a job, so jobs may run twice',
     remedy: 'pass thread: true to createPeer or connect in that app',
   }
@@ -69,7 +69,7 @@ function ofDelayedSchedules({ view }: ProblemContext, queue: QueueRecord): Found
   const delayed = view.queues.schedules.delayedOf(nameKey(queue))
   const [first] = delayed ?? []
   if (delayed === undefined || first === undefined) return undefined
-  const found = about(queue, 'schedules', `cannot add the jobs of ${pluralize(delayed.size, 'schedule')}`)
+  const found = commonFields(queue, 'schedules', `cannot add the jobs of ${pluralize(delayed.size, 'schedule')}`)
   if (first.delay?.reason === 'timezone')
     return {
       ...found,
@@ -93,7 +93,7 @@ function ofSkippingSchedules({ view, nowMs }: ProblemContext, queue: QueueRecord
   })
   if (skipping.length === 0) return undefined
   return {
-    ...about(queue, 'skips', `keeps skipping the jobs of ${pluralize(skipping.length, 'schedule')}`),
+    ...commonFields(queue, 'skips', `keeps skipping the jobs of ${pluralize(skipping.length, 'schedule')}`),
     detail: 'a schedule adds no job until its previous job has finished',
     remedy: `skein queue jobs ${name} shows the unfinished jobs; if one hangs, run skein queue cancel ${name} ID --force, and set job.timeoutMs in its schedule`,
   }
@@ -110,7 +110,7 @@ function ofNoWorker({ view, workersOf }: ProblemContext, queue: QueueRecord): Fo
     ? `check that the tasks of ${scaled.name} call work() on this queue`
     : 'start a process that calls work() on it'
   return {
-    ...about(queue, 'workers', 'has no worker'),
+    ...commonFields(queue, 'workers', 'has no worker'),
     detail: `${pluralize(waiting, 'job')} ${waiting === 1 ? 'waits' : 'wait'}`,
     remedy: `${start}; if the jobs are meant to wait, run skein queue pause ${asArgument(queue)}`,
     graceMs: scaled ? Math.max(absentMs, scaled.autoscale?.wakeTimeoutMs ?? autoscaleDefaults.wakeTimeoutMs) : absentMs,
@@ -134,7 +134,7 @@ function endOfQueue({ view, workersOf }: ProblemContext, subject: string): Probl
   return workers > 0 ? recovered : closedBecause(queue.isPaused ? 'the queue was paused' : 'no job waits any more')
 }
 
-function about(queue: QueueRecord, what: string, message: string) {
+function commonFields(queue: QueueRecord, what: string, message: string) {
   const [scope, title] = [namespaceOf(queue), `Queue ${qualifiedName(queue, queue.name)} ${message}`]
   return { id: `queue/${what}/${scope}/${queue.name}`, kind: 'queue', severity: 'warning', title, scope } as const
 }

@@ -55,7 +55,7 @@ export class QueueController implements Controller {
   readonly #timers = new Map<string, Timer>()
   readonly #tidying = new Set<string>()
   #unobserve: (() => void) | undefined
-  #cancelMarks: (() => void) | undefined
+  #cancelHeartbeats: (() => void) | undefined
   #cancelClockChecks: (() => void) | undefined
   #isStopped = false
 
@@ -78,7 +78,7 @@ export class QueueController implements Controller {
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#unobserve?.()
-    this.#cancelMarks?.()
+    this.#cancelHeartbeats?.()
     this.#cancelClockChecks?.()
     this.#reservations.watch([])
     for (const { cancel } of this.#timers.values()) cancel()
@@ -92,7 +92,7 @@ export class QueueController implements Controller {
     signal: AbortSignal | undefined,
   ): AsyncGenerator<WorkerNotice> {
     if (this.#isStopped) return
-    this.#startMarks()
+    this.#startHeartbeats()
     yield* this.workers.follow(queue, request, signal)
   }
 
@@ -106,7 +106,7 @@ export class QueueController implements Controller {
     signal: AbortSignal | undefined,
   ): AsyncGenerator<JobEnding[]> {
     if (this.#isStopped) return
-    this.#startMarks()
+    this.#startHeartbeats()
     const [{ store }, queue] = [this.#deps, keyIn(namespace, name)]
     const [nowMs, sinceMs] = [store.time.now(), store.view().namespace(namespace)?.createdAtMs ?? 0]
     const find = (id: string, version = 0): JobRecord | undefined => {
@@ -126,7 +126,7 @@ export class QueueController implements Controller {
     signal: AbortSignal | undefined,
   ): AsyncGenerator<EventPage> {
     if (this.#isStopped) return
-    this.#startMarks()
+    this.#startHeartbeats()
     yield* this.activity.follow(namespace, queue, after, signal)
   }
 
@@ -138,8 +138,8 @@ export class QueueController implements Controller {
     return [...this.workers.feeds(), ...this.#results.feeds(), ...this.activity.events.feeds()]
   }
 
-  #startMarks(): void {
-    this.#cancelMarks ??= this.#deps.clock.every(queueMarkMs, () => {
+  #startHeartbeats(): void {
+    this.#cancelHeartbeats ??= this.#deps.clock.every(queueMarkMs, () => {
       for (const feed of this.#feeds()) feed.poke()
     })
   }
@@ -162,7 +162,7 @@ export class QueueController implements Controller {
         Math.min(this.workers.wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),
       ]
       if (tidyMs <= nowMs) void this.#tidy(queue)
-      this.#checkQueue(queue, tidyMs <= nowMs ? wakeMs : Math.min(tidyMs, wakeMs), nowMs)
+      this.#scheduleCheck(queue, tidyMs <= nowMs ? wakeMs : Math.min(tidyMs, wakeMs), nowMs)
     }
   }
 
@@ -173,7 +173,7 @@ export class QueueController implements Controller {
     return Math.min(dueMs, (nextToDrop(this.#queues, queue)?.atMs ?? Number.POSITIVE_INFINITY) + dropLateMs)
   }
 
-  #checkQueue(queue: string, wantedMs: number, nowMs: number): void {
+  #scheduleCheck(queue: string, wantedMs: number, nowMs: number): void {
     if (wantedMs === Number.POSITIVE_INFINITY) return
     const waitMs = Math.min(Math.max(wantedMs - nowMs, gatherMs), sleepMsMax)
     const timer = this.#timers.get(queue)
@@ -209,7 +209,7 @@ export class QueueController implements Controller {
     } catch (error) {
       logger.debug({ queue: record.name, error: messageOf(error) }, 'delayed or old jobs could not be moved; trying again')
       this.#tidying.delete(queue)
-      if (!this.#isStopped) this.#checkQueue(queue, store.time.now() + retryMs, store.time.now())
+      if (!this.#isStopped) this.#scheduleCheck(queue, store.time.now() + retryMs, store.time.now())
     }
   }
 }

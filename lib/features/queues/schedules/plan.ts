@@ -40,13 +40,13 @@ export function firstDueMs(
 
 /** The firings of one command. Each is computed only when it is read. */
 export function* firingsAt(schedules: ScheduleIndexView, nowMs: number): Generator<ScheduleFiring> {
-  const setBack = leading(
+  const setBack = takeWhile(
     (count) => schedules.lastPlanned(count),
     (schedule) => isSetBack(schedule, nowMs),
   )
   const isDue = (schedule: JobScheduleRecord): boolean => wakeMsOf(schedule) <= nowMs
-  const next = remembered(nextCronMs)
-  for (const schedule of setBack.length > 0 ? setBack : leading((count) => schedules.earliest(count), isDue)) {
+  const next = memoised(nextCronMs)
+  for (const schedule of setBack.length > 0 ? setBack : takeWhile((count) => schedules.earliest(count), isDue)) {
     const { queue, id, version, dueMs = nowMs } = schedule
     // A postponed schedule wakes before its time if the clock was set back meanwhile.
     const action = setBack.length > 0 || dueMs > nowMs ? 'replan' : 'fire'
@@ -58,7 +58,7 @@ function isSetBack({ plannedAtMs }: JobScheduleRecord, nowMs: number): boolean {
   return plannedAtMs > nowMs + setBackMs
 }
 
-function leading<Item>(first: (count: number) => readonly Item[], holds: (item: Item) => boolean): readonly Item[] {
+function takeWhile<Item>(first: (count: number) => readonly Item[], holds: (item: Item) => boolean): readonly Item[] {
   for (let count = 1; ; count = Math.min(count * 10, jobsPerCommand)) {
     const items = first(count).filter(holds)
     if (items.length < count || count === jobsPerCommand) return items
@@ -89,7 +89,7 @@ function stepOf(
 }
 
 /** Many schedules share an expression, and computing a time in a zone costs more than the rest of a firing. */
-function remembered(next: NextCron): NextCron {
+function memoised(next: NextCron): NextCron {
   const times = new Map<string, number | undefined>()
   return (cron, timezone, afterMs) => {
     // Scheduled times are whole seconds.

@@ -45,28 +45,30 @@ export function chooseReading(
   dialectOptions: DialectOptions,
 ): DialectChoice {
   const { swarm, compose } = files
-  const [earlier, later] = [deployed.get(swarm.name), deployed.get(compose.name)]
+  const [underSwarmName, underComposeName] = [deployed.get(swarm.name), deployed.get(compose.name)]
   const written = dialectOptions.isCompose ? compose.mode : swarm.mode
   const isInMode = (dialectOptions.mode ?? written) === 'compose'
-  const isWished =
+  const wantsCompose =
     dialectOptions.reading === undefined ? dialectOptions.isCompose || isInMode : dialectOptions.reading === 'compose'
-  const follows = isWished || (dialectOptions.reading === undefined && (earlier?.project ?? later?.project) !== undefined)
+  const followsCompose =
+    wantsCompose || (dialectOptions.reading === undefined && (underSwarmName?.project ?? underComposeName?.project) !== undefined)
   // The stack under Swarm's name is taken to be this one, unless it was deployed as a different Compose project.
   const keepsName =
-    earlier !== undefined && (earlier.project === undefined || earlier.project.toLowerCase() === compose.name.toLowerCase())
-  if (keepsName && swarm.name !== compose.name && later?.project !== undefined) {
+    underSwarmName !== undefined &&
+    (underSwarmName.project === undefined || underSwarmName.project.toLowerCase() === compose.name.toLowerCase())
+  if (keepsName && swarm.name !== compose.name && underComposeName?.project !== undefined) {
     const hint = dialectOptions.isCompose ? 'choose one with -p' : 'name the one that you mean'
     const message = `these files may be the stack ${swarm.name} or, as Compose names it, ${compose.name}, and both exist; ${hint}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'stack' })
   }
-  const name = follows && !keepsName ? compose.name : swarm.name
+  const name = followsCompose && !keepsName ? compose.name : swarm.name
   const found = deployed.get(name)
-  const isComposeRead = found === undefined ? follows : found.project !== undefined || (isInMode && found.mode === 'swarm')
+  const isComposeRead = found === undefined ? followsCompose : found.project !== undefined || (isInMode && found.mode === 'swarm')
   const reading = dialectOptions.reading ?? (isComposeRead ? 'compose' : 'swarm')
   const mode =
     written ??
     files[reading].mode ??
-    (dialectOptions.mode === undefined ? impliedMode(found, earlier, dialectOptions) : undefined)
+    (dialectOptions.mode === undefined ? impliedMode(found, underSwarmName, dialectOptions) : undefined)
   return { name, reading, mode, project: found?.project ?? compose.name }
 }
 

@@ -45,7 +45,7 @@ export function deployPlan<Current extends { readonly name: string; readonly spe
   const byName = new Map(current.map((service) => [service.name, service]))
   for (const inputSpec of desired.services) {
     const existing = byName.get(inputSpec.name)
-    const spec = existing === undefined ? inputSpec : keepingUnsaid(existing.spec, inputSpec)
+    const spec = existing === undefined ? inputSpec : withCurrentDefaults(existing.spec, inputSpec)
     if (existing === undefined) create.push(spec)
     else if (!belongsTo(existing, desired.name)) taken.push(existing)
     else if (meanTheSame(existing.spec, spec)) unchanged.push(existing)
@@ -88,7 +88,7 @@ function meaningOf(spec: ServiceSpec): readonly unknown[] {
 }
 
 /** The desired spec, with the current replica count and suspension if the file gives none, and the current order of unordered lists. */
-function keepingUnsaid(current: ServiceSpec, desired: ServiceSpec): ServiceSpec {
+function withCurrentDefaults(current: ServiceSpec, desired: ServiceSpec): ServiceSpec {
   const replicas = desired.autoscale === undefined ? chosenReplicas(current) : undefined
   const { task, placement, mode = replicas === undefined ? undefined : { replicas } } = desired
   const networks = inOrderOf(current.task.networks, task.networks)

@@ -7,7 +7,7 @@ import { isSkeinError } from '../../../base/errors.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
-import { memoryOf, type StackModeInfo } from '../../../model/stacks/stack-mode.js'
+import { type StackModeInfo, stackModeInfoOf } from '../../../model/stacks/stack-mode.js'
 import type { DeployedDialect } from './choose-dialect.js'
 
 /**
@@ -44,7 +44,7 @@ export function deployedIn<Call>(
     const specs = running.length > 0 ? running : ((await removedOf?.(stack)) ?? [])
     // A service that the files no longer name may have missed a change, so it counts only if there is no other.
     const current = specs.filter(({ name }) => named.has(name))
-    if (specs.length > 0) return { ...memoryOf(current.length > 0 ? current : specs), isDown: running.length === 0, specs }
+    if (specs.length > 0) return { ...stackModeInfoOf(current.length > 0 ? current : specs), isDown: running.length === 0, specs }
     const { items: releases } = await cluster.stacks.history(stack, call).catch(noHistory)
     const last = releases.find(({ services }) => services.length > 0)
     return last && { mode: last.mode ?? 'swarm', ...(last.project && { project: last.project }), isDown: true, specs }

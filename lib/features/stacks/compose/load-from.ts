@@ -154,13 +154,13 @@ export interface ParsedFiles extends ParsedStack {
 }
 
 /** The files that a stack refers to, by absolute path. */
-type Known = Map<string, FileContent>
+type FileCache = Map<string, FileContent>
 
 /**
  * Reads the files by the rules of one dialect. Problems in their content are among the diagnostics.
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK if a stack file cannot be read, ERR_SKEIN_INVALID_OPTION
  */
-export async function parseFiles(inputs: StackInputs, dialect: StackMode, known: Known): Promise<ParsedFiles> {
+export async function parseFiles(inputs: StackInputs, dialect: StackMode, known: FileCache): Promise<ParsedFiles> {
   const { stack, cwd, read, inlineFiles } = inputs
   checkStackName(stack)
   const settings = await settingsOf(inputs, dialect, (path) => readContent(path, read))
@@ -187,7 +187,7 @@ export function checkStackName(stack: string | undefined): void {
 interface Input extends ProjectSettings {
   readonly texts: readonly StackText[]
   readonly dialect: StackMode
-  readonly known: Known
+  readonly known: FileCache
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_STACK */

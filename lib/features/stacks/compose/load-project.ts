@@ -52,7 +52,7 @@ export async function stackForMode(stack: Stack, mode: StackMode | undefined, fi
   if (isSame) {
     const { mode: implied, ...rest } = stack
     const mode = implied === before.chosen.mode ? chosen.mode : implied
-    return { ...rest, ...(mode && { mode }), services: marked(stack.services, chosen) }
+    return { ...rest, ...(mode && { mode }), services: withProjectLabel(stack.services, chosen) }
   }
   if (isDeepStrictEqual(structuredClone(stack), before.pristine)) return again
   // Reading it again would lose the caller's changes. Its warnings name the differences.
@@ -80,7 +80,7 @@ function withEdits(other: Stack, pristine: Stack, edited: Stack): Stack {
 
 async function load(project: ComposeProject, dialectOptions: DialectOptions, find: FindDeployed | undefined): Promise<Stack> {
   const chosen = await project.choose(dialectOptions, find)
-  const outline = { ...chosen.outline, services: marked(chosen.outline.services, chosen) }
+  const outline = { ...chosen.outline, services: withProjectLabel(chosen.outline.services, chosen) }
   const stack = stackOf(chosen.parsed, outline, chosen.payloads as StackPayloads, project.inputs.cwd)
   const pristine = chosen.isDisputed ? structuredClone(stack) : undefined
   loadedStacks.set(stack.warnings, { project, dialectOptions, chosen, pristine })
@@ -91,7 +91,7 @@ async function load(project: ComposeProject, dialectOptions: DialectOptions, fin
  * Records the reading in a label, so that later deploys use the same one. The stack's releases keep the label too, so it survives
  * a rollback and the removal of the services.
  */
-function marked(specs: readonly ServiceSpec[], { reading, project }: ChosenStack): readonly ServiceSpec[] {
+function withProjectLabel(specs: readonly ServiceSpec[], { reading, project }: ChosenStack): readonly ServiceSpec[] {
   return specs.map((spec) => {
     const { [modeLabels.project]: _, ...labels } = spec.labels ?? {}
     return { ...spec, labels: reading === 'compose' ? { ...labels, [modeLabels.project]: project } : labels }

@@ -31,11 +31,11 @@ export function sourceLocationOf(
   { kind, name, path }: SettingRef,
 ): Place {
   const section = fieldAt({ path: '', line: 1, source }, kind === 'build' ? 'services' : `${kind}s`)
-  const isIt = ({ key, value }: { readonly key: string; readonly value: SourceNode }): boolean => {
+  const hasWantedName = ({ key, value }: { readonly key: string; readonly value: SourceNode }): boolean => {
     const declared = entryOf(value, 'name')?.value
     return (declared?.kind === 'scalar' ? declared.text : serviceName(stack, key)) === name
   }
-  const key = section.source.kind === 'map' ? section.source.entries.find(isIt)?.key : undefined
+  const key = section.source.kind === 'map' ? section.source.entries.find(hasWantedName)?.key : undefined
   if (key === undefined) return section
   const object = fieldAt(section, key)
   if (kind === 'build') return within(object, ['build', path])

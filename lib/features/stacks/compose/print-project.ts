@@ -5,7 +5,7 @@ import type { ParsedFiles } from './load-from.js'
 import { printStack } from './print-stack.js'
 import { serviceName } from './service/service.js'
 import { budgetBytes, totalBytesOf } from './source/budget.js'
-import { entryOf, isUsersKey, withValue } from './source/source.js'
+import { entryOf, isUserExtensionKey, withValue } from './source/source.js'
 import type { SourceEntry, SourceMap, SourceNode } from './source/source-tree.js'
 
 export function projectText(parsed: ParsedFiles): string {
@@ -28,7 +28,7 @@ export function activeServices(parsed: ParsedFiles): readonly string[] {
 function projectOf({ source, name, leftOut }: ParsedFiles): SourceMap {
   const root = source as SourceMap
   const inactive = new Set(leftOut)
-  const others = root.entries.filter(({ key }) => key !== 'name' && key !== 'version' && !isUsersKey(key))
+  const others = root.entries.filter(({ key }) => key !== 'name' && key !== 'version' && !isUserExtensionKey(key))
   const active = withValue({ ...root, entries: [nameEntry(name), ...others] }, 'services', (services) =>
     withEntries(services, (entries) => entries.filter(({ key }) => !inactive.has(serviceName(name, key)))),
   )

@@ -5,7 +5,7 @@
 import { Scalar, stringify } from 'yaml'
 import { relative, resolve } from '../../../base/paths.js'
 import type { LineIndex } from './source/line-index.js'
-import { isUsersKey } from './source/source.js'
+import { isUserExtensionKey } from './source/source.js'
 import type { SourceMap, SourceNode, SourceScalar } from './source/source-tree.js'
 
 /**
@@ -27,11 +27,11 @@ export function printStack(root: SourceMap, lines: LineIndex, base: string | nul
     const value =
       source.kind === 'list'
         ? source.items.map((item) => plain(item, keys, depth + 1))
-        : new Map(source.entries.map(({ key, value }) => [safely(key), plain(value, `${keys}/${key}`, depth + 1)]))
+        : new Map(source.entries.map(({ key, value }) => [quoteIfNeeded(key), plain(value, `${keys}/${key}`, depth + 1)]))
     done.set(source, value)
     return value
   }
-  const entries = root.entries.filter(({ key }) => !isUsersKey(key))
+  const entries = root.entries.filter(({ key }) => !isUserExtensionKey(key))
   const text = stringify(plain({ ...root, entries }, '', 0), { lineWidth: 0, compat: 'yaml-1.1', doubleQuotedAsJSON: true })
   // JSON quoting does not escape these invisible characters. `quoteIfNeeded` has put every string that has them in double quotes,
   // where escapes are valid.
@@ -42,7 +42,7 @@ export function printStack(root: SourceMap, lines: LineIndex, base: string | nul
 }
 
 /** Quotes a text that a block of YAML or a terminal would change: one with invisible characters, or with spaces at a line's edge. */
-function safely(text: string): unknown {
+function quoteIfNeeded(text: string): unknown {
   if (!/[^\P{Cc}\n]|[\p{Cf}\p{Zl}\p{Zp}]|^\s|[^\S\n](?:\n|$)/u.test(text)) return text
   return Object.assign(new Scalar(text), { type: Scalar.QUOTE_DOUBLE })
 }
@@ -54,5 +54,5 @@ function scalarOf({ value, text, line }: SourceScalar, keys: string, lines: Line
   const dir = lines.dirOf(line)
   const move = (path: string): string => (base === null ? resolve(dir, path) : `./${relative(base, resolve(dir, path))}`)
   const moved = isRelative && dir !== base ? text.replace(/^[^:]*/, move) : text
-  return safely(moved.replaceAll('$', () => '$$'))
+  return quoteIfNeeded(moved.replaceAll('$', () => '$$'))
 }

@@ -66,9 +66,9 @@ export class ComposeProject {
     const { read, nodes, services, destination = destinationOf(nodes, services) } = inputs
     this.inputs = {
       ...inputs,
-      read: remembering(read),
-      nodes: nodes && remembering(nodes),
-      destination: destination && remembering(destination),
+      read: memoised(read),
+      nodes: nodes && memoised(nodes),
+      destination: destination && memoised(destination),
     }
     this.#needs = needs
   }
@@ -240,7 +240,7 @@ function withAdvice(error: SkeinError | undefined): SkeinError | undefined {
 }
 
 /** A pipe can be read only once, and both readings must see the same files and the same cluster. */
-function remembering<Args extends readonly (string | number)[], Result>(
+function memoised<Args extends readonly (string | number)[], Result>(
   load: (...args: Args) => Promise<Result>,
 ): (...args: Args) => Promise<Result> {
   const results = new Map<string, Promise<Result>>()

@@ -152,7 +152,7 @@ function readWithinBudget(texts: readonly StackText[], input: StackContext, unre
       },
       name: (field) => checkStackName(readText(field, diagnostics), field, stack, reading),
       services: (field) => {
-        parsed = { ...parsed, ...readServices(without(inactive, field, diagnostics), context, diagnostics) }
+        parsed = { ...parsed, ...readServices(withoutInactiveServices(inactive, field, diagnostics), context, diagnostics) }
       },
       'x-skein-mode': (field) => {
         parsed = { ...parsed, ...omitUndefined({ mode: choiceOf(...stackModes)(field, diagnostics) }) }
@@ -203,7 +203,7 @@ function networksUsed(services: readonly ServiceSpec[], { stack, networks }: Fil
     )
 }
 
-function without(inactive: ReadonlySet<string>, services: YamlField, diagnostics: Diagnostics): YamlField {
+function withoutInactiveServices(inactive: ReadonlySet<string>, services: YamlField, diagnostics: Diagnostics): YamlField {
   const { source } = services
   if (source.kind !== 'map') return services
   if (source.entries.length === 0) recordError(services, 'expected a map of services, and it is empty', diagnostics)

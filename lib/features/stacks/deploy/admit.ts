@@ -102,7 +102,7 @@ async function problemsInNamespace(flow: Workflow, writes: Writes): Promise<read
     const [kind, name = ''] = error.detail.subject.split(' ')
     const location = origin?.locationOf({ kind: kind as SettingRef['kind'], name, path: '' })
     const where = location === undefined ? '' : `${basename(location.file)}:${location.line}  `
-    const hint = kind === 'secret' || kind === 'config' ? earlierValues(kind, writes[`${kind}s`]) : ''
+    const hint = kind === 'secret' || kind === 'config' ? oldValuesHint(kind, writes[`${kind}s`]) : ''
     throw new SkeinError(error.code, `${where}${error.message}${hint}; nothing was changed`, error.detail)
   })
 }
@@ -111,7 +111,7 @@ async function problemsInNamespace(flow: Workflow, writes: Writes): Promise<read
  * A hint for a quota error: older values of secrets and configs count too. Only the user can delete those of the last good
  * release, those that the files have dropped, or any older value below feature level 6.
  */
-function earlierValues(kind: PayloadKind, { unused, outdated }: PayloadPlan): string {
+function oldValuesHint(kind: PayloadKind, { unused, outdated }: PayloadPlan): string {
   const [oldest] = unused
   if (oldest === undefined) return outdated.length === 0 ? '' : `; a new value counts in addition to the ${kind} that it replaces`
   const names = `${unused.slice(0, 5).join(', ')}${unused.length > 5 ? ' and others' : ''}`

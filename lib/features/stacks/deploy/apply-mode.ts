@@ -41,7 +41,7 @@ import { chooseMode, chooseStackHost, rejectHiddenData } from '../mode/stack-hos
 import { configTextsOf } from '../swarm/config-texts.js'
 import { swarmDifferencesOf, swarmRemarks } from '../swarm/differences.js'
 import { withDataInVolumes } from './admit.js'
-import { isBelowLevel, readSite } from './read-site.js'
+import { isBelowLevel, readModeContext } from './read-site.js'
 import { planFiles, type StackFiles } from './stack-files.js'
 
 export interface AppliedMode {
@@ -81,10 +81,10 @@ export async function applyMode(
     isUndecided ||
     running.some((spec) => modeOfService(spec) !== mode) ||
     inputStack.paths?.some(({ path, target }) => target !== undefined && (namespace !== undefined || isTemporary(path)))
-  const found = needsSite ? await readSite(flow, inputStack, running) : { hosts: [], running, volumes: [] }
+  const found = needsSite ? await readModeContext(flow, inputStack, running) : { hosts: [], running, volumes: [] }
   const context = { ...found, isDown: running.length === removed.length }
   const { stack, retained, sent, isOnNode } = translates
-    ? translated(inputStack, context)
+    ? translateToComposeMode(inputStack, context)
     : { stack: inputStack, retained: [], sent: [], isOnNode: context.hosts.some(({ isCaller }) => isCaller) }
   const active = current.flatMap(({ name, stopped }) => (stopped ? [] : name))
   const files = await planFiles(flow, stack, all, translates && isOnNode ? { active } : undefined)
@@ -122,7 +122,7 @@ async function rejectLowLevel(flow: Workflow): Promise<void> {
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 
-function translated(inputStack: Stack, context: ModeContext) {
+function translateToComposeMode(inputStack: Stack, context: ModeContext) {
   const { file, paths = [] } = inputStack
   const isText = file !== '-' && !isAbsolute(file)
   const stackHost = chooseStackHost(inputStack, context, isText ? undefined : (originOf(inputStack)?.dir ?? dirname(file)))

@@ -176,7 +176,7 @@ async function attemptDeploy(
   const record = new DeployRecord(flow, prepared.stack, release, target?.number)
   try {
     await release.warn(record.result().warnings)
-    await carryOut(flow, prepared, { record, release }, o).finally(() => release.warn(record.result().warnings))
+    await executeRelease(flow, prepared, { record, release }, o).finally(() => release.warn(record.result().warnings))
     return { result: record.result() }
   } catch (cause) {
     // A concurrent deploy can cause many different errors, such as a missing service, so ask the cluster whether there was one.
@@ -206,7 +206,7 @@ async function beginRelease(
   const { stack, since } = prepared
   const attempt = { stack: stack.name, since, ...(place !== undefined && { place }) }
   const unopened = new OpenRelease(flow, attempt)
-  await reserveData(flow, stack.services, unopened.aside)
+  await reserveVolumes(flow, stack.services, unopened.aside)
   if (!diffOf(prepared).hasChanges && target?.isNewest !== false) return unopened
   const scaled = target?.scaled ?? stack.services.filter(({ mode }) => mode?.replicas !== undefined).map(({ name }) => name)
   return await OpenRelease.begin(flow, {
@@ -231,7 +231,7 @@ function rejectChangedStack(prepared: PreparedDeploy, expected: number | undefin
  * Reserves the services' volumes before the first write, so that a volume that exists on several nodes fails the deploy before
  * anything changes.
  */
-async function reserveData(flow: Workflow, specs: readonly ServiceSpec[], call: Call): Promise<void> {
+async function reserveVolumes(flow: Workflow, specs: readonly ServiceSpec[], call: Call): Promise<void> {
   const mounting = specs.filter(({ task }) => task.mounts?.some(({ type }) => type !== 'tmpfs'))
   if (mounting.length === 0) return
   try {
@@ -242,7 +242,7 @@ async function reserveData(flow: Workflow, specs: readonly ServiceSpec[], call: 
   }
 }
 
-async function carryOut(
+async function executeRelease(
   flow: Workflow<StackEvent>,
   prepared: PreparedDeploy,
   { record, release }: { readonly record: DeployRecord; readonly release: OpenRelease },

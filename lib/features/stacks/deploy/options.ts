@@ -24,8 +24,8 @@ export function checkPlanOptions({ name }: Workflow, o: PlanOptions | undefined)
   const { prune = false, build = true, shareVolumes = false, recreate = false, start = false } = o ?? {}
   const { mode, pull, services, dependencies, anonymousVolumes, routed } = o ?? {}
   rejectNonBooleans(name, { prune, shareVolumes, recreate, start, routed, dependencies, ...(build !== 'missing' && { build }) })
-  rejectOthers(name, 'pull', pull, ['always', 'missing'])
-  rejectOthers(name, 'anonymousVolumes', anonymousVolumes, ['keep', 'renew'])
+  rejectInvalidChoice(name, 'pull', pull, ['always', 'missing'])
+  rejectInvalidChoice(name, 'anonymousVolumes', anonymousVolumes, ['keep', 'renew'])
   checkServices(name, services)
   return { prune, build, shareVolumes, recreate, start, mode, pull, services, dependencies, anonymousVolumes, routed }
 }
@@ -42,7 +42,7 @@ export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined)
   return { ...planned, wait, ifVersion, confirm, acceptsAny, allowEmpty }
 }
 
-function rejectOthers(call: string, option: string, value: string | undefined, choices: readonly string[]): void {
+function rejectInvalidChoice(call: string, option: string, value: string | undefined, choices: readonly string[]): void {
   if (value !== undefined && !choices.includes(value))
     throw invalidOption(option, `${call}: ${option}: expected ${choices.join(' or ')}`, value)
 }

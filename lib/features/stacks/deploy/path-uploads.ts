@@ -79,7 +79,7 @@ export function groupsOf(stack: string, paths: readonly StackPath[], specs: read
   return groups.sort((a, b) => a.path.length - b.path.length)
 }
 
-export function routeOf(group: PathGroup, around: UploadContext): UploadDecision {
+export function decideUpload(group: PathGroup, around: UploadContext): UploadDecision {
   const { path, uses, send } = group
   if (send === false) return { type: 'stay', why: 'declined' }
   if (send === undefined && isOnNode(group, around)) return { type: 'stay', why: 'on-node' }

@@ -57,10 +57,10 @@ export async function planPayloads(
     const generations = generationsOf(payload, stored)
     // After a rollback, the generation in use is not the newest.
     const candidates = generations.filter(({ name }, index) => index === 0 || inUse.has(name))
-    const matches = await Promise.all(candidates.map(({ id }) => holds(flow, { kind, id }, payload.data)))
+    const matches = await Promise.all(candidates.map(({ id }) => hasSameData(flow, { kind, id }, payload.data)))
     const same = candidates[matches.indexOf(true)]
     const [newest] = generations
-    if (newest === undefined && stored.some(({ name }) => name === payload.name)) throw foreign(kind, payload.name)
+    if (newest === undefined && stored.some(({ name }) => name === payload.name)) throw nameTakenError(kind, payload.name)
     const name = same?.name ?? (newest === undefined ? payload.name : nextName(payload.name, newest, taken))
     taken.add(name)
     names.set(payload.name, name)
@@ -133,7 +133,7 @@ export async function removeOutdated(
   return removed
 }
 
-async function holds(
+async function hasSameData(
   { cluster, call }: Workflow,
   { kind, id }: { readonly kind: PayloadKind; readonly id: string },
   data: Uint8Array,
@@ -151,7 +151,7 @@ function rejectMissing(kind: PayloadKind, { services }: Stack, known: ReadonlySe
   }
 }
 
-function foreign(kind: PayloadKind, name: string): SkeinError {
+function nameTakenError(kind: PayloadKind, name: string): SkeinError {
   const message = `${kind} ${name} is there, and not of this stack; use it by \`external: true\`, or give yours another \`name\`; nothing was changed`
   return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind, name })
 }

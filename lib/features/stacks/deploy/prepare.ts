@@ -124,7 +124,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const mounted = inStartOrder(applied.files.services.filter(({ name }) => isSelected(name)))
   const others = applied.files.services.filter(({ name }) => !isSelected(name))
   const effective = o.isRollback ? mounted : mounted.map((spec) => withEffectiveEndpointMode(spec, routed))
-  const specs = (await withinLevel(flow, inputStack, current, await withExternalVolumes(flow, effective, current)))
+  const specs = (await fitToFeatureLevel(flow, inputStack, current, await withExternalVolumes(flow, effective, current)))
     .map((spec) => (isPartial ? withoutAbsentDependencies(spec, inputStack, current) : spec))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
@@ -228,7 +228,7 @@ function rejectImpossible({ taken: [taken], create, update }: DeployPlan<Service
  * Fits the specs to the cluster's feature level. During an upgrade, a file written for an earlier version of skein deploys as it
  * did then, without the keys that that version ignored.
  */
-async function withinLevel(
+async function fitToFeatureLevel(
   flow: Workflow,
   { routedByLabels }: Stack,
   current: readonly { readonly spec: ServiceSpec }[],

@@ -16,7 +16,7 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { composeModeLevel } from '../../../model/stacks/stack-mode.js'
 import { type ModeContext, projectSourcesOf, type SurveyedHost } from '../mode/context.js'
 
-export async function readSite(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]): Promise<ModeContext> {
+export async function readModeContext(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]): Promise<ModeContext> {
   const hasMounts = [...stack.services, ...running].some(({ task }) => task.mounts !== undefined)
   const [hosts, volumes] = await Promise.all([
     readHosts(flow, stack, running),

@@ -28,7 +28,7 @@ import { followRelease } from './follow.js'
 import { checkDeployOptions } from './options.js'
 import { planLoaded } from './plan.js'
 
-const wholly = { prune: true, build: false, isRollback: true }
+const rollbackDeployOptions = { prune: true, build: false, isRollback: true }
 
 export async function rollBackStack(deps: ClientDeps, name: string, o: StackRollbackOptions | undefined): Promise<DeployResult> {
   const flow = new Workflow<StackEvent>(deps, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm', 'start'])
@@ -41,7 +41,7 @@ export async function rollBackStack(deps: ClientDeps, name: string, o: StackRoll
   // A retry reuses the target of its interrupted attempt, because that attempt added a release and so changed the default target.
   const { stack, target } = await restoredStack(flow, name, earlier?.to ?? o?.to)
   flow.note('rollout', `${name} returns to release ${target.number}`)
-  return await deployLoaded(flow, stack, { ...options, ...wholly, place, request }, target)
+  return await deployLoaded(flow, stack, { ...options, ...rollbackDeployOptions, place, request }, target)
 }
 
 export async function planRollback(deps: ClientDeps, name: string, o: RollbackPlanOptions | undefined): Promise<StackPlan> {
@@ -49,7 +49,7 @@ export async function planRollback(deps: ClientDeps, name: string, o: RollbackPl
   const start = o?.start ?? false
   rejectNonBooleans(flow.name, { start })
   const { stack, target } = await restoredStack(flow, name, o?.to)
-  return { ...(await planLoaded(flow, stack, { ...wholly, start })), rollbackTo: target.number }
+  return { ...(await planLoaded(flow, stack, { ...rollbackDeployOptions, start })), rollbackTo: target.number }
 }
 
 /** The release's secrets, configs and networks exist already, so the stack treats them as external. */

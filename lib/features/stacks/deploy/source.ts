@@ -6,7 +6,7 @@ import { resolve } from 'node:path'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { passWarnings } from '../../../model/call-warnings.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
-import { memoryOf, type StackMode } from '../../../model/stacks/stack-mode.js'
+import { type StackMode, stackModeInfoOf } from '../../../model/stacks/stack-mode.js'
 import { invalidOption, rejectUnknownOptions } from '../../../protocol/contract/call-options.js'
 import type { StackFromFiles, StackFromText, StackSource } from '../../../protocol/contract/stacks.js'
 import { deployedIn } from '../compose/deployed.js'
@@ -73,7 +73,7 @@ export async function loadSource(
  */
 function reportMode(flow: Workflow, loaded: Stack, stack: Stack): Stack {
   if (stack.warnings !== loaded.warnings) {
-    const rules = memoryOf(stack.services).project === undefined ? "Swarm's rules, as before" : "Compose's rules"
+    const rules = stackModeInfoOf(stack.services).project === undefined ? "Swarm's rules, as before" : "Compose's rules"
     flow.note('mode', `this deploy reads the files of ${stack.name} by ${rules}`)
   }
   return stack

@@ -24,6 +24,7 @@ import { ignoreFileHint, withCode } from '../../blobs/spec-files.js'
 import { type BlobUpload, readUpload, reserveUpload, sendUpload, withHint } from '../../blobs/upload.js'
 import { rejectHiddenData } from '../mode/stack-host.js'
 import {
+  decideUpload,
   groupsOf,
   isCopied,
   isInside,
@@ -31,7 +32,6 @@ import {
   isOnNode,
   otherCheckoutsOf,
   type PathGroup,
-  routeOf,
   sentBefore,
   type UploadContext,
   writablePaths,
@@ -46,10 +46,10 @@ export interface StackFiles {
 }
 
 /** What all mounts of one path share. */
-type Sent = Pick<FilesMount, 'source' | 'digest' | 'copy' | 'subpath'>
+type UploadedSource = Pick<FilesMount, 'source' | 'digest' | 'copy' | 'subpath'>
 
 /** A cache for each deploy. A deploy that builds is prepared twice, but must read each folder and show each message only once. */
-const memories = new WeakMap<
+const cacheByDeploy = new WeakMap<
   object,
   { readonly uploads: Map<string, Promise<BlobUpload | undefined>>; readonly reported: Set<string> }
 >()
@@ -95,9 +95,9 @@ class FilesPlan {
   readonly #stack: Stack
   readonly #running: readonly ServiceSpec[]
   readonly #onNode: OnNodeDeploy | undefined
-  readonly #memory: NonNullable<ReturnType<(typeof memories)['get']>>
+  readonly #cache: NonNullable<ReturnType<(typeof cacheByDeploy)['get']>>
   readonly #specs: Map<string, ServiceSpec>
-  readonly #sent = new Map<string, Sent>()
+  readonly #sent = new Map<string, UploadedSource>()
   readonly #read: { readonly path: string; readonly services: readonly string[]; readonly upload: BlobUpload }[] = []
   /** The nodes' paths that stand in for paths of this checkout. */
   readonly #nodePaths = new Map<string, string>()
@@ -109,8 +109,8 @@ class FilesPlan {
     this.#stack = stack
     this.#running = running
     this.#specs = new Map(stack.services.map((spec) => [spec.name, spec]))
-    this.#memory = memories.get(flow) ?? { uploads: new Map(), reported: new Set() }
-    memories.set(flow, this.#memory)
+    this.#cache = cacheByDeploy.get(flow) ?? { uploads: new Map(), reported: new Set() }
+    cacheByDeploy.set(flow, this.#cache)
   }
 
   async addMounts(): Promise<void> {
@@ -169,9 +169,9 @@ class FilesPlan {
   }
 
   /** Returns undefined if the path is not uploaded. */
-  async #sentOf(group: PathGroup, around: UploadContext): Promise<Sent | undefined> {
+  async #sentOf(group: PathGroup, around: UploadContext): Promise<UploadedSource | undefined> {
     const { path, source, send } = group
-    const route = routeOf(group, around)
+    const route = decideUpload(group, around)
     if (route.type === 'send') return await this.#packed(group, around)
     if (route.type === 'inside') {
       const outer = this.#sent.get(route.outer)
@@ -187,7 +187,7 @@ class FilesPlan {
     return this.#stay(group, 'the cluster already has it from its node', isData ? undefined : 'note')
   }
 
-  async #packed(group: PathGroup, around: UploadContext): Promise<Sent | undefined> {
+  async #packed(group: PathGroup, around: UploadContext): Promise<UploadedSource | undefined> {
     const { path, source, send, copy, uses, isWritten } = group
     const before = sentBefore(group, around.running)
     const hasCopy = isWritten && (before?.copy === copy || isCopied(group, around))
@@ -225,7 +225,7 @@ class FilesPlan {
     return { source, digest: upload.digest, ...(isWritten && { copy }) }
   }
 
-  #warnOfLeftData(group: PathGroup, sent: Sent | undefined, around: UploadContext): void {
+  #warnOfLeftData(group: PathGroup, sent: UploadedSource | undefined, around: UploadContext): void {
     const { source, path, copy } = group
     if (sentBefore(group, around.running)?.copy === copy && sent?.copy !== copy) {
       const where = `stays in the volume ${copyPathOf(copy)}, which they no longer mount (skein volume ls)`
@@ -303,7 +303,7 @@ class FilesPlan {
     use: 'mount' | 'code',
   ): Promise<BlobUpload | undefined> {
     const options = { name: source, use, withheld: use === 'code' ? (this.#stack.withheld ?? []) : [] }
-    const { uploads } = this.#memory
+    const { uploads } = this.#cache
     const key = `${use} ${path}`
     const upload =
       uploads.get(key) ??
@@ -334,8 +334,8 @@ class FilesPlan {
   }
 
   #report(kind: 'note' | 'warn', text: string): void {
-    if (!this.#memory.reported.has(text)) this.#flow[kind]('files', text)
-    this.#memory.reported.add(text)
+    if (!this.#cache.reported.has(text)) this.#flow[kind]('files', text)
+    this.#cache.reported.add(text)
   }
 
   #missing(service: string, path: string, key: string): SkeinError {

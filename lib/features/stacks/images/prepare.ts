@@ -30,7 +30,7 @@ export async function pullStack(deps: ClientDeps, source: StackSource, o: StackP
   const unnamed = fullStack.builds.flatMap(({ service, hasImage }) => (hasImage ? [] : service))
   const wanted = selected.services.filter(({ name, task }) => task.image !== undefined && !unnamed.includes(name))
   const limit = limitConcurrency(pinsAtOnceMax)
-  const results = await Promise.all(wanted.map((spec) => limit(() => resolved(flow, spec))))
+  const results = await Promise.all(wanted.map((spec) => limit(() => resolveFromRegistry(flow, spec))))
   const failures = results.flatMap(({ spec, why }) => (why === undefined || builtImages.has(spec.task.image) ? [] : why))
   if (failures.length > 0) {
     const message = ['not all images could be pulled; nothing was changed', ...failures].join('\n  ')
@@ -45,7 +45,7 @@ export async function pullStack(deps: ClientDeps, source: StackSource, o: StackP
     const image = pulled.get(spec.task.image)
     return image === undefined ? [] : { ...spec, task: { ...spec.task, image } }
   })
-  return await record(flow, fullStack.name, specs)
+  return await recordPreparedImages(flow, fullStack.name, specs)
 }
 
 export async function buildStack(deps: ClientDeps, source: StackSource, o: StackBuildOptions | undefined) {
@@ -57,7 +57,7 @@ export async function buildStack(deps: ClientDeps, source: StackSource, o: Stack
   const { services } = await withImagesBuilt(flow, { ...fullStack, builds }, undefined)
   const isUntouched = (spec: ServiceSpec): boolean =>
     fullStack.services.includes(spec) || (isBuilder(fullStack, spec.name) && !isBuilder(selected, spec.name))
-  return await record(
+  return await recordPreparedImages(
     flow,
     fullStack.name,
     services.filter((spec) => !isUntouched(spec)),
@@ -80,7 +80,10 @@ function isBuilder({ builds }: Stack, name: string): boolean {
  * Resolves the spec's tag, and treats a registry warning as a failure. A deploy falls back on its existing image, but a pull that
  * did so would report a false success.
  */
-async function resolved(flow: Workflow, spec: ServiceSpec): Promise<{ spec: ServiceSpec; image?: string; why?: string }> {
+async function resolveFromRegistry(
+  flow: Workflow,
+  spec: ServiceSpec,
+): Promise<{ spec: ServiceSpec; image?: string; why?: string }> {
   const warnings: string[] = []
   try {
     const { task } = await withImagePinned(flow, spec, (warning) => warnings.push(warning))
@@ -98,10 +101,15 @@ export async function rememberImage(flow: Workflow, stack: string, spec: Service
   const { image } = spec.task
   if (!image?.includes('@')) return
   const { images } = await readMemory(flow, stack)
-  if (!images.some(({ service, pin }) => service === spec.name && pin.image === image)) await record(flow, stack, [spec])
+  if (!images.some(({ service, pin }) => service === spec.name && pin.image === image))
+    await recordPreparedImages(flow, stack, [spec])
 }
 
-async function record(flow: Workflow, stack: string, all: readonly ServiceSpec[]): Promise<readonly PreparedImage[]> {
+async function recordPreparedImages(
+  flow: Workflow,
+  stack: string,
+  all: readonly ServiceSpec[],
+): Promise<readonly PreparedImage[]> {
   // Send only the fields that affect the choice of image.
   const specs = all.map(({ name, placement, task: { image = '', localImage, driver } }) => ({
     name,

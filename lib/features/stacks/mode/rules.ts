@@ -26,7 +26,7 @@ export interface StackHost {
   readonly dir?: string | undefined
 }
 
-interface Member {
+interface ServiceWithPaths {
   readonly spec: ServiceSpec
   readonly paths: readonly StackPath[]
 }
@@ -40,9 +40,9 @@ interface Rule {
   readonly topic: ComposeDifference['topic']
   readonly appliesToProcesses?: true
   /** Applies Compose's default. Absent for a difference that remains even in Compose mode. */
-  translate?(member: Member, context: Context): Partial<Member>
+  translate?(member: ServiceWithPaths, context: Context): Partial<ServiceWithPaths>
   /** What the difference affects. @param final The spec that the deploy writes. */
-  subjects(member: Member, context: Context, final: ServiceSpec): readonly string[]
+  subjects(member: ServiceWithPaths, context: Context, final: ServiceSpec): readonly string[]
   readonly difference: string
 }
 
@@ -65,11 +65,13 @@ const rules: readonly Rule[] = [
     translate: (member, context) => ({
       spec: mapBinds(member.spec, (mount) => {
         const { createSource: _, ...plain } = mount
-        return isCreated(mount, member, context) ? { ...plain, createSource: true } : plain
+        return shouldCreateSource(mount, member, context) ? { ...plain, createSource: true } : plain
       }),
     }),
     subjects: (member, context) =>
-      bindsOf(member.spec).flatMap((mount) => (!mount.createSource && isCreated(mount, member, context) ? mount.source : [])),
+      bindsOf(member.spec).flatMap((mount) =>
+        !mount.createSource && shouldCreateSource(mount, member, context) ? mount.source : [],
+      ),
     difference: 'a missing folder is not created, and the container does not start without it',
   },
   {
@@ -172,11 +174,11 @@ export function portsOf({ ports = [] }: ServiceSpec): readonly Port[] {
   return ports.flatMap((port) => (typeof port === 'object' ? port : parsePorts(port)))
 }
 
-function applied(rule: Rule, member: Member, context: Context): Member {
+function applied(rule: Rule, member: ServiceWithPaths, context: Context): ServiceWithPaths {
   return { ...member, ...rule.translate?.(member, context) }
 }
 
-function membersOf({ services, paths = [] }: Stack): readonly Member[] {
+function membersOf({ services, paths = [] }: Stack): readonly ServiceWithPaths[] {
   return services.map((spec) => ({ spec, paths: paths.filter(({ service }) => service === spec.name) }))
 }
 
@@ -189,7 +191,7 @@ function runsInEngine({ task }: ServiceSpec): boolean {
  * records its node, which keeps the engine from creating it twice. Any other path has no such protection, so it gets the setting
  * only if it is missing at its first use.
  */
-function isCreated(mount: BindMount, { spec, paths }: Member, { stack, context, host }: Context): boolean {
+function shouldCreateSource(mount: BindMount, { spec, paths }: ServiceWithPaths, { stack, context, host }: Context): boolean {
   const { source, target, createSource } = mount
   const isWritten = stack.services.flatMap(bindsOf).some((each) => each.source === source && !each.readOnly)
   const isRelative = paths.some((each) => each.target === target)

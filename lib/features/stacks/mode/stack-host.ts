@@ -19,7 +19,7 @@ import type { StackHost } from './rules.js'
 const writtenOnNode: readonly PlaceKind[] = ['directory', 'host', 'per-node']
 
 /** Data that ties a service to the nodes that have it. */
-interface Anchor {
+interface DataLocation {
   readonly what: string
   readonly hosts: readonly SurveyedHost[]
   /** The cluster has recorded this location, for example after a move. */
@@ -38,7 +38,7 @@ export function chooseMode(stack: Stack, running: readonly ServiceSpec[], reques
       `mode: the file says \`x-skein-mode: ${stack.mode}\`; change it there; nothing was changed`,
       requested,
     )
-  return requested ?? stack.mode ?? (rememberedBy(stack, running) ? 'compose' : 'swarm')
+  return requested ?? stack.mode ?? (findComposeModeService(stack, running) ? 'compose' : 'swarm')
 }
 
 /**
@@ -48,9 +48,9 @@ export function chooseMode(stack: Stack, running: readonly ServiceSpec[], reques
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
 export function chooseStackHost(stack: Stack, context: ModeContext, dir: string | undefined): StackHost {
-  const labels = rememberedBy(stack, context.running)?.labels
+  const labels = findComposeModeService(stack, context.running)?.labels
   const followers = stack.services.filter(followsStack)
-  const anchors = followers.flatMap((spec) => anchorsOf(spec, context))
+  const anchors = followers.flatMap((spec) => dataLocationsOf(spec, context))
   const bound = context.isDown || context.running.length === 0 ? anchors.filter(({ isBound }) => isBound) : []
   const merits = (host: SurveyedHost): readonly number[] => [
     Number(bound.every(({ hosts }) => hosts.includes(host))),
@@ -94,12 +94,12 @@ export function rejectHiddenData(headline: string, lines: readonly string[]): vo
  * Finds a deployed service in Compose mode. One that the files no longer name may have missed a change of mode, so it counts only
  * if there is no other.
  */
-function rememberedBy({ services }: Stack, running: readonly ServiceSpec[]): ServiceSpec | undefined {
+function findComposeModeService({ services }: Stack, running: readonly ServiceSpec[]): ServiceSpec | undefined {
   const named = running.filter(({ name }) => services.some((spec) => spec.name === name))
   return (named.length > 0 ? named : running).find((spec) => modeOfService(spec) === 'compose')
 }
 
-function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: ModeContext): readonly Anchor[] {
+function dataLocationsOf(spec: ServiceSpec, { hosts, volumes, running }: ModeContext): readonly DataLocation[] {
   const constraintHint = `or keep ${spec.name} there with \`deploy.placement.constraints\``
   const locations = storageLocationsOf(resolveServiceSpec(spec).resolved, [], { service: '', slot: 1 })
   const named = locations.flatMap(({ data }) => (data === undefined || isPath(data.name) ? [] : data.name))

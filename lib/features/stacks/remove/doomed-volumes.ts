@@ -45,9 +45,11 @@ export function doomedVolumes(volumes: readonly Volume[], removals: readonly Vol
     const own = declaredVolumesOf(stack, specs).filter((name) => !external.includes(name))
     for (const { name, services, copies } of volumes.filter((each) => !isPath(each.name) && each.binding === undefined)) {
       const isLabelled = copies.some(({ labels }) => labels[stackLabel] === stack)
-      const isAmong = (sources: readonly string[]) => sources.some((each) => each === name || (isLabelled && fills(each, name)))
+      const isAmong = (sources: readonly string[]) =>
+        sources.some((each) => each === name || (isLabelled && matchesTemplate(each, name)))
       const mayBeOwn =
-        (declared ?? own).some((each) => fills(each, name)) || (isEntireStack && !declared && name.startsWith(`${stack}_`))
+        (declared ?? own).some((each) => matchesTemplate(each, name)) ||
+        (isEntireStack && !declared && name.startsWith(`${stack}_`))
       if (copies.length === 0 && mayBeOwn && !external.includes(name)) unseen.add(name)
       const staying = services.filter((service) => !leaving.has(service))
       if (declared ? isAmong(declared) : isAmong(own) || (isEntireStack && isLabelled && !external.includes(name))) {
@@ -82,7 +84,7 @@ function directoriesOf(
 }
 
 /** True if the name is what a source such as `data-{{.Task.Slot}}` becomes for some task. */
-function fills(source: string, name: string): boolean {
+function matchesTemplate(source: string, name: string): boolean {
   const [first = '', ...parts] = source.split(/\{\{[^{}]*\}\}/)
   if (parts.length === 0 || !name.startsWith(first) || !name.endsWith(parts.at(-1) ?? '')) return false
   let at = first.length

@@ -137,7 +137,7 @@ export async function stillStopping(
 }
 
 /** Reads the objects to remove. Call it once the removal has blocked the writes of deploys that are still in progress. */
-export async function doomedOf(
+export async function objectsToRemove(
   flow: Workflow,
   { stack, services, isEntireStack, keepsHistory, keepsSettings }: PlannedRemoval,
 ): Promise<StackDetails | []> {

@@ -23,7 +23,7 @@ import type { RemovedStack, RemoveStackOptions, StackEvent, StackSummary } from 
 import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
 import { outdatedTagWarnings } from '../images/moved-tags.js'
 import { releasesOver, requestOf, withoutHistory } from '../releases.js'
-import { doomedOf, planRemoval, stillStopping } from './plan.js'
+import { objectsToRemove, planRemoval, stillStopping } from './plan.js'
 import { removeVolume } from './volumes.js'
 
 export async function removeStacks(
@@ -50,7 +50,7 @@ export async function removeStacks(
     else await releases.forget(stack, callFor(stack)).catch(withoutHistory)
   }
   // Read the stack again, because a deploy may have written until the fence was set.
-  const stacks = (await Promise.all(removals.map((removal) => doomedOf(flow, removal)))).flat()
+  const stacks = (await Promise.all(removals.map((removal) => objectsToRemove(flow, removal)))).flat()
   const writeOf = (labels: Service['spec']['labels']) =>
     withFence(flow.call, { stack: labels?.[stackLabel] ?? '', kind: 'removal' })
   const done: Record<StackChange['kind'], string[]> = { service: [], secret: [], config: [], network: [] }
@@ -76,7 +76,7 @@ export async function removeStacks(
           removals.flatMap((each) => each.jobs ?? []),
         )
   const runs = removals.flatMap((each) => each.runs)
-  await endRuns(flow, runs, wait).catch((error: unknown) => failed(undefined, error))
+  await removeOneOffCommands(flow, runs, wait).catch((error: unknown) => failed(undefined, error))
   const claim = async ({ spec }: Service) => writeOf(spec.labels)
   const removeServices = async (): Promise<readonly GoalOutcome[]> => [
     ...(wait ? await waitUntilEnded(flow, await stillStopping(flow, removals)) : []),
@@ -134,7 +134,7 @@ function rejectUnconfirmed(ended: readonly GoalOutcome[]): void {
  * Removes the stack's one-off commands. An interactive console would otherwise outlive its app, and keep the app's secrets,
  * networks and volumes in use.
  */
-async function endRuns(flow: Workflow, runs: readonly Service[], wait: boolean): Promise<void> {
+async function removeOneOffCommands(flow: Workflow, runs: readonly Service[], wait: boolean): Promise<void> {
   for (const { id, name, running } of runs) {
     if (running > 0) flow.note('removal', `the one-off command ${name} ends with its stack`)
     await flow.cluster.services.remove(id, flow.call).catch((error: unknown) => {

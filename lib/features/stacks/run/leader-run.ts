@@ -145,7 +145,7 @@ class LeaderRun {
       stop.signal.throwIfAborted()
       if (step.type === 'end') await this.#end(release, run)
       else if (step.type === 'scale') await this.#scale(step)
-      else if (step.type === 'serve') await this.#serve(record, run, step.name)
+      else if (step.type === 'serve') await this.#switchRoutes(record, run, step.name)
       else if (isMigrationStep(step)) await awaitMigrations(context, store, step)
       else if (step.type === 'remove' && step.phase === 'pruning' && this.#isMigrating(step.name))
         flow.warn('rollout', `${step.name} is not removed, because its migration still runs; prune it with a later deploy`)
@@ -234,7 +234,7 @@ class LeaderRun {
     await release.finish(endsProven(run))
   }
 
-  async #serve({ by }: Release, { place }: ReleaseRun, name: string): Promise<void> {
+  async #switchRoutes({ by }: Release, { place }: ReleaseRun, name: string): Promise<void> {
     const { id: _id, ...of } = this.#ref
     const { id } = this.#deps.store.view().serviceByName(name, of.namespace) ?? {}
     if (id !== undefined)

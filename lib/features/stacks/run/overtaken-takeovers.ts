@@ -38,7 +38,7 @@ const quietMs = 20_000
 const wait: TakeoverAction = { type: 'wait' }
 
 /** The next step for each service that the release has left stopped. */
-export function endingsOf(view: StoreView, release: Release, now: Instant): readonly TakeoverAction[] {
+export function takeoverActionsOf(view: StoreView, release: Release, now: Instant): readonly TakeoverAction[] {
   const { run } = release
   if (run?.failure === undefined || run.takeovers.length === 0 || nextStep(run) !== undefined) return []
   const [fence, later] = [view.stackFence(release), view.releasesOf(release).filter(({ number }) => number > release.number)]
@@ -51,11 +51,11 @@ export function endingsOf(view: StoreView, release: Release, now: Instant): read
   return run.takeovers.flatMap((takeover) => {
     const service = view.serviceByName(takeover.name, release.namespace)
     if (service === undefined || service.stopped || !isSetAside(service.spec)) return []
-    return (isBusy ? wait : endingOf(view, { ...release, run }, takeover, service, now)) ?? []
+    return (isBusy ? wait : takeoverActionOf(view, { ...release, run }, takeover, service, now)) ?? []
   })
 }
 
-function endingOf(
+function takeoverActionOf(
   view: StoreView,
   release: Release & { readonly run: ReleaseRun },
   { name, undo, successors }: ServiceTakeover<string>,

@@ -57,7 +57,7 @@ export async function carryOutStep(context: StepContext, step: ReleaseStep): Pro
   // A stopped service must not start while its successor may still run.
   if (step.takeover !== undefined && run.results.some(({ error }, at) => error && run.steps[at]?.takeover === step.takeover))
     return undefined
-  if ('name' in step) return await change(context, step)
+  if ('name' in step) return await changeService(context, step)
   if (step.type === 'prove') await prove(context, step)
   if (step.type !== 'wait') return undefined
   // Without the version that stopped it, the wait for a service would report the rollback of an earlier deploy.
@@ -73,7 +73,7 @@ export async function carryOutStep(context: StepContext, step: ReleaseStep): Pro
   })
   // A stopped service that gives way to a successor never converges. Only the end of its tasks counts.
   const stopped =
-    step.phase === 'stopping' && step.until === 'converged' && (await read(flow, goals[0]?.goal.service ?? ''))?.stopped
+    step.phase === 'stopping' && step.until === 'converged' && (await findService(flow, goals[0]?.goal.service ?? ''))?.stopped
   await reachAll(
     flow,
     stopped ? goals.map(({ name, goal }) => ({ name, goal: { type: 'stopped', service: goal.service } })) : goals,
@@ -116,7 +116,7 @@ async function prove(
   for (const [name, { id }] of versions)
     if (!known.has(id) && !except.includes(name)) outcomes.add(await flow.cluster.services.get(id, flow.call))
   const old = await Promise.all(
-    names.map(async (name) => ({ name, createdAt: (await read(flow, name))?.createdAt ?? new Date(0) })),
+    names.map(async (name) => ({ name, createdAt: (await findService(flow, name))?.createdAt ?? new Date(0) })),
   )
   const olderThan = (service: Service) => old.filter(({ createdAt }) => createdAt < service.createdAt)
   // A service that is newer than one being replaced may be its successor, and so must pass its whole monitor period.
@@ -134,14 +134,14 @@ async function prove(
   }
 }
 
-async function change(context: StepContext, step: ServiceStep): Promise<ReleaseStepResult['service']> {
+async function changeService(context: StepContext, step: ServiceStep): Promise<ReleaseStepResult['service']> {
   const { flow, planner, release, outcomes, run } = context
   const { services } = flow.cluster
   const { name, type } = step
   if (type === 'write' && writtenBy(run, 'switch').has(name)) return undefined
   if (type === 'promote') return await promote(context, step)
   const found = planner.found.get(name)
-  if (type === 'write' && found && hasWaited(run)) return await writeHeld(context, step, found)
+  if (type === 'write' && found && hasWaitedForMigration(run)) return await writeHeld(context, step, found)
   const current = await currentOf(context, step)
   if (type === 'remove') {
     if (current) await fenced(context, step, (call) => services.remove(current.id, call))
@@ -168,7 +168,7 @@ async function change(context: StepContext, step: ServiceStep): Promise<ReleaseS
   }
 }
 
-function hasWaited({ steps, results }: RunProgress): boolean {
+function hasWaitedForMigration({ steps, results }: RunProgress): boolean {
   return steps.slice(0, results.length).some(isMigrationStep)
 }
 
@@ -181,7 +181,7 @@ async function writeHeld(context: StepContext, step: ServiceStep, found: FoundSe
   // The release's own earlier writes are not an operator's changes.
   const isUntouched = !writtenBy(run, 'withdraw', 'stop', 'write').has(step.name)
   for (;;) {
-    const [held, now] = [specOfStep(planner, step, found) ?? found.spec, await read(flow, found.id)]
+    const [held, now] = [specOfStep(planner, step, found) ?? found.spec, await findService(flow, found.id)]
     const { spec, warning } = heldWrite(held, found, now && !isUntouched ? { ...now, spec: found.spec } : now)
     if (warning !== undefined) flow.warn('rollout', warning)
     if (spec === undefined || now === undefined) return undefined
@@ -190,7 +190,7 @@ async function writeHeld(context: StepContext, step: ServiceStep, found: FoundSe
       outcomes.add(written)
       return written
     } catch (error) {
-      if (!isOutdated(error) || (await read(flow, found.id))?.version === now.version) throw error
+      if (!isOutdated(error) || (await findService(flow, found.id))?.version === now.version) throw error
     }
   }
 }
@@ -201,16 +201,16 @@ async function currentOf(
   { name, phase, type }: ServiceStep,
 ): Promise<FoundService | undefined> {
   const found = planner.found.get(name)
-  const isAsFound = !writtenBy(run, 'yield', 'withdraw', 'stop').has(name) && !(type === 'retry' && hasWaited(run))
+  const isAsFound = !writtenBy(run, 'yield', 'withdraw', 'stop').has(name) && !(type === 'retry' && hasWaitedForMigration(run))
   if ((phase === 'stopping' || phase === 'applying') && isAsFound) return found
   const id = type === 'remove' ? (found ?? writtenBy(run, 'write').get(name))?.id : name
   // The creation failed because somebody else has created a service of this name.
   if (id === undefined && run.failure?.error.code === 'ERR_SKEIN_ALREADY_EXISTS') return undefined
-  const service = await read(flow, id ?? name)
+  const service = await findService(flow, id ?? name)
   return service && { ...foundService(service), isRolling: phase === 'applying' && isUnderWay(service.rollout) }
 }
 
-function read(flow: Workflow, ref: string): Promise<Service | undefined> {
+function findService(flow: Workflow, ref: string): Promise<Service | undefined> {
   return flow.cluster.services.get(ref, flow.call).catch((error: unknown) => {
     if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
     throw error

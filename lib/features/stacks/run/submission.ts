@@ -21,7 +21,7 @@ import { isSetAside } from '../../../model/traffic/handover.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { MethodParams } from '../../../protocol/contract/control.js'
 import { supersededDeployError } from '../../../protocol/store/resources/release/fence-ops.js'
-import { foundIn } from '../../../protocol/store/resources/release/queries.js'
+import { findServiceForPlanner } from '../../../protocol/store/resources/release/queries.js'
 import { rejectStopped } from '../../../protocol/store/resources/service/stopped.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
@@ -50,7 +50,7 @@ export function submittedIntent(view: StoreView, release: Release, input: Method
       const current = { id: service?.id ?? name, version: service?.version ?? 0 }
       throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected: seen?.version ?? 0, current })
     }
-    const found = foundIn(view, name, release.namespace)
+    const found = findServiceForPlanner(view, name, release.namespace)
     if (found && service?.stopped && action !== 'prune') {
       // The service may have been stopped after the client read it, and older clients do not support stopped services.
       if (starts && service.version === seen?.version) return [{ name, action, ...(spec && { spec }), found, starts }]
@@ -68,7 +68,7 @@ export function submittedIntent(view: StoreView, release: Release, input: Method
   )
   const left = [...new Set(inherited.flatMap(({ name, successors }) => [name, ...successors]))]
     .filter((name) => !names.has(name))
-    .flatMap((name) => foundIn(view, name, release.namespace) ?? [])
+    .flatMap((name) => findServiceForPlanner(view, name, release.namespace) ?? [])
     .map((found) => ({ name: found.spec.name, action: 'leave', found }) as const)
   const isRollback = release.rollbackTo !== undefined
   return {

@@ -8,7 +8,7 @@ import { nanoid } from 'nanoid'
 import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import type { Release } from '../../../model/stacks/release.js'
-import { endingsOf, type TakeoverAction } from './overtaken-takeovers.js'
+import { type TakeoverAction, takeoverActionsOf } from './overtaken-takeovers.js'
 
 const pollMs = 2_000
 
@@ -20,7 +20,7 @@ export function takeoverController(deps: FeatureDeps): ControllerLoop {
     async round({ view }) {
       let isOpen = false
       for (const release of [...view.releases()]) {
-        const endings = endingsOf(store.view(), release, { nowMs: store.time.peek(), wallMs: clock.wallMs() })
+        const endings = takeoverActionsOf(store.view(), release, { nowMs: store.time.peek(), wallMs: clock.wallMs() })
         isOpen ||= endings.length > 0
         // One step at a time, because it may change what the others need.
         const next = endings.find((ending) => ending.type !== 'wait')

@@ -8,7 +8,7 @@ import * as v from 'valibot'
 import {
   copyPrefix,
   copyVolumeOf,
-  holdsCopy,
+  isCopyVolume,
   metadataLabel,
   metadataSuffix,
   metadataVolumeOf,
@@ -154,7 +154,7 @@ function metadataIn(view: StoreView, { volumes }: SnapshotInventory) {
   const [present, lineage] = [new Set(volumes.map(({ name }) => name)), lineageOf(view)]
   return volumes.flatMap(({ name, labels }) => {
     const parsed =
-      holdsCopy(name) && name.endsWith(metadataSuffix) ? v.safeParse(metadataSchema, labels[metadataLabel]) : undefined
+      isCopyVolume(name) && name.endsWith(metadataSuffix) ? v.safeParse(metadataSchema, labels[metadataLabel]) : undefined
     if (!parsed?.success || !parsed.output.clusters.some((cluster) => lineage.includes(cluster))) return []
     const id = name.slice(copyPrefix.length, -metadataSuffix.length)
     return { id, note: parsed.output, hasData: present.has(copyVolumeOf(id)) }

@@ -82,7 +82,7 @@ export class DiskController {
       const names = bindings.get(id) ?? []
       this.#visit(`copies ${id}`, `${stateAtMs} ${copies.get(id)}`, slowRoundMs, () => this.#compareCopies(node))
       const everyMs = names.length > 0 || view.disk(id) !== undefined ? roundMs : slowRoundMs
-      if (measures(node))
+      if (supportsMeasuring(node))
         this.#visit(`sizes ${id}`, `${stateAtMs} ${names.length} ${view.disk(id)?.holds.length ?? 0}`, everyMs, () =>
           this.#measure(id, names),
         )
@@ -132,10 +132,10 @@ export class DiskController {
         { node: record.name, snapshots },
         'volume snapshots were deleted outside skein, as by docker volume prune; take new ones with skein volume snapshot create',
       )
-    const outdated = measures(record) ? outdatedMetadata(store.view(), inventory) : []
+    const outdated = supportsMeasuring(record) ? outdatedMetadata(store.view(), inventory) : []
     for (const name of outdated) await engines.call(node, 'removeVolume', { name }, engineCallTimeoutMs, signal)
     const volumes = inventory.volumes.filter(({ name }) => !outdated.includes(name))
-    for (const metadata of measures(record) ? missingMetadata(store.view(), { ...inventory, volumes }) : [])
+    for (const metadata of supportsMeasuring(record) ? missingMetadata(store.view(), { ...inventory, volumes }) : [])
       await engines.call(node, 'noteCopy', metadata, engineCallTimeoutMs, signal)
     for (const name of orphanedMetadata(store.view(), inventory))
       await engines.call(node, 'removeVolume', { name }, engineCallTimeoutMs, signal)
@@ -159,6 +159,6 @@ export class DiskController {
   }
 }
 
-function measures(node: Node): boolean {
+function supportsMeasuring(node: Node): boolean {
   return nodeLevelOf(node) >= disksLevel
 }

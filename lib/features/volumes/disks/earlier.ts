@@ -13,13 +13,13 @@ import { knowsDisks } from '../../../protocol/store/resources/disk/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
 /** Data on a node, under its full name. */
-interface Trace {
+interface DataOnNode {
   readonly name: string
   readonly nodeName: string
 }
 
 /** The measured volumes and the snapshots in the store. */
-function recordedTraces(view: StoreView): readonly Trace[] {
+function recordedData(view: StoreView): readonly DataOnNode[] {
   return [
     ...[...view.disks()].flatMap(({ node, sizes }) =>
       sizes.map(({ name }) => ({ name, nodeName: view.node(node)?.name ?? node })),
@@ -37,7 +37,7 @@ export function earlierData(
 ): ReadonlyMap<string, readonly EarlierData[]> {
   const listed = responses.flatMap(({ node, response }) => response.map(({ name }) => ({ name, nodeName: node.name })))
   const found = new Map<string, readonly EarlierData[]>()
-  for (const { name, nodeName } of [...listed, ...recordedTraces(view)]) {
+  for (const { name, nodeName } of [...listed, ...recordedData(view)]) {
     const { namespace, namespaceId: id } = ownerOfData(name)
     if (namespace === undefined || id === undefined || view.namespace(namespace)?.id === id) continue
     const all = found.get(namespace) ?? []

@@ -50,13 +50,13 @@ export function evictionsOf(view: StoreView, nowMs: number): readonly Eviction[]
   evict(slotKeyOf, besidesNewestAndLargest, 'only the newest and the largest of a slot and path are kept')
   evict(
     ({ namespace }) => namespace,
-    (group) => beyond(group, quotaOf(view, group[0]?.namespace, 'volumeBytes')),
+    (group) => surplusOverLimit(group, quotaOf(view, group[0]?.namespace, 'volumeBytes')),
     "retired volumes may not exceed the namespace's quota volumeBytes",
   )
   left = left.filter(({ atMs }) => nowMs - atMs >= graceMs)
   evict(
     ({ node }) => node,
-    (group) => beyond(group, diskShare * (group.at(-1)?.retired?.diskBytes ?? 0) || undefined),
+    (group) => surplusOverLimit(group, diskShare * (group.at(-1)?.retired?.diskBytes ?? 0) || undefined),
     'after a day, retired volumes may use only a tenth of a disk',
   )
   return evictions
@@ -92,7 +92,7 @@ export function inOrderOfEviction(copies: readonly DataCopy[]): readonly DataCop
  * The volumes to delete so that the group fits the limit. Any that exceeds it alone goes first, because no other deletion could
  * help.
  */
-function beyond(group: readonly DataCopy[], limitBytes = Number.POSITIVE_INFINITY): readonly DataCopy[] {
+function surplusOverLimit(group: readonly DataCopy[], limitBytes = Number.POSITIVE_INFINITY): readonly DataCopy[] {
   const surplus = group.filter(({ sizeBytes }) => sizeBytes > limitBytes)
   const fitting = group.filter(({ sizeBytes }) => sizeBytes <= limitBytes)
   let usedBytes = bytesOf(fitting)

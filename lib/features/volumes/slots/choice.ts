@@ -14,10 +14,15 @@ import { type Task, taskId } from '../../../model/tasks/task.js'
 import { ownerOf, scopeOf } from '../../../model/tenants/scope.js'
 import { isInUse, nodeOfCopy, occupantOf } from '../../../protocol/store/resources/transfer/queries.js'
 import { volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
-import { holdsItsSlot, ownVolumesOfTask, pathOf, scopedServiceOf } from '../../../protocol/store/resources/volume/slot-queries.js'
+import {
+  ownVolumesOfTask,
+  pathOf,
+  pinsSlotToNode,
+  scopedServiceOf,
+} from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import type { FoundVolume } from '../../../runtime/drivers/engine-slots.js'
-import { isAtWork, lastUseOf } from './volume-use.js'
+import { isActivelyRunning, lastUseOf } from './volume-use.js'
 
 /** What decides which tasks share a volume. */
 export interface VolumeSharing {
@@ -64,7 +69,7 @@ export function chooseVolume(view: StoreView, question: SlotVolumeQuery): string
   const nameOf = (volume: string): string => slotBindingName({ path, volume, scopedService: scopedServiceOf(spec), slot })
   const recorded = ownVolumesOfTask(view, { ...task, slot }).filter((each) => pathOf(each.name) === path && suits(each, use))
   const here = recorded.filter((each) => isOnNode(view, each, question))
-  const settled = here.find(holdsItsSlot) ?? here.find(({ automatic }) => automatic?.tasks.includes(taskId(task)))
+  const settled = here.find(pinsSlotToNode) ?? here.find(({ automatic }) => automatic?.tasks.includes(taskId(task)))
   if (settled !== undefined) return settled.name
   const newestFirst = found.toSorted((a, b) => b.createdAtMs - a.createdAtMs)
   const unrecorded = newestFirst.filter((each) => use.kind === 'image' && isAdoptable(view, each, nameOf(each.name), question))
@@ -112,7 +117,7 @@ function isBusy(view: StoreView, name: string, found: readonly FoundVolume[]): b
     ...(view.volume(name)?.automatic?.tasks ?? []),
     ...(found.find((each) => each.name === sourceOf(name))?.users ?? []),
   ]
-  return users.flatMap((id) => view.taskById(id) ?? []).some((task) => isAtWork(view, task))
+  return users.flatMap((id) => view.taskById(id) ?? []).some((task) => isActivelyRunning(view, task))
 }
 
 /** Subtraction cannot compare two infinite times. */

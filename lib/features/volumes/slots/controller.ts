@@ -37,7 +37,7 @@ import {
   retiredOn,
   surveyOps,
 } from './survey.js'
-import { hasLostItsSlot, hasStarted, isAtWork, usersOf } from './volume-use.js'
+import { hasLostItsSlot, hasStarted, isActivelyRunning, usersOf } from './volume-use.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
@@ -125,7 +125,9 @@ export class SlotVolumeController {
     const everyMs = failures === 0 ? usualMs : Math.min(usualMs, surveyMs.awaited * 2 ** (failures - 1))
     if (last?.state === state && nowMs < last.atMs + everyMs) return last.atMs + everyMs - nowMs
     this.loop.spawn(`survey ${id}`, async () => {
-      const isDone = await this.#tend(node).catch((error: unknown) => (isOrdinary(error) ? false : Promise.reject(error)))
+      const isDone = await this.#reconcileNode(node).catch((error: unknown) =>
+        isOrdinary(error) ? false : Promise.reject(error),
+      )
       this.#surveys.set(id, { atMs: this.#deps.clock.now(), state, failures: isDone ? 0 : failures + 1 })
       this.loop.wake()
     })
@@ -133,7 +135,7 @@ export class SlotVolumeController {
   }
 
   /** Resolves with false if work is left, such as a volume that a container still holds. */
-  async #tend(node: Node): Promise<boolean> {
+  async #reconcileNode(node: Node): Promise<boolean> {
     const { store, engines } = this.#deps
     const { signal, submit } = this.loop
     const found = await surveyNode(this.#deps, node, submit, signal)
@@ -240,7 +242,7 @@ function nextInspectionAtMs(view: StoreView, binding: VolumeBinding, times: Insp
   const mayChange = isEmpty !== false || isCandidate(view, binding)
   if (!mayChange || (users.length > 0 && !users.some(hasStarted))) return Number.POSITIVE_INFINITY
   if (times === undefined) return Number.NEGATIVE_INFINITY
-  const isWatched = isCandidate(view, binding) && users.some((task) => isAtWork(view, task))
+  const isWatched = isCandidate(view, binding) && users.some((task) => isActivelyRunning(view, task))
   return (
     times.lastMs +
     Math.min(

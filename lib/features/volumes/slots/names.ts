@@ -5,12 +5,12 @@
  */
 
 import { SkeinError } from '../../../base/errors.js'
-import { holdsCopy } from '../../../model/data/copy-volume.js'
+import { isCopyVolume } from '../../../model/data/copy-volume.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { volumeNameForm } from '../../../model/data/mount.js'
 import { isSlotVolume, isSlotVolumeDisplayName, newSlotBinding, withoutEngineName } from '../../../model/data/slot-volume.js'
 import type { DataCopy } from '../../../model/data/transfer.js'
-import { isCalled, isPath, ownerOfData, sourceOf, unscopedData } from '../../../model/data/volume.js'
+import { isPath, matchesSourceName, ownerOfData, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { currentAmong } from '../../../protocol/store/resources/volume/locations.js'
 import { namespaceOfData, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
@@ -27,7 +27,7 @@ export function slotBindingNamed(view: StoreView, namespace: string, name: strin
     (each) =>
       isSlotVolume(each.name) &&
       namespaceOfData(view, each.name) === namespace &&
-      (withoutEngineName(each.name) === name || isCalled(each.name, input)) &&
+      (withoutEngineName(each.name) === name || matchesSourceName(each.name, input)) &&
       (each.automatic === undefined || view.service(each.automatic.service) !== undefined),
   )
   // A global service has a volume of this name on each node, so only its full name tells them apart.
@@ -52,14 +52,14 @@ export function slotBindingNamed(view: StoreView, namespace: string, name: strin
 /** True if a restore or an import may write this binding. Only a service's mount gives the right to a path of the host. */
 export function mayBeFilled(view: StoreView, name: string): boolean {
   if (isPath(name)) return view.volume(name) !== undefined || isSlotVolume(name)
-  return volumeNameForm.test(name) && !holdsCopy(name)
+  return volumeNameForm.test(name) && !isCopyVolume(name)
 }
 
 /**
  * Returns the snapshot or retired volume relabelled as data of `name`, or undefined if it cannot be restored there. A snapshot of
  * a slot's earlier volume fits its current one, and a retired volume fits any volume of its namespace.
  */
-export function takenOf(view: StoreView, copy: DataCopy, name: string): DataCopy | undefined {
+export function retargetCopy(view: StoreView, copy: DataCopy, name: string): DataCopy | undefined {
   const fits =
     !isCopyPath(name) && mayBeFilled(view, name) && namespaceOfData(view, name) === namespaceOfData(view, copy.names[0] ?? '')
   const own = copy.names.find((each) => (copy.retired ? fits : withoutEngineName(each) === withoutEngineName(name)))

@@ -26,7 +26,7 @@ import { evictedEvent, retiredEvent } from './events.js'
 import {
   hasLostItsSlot,
   hasStarted,
-  isAtWork,
+  isActivelyRunning,
   isSingleReplica,
   lastUseOf,
   mayHoldDatabase,
@@ -142,7 +142,7 @@ function successorOf(view: StoreView, { binding, automatic, node }: Subject): Ta
   const hasEndedSince = (task: Task): boolean =>
     isTerminal(task.observed) && hasStarted(task) && task.createdAtMs >= automatic.usedAtMs && task.observedAtMs > lastMs
   return tasksAt(view, automatic.service, slotOf(binding.name), node).findLast(
-    (task) => !automatic.tasks.includes(taskId(task)) && (isAtWork(view, task) || hasEndedSince(task)),
+    (task) => !automatic.tasks.includes(taskId(task)) && (isActivelyRunning(view, task) || hasEndedSince(task)),
   )
 }
 
@@ -171,7 +171,9 @@ function hasArrived(view: StoreView, { binding, automatic, node }: Subject): boo
   const isSettled = ![...view.transfers()].some(({ phase, names }) => phase === 'starting' && names.includes(binding.name))
   return (
     isSettled &&
-    tasksAt(view, automatic.service, slotOf(binding.name), node).some((task) => task.node === node && isAtWork(view, task))
+    tasksAt(view, automatic.service, slotOf(binding.name), node).some(
+      (task) => task.node === node && isActivelyRunning(view, task),
+    )
   )
 }
 

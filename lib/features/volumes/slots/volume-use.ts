@@ -66,14 +66,14 @@ export function hasStarted(task: Task): boolean {
 }
 
 /** True if the task runs, and is not about to stop. */
-export function isAtWork(view: StoreView, task: Task): boolean {
+export function isActivelyRunning(view: StoreView, task: Task): boolean {
   return hasStarted(task) && !isTerminal(task.observed) && isMeantToRun(task) && !nodeIsGone(view, task)
 }
 
 /** When a task last used the volume. Infinite while one is running. */
 export function lastUseOf(view: StoreView, binding: VolumeBinding): number {
   const ends = usersOf(view, binding).map((task) => {
-    if (isAtWork(view, task)) return Number.POSITIVE_INFINITY
+    if (isActivelyRunning(view, task)) return Number.POSITIVE_INFINITY
     return hasStarted(task) ? task.observedAtMs : 0
   })
   return Math.max(binding.automatic?.usedAtMs ?? 0, ...ends)

@@ -5,14 +5,14 @@ import { type PlaceKind, storageLocationsOf } from '../../../model/data/storage-
 import { isWithin } from '../../../model/data/transfer.js'
 import { sourceOf } from '../../../model/data/volume.js'
 import { type StackNode, stackConstraintOf } from '../../../model/stacks/stack-node.js'
-import { movingWith } from '../../../protocol/store/resources/stack/data.js'
+import { bindingsMovingWithStack } from '../../../protocol/store/resources/stack/data.js'
 import { membersOf } from '../../../protocol/store/resources/stack/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { fatesOf } from '../fates.js'
 import type { TransferDeps } from '../transfers/begin.js'
 
 export function hostPathsOf(view: StoreView, stack: StackNode) {
-  const moved = movingWith(view, stack).map(sourceOf)
+  const moved = bindingsMovingWithStack(view, stack).map(sourceOf)
   return membersOf(view, stack).flatMap(({ id, specVersion }) => {
     const spec = view.spec(id, specVersion)
     if (spec === undefined || stackConstraintOf(spec) === undefined) return []

@@ -11,7 +11,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import { type StackNode, stackMoveCommand } from '../../../model/stacks/stack-node.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
-import { movingWith } from '../../../protocol/store/resources/stack/data.js'
+import { bindingsMovingWithStack } from '../../../protocol/store/resources/stack/data.js'
 import {
   composeStacks,
   type ProjectPath,
@@ -43,7 +43,7 @@ export interface PreparedMove {
 
 /** @param planned The moves that will begin with this one. @throws {SkeinError} ERR_SKEIN_PRECONDITION if no node fits */
 export function nodeForStack(view: StoreView, stack: StackNode, planned: readonly TransferPlan[] = []): Node {
-  const [from, names] = [view.nodeByName(stack.node), movingWith(view, stack)]
+  const [from, names] = [view.nodeByName(stack.node), bindingsMovingWithStack(view, stack)]
   const [best] = targetsFor(view, names, from?.id, planned, stack)
   if (best !== undefined) return best
   const [reason = 'there is no other node'] = [...view.nodes()].flatMap((node) =>
@@ -80,7 +80,7 @@ export async function prepareMove(deps: FilesDeps, stack: StackNode, from: Node,
       request,
     )),
   )
-  const [names, of] = [movingWith(view, stack), { stack: stack.stack, ...inNamespace(stack.namespace) }]
+  const [names, of] = [bindingsMovingWithStack(view, stack), { stack: stack.stack, ...inNamespace(stack.namespace) }]
   const plan = names.length === 0 ? undefined : await movePlan(deps, id, names, to, [], { ...of, has: [] })
   const [files, has] = [[] as string[], [] as string[]]
   for (const [index, project] of paths.entries()) {
@@ -106,7 +106,7 @@ export async function evacuateStacks(deps: FilesDeps, from: Node, idOf: (name: s
   const [view, ops, plans] = [deps.store.view(), [] as Op[], [] as TransferPlan[]]
   for (const stack of stacksMayMove(view) ? composeStacks(view) : []) {
     if (stack.node !== from.name) continue
-    const names = movingWith(view, stack)
+    const names = bindingsMovingWithStack(view, stack)
     if (names.length + slotsOfStack(view, stack).length === 0 || activeTransferOf(view, names)?.kind === 'move') continue
     try {
       const request = { id: idOf(stackKey(stack)), to: nodeForStack(view, stack, plans), force: false, signal }
@@ -126,7 +126,7 @@ export async function evacuateStacks(deps: FilesDeps, from: Node, idOf: (name: s
 function rejectUnfit(view: StoreView, stack: StackNode, to: Node): void {
   const needsEngine = slotsOfStack(view, stack).some(({ service }) => view.service(service)?.spec.task.image !== undefined)
   const absence = needsEngine || to.state !== 'ready' ? absenceOf(to) : undefined
-  const blocker = absence ?? unsuitabilityOf(view, movingWith(view, stack), to, stack)
+  const blocker = absence ?? unsuitabilityOf(view, bindingsMovingWithStack(view, stack), to, stack)
   if (blocker !== undefined) throw transferError(`stack ${stack.stack} cannot go to ${to.name}: ${blocker}`)
 }
 

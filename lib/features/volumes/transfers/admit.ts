@@ -39,7 +39,7 @@ import { evaluateData, type InspectedCopy } from './data-decision.js'
 import { leftDataOps } from './left-data.js'
 import { displaceOps, rebindOps } from './rebind.js'
 
-export interface TransferDecision {
+export interface AdmissionDecision {
   readonly admission: Admission
   readonly ops: readonly Op[]
 }
@@ -49,13 +49,13 @@ interface Mounted {
   readonly isWritten: boolean
 }
 
-const waiting = (ops: readonly Op[] = []): TransferDecision => ({ admission: { type: 'wait' }, ops })
+const waiting = (ops: readonly Op[] = []): AdmissionDecision => ({ admission: { type: 'wait' }, ops })
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the node's own engine does not answer */
 export async function admitTask(
   { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   { ref, task: id, imagePaths }: { readonly ref: string; readonly task: string; readonly imagePaths: readonly string[] },
-): Promise<TransferDecision> {
+): Promise<AdmissionDecision> {
   const view = store.view()
   const [task, node] = [view.taskById(id), view.node(ref)]
   // The node is about to be told to stop such a task.

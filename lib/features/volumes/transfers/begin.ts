@@ -57,7 +57,12 @@ export function sameNamespace(view: StoreView, name: string, names: readonly str
  * Why the node's data must not be copied, for example because it is missing or was replaced. A copy would spread the loss.
  * Undefined if it is intact.
  */
-export async function faultOfData({ store, engines }: TransferDeps, names: readonly string[], node: string, isLeaving: boolean) {
+export async function dataIntegrityProblem(
+  { store, engines }: TransferDeps,
+  names: readonly string[],
+  node: string,
+  isLeaving: boolean,
+) {
   const bindings = names.flatMap((name) => store.view().volume(name) ?? []).filter(({ hasData }) => hasData)
   const inspections = await engines.call(
     node,
@@ -92,7 +97,7 @@ export async function movePlan(
   rejectBusy(view, names)
   // Only an exceeded disruption budget rejects the move. With any other blocker, it waits before it stops a task.
   const stop = stopBlockerOf(view, names, deps.store.time.now())
-  const blocker = (await faultOfData(deps, names, from.id, true)) ?? (stop?.isOverBudget ? stop.reason : undefined)
+  const blocker = (await dataIntegrityProblem(deps, names, from.id, true)) ?? (stop?.isOverBudget ? stop.reason : undefined)
   if (blocker !== undefined) throw transferError(`the ${describeData(name)} cannot be moved: ${blocker}`)
   const volumes = await deps.engines.call(from.id, 'listVolumes', {}, 2 * lookUpMs)
   const parts = sourcesWithData(view, names).map((source) => {
@@ -104,7 +109,7 @@ export async function movePlan(
   const own = await deps.engines.call(from.id, 'lookAtData', { places }, inspectTimeoutMs)
   const others = [...view.nodes()].filter((node) => node.id !== from.id)
   const able = targetsFor(view, names, from.id, planned)
-  return await firstOf(name, to ? [to] : able.length > 0 ? able : others, async (target) => {
+  return await planOnFirstUsableNode(name, to ? [to] : able.length > 0 ? able : others, async (target) => {
     const plan: TransferPlan = { id, kind: 'move', names, parts, from: refOf(from), to: refOf(target), ...(stack && { stack }) }
     const inspections = await checkTarget(deps, plan, target)
     const shared = inspections.findIndex(({ identity }, index) => identity !== '' && identity === own[index]?.identity)
@@ -138,7 +143,7 @@ export function returnPlan(view: StoreView, id: string, name: string): TransferP
   }
 }
 
-export async function firstOf(
+export async function planOnFirstUsableNode(
   name: string,
   nodes: readonly Node[],
   plan: (node: Node) => Promise<TransferPlan>,

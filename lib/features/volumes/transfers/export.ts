@@ -9,7 +9,7 @@ import type { BulkTransport } from '../../../protocol/contract/peers/bulk.js'
 import { nodeOfCopy } from '../../../protocol/store/resources/transfer/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
-import { faultOfData, senderOf, type TransferDeps, transferError } from './begin.js'
+import { dataIntegrityProblem, senderOf, type TransferDeps, transferError } from './begin.js'
 import { snapshotLocationsOf } from './locations.js'
 import { damageOf } from './safeguards.js'
 import { visibleLocations } from './seen-data.js'
@@ -34,7 +34,7 @@ export async function* exportFrames(
   const node = dataCopy === undefined ? senderOf(view(), name).id : (nodeOfCopy(view(), dataCopy)?.id ?? dataCopy.node)
   const [source, earlier] = [sourceOf(name), writingRestoresOf(view(), name)]
   const location = dataCopy === undefined ? { source } : snapshotLocationsOf(dataCopy)[dataCopy.sources.indexOf(source)]
-  const fault = dataCopy === undefined ? await faultOfData(deps, [name], node, false) : undefined
+  const fault = dataCopy === undefined ? await dataIntegrityProblem(deps, [name], node, false) : undefined
   if (location === undefined || fault !== undefined)
     throw transferError(fault ?? `the ${describeData(name)} is inside another directory of the snapshot; export that`)
   const damage = dataCopy && (await damageOf(deps, dataCopy, [location], signal))

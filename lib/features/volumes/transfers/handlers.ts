@@ -17,7 +17,7 @@ import { isServing } from '../../../control/orchestrator/task-predicates.js'
 import { copyPlan, copyTargetFor, noOtherNode } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { copiedWith, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
-import { isRunCopy } from '../../../model/data/copy-volume.js'
+import { isBackupCopy } from '../../../model/data/copy-volume.js'
 import { isLost } from '../../../model/data/rebuild.js'
 import { isMidway, legIdOf, noUndoWarning, safeguardsLevel } from '../../../model/data/restore.js'
 import { isSlotVolume, retiredPrefix, withoutEngineName } from '../../../model/data/slot-volume.js'
@@ -50,10 +50,10 @@ import { frameOf } from '../../../runtime/files/mirror/changes.js'
 import { existingCopies } from '../disks/existing-copies.js'
 import { bindingNamed } from '../handlers.js'
 import { surveyNode } from '../slots/controller.js'
-import { mayBeFilled, takenOf } from '../slots/names.js'
+import { mayBeFilled, retargetCopy } from '../slots/names.js'
 import { evacuateStacks } from '../stacks/move.js'
 import { warningsOfFollowers } from '../stacks/present-files.js'
-import { faultOfData, movePlan, returnPlan, sameNamespace, senderOf, transferError } from './begin.js'
+import { dataIntegrityProblem, movePlan, returnPlan, sameNamespace, senderOf, transferError } from './begin.js'
 import { newerBackupMessage } from './data-hints.js'
 import { exportFrames } from './export.js'
 import type { FinishedTransfers } from './finished.js'
@@ -82,7 +82,7 @@ export function transferHandlers(
   ): Promise<VolumeTransfer> => {
     const id = idFrom(context.requestId)
     await once(context, async () => submit([{ op: 'transfer.begin', ...(await plan(id)) }, ...more], context))
-    return present(view(), view().transfer(id) ?? missing('transfer', id))
+    return presentTransfer(view(), view().transfer(id) ?? throwNotFound('transfer', id))
   }
   /** Waits up to 10 seconds for nodes to delete the dropped copies of this volume. */
   const awaitDeletions = async (name: string, { signal }: CallContext): Promise<void> => {
@@ -91,7 +91,7 @@ export function transferHandlers(
   }
   const openUpload = (visibility: Visibility, id: string) => {
     const dataCopy = copyById(view(), visibility, id)
-    if (dataCopy.kind !== 'upload' || isInUse(view(), dataCopy)) missing('upload', id)
+    if (dataCopy.kind !== 'upload' || isInUse(view(), dataCopy)) throwNotFound('upload', id)
     const bytesMax = dataCopy.isInPlace ? undefined : bytesLeftIn(view(), dataCopy.namespace, [dataCopy])
     // `volumes.inventory` opens the node's upload session, so only the locations of that first offer take effect.
     return {
@@ -114,7 +114,7 @@ export function transferHandlers(
       )
       const isThere = volumeOwnerOf(view(), name)?.node === to.id
       const known = moves.find((each) => isActive(each) || (isThere && (each.phase === 'starting' || each.phase === 'done')))
-      if (known !== undefined) return present(view(), known)
+      if (known !== undefined) return presentTransfer(view(), known)
       if (isThere) throw transferError(`the ${describeData(name)} is on ${to.name} already`)
       return await begin(context, async (id) => {
         const names = sameNamespace(view(), name, groupOf(view(), [name], senderOf(view(), name).id))
@@ -122,7 +122,7 @@ export function transferHandlers(
         // be dropped.
         const untried = [...view().dataCopies()].filter((each) => each.kind === 'source' && !each.isTried && each.node === to.id)
         const drops = untried.flatMap(({ id, names }): Op[] => (names.includes(name) ? [{ op: 'spare.release', id }] : []))
-        if (drops.length > 0 && (await faultOfData(deps, names, senderOf(view(), name).id, true)) === undefined)
+        if (drops.length > 0 && (await dataIntegrityProblem(deps, names, senderOf(view(), name).id, true)) === undefined)
           await deps.store.submit(drops, { by: 'leader' })
         await awaitDeletions(name, context)
         return await movePlan(deps, id, names, to)
@@ -144,7 +144,7 @@ export function transferHandlers(
       const { id = '' } = cancelled ?? activeTransferOf(view(), [name]) ?? {}
       if (id !== '') await submit([{ op: 'transfer.abandon', id, as: 'cancelled', reason: '' }], context)
       const transfer = view().transfer(id)
-      if (transfer?.phase === 'cancelled' || transfer?.leg === 'revert') return present(view(), transfer)
+      if (transfer?.phase === 'cancelled' || transfer?.leg === 'revert') return presentTransfer(view(), transfer)
       if (transfer !== undefined && isMidway(transfer))
         throw transferError(
           `the ${describeData(name)} is being overwritten, and its earlier data was not kept; let the restore finish`,
@@ -174,12 +174,12 @@ export function transferHandlers(
       })
       const isLeaving = (each: Transfer) =>
         each.kind === 'move' && each.from.node === from.id && (isActive(each) || each.phase === 'starting')
-      return [...view().transfers()].filter(isLeaving).map((each) => present(view(), each))
+      return [...view().transfers()].filter(isLeaving).map((each) => presentTransfer(view(), each))
     },
     'volumes.copy': async ({ name: inputName, to, forExport, pin }, context) => {
       const name = bindingNamed(view(), context, inputName)
       // Wait for an off-site backup's temporary snapshot. It is deleted once the backup has read it, so it cannot be shared.
-      const isBackedUp = () => isRunCopy(activeTransferOf(view(), [name]) ?? { id: '' })
+      const isBackedUp = () => isBackupCopy(activeTransferOf(view(), [name]) ?? { id: '' })
       for (let waits = 0; waits < 500 && isBackedUp(); waits++) await pause(clock, 200, context.signal)
       const [from, isAutomatic] = [senderOf(view(), name), view().volume(name)?.automatic !== undefined]
       const writers = tasksWithData(view(), [name]).filter(
@@ -188,9 +188,9 @@ export function transferHandlers(
       if (forExport && writers.length === 0) return null
       const running = activeTransferOf(view(), [name])
       const pinning = (id: string): readonly Op[] => (pin ? [{ op: 'spare.pin', id, isPinned: true }] : [])
-      if (running?.kind === 'copy' && !isRunCopy(running) && (forExport || running.keep !== undefined)) {
+      if (running?.kind === 'copy' && !isBackupCopy(running) && (forExport || running.keep !== undefined)) {
         if (pin) await submit(pinning(running.id), context)
-        return present(view(), view().transfer(running.id) ?? running)
+        return presentTransfer(view(), view().transfer(running.id) ?? running)
       }
       const planned = (id: string): TransferPlan => {
         const serving = writers.filter(isServing)
@@ -209,15 +209,15 @@ export function transferHandlers(
     },
     'volumes.pin': ({ id, isPinned }, context) =>
       once(context, () => {
-        const { namespace } = view().dataCopy(id) ?? view().transfer(id) ?? missing('copy', id)
-        if (!canSee(context, { ...inNamespace(namespace) })) missing('copy', id)
+        const { namespace } = view().dataCopy(id) ?? view().transfer(id) ?? throwNotFound('copy', id)
+        if (!canSee(context, { ...inNamespace(namespace) })) throwNotFound('copy', id)
         return submit([{ op: 'spare.pin', id, isPinned }], context)
       }),
     'volumes.restore': async ({ name: inputName, copy, to, force, all }, context) => {
       const name = bindingNamed(view(), context, inputName)
       const running = activeTransferOf(view(), [name])
       const isRepeated = running?.kind === 'restore' && running.leg !== 'revert' && (copy ?? running.spare) === running.spare
-      if (isRepeated && !(all && untouchedBy(view(), running).length > 0)) return present(view(), running)
+      if (isRepeated && !(all && untouchedBy(view(), running).length > 0)) return presentTransfer(view(), running)
       const arrived = view().dataCopy(copy ?? '')?.isInPlace && copyNamed(view(), context, name, copy)
       if (arrived) await submit(await arrivalOps(deps, idFrom(context.requestId), arrived), context)
       return await begin(context, async (id) => {
@@ -235,7 +235,7 @@ export function transferHandlers(
         const plan = await restorePlan(deps, id, dataCopy, { name, to: target, force, all, origin }).catch((error) =>
           dropIfFull(dataCopy, error),
         )
-        const older = passedOver(deps.store, name, copy, dataCopy)
+        const older = olderSnapshotMessage(deps.store, name, copy, dataCopy)
         if (older !== undefined && levelOf(view().cluster) < safeguardsLevel) throw transferError(`${older}; name it with --copy`)
         const newer = backupAfter(dataCopy.atMs)
         const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(deps, name, plan.to))]
@@ -246,13 +246,15 @@ export function transferHandlers(
     },
     'volumes.transfer': async ({ id }, context) => {
       const transfer = view().transfer(id) ?? finished.get(id)
-      const found = transfer && present(view(), transfer)
+      const found = transfer && presentTransfer(view(), transfer)
       return found && (canSee(context, found) || namespaceOfCaller(context.principal) === undefined)
         ? found
-        : missing('transfer', id)
+        : throwNotFound('transfer', id)
     },
     'volumes.transfers': async (_params, context) => {
-      const items = [...view().transfers()].sort((a, b) => b.startedAtMs - a.startedAtMs).map((each) => present(view(), each))
+      const items = [...view().transfers()]
+        .sort((a, b) => b.startedAtMs - a.startedAtMs)
+        .map((each) => presentTransfer(view(), each))
       return { items: items.filter((each) => canSee(context, each)), version: view().version, stale: false }
     },
     'volumes.copies': async ({ retired = false }, context) => {
@@ -272,13 +274,13 @@ export function transferHandlers(
       const retired = copy?.startsWith(retiredPrefix) ? copyById(view(), context, copy) : undefined
       const name = retired?.names[0] ?? bindingNamed(view(), context, inputName)
       const dataCopy = retired ?? (copy === undefined ? undefined : copyNamed(view(), context, name, copy))
-      const older = dataCopy && passedOver(deps.store, name, copy, dataCopy)
+      const older = dataCopy && olderSnapshotMessage(deps.store, name, copy, dataCopy)
       if (older !== undefined) throw transferError(`${older}; name it with --copy`)
       yield* exportFrames(deps, { name, dataCopy, live, have, mustBeIntact: copy === 'newest' }, context.signal ?? never)
     },
     'volumes.upload': async ({ name: inputName, to, force }, context) => {
       const name = bindingNamed(view(), context, inputName)
-      if (!mayBeFilled(view(), name)) missing('volume', inputName)
+      if (!mayBeFilled(view(), name)) throwNotFound('volume', inputName)
       // An import over existing data may be the way to clean up.
       if (!view().volume(name)?.hasData)
         rejectOverQuota(view(), context.namespace, 'volumeBytes', { subject: describeData(name), more: 1 })
@@ -334,7 +336,7 @@ function noneIfOrdinary(error: unknown): undefined {
   if (!isOrdinary(error)) throw error
 }
 
-function missing(kind: string, ref: string, advice?: string): never {
+function throwNotFound(kind: string, ref: string, advice?: string): never {
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none${advice ? `; ${advice}` : ''}`, { kind, ref })
 }
 
@@ -343,7 +345,7 @@ function copyById(view: StoreView, visibility: Visibility, id: string): DataCopy
   if (copy !== undefined && !copy.isDropped && canSee(visibility, copy)) return copy
   const expired =
     'that retired volume has expired, was deleted early, or is in use again (see `skein events`), so nothing was changed'
-  return missing('copy', id, id.startsWith(retiredPrefix) ? expired : undefined)
+  return throwNotFound('copy', id, id.startsWith(retiredPrefix) ? expired : undefined)
 }
 
 /** Finds a copy by its id. `newest` means the newest snapshot whose node is up, if there is one. */
@@ -353,13 +355,13 @@ function copyNamed(view: StoreView, visibility: Visibility, name: string, id = '
   const isComplete = copy?.kind === 'copy' || copy?.retired !== undefined || (copy?.kind === 'upload' && !copy.isOpen)
   const retired = isSlotVolume(name) ? 'name a retired volume of `skein volume snapshot ls --retired` with --copy' : undefined
   return (
-    (isComplete && takenOf(view, copy, name)) ||
-    missing('copy', `${id === 'newest' ? '' : `${id} `}of the ${describeData(name)}`, advice ?? retired)
+    (isComplete && retargetCopy(view, copy, name)) ||
+    throwNotFound('copy', `${id === 'newest' ? '' : `${id} `}of the ${describeData(name)}`, advice ?? retired)
   )
 }
 
 /** Explains why the newest copy was asked for, but an older one was found. */
-function passedOver(
+function olderSnapshotMessage(
   store: ControlDeps['store'],
   name: string,
   requested: string | undefined,
@@ -391,7 +393,7 @@ function presentRestore(view: StoreView, transfer: Transfer): Partial<VolumeTran
   }
 }
 
-function present(view: StoreView, transfer: Transfer): VolumeTransfer {
+function presentTransfer(view: StoreView, transfer: Transfer): VolumeTransfer {
   const { id, kind, names, from, to, phase, copiedBytes, totalBytes, failedTask, startedAtMs } = transfer
   const where = inNamespace(namespaceOfData(view, names[0] ?? ''))
   const cause = transferReasonOf(transfer)

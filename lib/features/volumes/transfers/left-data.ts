@@ -29,8 +29,8 @@ export function leftDataOps(view: StoreView, task: Task, node: Node, imagePaths:
   const isNewVersion =
     last === undefined ? parkedOn === undefined : last.specVersion !== task.specVersion && service.spec.mode?.job === undefined
   const details = [
-    ...(lastNode === node.name ? [] : leftOn(view, service, task, { lastNode, imagePaths })),
-    ...(isNewVersion && task.slot === 1 ? ofVersion(view, service, task, { last, imagePaths }) : []),
+    ...(lastNode === node.name ? [] : leftBehindWarnings(view, service, task, { lastNode, imagePaths })),
+    ...(isNewVersion && task.slot === 1 ? newVersionWarnings(view, service, task, { last, imagePaths }) : []),
   ]
   const about = {
     kind: 'task',
@@ -41,7 +41,7 @@ export function leftDataOps(view: StoreView, task: Task, node: Node, imagePaths:
   return details.length === 0 ? [] : [{ op: 'events.add', events: details.map((detail) => ({ ...about, detail })) }]
 }
 
-function leftOn(
+function leftBehindWarnings(
   view: StoreView,
   service: Service,
   task: Task,
@@ -55,7 +55,7 @@ function leftOn(
   })
 }
 
-function ofVersion(
+function newVersionWarnings(
   view: StoreView,
   service: Service,
   task: Task,

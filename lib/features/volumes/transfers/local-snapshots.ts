@@ -9,7 +9,7 @@ import { isActive, type Transfer } from '../../../model/data/transfer.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { DiskRoom } from '../../../runtime/drivers/engine-data.js'
 import { reserveOf } from '../../../runtime/files/mirror/disk.js'
-import { faultOfData } from './begin.js'
+import { dataIntegrityProblem } from './begin.js'
 import { routeOf } from './locations.js'
 import { surveyData } from './safeguards.js'
 import { awaitDeletions, dropOps, expectedBytes, marginBytes, shortageOp } from './snapshot-costs.js'
@@ -31,7 +31,7 @@ export async function lackBeforeCopy(deps: Deps, transfer: Transfer, signal: Abo
   const found = await surveyData(deps, from.node, transfer, routeOf(transfer).sent, { withinMs: timerMaxMs, signal })
   signal.throwIfAborted()
   if (found === undefined)
-    return (await faultOfData(deps, names, from.node, false)) ?? `${from.nodeName} cannot measure the data and its disk`
+    return (await dataIntegrityProblem(deps, names, from.node, false)) ?? `${from.nodeName} cannot measure the data and its disk`
   const ownBytes = found.places.reduce((sum, location) => sum + (location?.usedBytes ?? 0), marginBytes)
   const othersBytes = [...store.view().transfers()]
     .filter((other) => other.id !== transfer.id && isLocalSnapshot(other) && isActive(other) && other.phase !== 'preparing')

@@ -6,14 +6,20 @@
 
 import { copyVolumeOf } from '../../../model/data/copy-volume.js'
 import { legIdOf } from '../../../model/data/restore.js'
-import { type DataCopy, liesApart, type NodeRef, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
+import {
+  type DataCopy,
+  isStoredSeparately,
+  type NodeRef,
+  type Transfer,
+  type TransferPlan,
+} from '../../../model/data/transfer.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
 import { copiesInNamespace } from '../../../protocol/store/resources/transfer/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 
 export function snapshotLocationsOf(copy: Pick<DataCopy, 'id' | 'kind' | 'sources' | 'isInPlace'>): readonly DataPlace[] {
-  return copy.sources.map((source, part) => (liesApart(copy) ? { source: copyVolumeOf(copy.id), part } : { source }))
+  return copy.sources.map((source, part) => (isStoredSeparately(copy) ? { source: copyVolumeOf(copy.id), part } : { source }))
 }
 
 /** What the present pass of a transfer reads, and what it writes on the target. */

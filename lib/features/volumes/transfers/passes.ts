@@ -13,7 +13,7 @@ import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
 import { followersOf, slotsOfStack } from '../../../control/orchestrator/volumes/targets.js'
 import { tenantSilenceMs } from '../../../model/data/backup-mode.js'
-import { isRunCopy } from '../../../model/data/copy-volume.js'
+import { isBackupCopy } from '../../../model/data/copy-volume.js'
 import { isMidway } from '../../../model/data/restore.js'
 import type { Transfer } from '../../../model/data/transfer.js'
 import { describeData, isPath, unseenMark } from '../../../model/data/volume.js'
@@ -25,7 +25,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { copiesDisplacedBy } from '../../../protocol/store/resources/transfer/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 import type { DataPlace, Stillness } from '../../../runtime/drivers/engine-data.js'
-import { faultOfData } from './begin.js'
+import { dataIntegrityProblem } from './begin.js'
 import { mayBeSame } from './data-decision.js'
 import { finishLocal, isLocalSnapshot, lackBeforeCopy } from './local-snapshots.js'
 import { bytesLeftIn, originOf, routeOf } from './locations.js'
@@ -57,8 +57,8 @@ export async function prepareTransfer(deps: PassDeps, transfer: Transfer, signal
   const lack = isLocalSnapshot(transfer) ? await lackBeforeCopy(deps, transfer, signal) : undefined
   if (lack !== undefined) throw new PermanentError(lack)
   const view = deps.store.view()
-  for (const task of kind === 'copy' ? tasksToPrepare(view, transfer, isRunCopy(transfer) ? 'any' : 'all') : [])
-    await runBefore(deps, { ...transfer, task }, isRunCopy(transfer) ? 'backup' : 'snapshot', signal)
+  for (const task of kind === 'copy' ? tasksToPrepare(view, transfer, isBackupCopy(transfer) ? 'any' : 'all') : [])
+    await runBefore(deps, { ...transfer, task }, isBackupCopy(transfer) ? 'backup' : 'snapshot', signal)
   const copy = kind === 'restore' ? view.dataCopy(transfer.spare ?? '') : undefined
   const damage = copy && (await damageOf(deps, copy, originOf(transfer), signal))
   if (damage !== undefined)
@@ -113,7 +113,7 @@ export async function runPass(
   if (kind === 'return' || parts.length === 0) return { changedBytes: 0, totalBytes: 0 }
   // A cancelled `write` may still be writing.
   if (leg === 'revert') await engines.call(to.node, 'endData', { id: transfer.id }, engineCallTimeoutMs, signal)
-  const fault = kind === 'restore' ? undefined : await faultOfData(deps, names, from.node, false)
+  const fault = kind === 'restore' ? undefined : await dataIntegrityProblem(deps, names, from.node, false)
   if (fault !== undefined) throw new PermanentError(fault)
   const stillness = stillnessOf(transfer, route.sent)
   const sent = await visibleLocations(deps, { ...from, names }, route.sent, signal)
@@ -129,7 +129,7 @@ export async function runPass(
     signal,
   )
   if (offer.node !== from.node) throw new PermanentError(`${from.nodeName} offers another node's data`)
-  const isCounted = kind === 'copy' && !isRunCopy(transfer)
+  const isCounted = kind === 'copy' && !isBackupCopy(transfer)
   const bytesMax = isCounted ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
   const seals = phase === 'syncing' && transfer.keep !== undefined
   await engines.call(

@@ -18,7 +18,15 @@ import { closureOf, groupOf, nodeOfCopy } from '../../../protocol/store/resource
 import { boundVolumesOfTask, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import { slotLabelsOf } from '../../../protocol/store/resources/volume/slot-queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
-import { checkTarget, faultOfData, firstOf, inspectTimeoutMs, sameNamespace, type TransferDeps, transferError } from './begin.js'
+import {
+  checkTarget,
+  dataIntegrityProblem,
+  inspectTimeoutMs,
+  planOnFirstUsableNode,
+  sameNamespace,
+  type TransferDeps,
+  transferError,
+} from './begin.js'
 import { withSafeguards } from './safeguards.js'
 
 interface RestoreRequest {
@@ -61,7 +69,7 @@ export async function restorePlan(
   const names = sameNamespace(view, name, chosen.flatMap((each) => each.names).sort())
   rejectBusy(view, names)
   const owner = liveOwnerOf(view, name)
-  return await firstOf(name, to ? [to] : targetsOf(view, names, owner, sourceNode), async (target) => {
+  return await planOnFirstUsableNode(name, to ? [to] : targetsOf(view, names, owner, sourceNode), async (target) => {
     const left =
       owner && owner.id !== target.id ? groupOf(view, names, owner.id).find((each) => !names.includes(each)) : undefined
     if (left !== undefined) {
@@ -107,7 +115,11 @@ async function examine(deps: TransferDeps, bindings: readonly string[], source: 
   try {
     const [inspection] = await deps.engines.call(owner.id, 'lookAtData', { places: [{ source }] }, inspectTimeoutMs)
     const state = inspection?.state ?? 'data'
-    return { ...part, state, isLost: state === 'missing' || (await faultOfData(deps, names, owner.id, false)) !== undefined }
+    return {
+      ...part,
+      state,
+      isLost: state === 'missing' || (await dataIntegrityProblem(deps, names, owner.id, false)) !== undefined,
+    }
   } catch {
     // The data of an engine that does not respond counts as intact. With --force it can still be restored on another node.
     return { ...part, state: 'data', isLost: false }

@@ -40,7 +40,7 @@ export interface ImageUser {
 }
 
 /** The sending or receiving side of a copy. */
-interface End {
+interface TransferSide {
   readonly node: string
   readonly names: readonly string[]
   readonly isWritten?: boolean
@@ -53,7 +53,7 @@ const inspectTimeoutMs = 90_000
 /** Adds the inner volumes to the locations on a node. A snapshot's locations need none, because they already contain everything. */
 export async function visibleLocations(
   deps: Deps,
-  end: End,
+  end: TransferSide,
   places: readonly DataPlace[],
   signal?: AbortSignal,
 ): Promise<VisibleLocations> {
@@ -88,7 +88,7 @@ export async function visibleLocations(
  */
 async function declaredBy(
   { store, engines }: Deps,
-  { node, isWritten }: End,
+  { node, isWritten }: TransferSide,
   slot: SlotRef,
   spec: ResolvedServiceSpec,
   signal: AbortSignal | undefined,

@@ -61,11 +61,12 @@ export class TransferController {
 
   #round({ view, spawn }: ControllerRound): void {
     for (const [step, isPointless] of this.#steps) if (isPointless()) step.abort()
-    for (const transfer of view.transfers()) if (isActive(transfer)) spawn(`transfer ${transfer.id}`, () => this.#tend(transfer))
+    for (const transfer of view.transfers())
+      if (isActive(transfer)) spawn(`transfer ${transfer.id}`, () => this.#runTransfer(transfer))
     for (const copy of view.dataCopies()) if (copy.isDropped) spawn(`spare ${copy.id}`, () => this.#discard(copy))
   }
 
-  async #tend(first: Transfer): Promise<void> {
+  async #runTransfer(first: Transfer): Promise<void> {
     const { id, from, to } = first
     const { store, clock, engines } = this.#deps
     const { signal: stopping } = this.loop
@@ -80,7 +81,7 @@ export class TransferController {
       try {
         if (work === undefined || work === 'refresh') await pause(clock, refreshMs, step.signal)
         if (work !== undefined && !step.signal.aborted)
-          await this.#do(work, store.view().transfer(id) ?? transfer, count, step.signal)
+          await this.#runStep(work, store.view().transfer(id) ?? transfer, count, step.signal)
         if (work !== undefined) count.errors = 0
       } catch (error) {
         const now = store.view().transfer(id)
@@ -101,7 +102,7 @@ export class TransferController {
     await Promise.allSettled(legIdsOf(first).flatMap(end))
   }
 
-  async #do(work: TransferWork, was: Transfer, count: { passes: number }, signal: AbortSignal): Promise<void> {
+  async #runStep(work: TransferWork, was: Transfer, count: { passes: number }, signal: AbortSignal): Promise<void> {
     if (work === 'prepare') return await prepareTransfer(this.#deps, was, signal)
     const [{ id, leg = 'write' }, pass] = [was, was.pass + 1]
     await submitAll(this.#deps, [{ op: 'transfer.pass', id, pass: was.pass }], signal)

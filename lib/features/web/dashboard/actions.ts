@@ -42,7 +42,7 @@ export async function readAction(request: IncomingMessage): Promise<DashboardAct
 }
 
 /** @param cluster May read all namespaces at once. A change must name one. */
-export async function carryOut(cluster: Cluster, action: DashboardAction): Promise<unknown> {
+export async function executeAction(cluster: Cluster, action: DashboardAction): Promise<unknown> {
   const { verb, target } = action
   if (verb === 'drain' || verb === 'activate') return await cluster.namespace(defaultNamespace).nodes[verb](target)
   if (verb === 'rollbackStack') {

@@ -7,7 +7,7 @@ import { formatMemory } from '../../../base/text/size-text.js'
 import { linesOfFates } from '../../../model/data/fate-lines.js'
 import { truncateEventText } from '../../../model/event.js'
 import type { DrainedService, FieldChange } from '../../../model/tasks/service-plan.js'
-import { hiddenValue, isPrivateLabel, withoutValues } from '../../../model/tenants/hidden.js'
+import { hiddenValue, isPrivateLabel, redactValues } from '../../../model/tenants/hidden.js'
 import { qualifiedName } from '../../../model/tenants/namespace.js'
 import type { HttpPorts, Route } from '../../../model/traffic/http-route.js'
 import type { Volume } from '../../../protocol/contract/data/volumes.js'
@@ -54,7 +54,7 @@ function changeText({ path, type, from, to }: FieldChange): string {
   const isPrivate = /^task\.payload\b/.test(path) || isPrivateLabel(path.replace(/^.*?labels\./, ''))
   const values = [from, to]
     .filter((value) => value !== undefined)
-    .map((value) => truncateEventText(JSON.stringify(isPrivate ? hiddenValue : withoutValues(value))))
+    .map((value) => truncateEventText(JSON.stringify(isPrivate ? hiddenValue : redactValues(value))))
   const short = values.map((value) => value.replace(/(@sha256:\w{12})\w+/, '$1'))
   return `${{ added: '+', removed: '−', changed: '~' }[type]} ${path} ${short.join(' → ')}`.trimEnd()
 }
@@ -73,7 +73,7 @@ export function specRows(spec: object): [path: string, value: string][] {
     const rows = fields.flatMap(([name, inner]) => rowsOf(inner, path === '' ? name : `${path}.${name}`))
     return rows.length > 0 ? rows : [[path, typeof value === 'string' && value !== '' ? value : JSON.stringify(value)]]
   }
-  return rowsOf(withoutValues(spec), '')
+  return rowsOf(redactValues(spec), '')
 }
 
 export function runRow({ state, startedAt, endedAt, why = '' }: PastRun): RunRow {

@@ -10,7 +10,7 @@ import { pause } from '../../../base/pause.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import type { DashboardRows, EventRow, ProblemRow } from './protocol.js'
 import { QueueMeter } from './queue-rows.js'
-import { ofOlderCluster } from './reads.js'
+import { olderClusterCodes } from './reads.js'
 import { eventRow, incompleteListRow, nodeRow, problemRows, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
 import { DashboardTables } from './tables.js'
 
@@ -20,9 +20,9 @@ export type FeedScope = 'all' | 'queues'
 /** The shortest pause between two reads. A lost leader shows at most this much later than the manager notices it. */
 const restMs = 150
 /** The pause grows with a list, so that a large cluster costs its leader no larger share of time. */
-const restPerRowMs = 0.25
+const pausePerRowMs = 0.25
 /** Without a change, a list is read again after this many pauses. */
-const idleRests = 15
+const idlePauseFactor = 15
 const retryMs = 500
 const problemsEveryMs = 1_000
 const queuesEveryMs = 1_000
@@ -94,9 +94,9 @@ export class DashboardFeed {
     let last = { changes: -1, atMs: Number.NEGATIVE_INFINITY, restMs: 0 }
     void this.#repeat(name, async () => {
       const changes = this.#changes
-      if (this.#clock.now() < last.atMs + last.restMs * (changes === last.changes ? idleRests : 1)) return
+      if (this.#clock.now() < last.atMs + last.restMs * (changes === last.changes ? idlePauseFactor : 1)) return
       const { items } = await list()
-      last = { changes, atMs: this.#clock.now(), restMs: Math.max(restMs, items.length * restPerRowMs) }
+      last = { changes, atMs: this.#clock.now(), restMs: Math.max(restMs, items.length * pausePerRowMs) }
       this.#publish(name, rowsOf(items))
     })
   }
@@ -115,17 +115,17 @@ export class DashboardFeed {
     const usage = await this.#cluster.usage.get({ signal: this.#stopping.signal }).catch(() => undefined)
     const rows = usage ? [...usage.services, ...usage.nodes].map(usageRow) : []
     this.#publish('usage', rows)
-    await pause(this.#clock, rows.length * restPerRowMs, this.#stopping.signal)
+    await pause(this.#clock, rows.length * pausePerRowMs, this.#stopping.signal)
   }
 
   async #readQueues(): Promise<void> {
     const { signal } = this.#stopping
     const list = await this.#cluster.queues.list({ signal }).catch((error: unknown) => {
-      if (!isOneOf(error, ofOlderCluster)) throw error
+      if (!isOneOf(error, olderClusterCodes)) throw error
       return { items: [], stale: false }
     })
     this.#publish('queues', this.#meter.rowsOf(list, this.#clock.now()))
-    await pause(this.#clock, list.items.length * restPerRowMs, signal)
+    await pause(this.#clock, list.items.length * pausePerRowMs, signal)
   }
 
   async #followEvents(): Promise<void> {

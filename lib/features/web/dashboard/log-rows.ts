@@ -48,7 +48,7 @@ export async function* logRows(
   const count = Number(query.get('lines')) || pageLines
   const sign = query.has('forward') ? 1 : -1
   const { lines, notices, nextMs } = await pageOf(sources, grep ?? '', count, sign)
-  const joiner = new Joiner()
+  const joiner = new LinePieceJoiner()
   const rows = [...lines.flatMap((line) => joiner.push(line)), ...joiner.end()].sort((a, b) => a.atMs - b.atMs)
   const isLive = query.has('follow') && until === undefined && (sign === -1 || nextMs === undefined)
   yield { rows, notices, page: { nextMs, isLive } }
@@ -98,7 +98,7 @@ async function* following(sources: readonly Source[], page: readonly LogRow[], s
   const isNew = (row: LogRow): boolean => position.isNew({ ...row, at: new Date(row.atMs) })
   for (const row of page) if (!row.isOpen) isNew(row)
   const since = new Date(position.request().sinceMs)
-  const [lines, joiner] = [new Channel<LogLine>(waitingMax, () => 1), new Joiner()]
+  const [lines, joiner] = [new Channel<LogLine>(waitingMax, () => 1), new LinePieceJoiner()]
   const pump = async (source: Source): Promise<void> => {
     for await (const line of source({ follow: true, since })) await lines.push(line)
   }
@@ -121,7 +121,7 @@ async function* following(sources: readonly Source[], page: readonly LogRow[], s
 }
 
 /** Joins the pieces into which a long line was split, up to the number that a search treats as one line. */
-class Joiner {
+class LinePieceJoiner {
   readonly #buffered = new Map<string, LogLine[]>()
 
   push(line: LogLine): LogRow[] {

@@ -85,7 +85,7 @@ export function lastLinesOf(rows: readonly LogRow[]): string[] {
 }
 
 /** A short hash (FNV-1a) that identifies a line in a URL, among others with the same timestamp. */
-export function markOf({ task, text }: LogRow): string {
+export function lineHashOf({ task, text }: LogRow): string {
   let hash = 0x811c9dc5
   for (const character of task + text.slice(0, 1_000)) hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193)
   return (hash >>> 0).toString(36)

@@ -28,7 +28,7 @@ interface Request {
 }
 
 /** The errors with which an older manager, or a cluster below feature level 5, rejects a call that it does not support. */
-export const ofOlderCluster = ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_INVALID_OPTION', 'ERR_SKEIN_PRECONDITION'] as const
+export const olderClusterCodes = ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_INVALID_OPTION', 'ERR_SKEIN_PRECONDITION'] as const
 
 const jobsPerPage = 20
 
@@ -37,7 +37,7 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
     const { cluster, ref, signal } = request
     const service = await cluster.services.get(ref, { signal })
     const versions = cluster.services.versions(service.id, { signal, changes: true }).catch((error: unknown) => {
-      if (!isOneOf(error, ofOlderCluster)) throw error
+      if (!isOneOf(error, olderClusterCodes)) throw error
       return cluster.services.versions(service.id, { signal })
     })
     const [urls, retained] = await Promise.all([urlsOf(request, service), versions])
@@ -50,7 +50,7 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
     const urls: string[] = []
     for (const service of items) urls.push(...(await urlsOf(request, service)))
     const history = await stacks.history(name, { signal }).catch((error: unknown) => {
-      if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_NOT_FOUND'])) throw error
+      if (!isOneOf(error, [...olderClusterCodes, 'ERR_SKEIN_NOT_FOUND'])) throw error
     })
     return { urls, releases: history?.items.map(releaseRow) ?? [] }
   },
@@ -101,7 +101,7 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
       return points.map(({ at, ...metrics }) => ({ atMs: at.getTime(), ...metrics }))
     } catch (error) {
       // A key for one namespace may not see a node's history.
-      if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_FORBIDDEN'])) throw error
+      if (!isOneOf(error, [...olderClusterCodes, 'ERR_SKEIN_FORBIDDEN'])) throw error
       return []
     }
   },
@@ -110,7 +110,7 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
       const { items } = await cluster.volumes.list({ signal })
       return items.toSorted((a, b) => (b.sizeBytes ?? 0) - (a.sizeBytes ?? 0)).map(volumeRow)
     } catch (error) {
-      if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_FORBIDDEN'])) throw error
+      if (!isOneOf(error, [...olderClusterCodes, 'ERR_SKEIN_FORBIDDEN'])) throw error
       return []
     }
   },
@@ -119,7 +119,7 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
       const { schedule, lastGood } = await cluster.backups.status({ signal })
       return { ...(schedule && { state: schedule.state }), ...(lastGood && { goodAtMs: lastGood.startedAt.getTime() }) }
     } catch (error) {
-      if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_FORBIDDEN'])) throw error
+      if (!isOneOf(error, [...olderClusterCodes, 'ERR_SKEIN_FORBIDDEN'])) throw error
       return {}
     }
   },
@@ -129,7 +129,7 @@ const readers: { readonly [Name in keyof ReadResponses]: (request: Request) => P
         usageRow,
       )
     } catch (error) {
-      if (!isOneOf(error, ofOlderCluster)) throw error
+      if (!isOneOf(error, olderClusterCodes)) throw error
       return []
     }
   },

@@ -10,7 +10,7 @@ import { addressMatcher } from '../../../model/traffic/address-ranges.js'
 import type { HttpPorts } from '../../../model/traffic/http-route.js'
 import { type HttpServer, queryOf, sendJson, serveHttp } from '../http-server.js'
 import { readPage, readScript } from '../read-page.js'
-import { carryOut, readAction } from './actions.js'
+import { executeAction, readAction } from './actions.js'
 import { confinedTo } from './confine.js'
 import { logRows } from './log-rows.js'
 import { heartbeatMs, type SessionAccess, type SessionResponse } from './protocol.js'
@@ -30,7 +30,7 @@ export interface DashboardServer extends HttpServer {
 }
 
 const rejectionCodes = ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_BUSY'] as const
-const ofWrongKey = ['ERR_SKEIN_BAD_JOIN_STRING', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_BAD_CERTIFICATE'] as const
+const wrongKeyCodes = ['ERR_SKEIN_BAD_JOIN_STRING', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_BAD_CERTIFICATE'] as const
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION */
 export async function serveDashboard(deps: DashboardDeps): Promise<DashboardServer> {
@@ -91,7 +91,7 @@ class Api {
     const route = `${request.method} ${path}`
     const secret = request.headers.authorization?.replace(/^Bearer /, '') ?? ''
     const acceptsKeys = isPrivate(request, this.#isTrusted)
-    if (route === 'POST /api/session') return await this.#admit(secret, acceptsKeys, response)
+    if (route === 'POST /api/session') return await this.#signIn(secret, acceptsKeys, response)
     const session = this.#sessions.find(secret, acceptsKeys)
     if (route === 'GET /api/session') {
       const identity = session && (await this.#sessions.identityOf(session, acceptsKeys))
@@ -115,11 +115,11 @@ class Api {
     if (route === 'DELETE /api/session') this.#sessions.end(session)
     else if (route !== 'POST /api/action') return sendJson(response, 404, { error: 'There is no such path.' })
     else if (session.access !== 'operate') throw forbidden('This session is read-only.')
-    else await carryOut(cluster, await readAction(request))
+    else await executeAction(cluster, await readAction(request))
     sendJson(response, 200, {})
   }
 
-  async #admit(secret: string, acceptsKeys: boolean, response: ServerResponse): Promise<void> {
+  async #signIn(secret: string, acceptsKeys: boolean, response: ServerResponse): Promise<void> {
     try {
       const token = await this.#sessions.begin(secret, acceptsKeys)
       const session = token === undefined ? undefined : this.#sessions.find(token, acceptsKeys)
@@ -128,7 +128,7 @@ class Api {
     } catch (error) {
       if (isOneOf(error, rejectionCodes)) throw error
       // Other errors name the managers' addresses, which a stranger must not learn.
-      if (isOneOf(error, ofWrongKey))
+      if (isOneOf(error, wrongKeyCodes))
         sendJson(response, 401, {
           error: 'This is not an access key for this cluster. Copy it again, or ask an admin for another.',
         })

@@ -35,7 +35,7 @@ const socketListBytesMax = 8 * 1024 * 1024
  */
 const greetingMs = 250
 /** The same after an outage, when the other servers must first find the leader again. */
-const reunionMs = 1_000
+const greetingAfterOutageMs = 1_000
 /** Without a leader, `io.close()` waits this long to send its close message. */
 const closingMs = 1_000
 const heartbeats = [MessageType.INITIAL_HEARTBEAT, MessageType.HEARTBEAT, MessageType.ADAPTER_CLOSE]
@@ -200,7 +200,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
   }
 
   #greetIfCutOff(): void {
-    if (this.#isCutOff) this.#greet(reunionMs)
+    if (this.#isCutOff) this.#greet(greetingAfterOutageMs)
   }
 
   #recordReached(): void {

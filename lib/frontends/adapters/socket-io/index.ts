@@ -43,7 +43,7 @@ export function createAdapter(
 ): (namespace: { readonly server: object }) => Adapter {
   checkArguments('createAdapter', cluster, 'subscribe', options, ['silenceMs', 'onError'])
   checkIntegerOption('createAdapter', 'silenceMs', options.silenceMs, timerMaxMs)
-  const { prefix = 'socket.io/', deadlineMs = 5_000, silenceMs = 10_000, onError = warning() } = options
+  const { prefix = 'socket.io/', deadlineMs = 5_000, silenceMs = 10_000, onError = defaultErrorLogger() } = options
   if (typeof onError !== 'function') throw invalidOption('onError', 'createAdapter: onError: expected a function', undefined)
   const app = options.prefix === undefined ? appName() : undefined
   const channels = new WeakMap<object, TopicChannel>()
@@ -63,7 +63,7 @@ export function createAdapter(
   }
 }
 
-function warning(): (error: Error) => void {
+function defaultErrorLogger(): (error: Error) => void {
   const logger = stderrLogger()
   return (error) => logger.warn({ error }, 'socket.io')
 }

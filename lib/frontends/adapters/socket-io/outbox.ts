@@ -36,7 +36,7 @@ export class AdapterOutbox {
    * When sending began, or the leader last accepted a part. Deadlines count from here, so that waiting behind earlier messages
    * causes no timeout.
    */
-  #movedMs = 0
+  #lastProgressMs = 0
 
   constructor(topics: Pick<Topics, 'broadcast'>, from: string, deadlineMs: number, nowMs = () => systemClock.now()) {
     this.#topics = topics
@@ -63,7 +63,7 @@ export class AdapterOutbox {
   async #drain(): Promise<void> {
     this.#isSending = true
     await Promise.resolve() // messages of one turn share a window
-    this.#movedMs = this.#nowMs()
+    this.#lastProgressMs = this.#nowMs()
     while (this.#unsent.length > 0) {
       let bytes = 0
       const end = this.#unsent.findIndex((each) => {
@@ -78,14 +78,14 @@ export class AdapterOutbox {
 
   /** Never rejects: an error goes to the sender of the message. */
   async #sendPart({ topic, part, addedMs, sent }: Unsent): Promise<void> {
-    const deadlineMs = Math.ceil(Math.max(addedMs, this.#movedMs) + this.#deadlineMs - this.#nowMs())
+    const deadlineMs = Math.ceil(Math.max(addedMs, this.#lastProgressMs) + this.#deadlineMs - this.#nowMs())
     try {
       if (deadlineMs <= 0) {
         const message = `no leader took a message for the other servers within ${this.#deadlineMs} ms; it was dropped`
         throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'broadcast', timeoutMs: this.#deadlineMs })
       }
       await this.#topics.broadcast(topic, part, { deadlineMs })
-      this.#movedMs = this.#nowMs()
+      this.#lastProgressMs = this.#nowMs()
       if (part.index === part.count - 1) sent.resolve()
     } catch (error) {
       sent.reject(error)

@@ -91,7 +91,7 @@ async function examineHosts(session: CliSession, ref: string | undefined): Promi
   const { findings } = await (cluster?.doctor({ ...call, node: ref, only: 'hosts' }) ?? checkThisHost(session))
   const fit = findings.every(({ state }) => state === 'fine')
   const isUnknown = findings.length === 0
-  const lines = isUnknown ? '? nothing was checked: no ready node has an engine' : [...linesOf(findings), visitors]
+  const lines = isUnknown ? '? nothing was checked: no ready node has an engine' : [...linesOf(findings), externalPortsReminder]
   output.value({ fit, findings, ...(isUnknown && { unknown: true }) }, lines, fit ? 'fit' : 'unfit')
   return fit ? exitCodes.done : exitCodes.failed
 }
@@ -113,7 +113,7 @@ function linesOf(findings: readonly Finding[]) {
 }
 
 /** A host cannot test its firewall from outside, so this reminder is not a finding, and does not affect the exit code. */
-const visitors = {
+const externalPortsReminder = {
   sign: '?',
   tone: 'waiting',
   text: "ports         not checked from outside; unlike Docker's, they obey ufw: run skein why URL on another machine",

@@ -12,15 +12,15 @@ import type { CliSession } from '../session.js'
 export function addLevelCommands(program: Command, withSession: WithSession): void {
   const level = program.command('level').description('manage the cluster feature level during upgrades')
   const add = (name: string, description: string): Command => addSharedOptions(level.command(name).description(description))
-  const does = (method: keyof Level) => withSession((session) => carryOut(session, method))
-  add('show', 'show the feature level and which managers prevent it from being raised').action(does('show'))
-  add('hold', 'hold the current feature level so that you can downgrade to the previous release').action(does('hold'))
+  const actionFor = (method: keyof Level) => withSession((session) => runLevelCommand(session, method))
+  add('show', 'show the feature level and which managers prevent it from being raised').action(actionFor('show'))
+  add('hold', 'hold the current feature level so that you can downgrade to the previous release').action(actionFor('hold'))
   add('release', 'raise the feature level once all managers support the next one; older releases are then rejected').action(
-    does('release'),
+    actionFor('release'),
   )
 }
 
-async function carryOut(session: CliSession, method: keyof Level): Promise<ExitCode> {
+async function runLevelCommand(session: CliSession, method: keyof Level): Promise<ExitCode> {
   const status = await (await session.cluster()).level[method](session.call)
   const { level, waitsFor, stale } = status
   if (stale) session.output.printStale()

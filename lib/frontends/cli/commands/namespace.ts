@@ -64,7 +64,7 @@ export function addNamespaceCommands(program: Command, withSession: WithSession)
     collectPairs,
   )
   for (const { flag, value, description } of Object.values(lists))
-    creating.option(`--${flag} <${value}>`, `${description}; may be repeated`, items)
+    creating.option(`--${flag} <${value}>`, `${description}; may be repeated`, collectCommaSeparated)
   creating.option('--adopt <id>', 'adopt the volumes and snapshots of a removed namespace with the same name')
   addAmounts(creating).action(withSession(create))
   add('ls', 'list namespaces').action(withSession(list))
@@ -74,8 +74,8 @@ export function addNamespaceCommands(program: Command, withSession: WithSession)
     .option('--label-rm <key>', 'remove a label', collectValues)
   for (const { flag, value, description } of Object.values(lists))
     updating
-      .option(`--${flag}-add <${value}>`, description, items)
-      .option(`--${flag}-rm <${value}>`, 'remove an entry added with the matching -add option', items)
+      .option(`--${flag}-add <${value}>`, description, collectCommaSeparated)
+      .option(`--${flag}-rm <${value}>`, 'remove an entry added with the matching -add option', collectCommaSeparated)
   addAmounts(updating).action(withSession(update))
   add('rm <name...>', 'remove namespaces; they must be empty unless you use --purge')
     .option('--purge', 'also remove all their resources, including volume data')
@@ -99,7 +99,7 @@ function addAmounts(command: Command): Command {
     .option('--no-block-metadata', 'let containers reach it, as by default, without a warning')
 }
 
-function items(text: string, before: readonly string[] = []): readonly string[] {
+function collectCommaSeparated(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, ...text.toLowerCase().split(',')]
 }
 

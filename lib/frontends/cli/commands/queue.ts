@@ -20,7 +20,7 @@ const removable = jobStates.filter((state) => state !== 'active')
  * `cancelled` is left out of `ls`, because scripts read its columns by position, and of `purge --all`, because purging completed
  * jobs includes the cancelled ones.
  */
-const isMain = (state: QueueJobState): boolean => state !== 'cancelled'
+const isNotCancelled = (state: QueueJobState): boolean => state !== 'cancelled'
 const pageMax = 500
 const displayedDeadMax = 10
 
@@ -57,7 +57,7 @@ async function list(session: CliSession): Promise<ExitCode> {
   const columns: readonly Column<QueueStatus>[] = [
     { head: 'NAME', text: ({ name }) => name },
     ...jobStates
-      .filter(isMain)
+      .filter(isNotCancelled)
       .map((state) => ({ head: state.toUpperCase(), text: ({ counts }: QueueStatus) => String(counts[state]) })),
     { head: 'WORKERS', text: ({ workers }) => (queues.stale ? '-' : String(workers)) },
     { head: 'OLDEST', text: ({ counts, oldestWaitingMs }) => (counts.waiting === 0 ? '-' : age(new Date(0), oldestWaitingMs)) },
@@ -68,7 +68,7 @@ async function list(session: CliSession): Promise<ExitCode> {
 }
 
 async function inspect(session: CliSession, name: string, id: string | undefined): Promise<ExitCode> {
-  const { queues, status } = await find(session, name)
+  const { queues, status } = await requireQueue(session, name)
   if (id === undefined) {
     const dead = await queues.jobs(name, { ...session.call, state: 'dead', limit: displayedDeadMax })
     session.output.json({ ...status, deadJobs: dead.items })
@@ -85,7 +85,7 @@ async function jobs(
   name: string,
   o: { readonly state?: QueueJobState; readonly limit?: number },
 ): Promise<ExitCode> {
-  const [{ queues, version }, { state, limit = 100 }] = [await find(session, name), o]
+  const [{ queues, version }, { state, limit = 100 }] = [await requireQueue(session, name), o]
   const { items, hasMore } = await firstItems(limit, (page) => queues.jobs(name, { ...session.call, state, ...page }))
   const columns: readonly Column<QueueJobSummary>[] = [
     { head: 'ID', text: ({ id }) => id },
@@ -102,7 +102,7 @@ async function jobs(
 }
 
 async function schedules(session: CliSession, name: string, { limit = 100 }: { readonly limit?: number }): Promise<ExitCode> {
-  const { queues, version } = await find(session, name)
+  const { queues, version } = await requireQueue(session, name)
   const { items, hasMore } = await firstItems(limit, (page) => queues.schedules(name, { ...session.call, ...page }))
   const columns: readonly Column<QueueSchedule>[] = [
     { head: 'ID', text: ({ id }) => id },
@@ -139,20 +139,20 @@ async function firstItems<Item>(
 }
 
 async function unschedule(session: CliSession, name: string, ids: readonly string[]): Promise<ExitCode> {
-  const { queues } = await find(session, name)
+  const { queues } = await requireQueue(session, name)
   let removed = 0
   for (const id of new Set(ids)) removed += Number(await queues.unschedule(name, id, session.call))
   return report(session, name, ids, ['removed', removed, 'schedule'], 'unknown')
 }
 
 async function retry(session: CliSession, name: string, ids: readonly string[]): Promise<ExitCode> {
-  const { queues } = await find(session, name)
+  const { queues } = await requireQueue(session, name)
   const retried = await queues.retry(name, { ...session.call, ids: ids.length === 0 ? undefined : ids })
   return report(session, name, ids, ['retried', retried], 'unknown, or not dead')
 }
 
 async function promote(session: CliSession, name: string, ids: readonly string[]): Promise<ExitCode> {
-  const { queues } = await find(session, name)
+  const { queues } = await requireQueue(session, name)
   const promoted = await queues.promote(name, ids, session.call)
   return report(session, name, ids, ['promoted', promoted], 'unknown, not delayed, or reserved for a blocked worker')
 }
@@ -163,7 +163,7 @@ async function cancel(
   ids: readonly string[],
   o: { readonly force?: boolean },
 ): Promise<ExitCode> {
-  const { queues } = await find(session, name)
+  const { queues } = await requireQueue(session, name)
   return report(
     session,
     name,
@@ -179,8 +179,8 @@ async function purge(
   ids: readonly string[],
   o: { readonly state?: readonly Removable[]; readonly all?: boolean },
 ): Promise<ExitCode> {
-  const { queues } = await find(session, name)
-  const which = { ids: ids.length === 0 ? undefined : ids, states: o.all ? removable.filter(isMain) : o.state }
+  const { queues } = await requireQueue(session, name)
+  const which = { ids: ids.length === 0 ? undefined : ids, states: o.all ? removable.filter(isNotCancelled) : o.state }
   const removed = await queues.purge(name, { ...session.call, ...which })
   return report(session, name, ids, ['removed', removed], o.state ? 'unknown, or in another state' : 'unknown, or active')
 }
@@ -193,13 +193,13 @@ async function pause(session: CliSession, name: string): Promise<ExitCode> {
 }
 
 async function resume(session: CliSession, name: string): Promise<ExitCode> {
-  await (await find(session, name)).queues.resume(name, session.call)
+  await (await requireQueue(session, name)).queues.resume(name, session.call)
   session.output.value({ name, isPaused: false }, `queue ${name} runs`, name)
   return exitCodes.done
 }
 
 /** Throws for an unknown queue. The API treats one as empty, which would hide a typo. */
-async function find(session: CliSession, name: string) {
+async function requireQueue(session: CliSession, name: string) {
   const { queues } = await session.cluster()
   const { items, version } = await queues.list(session.call)
   const status = items.find((each) => each.name === name)

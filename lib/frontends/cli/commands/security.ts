@@ -106,7 +106,7 @@ interface LockFlags {
 async function lock(session: CliSession, { change = false }: LockFlags): Promise<ExitCode> {
   const dir = dataDir(session.deps, session.options)
   const { lockPeerDir } = await import('../../../peer/offline/passphrase-lock.js')
-  if (change) await lockPeerDir(dir, ...(await nextAndPresent(session)))
+  if (change) await lockPeerDir(dir, ...(await readNewAndCurrentPassphrase(session)))
   else await lockPeerDir(dir, await passphraseOf(session))
   session.output.value({ dir, locked: true }, `the keys in ${dir} are locked; start the peer with SKEIN_PASSPHRASE set`, dir)
   return exitCodes.done
@@ -120,7 +120,7 @@ async function unlock(session: CliSession): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function nextAndPresent({ deps }: CliSession): Promise<[next: string, present: string]> {
+async function readNewAndCurrentPassphrase({ deps }: CliSession): Promise<[next: string, present: string]> {
   const present = passphraseIn(deps)
   if (present === undefined)
     throw noPassphrase('set SKEIN_PASSPHRASE to the current passphrase, and pass the new one as the first line of stdin')

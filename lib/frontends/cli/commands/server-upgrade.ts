@@ -42,8 +42,8 @@ async function upgrade(
   // The file name contains the time, so resuming an upgrade does not overwrite the backup made before the first server was
   // upgraded.
   const time = new Date(deps.clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, '')
-  const usual = join(dirname(contextsFile(deps) ?? ''), 'backups', `before-upgrade-${time}.skein`)
-  const [backup, node] = [resolve(deps.cwd, flags.backup ?? usual), flags.node && resolve(deps.cwd, flags.node)]
+  const defaultBackupPath = join(dirname(contextsFile(deps) ?? ''), 'backups', `before-upgrade-${time}.skein`)
+  const [backup, node] = [resolve(deps.cwd, flags.backup ?? defaultBackupPath), flags.node && resolve(deps.cwd, flags.node)]
   const { upgradeServers } = await import('../../servers/index.js')
   const change = await upgradeServers({ ...flags, ...options, context, backup, node, passphrase: passphraseIn(deps) })
   return printServerChange(session, change, flags, `the context's servers run skein ${deps.version}`)

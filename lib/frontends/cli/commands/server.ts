@@ -30,7 +30,7 @@ interface InstallFlags extends ServerFlags {
   readonly unset?: readonly string[]
 }
 
-const servers = () => import('../../servers/index.js')
+const importInstaller = () => import('../../servers/index.js')
 
 export function addServerCommands(program: Command, withSession: WithSession): void {
   const server = program.command('server').description('install and manage skein on Linux servers over SSH')
@@ -62,7 +62,7 @@ export function addServerCommands(program: Command, withSession: WithSession): v
     .requiredOption('--name <name>', "the first manager's name")
     .action(
       withSession(async (session, flags: { dir: string; name: string }) =>
-        (await import('./data/rebuild-here.js')).foundFromStdin(session, flags),
+        (await import('./data/rebuild-here.js')).bootstrapFromStdin(session, flags),
       ),
     )
   const local = server
@@ -168,10 +168,10 @@ export function serverOptions(
   )
     throw invalidOption('context', 'context: unset SKEIN_DIR and SKEIN_CONNECT, or give --context or --new-context', undefined)
   const sshConfig = flags.sshConfig === undefined ? stored?.ssh?.config : resolve(deps.cwd, flags.sshConfig)
-  const free = ['servers', ...contexts.map((_, at) => `servers-${at + 2}`)].find(
+  const unusedName = ['servers', ...contexts.map((_, at) => `servers-${at + 2}`)].find(
     (each) => !contexts.some(({ name }) => name === each),
   )
-  const name = stored?.name ?? newName ?? free ?? ''
+  const name = stored?.name ?? newName ?? unusedName ?? ''
   const connect = stored?.connect ?? direct
   // An empty `connect` removes the context.
   const store = async ({ connect, targets, nodes }: ServerContext): Promise<void> => {
@@ -247,7 +247,7 @@ async function addAll(session: CliSession, targets: readonly string[], input: In
   // A repeated command may name its own context again, but no other cluster's.
   if (flags.newContext !== undefined && options.context?.targets.some((target) => targets.includes(target)) === false)
     throw invalidOption('new-context', `new-context: ${flags.newContext} exists already; --context joins its cluster`, undefined)
-  const change = await (await servers()).addServers({ ...installOptions(session, flags), ...options, targets, restore })
+  const change = await (await importInstaller()).addServers({ ...installOptions(session, flags), ...options, targets, restore })
   const done = restore
     ? 'the data is restored; skein status shows which services still have to start, and scheduled backups wait for skein backups resume'
     : 'the servers are ready; skein deploy runs your stack on them'
@@ -288,7 +288,7 @@ function contextFor(contexts: readonly SavedContext[], targets: readonly string[
 
 async function install(session: CliSession, flags: InstallFlags & { readonly joinStdin?: boolean }): Promise<ExitCode> {
   const { deps, output, signal } = session
-  const change = await (await servers()).installServer({
+  const change = await (await importInstaller()).installServer({
     ...installOptions(session, flags),
     join: flags.joinStdin ? new TextDecoder().decode(await deps.readStdin({ line: true })).trim() : deps.env.SKEIN_JOIN,
     signal,
@@ -299,7 +299,7 @@ async function install(session: CliSession, flags: InstallFlags & { readonly joi
 }
 
 async function remove(session: CliSession, targets: readonly string[], flags: ServerFlags): Promise<ExitCode> {
-  const change = await (await servers()).removeServers({ ...flags, ...serverOptions(session, flags), targets })
+  const change = await (await importInstaller()).removeServers({ ...flags, ...serverOptions(session, flags), targets })
   return printServerChange(session, change, flags, `removed ${targets.join(', ')}`)
 }
 
@@ -307,7 +307,7 @@ async function list(session: CliSession, flags: ServerFlags): Promise<ExitCode> 
   const { context, ...options } = serverOptions(session, flags)
   if (context === undefined)
     throw invalidOption('context', 'context: none is in use; skein server add user@host creates one', undefined)
-  const items = await (await servers()).listServers({ ...options, context })
+  const items = await (await importInstaller()).listServers({ ...options, context })
   const columns = (['target', 'name', 'role', 'state', 'unit', 'version', 'nodeVersion', 'address', 'why'] as const).map(
     (field): Column<ListedServer> => ({
       head: field === 'nodeVersion' ? 'NODE.JS' : field.toUpperCase(),

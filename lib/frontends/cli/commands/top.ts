@@ -30,7 +30,7 @@ const refreshMs = 2_000
  * Task metrics cost one call to each node that runs the tasks. Above this many tasks, their table is shown only on request or
  * with a filter.
  */
-const unaskedTasksMax = 1_000
+const defaultTasksMax = 1_000
 const [home, eraseLine, eraseBelow] = ['\x1b[H', '\x1b[K', '\x1b[J']
 
 export function addTopCommand(program: Command, withSession: WithSession): void {
@@ -92,7 +92,7 @@ async function readerOf(session: CliSession, cluster: Cluster, what: TopSubject 
     what === undefined ? own !== undefined || !isFiltered : what === subject
   return async (): Promise<TopFrame> => {
     const { services, nodes, unreported, stale } = await cluster.usage.get(session.call)
-    const isFew = services.reduce((sum, { tasks }) => sum + tasks, 0) <= unaskedTasksMax
+    const isFew = services.reduce((sum, { tasks }) => sum + tasks, 0) <= defaultTasksMax
     const showsTasks = what === undefined ? isFew || isFiltered : what === 'tasks'
     const tasks = showsTasks ? await cluster.usage.tasks(filter, session.call) : undefined
     const only = <T extends { readonly id: string }>(items: readonly T[], id: string | undefined): readonly T[] =>

@@ -20,7 +20,7 @@ import { printFailure } from '../failure.js'
 import { collectPairs, collectValues, count, duration, hostPort, listenAt, longDuration, memoryBytes, pairOf } from '../flags.js'
 import { journalLine, leaderLine } from '../journal.js'
 import { addKubernetesFlags, type KubernetesFlags, kubernetesOptions } from '../kubernetes-flags.js'
-import { deservesRestart, noRestartHelps } from '../restart.js'
+import { deservesRestart, permanentFailureExitCode } from '../restart.js'
 import { parseCommandLine } from '../service-spec/setting.js'
 import { dataDir, passphraseIn } from '../session.js'
 import { readyNotifier } from '../systemd.js'
@@ -87,7 +87,7 @@ export function addUpCommand(program: Command, deps: CliDeps, finish: (code: num
     .option(
       '--generic-resource <kind=count|ids>',
       'advertise a resource that tasks can reserve, such as gpu=2 or gpu=ID,ID; may be repeated',
-      joined,
+      collectGenericResources,
     )
     .addOption(
       new Option('--availability <state>', 'availability of the node for tasks (default active)').choices([
@@ -142,7 +142,7 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
   const starting = new AbortController()
   const ended = new AbortController()
   let isRunning = false
-  const forget = deps.onSignal((signal) => {
+  const removeSignalHandler = deps.onSignal((signal) => {
     if (signal === 'unwritable') return // output is lost, but the tasks keep running
     signalled.resolve(signal)
     if (!isRunning) starting.abort()
@@ -159,16 +159,16 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
     const target = targetOf(deps, options)
     const restoreData =
       target && (await (await import('./data/rebuild-here.js')).prepareRebuild(deps, target, { ...all, dir }, options))
-    const isFounding = all.join === undefined && !existsSync(`${dir}/identity.json`)
+    const isBootstrapping = all.join === undefined && !existsSync(`${dir}/identity.json`)
     // Readiness is also reported during a long wait. The host's boot must not wait for a quorum, because the other managers may
     // be down for a long time.
     const peer = await deps.createPeer({ ...all, logger: warningsTo(deps, notifyReady) })
     if (!options.kubernetes) await rememberEngine(deps, options, dir)
     notifyReady()
     await printReady(deps, peer, dir, format, options.invite ?? false)
-    if (isFounding && format === 'text') deps.stdout.write('  bootstrapped a new cluster because no join string was given\n')
+    if (isBootstrapping && format === 'text') deps.stdout.write('  bootstrapped a new cluster because no join string was given\n')
     if (format === 'text' && !options.kubernetes) warnIfNoEngine(deps, options)
-    if (peer.role === 'manager') void keepJournal(deps, peer, ended.signal)
+    if (peer.role === 'manager') void logClusterEvents(deps, peer, ended.signal)
     void restoreData?.(peer, ended.signal)
     isRunning = true
     const first = await Promise.race([signalled.promise, peer.ended.then((error) => ({ error }))])
@@ -188,7 +188,7 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
     return failed(deps, error, format)
   } finally {
     ended.abort()
-    forget()
+    removeSignalHandler()
   }
 }
 
@@ -196,7 +196,7 @@ async function up(deps: CliDeps, options: UpOptions): Promise<number> {
  * Logs elections, node changes and task failures with timestamps. Never rejects. Only managers do this: sending every event to
  * every worker would cost too much.
  */
-async function keepJournal(deps: CliDeps, peer: PeerHandle, signal: AbortSignal): Promise<void> {
+async function logClusterEvents(deps: CliDeps, peer: PeerHandle, signal: AbortSignal): Promise<void> {
   const print = (line: string | undefined): void => {
     if (line !== undefined && !signal.aborted)
       deps.stderr.write(`${new Date(deps.clock.wallMs()).toISOString()} ${escapeControls(line)}\n`)
@@ -256,7 +256,7 @@ function peerOptions(deps: CliDeps, options: UpOptions, dir: string, signal: Abo
 }
 
 /** Collects repeated `KIND=VALUE` flags. The values of one kind are joined with commas. */
-function joined(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
+function collectGenericResources(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
   const [input, value] = pairOf(text)
   const kind = input.toLowerCase()
   return { ...before, [kind]: Object.hasOwn(before, kind) ? `${before[kind]},${value}` : value }
@@ -311,10 +311,10 @@ async function printReady(
   const { id, name, address, role } = peer
   const { cluster } = peer.status()
   const isManager = role === 'manager'
-  const isOpen = isRequested || (format === 'text' && deps.stdout.isTTY)
+  const showsJoinStrings = isRequested || (format === 'text' && deps.stdout.isTTY)
   const leavesKey = passphraseIn(deps) === undefined || (await deps.hasMemory())
   const later = leavesKey ? `skein invite manager --dir ${dir}` : 'start it again with --invite'
-  const invite = isManager && isOpen ? await joinStrings(deps, peer, later) : undefined
+  const invite = isManager && showsJoinStrings ? await joinStrings(deps, peer, later) : undefined
   if (format === 'json') {
     const ready = {
       event: 'ready',
@@ -337,7 +337,7 @@ async function printReady(
     // The worker comes first. A second manager that joins by mistake makes the cluster depend on both.
     lines.push(`  a worker:         skein up --dir DIR --join ${invite.worker}`)
     lines.push(`  another manager:  skein up --dir DIR --join ${invite.manager}`)
-  } else if (isManager && !isOpen) {
+  } else if (isManager && !showsJoinStrings) {
     lines.push(`  join string:      ${later}${leavesKey ? '   (or worker; or start it with --invite)' : ''}`)
   }
   if (peer.monitoring)
@@ -364,5 +364,5 @@ async function joinStrings(
 function failed(deps: CliDeps, error: unknown, format: 'text' | 'json'): number {
   printFailure(deps, error, format)
   if (exitCodeOf(error) === exitCodes.usage) return exitCodes.usage
-  return deservesRestart(error) ? exitCodes.failed : noRestartHelps
+  return deservesRestart(error) ? exitCodes.failed : permanentFailureExitCode
 }

@@ -125,16 +125,16 @@ export class DemoFleet implements AsyncDisposable {
 
   /** Cuts the host's links and datagrams, like a dead switch. Its process, its tasks and its open tunnels keep running. */
   async silence(peer: DemoPeer): Promise<void> {
-    await this.#order(peer, 'silent')
+    await this.#setLinks(peer, 'silent')
   }
 
   /** Reconnects the host. Messages that were held back are delivered. */
   async heal(peer: DemoPeer): Promise<void> {
-    await this.#order(peer, 'healed')
+    await this.#setLinks(peer, 'healed')
   }
 
   /** Sends the command to both ends of each of the peer's connections. */
-  async #order(peer: DemoPeer, links: LinkCommand['links']): Promise<void> {
+  async #setLinks(peer: DemoPeer, links: LinkCommand['links']): Promise<void> {
     const names = peer.ready === undefined ? [] : [peer.ready.id, peer.ready.address]
     const live = this.peers.filter((each) => this.alive(each))
     await Promise.all(live.map((each) => sendCommand(each, { links, names: each === peer ? [] : names })))

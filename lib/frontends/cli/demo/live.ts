@@ -9,7 +9,7 @@ import type { Task } from '../../../protocol/contract/tasks.js'
 import type { DemoCluster } from './context.js'
 import { DemoFleet, type DemoPeer } from './fleet.js'
 import { rollOutBad, rollOutGood } from './rollouts.js'
-import { deployWeb, foundCluster } from './scenario.js'
+import { bootstrapDemoCluster, deployWeb } from './scenario.js'
 import { type DemoProcess, drawDemoFrame, paint } from './screen.js'
 import { DemoTraffic, describeCounts } from './traffic.js'
 
@@ -19,7 +19,7 @@ const eventsRetained = 100
 const service = 'demo_web'
 
 /** The latest known state of the cluster. `cluster` is set once it has been bootstrapped. */
-interface Scene {
+interface ClusterView {
   cluster: DemoCluster | undefined
   traffic?: DemoTraffic
   status: Status | undefined
@@ -27,9 +27,9 @@ interface Scene {
   tasks: readonly Task[]
 }
 
-interface Stage {
+interface LiveDemo {
   readonly fleet: DemoFleet
-  readonly scene: Scene
+  readonly scene: ClusterView
   readonly ending: AbortController
   print(text: string): void
   draw(): void
@@ -45,7 +45,7 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, end)
   const fleet = await DemoFleet.open(keep)
   const interactive = out.isTTY === true && keyboard.isTTY === true
-  const stage = setStage(out, fleet, ending, interactive)
+  const stage = createLiveDemo(out, fleet, ending, interactive)
   const { print, draw, scene } = stage
   fleet.onGossip = print
   const redraw = setInterval(draw, refreshMs)
@@ -55,14 +55,14 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
       listenToKeys(keyboard, stage)
     }
     print('starting five processes')
-    const founded = await beforeAbort(foundCluster(fleet, print), ending.signal)
-    if (founded === undefined) return 130
-    scene.cluster = founded.cluster
+    const bootstrapped = await beforeAbort(bootstrapDemoCluster(fleet, print), ending.signal)
+    if (bootstrapped === undefined) return 130
+    scene.cluster = bootstrapped.cluster
     scene.traffic = await DemoTraffic.open(fleet)
-    await deployWeb(founded.cluster, scene.traffic)
+    await deployWeb(bootstrapped.cluster, scene.traffic)
     print(`web created, 5 replicas, on ${scene.traffic.url}`)
     scene.traffic.start().catch((error: unknown) => print(messageOf(error)))
-    await watchUntilEnded(founded.cluster, stage)
+    await watchUntilEnded(bootstrapped.cluster, stage)
     return 0
   } catch (error) {
     print(`the demo failed: ${messageOf(error)}`)
@@ -84,10 +84,10 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
   }
 }
 
-function setStage(out: NodeJS.WriteStream, fleet: DemoFleet, ending: AbortController, interactive: boolean): Stage {
+function createLiveDemo(out: NodeJS.WriteStream, fleet: DemoFleet, ending: AbortController, interactive: boolean): LiveDemo {
   const startedMs = performance.now()
   const events: { readonly atMs: number; readonly text: string }[] = []
-  const scene: Scene = { cluster: undefined, status: undefined, nodes: [], tasks: [] }
+  const scene: ClusterView = { cluster: undefined, status: undefined, nodes: [], tasks: [] }
   const draw = (): void => {
     if (!interactive) return
     const { status, nodes, tasks, traffic } = scene
@@ -118,7 +118,7 @@ function processOf(fleet: DemoFleet, peer: DemoPeer): DemoProcess {
   return { name, role, gossip, lifecycle: { state: ready === undefined ? 'starting' : 'dead' } }
 }
 
-function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, print, ending }: Stage): void {
+function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, print, ending }: LiveDemo): void {
   const kill = async (peer: DemoPeer): Promise<void> => {
     const pid = peer.process?.pid
     await fleet.kill(peer)
@@ -191,9 +191,9 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, print, ending
   keyboard.resume()
 }
 
-async function watchUntilEnded(cluster: DemoCluster, { scene, print, ending: { signal } }: Stage): Promise<void> {
+async function watchUntilEnded(cluster: DemoCluster, { scene, print, ending: { signal } }: LiveDemo): Promise<void> {
   let leader = ''
-  let full = ''
+  let lastCounts = ''
   while (!signal.aborted) {
     try {
       const call = { signal, deadlineMs: requestTimeoutMs }
@@ -208,8 +208,8 @@ async function watchUntilEnded(cluster: DemoCluster, { scene, print, ending: { s
       scene.tasks = tasks.items
       const { desired, running } = await cluster.services.get(service, call)
       const extra = running > desired ? `, plus ${running - desired} about to stop` : ''
-      if (`${running}/${desired}` !== full) print(`web ${Math.min(running, desired)} of ${desired} running${extra}`)
-      full = `${running}/${desired}`
+      if (`${running}/${desired}` !== lastCounts) print(`web ${Math.min(running, desired)} of ${desired} running${extra}`)
+      lastCounts = `${running}/${desired}`
     } catch (error) {
       if (!signal.aborted) print(`waiting: ${messageOf(error)}`)
     }

@@ -12,7 +12,7 @@ import type { DemoCluster, DemoContext, DemoTimes } from './context.js'
 import { DemoFleet } from './fleet.js'
 import { checkAllRespond, clientUrl, clientUrlOf, leaderOf, msSince, pollUntil, waitForRunning } from './observe.js'
 import { playRollouts } from './rollouts.js'
-import { playSilences } from './silences.js'
+import { playPartitions } from './silences.js'
 import { DemoTraffic, describeCounts, type RequestCounts } from './traffic.js'
 
 export interface DemoCheck {
@@ -35,7 +35,7 @@ export class CheckFailed extends Error {
 }
 
 /** Starts 3 managers and 2 workers; resolves when all five nodes are ready and three of them vote. */
-export async function foundCluster(
+export async function bootstrapDemoCluster(
   fleet: DemoFleet,
   print: (text: string) => void,
 ): Promise<{ cluster: DemoCluster; leaderMs: number }> {
@@ -95,12 +95,12 @@ export async function playDemoScenario(
   let cluster: DemoCluster | undefined
   try {
     await check('a cluster of five is bootstrapped', async () => {
-      const founded = await foundCluster(fleet, print)
-      cluster = founded.cluster
-      ms.leader = Math.round(founded.leaderMs)
+      const bootstrapped = await bootstrapDemoCluster(fleet, print)
+      cluster = bootstrapped.cluster
+      ms.leader = Math.round(bootstrapped.leaderMs)
       return undefined
     })
-    if (cluster !== undefined) await playOn({ fleet, cluster, ms, check, startedMs }, traffic)
+    if (cluster !== undefined) await playSteps({ fleet, cluster, ms, check, startedMs }, traffic)
   } catch (error) {
     if (!(error instanceof CheckFailed)) checks.push({ name: 'the story plays to its end', ok: false, why: messageOf(error) })
   } finally {
@@ -118,7 +118,7 @@ export async function playDemoScenario(
   return { checks, ms, requests: traffic.total }
 }
 
-async function playOn(
+async function playSteps(
   { fleet, cluster, ms, startedMs, check }: DemoContext & { readonly startedMs: number },
   traffic: DemoTraffic,
 ): Promise<void> {
@@ -177,7 +177,7 @@ async function playOn(
       await own[Symbol.asyncDispose]()
     }
   })
-  await playSilences({ fleet, cluster, ms, check })
+  await playPartitions({ fleet, cluster, ms, check })
   await check('5 of 5 run on live nodes after a worker was killed', async () => {
     await fleet.kill(fleet.peer('w1'))
     const workerKilledMs = performance.now()

@@ -5,24 +5,24 @@ import type { DemoFleet, DemoPeer } from './fleet.js'
 import { addressOf, clientUrl, clientUrlOf, fetchText, leaderOf, msSince, pollUntil, waitForRunning } from './observe.js'
 
 /** How long a host is cut off: long enough for an election, but too short for its tasks to be rescheduled. */
-const silenceMs = 4_000
+const partitionMs = 4_000
 /** How long to watch for a late restart after the partition heals. */
 const settleMs = 1_500
 const pollMs = 200
 
 /** Cuts off the leader, then a worker, and heals each partition. All tasks must keep running. */
-export async function playSilences({ fleet, cluster, ms, check }: DemoContext): Promise<void> {
+export async function playPartitions({ fleet, cluster, ms, check }: DemoContext): Promise<void> {
   const leader = await leaderOf(cluster, fleet)
   const others = await connect(clientUrl(fleet, leader))
   try {
     const before = await Replicas.now(others)
     await check(
-      `${leader.name}, the leader, is cut off for ${silenceMs / 1_000} s: another leads, every replica responds`,
+      `${leader.name}, the leader, is cut off for ${partitionMs / 1_000} s: another leads, every replica responds`,
       async () => {
         const fromMs = performance.now()
         await fleet.silence(leader)
         try {
-          const polling = before.pollUntil(fromMs + silenceMs)
+          const polling = before.pollUntil(fromMs + partitionMs)
           polling.catch(() => undefined) // awaited below, unless an earlier step throws
           await others.kv.put('behind-its-back', 'written')
           ms.newLeaderAfterSilence = msSince(fromMs)
@@ -36,7 +36,7 @@ export async function playSilences({ fleet, cluster, ms, check }: DemoContext): 
     )
     await check(`${leader.name} follows again, and nothing was restarted`, async () => {
       const fromMs = performance.now()
-      await follows(fleet, leader)
+      await waitForCatchUp(fleet, leader)
       await allReady(others)
       ms.settledAfterManagerHealed = msSince(fromMs)
       return await before.untouched(others, fleet)
@@ -44,18 +44,18 @@ export async function playSilences({ fleet, cluster, ms, check }: DemoContext): 
   } finally {
     await others[Symbol.asyncDispose]()
   }
-  await silenceWorker({ fleet, cluster, ms, check })
+  await partitionWorker({ fleet, cluster, ms, check })
 }
 
-async function silenceWorker({ fleet, cluster, ms, check }: DemoContext): Promise<void> {
+async function partitionWorker({ fleet, cluster, ms, check }: DemoContext): Promise<void> {
   const before = await Replicas.now(cluster)
   const worker = fleet.peers.find(({ name, role }) => role === 'worker' && before.nodes.has(name))
   if (worker === undefined) throw new Error('no worker has a replica')
-  await check(`${worker.name}, a worker, is cut off for ${silenceMs / 1_000} s: every replica responds`, async () => {
+  await check(`${worker.name}, a worker, is cut off for ${partitionMs / 1_000} s: every replica responds`, async () => {
     const fromMs = performance.now()
     await fleet.silence(worker)
     try {
-      return await before.pollUntil(fromMs + silenceMs)
+      return await before.pollUntil(fromMs + partitionMs)
     } finally {
       await fleet.heal(worker)
     }
@@ -118,7 +118,7 @@ function attemptsOf(tasks: readonly { readonly id: string }[]): readonly string[
 }
 
 /** Waits until the manager's own replica has the key that was written while it was cut off. */
-async function follows(fleet: DemoFleet, manager: DemoPeer): Promise<void> {
+async function waitForCatchUp(fleet: DemoFleet, manager: DemoPeer): Promise<void> {
   const own = await connect(clientUrlOf(manager, fleet))
   try {
     await pollUntil(`${manager.name} follows`, async () => (await own.kv.get('behind-its-back', { stale: true })) !== undefined)

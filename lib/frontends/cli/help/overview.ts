@@ -1,7 +1,7 @@
 /** The text of `skein --help`. It names every command, and leaves their descriptions to their own help. */
 import type { Command } from 'commander'
 
-const everyday = {
+const commonCommands = {
   up: 'start a peer on this machine; the first one bootstraps a cluster',
   server: 'install and upgrade skein on servers over SSH',
   deploy: 'deploy the compose.yaml in the current directory',
@@ -12,7 +12,7 @@ const everyday = {
   dashboard: 'serve the web dashboard',
 }
 
-const byJob = {
+const commandsByTopic = {
   Deploy: 'stack rollout job task secret config image registry',
   Networking: 'network certificate docker-socket',
   Diagnose: 'why top events doctor webhook',
@@ -27,10 +27,10 @@ export function overviewOf(program: Command): string {
   return `Usage: skein [--version] [options] <command>
 
 Common commands:
-${rowsOf(everyday)}
+${rowsOf(commonCommands)}
 
 Other commands:
-${rowsOf(byJob)}
+${rowsOf(commandsByTopic)}
 
 Run skein <command> --help for examples and options, including the global ones:
   ${program.options.flatMap(({ long }) => (long === '--version' ? [] : long)).join(' ')}

@@ -22,10 +22,10 @@ const outputColumnsMax = 500
 /** Rows kept free around a redrawn block, so that it never scrolls. */
 const rowsAround = 4
 /** A task that takes longer to stop is listed, so that the user sees what the command waits for. */
-const namedAfterMs = 2_000
+const slowStopMs = 2_000
 
 /** Transient states before `running`. They need no attention. */
-const passing: ReadonlySet<string> = new Set(['new', 'assigned', 'accepted', 'preparing', 'ready', 'starting'])
+const transientStates: ReadonlySet<string> = new Set(['new', 'assigned', 'accepted', 'preparing', 'ready', 'starting'])
 
 /** What has already been printed for one service or node. */
 interface Printed {
@@ -75,9 +75,9 @@ export class LineRenderer implements ProgressRenderer {
       printed.slots.delete(slot)
       this.#print(`${name}.${slot} removed`)
     }
-    this.#nameAway(printed)
+    this.#printTasksOnDownNodes(printed)
     if (progress.ending !== undefined)
-      printed.cancelNaming ??= this.#session.deps.clock.after(namedAfterMs, () => this.#nameEnding(printed))
+      printed.cancelNaming ??= this.#session.deps.clock.after(slowStopMs, () => this.#printStoppingTasks(printed))
   }
 
   end(): void {
@@ -88,7 +88,7 @@ export class LineRenderer implements ProgressRenderer {
     const { slot, state, node, why } = each
     const printedStates = slots.get(slot) ?? new Set()
     slots.set(slot, printedStates)
-    if ((passing.has(state) && !waitsForData(each)) || hasReason(each, 'waiting-for-node')) {
+    if ((transientStates.has(state) && !waitsForData(each)) || hasReason(each, 'waiting-for-node')) {
       // An update is replacing the running task, so print the next `running` again.
       if (!problemSlots.has(slot)) printedStates.clear()
       return
@@ -101,7 +101,7 @@ export class LineRenderer implements ProgressRenderer {
     this.#print(`${name}.${slot} ${slotText(each)}`)
   }
 
-  #nameAway({ last: { away = [] }, named }: Printed): void {
+  #printTasksOnDownNodes({ last: { away = [] }, named }: Printed): void {
     for (const { task, name, node } of away) {
       // A task that was listed as slow to stop is listed again when its node goes down.
       if (named.has(`${task} away`)) continue
@@ -110,7 +110,7 @@ export class LineRenderer implements ProgressRenderer {
     }
   }
 
-  #nameEnding(printed: Printed): void {
+  #printStoppingTasks(printed: Printed): void {
     printed.cancelNaming = undefined
     for (const rest of printed.last.ending ?? []) {
       const key = `${rest.task} ${rest.obstacle}`

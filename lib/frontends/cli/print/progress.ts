@@ -22,7 +22,7 @@ export function progressOptions(session: CliSession): LongCall<WaitEvent> & { re
     else if (event.type === 'waited') {
       view?.end()
       const timedOut = event.outcomes.filter(({ error }) => exitCodeOf(error) === exitCodes.timedOut)
-      for (const each of signal.aborted ? event.open : timedOut) output.print(goesOn(each))
+      for (const each of signal.aborted ? event.open : timedOut) output.print(continuesInBackgroundText(each))
     } else if (event.type === 'unmet') printUnmet(session, event.outcomes, event.errors)
     else printNotice(session, event)
   }
@@ -66,7 +66,7 @@ export function reachedText({ name, goal, running, desired, tookMs, away }: Goal
   return `✔ ${name}${what}${away.length === 0 ? '' : `; not waited for, since their nodes are down: ${away.join(', ')}`}`
 }
 
-function goesOn({ name, goal }: NamedGoal): string {
+function continuesInBackgroundText({ name, goal }: NamedGoal): string {
   switch (goal.type) {
     case 'converged':
       return `${name} continues in the background; nothing is undone (skein service ps ${name})`

@@ -2,7 +2,7 @@
 
 import { dataSwitchWarnings } from '../../../model/data/data-switch.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import { hiddenValue, withoutValues } from '../../../model/tenants/hidden.js'
+import { hiddenValue, redactValues } from '../../../model/tenants/hidden.js'
 import { guardWarnings } from '../../../model/traffic/route-guards.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import { settingDifferences } from '../service-spec/differences.js'
@@ -22,7 +22,7 @@ export function reportRollback({ output }: CliSession, { name, spec, previous, r
  */
 export function changeLines(was: ServiceSpec, now: ServiceSpec): readonly string[] {
   const real = settingDifferences(was, now)
-  const redacted = settingDifferences(withoutValues(was) as ServiceSpec, withoutValues(now) as ServiceSpec)
+  const redacted = settingDifferences(redactValues(was) as ServiceSpec, redactValues(now) as ServiceSpec)
   return [...new Set(real.map(({ flag }) => flag))].flatMap((flag) => {
     // The lines of variables hold only names.
     const displayed = (flag === 'env' || flag === 'pre-deploy-env' ? real : redacted).filter((each) => each.flag === flag)

@@ -24,7 +24,7 @@ export class TransferProgress implements Disposable {
   readonly #warnings = new Set<string>()
   #printedAtMs = Number.NEGATIVE_INFINITY
   #isDrawn = false
-  #open: VolumeTransfer | undefined
+  #unfinished: VolumeTransfer | undefined
 
   constructor(session: CliSession) {
     this.#session = session
@@ -34,10 +34,10 @@ export class TransferProgress implements Disposable {
     const { id, volumes, from, to, phase, reason, copiedBytes, totalBytes, leg } = transfer
     transfer.warnings?.forEach(this.onWarning)
     const what = leg && (phase === 'syncing' || (phase === 'copying' && leg !== 'write')) ? ` ${stageLabels[leg]}` : ''
-    this.#open = isFinalPhase(phase) ? undefined : transfer
+    this.#unfinished = isFinalPhase(phase) ? undefined : transfer
     if (phase === 'starting' || phase === 'done') transfer.omissions?.forEach(this.onWarning)
     const amount = phase === 'copying' && totalBytes > 0 ? amountText(copiedBytes, totalBytes) : ''
-    if (this.#open !== undefined)
+    if (this.#unfinished !== undefined)
       this.#show(id, `${volumes.join(', ')}: ${from} → ${to}: ${phase}${what}${reason && ` (${reason})`}`, amount)
   }
 
@@ -66,11 +66,11 @@ export class TransferProgress implements Disposable {
   [Symbol.dispose](): void {
     const { deps, output, signal } = this.#session
     if (this.#isDrawn) deps.stderr.write('\r\x1b[K')
-    if (signal.aborted && this.#open !== undefined)
+    if (signal.aborted && this.#unfinished !== undefined)
       output.print(
-        `the ${this.#open.kind} continues in the background; repeat the command to follow it, or cancel it with skein volume move ${this.#open.volumes[0]} --cancel`,
+        `the ${this.#unfinished.kind} continues in the background; repeat the command to follow it, or cancel it with skein volume move ${this.#unfinished.volumes[0]} --cancel`,
       )
-    if (signal.aborted && this.#open?.undo !== undefined) output.print(undoHint(this.#open.undo))
+    if (signal.aborted && this.#unfinished?.undo !== undefined) output.print(undoHint(this.#unfinished.undo))
   }
 }
 

@@ -119,7 +119,7 @@ const mountKeys: Keys = {
   'tmpfs-mode': field('mode', fileMode),
 }
 
-export function routeIn(text: string): Route {
+export function parseRouteFlag(text: string): Route {
   return text.includes('=') ? fieldsIn(text, routeKeys) : shortRoute(text)
 }
 
@@ -161,7 +161,7 @@ export function portText({ target, published, address, protocol, mode, name, bal
     .join(' ')
 }
 
-export function mountIn(text: string, { cwd, env }: FlagContext): Mount {
+export function parseMountFlag(text: string, { cwd, env }: FlagContext): Mount {
   const bases = { dir: cwd, home: homeIn(env) }
   if (/^[-a-z]+[=,]/.test(text)) {
     const mount = { type: 'volume', ...fieldsIn(text, mountKeys) } as Mount

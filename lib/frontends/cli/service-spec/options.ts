@@ -10,12 +10,12 @@ import { SkeinError } from '../../../base/errors.js'
 import { collectValues } from '../flags.js'
 import { autoscalePrefix, autoscaleSettings } from './autoscale-settings.js'
 import type { SettingChange } from './change.js'
-import { mountIn } from './long-flags.js'
+import { parseMountFlag } from './long-flags.js'
 import type { FlagContext, ListSetting, SpecSetting, ValueSetting } from './setting.js'
 import { specSettings } from './settings.js'
 
 /** A flag value that clears a setting in an update. In a whole new spec the same text is parsed as an ordinary value. */
-class Nothing {
+class ClearingValue {
   readonly text: string
   constructor(text: string) {
     this.text = text
@@ -72,7 +72,7 @@ export function addAutoscaleOptions(command: Command, context: FlagContext): Com
 export function autoscaleChangesFrom(options: OptionValues): readonly SettingChange[] {
   return autoscaleSettings.flatMap((setting): readonly SettingChange[] => {
     const value: unknown = options[attributeOf(setting.flag.slice(autoscalePrefix.length))]
-    return value === undefined ? [] : [{ type: 'set', setting, value: value instanceof Nothing ? undefined : value }]
+    return value === undefined ? [] : [{ type: 'set', setting, value: value instanceof ClearingValue ? undefined : value }]
   })
 }
 
@@ -92,7 +92,7 @@ export function changesFrom(
       if (value === undefined) return []
       // commander stores `--x` as true and `--no-x` as false.
       if (typeof value === 'boolean') return [{ type: 'set', setting, value: value !== isNegative(setting) || undefined }]
-      if (!(value instanceof Nothing)) return [{ type: 'set', setting, value }]
+      if (!(value instanceof ClearingValue)) return [{ type: 'set', setting, value }]
       return [{ type: 'set', setting, value: form === 'update' ? undefined : parsed(setting, value.text, context) }]
     }
     const { flag, opposite } = setting
@@ -140,11 +140,11 @@ function valueOption(setting: ValueSetting, context: FlagContext, none: readonly
   if (placeholder === '') return optionOf(setting, description)
   const option = optionOf(setting, `${description}${fallback === 'none' ? '' : ` (default ${fallback})`}${hint}`)
   if (choices !== undefined) return option.choices(choices)
-  return option.argParser((text: string) => (none.includes(text) ? new Nothing(text) : setting.parse(text, context)))
+  return option.argParser((text: string) => (none.includes(text) ? new ClearingValue(text) : setting.parse(text, context)))
 }
 
 function listOption(setting: ListSetting, context: FlagContext): Option {
-  return optionOf(setting, `${setting.description}; may be repeated`).argParser(gathering(setting, context))
+  return optionOf(setting, `${setting.description}; may be repeated`).argParser(itemCollector(setting, context))
 }
 
 function optionOf({ short, flag, placeholder, group }: SpecSetting, description: string): Option {
@@ -171,7 +171,7 @@ function createOptions(context: FlagContext): readonly Option[] {
       '--mode <mode>',
       'service mode: a number of replicas, one task per node (global), or a job that runs to completion',
     ).choices(Object.keys(serviceModes)),
-    new Option('-v, --volume <mount>', 'alias for --mount').argParser(gathering({ parse: mountIn }, context)),
+    new Option('-v, --volume <mount>', 'alias for --mount').argParser(itemCollector({ parse: parseMountFlag }, context)),
   ]
 }
 
@@ -182,7 +182,7 @@ function envFileOption(): Option {
   ).argParser(collectValues)
 }
 
-function gathering(
+function itemCollector(
   { parse, expand = (item) => [item] }: Pick<ListSetting, 'parse' | 'expand'>,
   context: FlagContext,
 ): (text: string, before?: unknown[]) => unknown[] {

@@ -20,13 +20,13 @@ export const placementSettings: readonly SpecSetting[] = [
     'task.resources.reserve.generic',
     'generic resources to reserve per task, such as gpu=1 or gpu=all',
     {
-      parse: needOf,
+      parse: parseGenericResource,
     },
   ),
 ]
 
 /** @throws {InvalidArgumentError} */
-function needOf(text: string): readonly [string, number | 'all'] {
+function parseGenericResource(text: string): readonly [string, number | 'all'] {
   const [kind, amount] = pairOf(text)
   if (!/^(?:all|\d{1,9})$/.test(amount))
     throw new InvalidArgumentError('Expected KIND=COUNT or KIND=all, such as gpu=1. The node chooses the ids.')

@@ -7,22 +7,27 @@ import { type Dependency, resolveDependency } from '../../../model/spec/order.js
 import { percent, ratio } from '../flags.js'
 import { asCommand, asCount, asDuration, asOptionalText, asText, list, type SpecSetting, toggle, value } from './setting.js'
 
-const at = 'task.health'
+const healthPath = 'task.health'
 const portIn = (text: string) => (text === '' ? {} : { port: /^\d+$/.test(text) ? Number(text) : text })
 const dependency = (item: unknown) => resolveDependency(item as Dependency)
 
 export const healthSettings: readonly SpecSetting[] = [
   ...checkSettings('health'),
-  value('health-retries <n>', `${at}.retries`, 'consecutive failed checks before a task is replaced', asCount),
+  value('health-retries <n>', `${healthPath}.retries`, 'consecutive failed checks before a task is replaced', asCount),
   value(
     'health-start-period <duration>',
-    `${at}.startPeriodMs`,
+    `${healthPath}.startPeriodMs`,
     'startup period during which failed checks do not count',
     asDuration,
   ),
-  value('health-start-interval <duration>', `${at}.startIntervalMs`, 'time between checks until the first success', asDuration),
-  toggle('health-report-only', `${at}.reportOnly`, 'report unhealthy tasks without replacing them'),
-  { ...toggle('no-healthcheck', `${at}.disabled`, "disable health checks, including the image's"), clears: [at] },
+  value(
+    'health-start-interval <duration>',
+    `${healthPath}.startIntervalMs`,
+    'time between checks until the first success',
+    asDuration,
+  ),
+  toggle('health-report-only', `${healthPath}.reportOnly`, 'report unhealthy tasks without replacing them'),
+  { ...toggle('no-healthcheck', `${healthPath}.disabled`, "disable health checks, including the image's"), clears: [healthPath] },
   ...checkSettings('ready'),
   value('ready-retries <n>', 'task.ready.retries', 'consecutive failed checks before a task stops receiving traffic', asCount),
 ]

@@ -8,7 +8,7 @@ import { isTerminal } from '../../../model/tasks/task.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { badRequest, DockerError, unsupported } from '../errors.js'
 import { type ApiRoute, type DockerApiDeps, route, stream } from '../route.js'
-import { type ContainerFinder, unlessGone } from './finder.js'
+import { type ContainerFinder, undefinedIfNotFound } from './finder.js'
 
 /** A shorter time costs the leader more reads. A longer time delays the response. */
 const pollMs = 250
@@ -19,7 +19,7 @@ export function endRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonl
       const condition = request.query.text('condition') || 'not-running'
       if (!['not-running', 'next-exit', 'removed'].includes(condition)) throw badRequest(`invalid condition: "${condition}"`)
       const { task } = await finder.find(request)
-      return stream('application/json', endOf(deps, task, condition, request.signal))
+      return stream('application/json', waitForExit(deps, task, condition, request.signal))
     }),
     route('DELETE /containers/{id}', async (request) => {
       const { id, task, service } = await finder.find(request)
@@ -30,7 +30,7 @@ export function endRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonl
   ]
 }
 
-async function* endOf(
+async function* waitForExit(
   { cluster, clock }: DockerApiDeps,
   task: Task,
   condition: string,
@@ -43,7 +43,7 @@ async function* endOf(
     // Ignore retryable errors, so that the wait survives a leader election.
     const now = await cluster.tasks
       .get(task.id, { signal })
-      .catch((error: unknown) => (retryClassOf(error) ? last : unlessGone(error)))
+      .catch((error: unknown) => (retryClassOf(error) ? last : undefinedIfNotFound(error)))
     if (now === undefined) break
     last = now
   }

@@ -34,14 +34,14 @@ export class ContainerFinder {
   async find({ ref, call }: Pick<ApiRequest, 'ref' | 'call'>): Promise<ApiContainer> {
     const listed = this.#listed.get(ref)
     if (listed === undefined) return resolveContainerRef(await this.all(), ref)
-    const task = await this.#deps.cluster.tasks.get(listed, call).catch(unlessGone)
+    const task = await this.#deps.cluster.tasks.get(listed, call).catch(undefinedIfNotFound)
     const container = task && containerOf(task, await serviceTranslatorOf(this.#deps).find(task.service))
     if (container === undefined) throw new DockerError(404, `No such container: ${ref}`)
     return container
   }
 }
 
-export function unlessGone(error: unknown): undefined {
+export function undefinedIfNotFound(error: unknown): undefined {
   if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
   throw error
 }

@@ -11,7 +11,7 @@ import { type ApiRequest, type ApiResponse, type ApiRoute, type DockerApiDeps, r
 import { serviceTranslatorOf } from '../services/service-translator.js'
 import { dockerTaskId } from '../services/task-id.js'
 import { findTask } from '../services/tasks.js'
-import { type ContainerFinder, unlessGone } from './finder.js'
+import { type ContainerFinder, undefinedIfNotFound } from './finder.js'
 import { contentTypeOf, framed } from './frames.js'
 import { containerOf } from './identity.js'
 import { type DockerLogQuery, lineBytes, logQueryOf } from './log-format.js'
@@ -73,7 +73,7 @@ export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonl
             : line.task
           if (task === undefined || known.has(task)) return known.get(task ?? '')
           if (known.size >= knownTasksMax) known.clear()
-          const found = await tasks.get(task, call).catch(unlessGone)
+          const found = await tasks.get(task, call).catch(undefinedIfNotFound)
           return known.set(task, found && detailsOf(found)).get(task)
         },
       })
@@ -137,7 +137,7 @@ async function* linesOfTask(
       // Errors are ignored here, because the log stream reports a persistent failure itself.
       const now = await cluster.tasks
         .get(task.id, { signal })
-        .catch(unlessGone)
+        .catch(undefinedIfNotFound)
         .catch(() => task)
       if ((now === undefined || isTerminal(now.observed)) && isSilent()) stop()
     }
@@ -162,6 +162,6 @@ async function* linesOfTask(
   try {
     if (!signal.aborted) yield* cluster.tasks.logs(task.id, { ...rest, follow: false, signal })
   } catch (error) {
-    unlessGone(error)
+    undefinedIfNotFound(error)
   }
 }

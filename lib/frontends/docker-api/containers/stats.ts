@@ -41,7 +41,7 @@ export function statsRoute({ cluster, clock, reads }: DockerApiDeps, finder: Con
     let sample: Sample = { atMs: clock.wallMs() - everyMs, usedNanos: 0, elapsedNanos: 0 }
     const next = () => {
       const before = sample
-      sample = after(before, latest?.cpus ?? 0, clock.wallMs())
+      sample = nextSample(before, latest?.cpus ?? 0, clock.wallMs())
       return statsOf(container, latest, [before, sample], cores)
     }
     if (!query.flag('stream', true)) return json(next())
@@ -65,7 +65,7 @@ export function statsRoute({ cluster, clock, reads }: DockerApiDeps, finder: Con
   })
 }
 
-function after({ atMs, usedNanos, elapsedNanos }: Sample, cpus: number, nowMs: number): Sample {
+function nextSample({ atMs, usedNanos, elapsedNanos }: Sample, cpus: number, nowMs: number): Sample {
   const nanos = Math.max(1, Math.round(nowMs - atMs)) * 1e6
   return { atMs: nowMs, usedNanos: usedNanos + Math.round(cpus * nanos), elapsedNanos: elapsedNanos + nanos }
 }

@@ -78,7 +78,7 @@ export const restartPolicy: Lens<TypeAtPath<DockerTemplate, 'RestartPolicy'>> = 
 }
 
 /** What Swarm does without an `UpdateConfig` or a `RollbackConfig`. */
-export const defaultPace = {
+export const swarmDefaultUpdateConfig = {
   Parallelism: 1,
   FailureAction: 'pause',
   Monitor: toNanos(5_000),
@@ -114,10 +114,10 @@ export function updateConfig(key: 'update' | 'rollback'): Lens<DockerUpdateConfi
         Parallelism,
         Delay = 0,
         FailureAction,
-        Monitor = defaultPace.Monitor,
+        Monitor = swarmDefaultUpdateConfig.Monitor,
         MaxFailureRatio,
         Order,
-      }: DockerUpdateConfig = sent ?? defaultPace
+      }: DockerUpdateConfig = sent ?? swarmDefaultUpdateConfig
       const isCircular = key === 'rollback' && FailureAction === 'rollback'
       if (isCircular) reporter.warn('a rollback never rolls back; it pauses')
       const policy = dropUndefined({
@@ -145,7 +145,7 @@ function orderOf(spec: ServiceSpec): UpdateOrder {
 }
 
 /** Nodes do not report the labels of their engines, so a node label of the same name takes their place. */
-function onNode(text: string, { warn }: FieldReporter): string {
+function toNodeLabel(text: string, { warn }: FieldReporter): string {
   const replaced = text.replace(/^\s*engine\.labels\./i, 'node.labels.')
   if (replaced !== text) warn(`${text} is read as ${replaced}; give the nodes that label`)
   return replaced
@@ -154,7 +154,7 @@ function onNode(text: string, { warn }: FieldReporter): string {
 export const constraints = converted('placement.constraints', {
   isSet: true,
   read(sent: readonly string[], reporter) {
-    const texts = sent.map((text) => onNode(text, reporter))
+    const texts = sent.map((text) => toNodeLabel(text, reporter))
     for (const [index, constraint] of readConstraints(texts).entries())
       if (typeof constraint === 'string') reporter.reject(`${sent[index]}: ${constraint}`)
     return texts
@@ -167,7 +167,7 @@ export const constraints = converted('placement.constraints', {
 export const preferences = converted('placement.spread', {
   read: (sent: TypeAtPath<DockerTemplate, 'Placement.Preferences'>, reporter) =>
     sent.flatMap(({ Spread: { SpreadDescriptor = '' } = {} }) => {
-      const key = onNode(SpreadDescriptor, reporter)
+      const key = toNodeLabel(SpreadDescriptor, reporter)
       if (readSpread([key]).length > 0) return key
       reporter.warn(`"${key}" is ignored, because it is not a node attribute`)
       return []

@@ -27,10 +27,10 @@ export function withMountsPreserved(
   const next = sent.map((mount) => {
     if (mount.type === 'files') return mount
     const before = old.find((each) => hasSameTarget(each, mount))
-    if (before !== undefined && !isEcho && standsFor(before, mount))
+    if (before !== undefined && !isEcho && mayBeSameComposeMount(before, mount))
       return withValue(before, 'readOnly', mount.readOnly || undefined)
     if (before !== undefined && (isCopy(before) || (!isEcho && isOtherCheckout(before, mount)))) return hides(before, mount)
-    const moved = isEcho || before ? undefined : unnamed.find((each) => isCopy(each) && standsFor(each, mount))
+    const moved = isEcho || before ? undefined : unnamed.find((each) => isCopy(each) && mayBeSameComposeMount(each, mount))
     return moved === undefined ? mount : hides(moved, mount)
   })
   for (const mount of isEcho ? [] : next)
@@ -46,7 +46,7 @@ export function withMountsPreserved(
 }
 
 /** True if skein's mount `own` and the Docker client's mount `sent` may come from the same line of a Compose file. */
-export function standsFor(own: Mount, sent: Mount): boolean {
+export function mayBeSameComposeMount(own: Mount, sent: Mount): boolean {
   if (sent.type !== 'bind' || (own.type === 'files' && own.copy === undefined && !sent.readOnly)) return false
   const tail = tailOf(own)
   return tail === '' ? hasSameTarget(own, sent) : tail !== undefined && posix.resolve('/', sent.source).endsWith(`/${tail}`)

@@ -9,7 +9,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { promisesOf } from '../../../model/spec/spec-promises.js'
 import { routeKey } from '../../../model/traffic/http-route.js'
 import { invalidSpecError } from '../../../model/validate.js'
-import { isCopy, standsFor } from './preserve-mounts.js'
+import { isCopy, mayBeSameComposeMount } from './preserve-mounts.js'
 
 /** The stack file loader creates no routes from a Traefik rule with more matches than this. */
 const matchesMax = 1_000
@@ -38,7 +38,7 @@ export function promiseWarnings(was: ServiceSpec, now: ServiceSpec): readonly st
 export function splitFolderWarnings({ name, task }: ServiceSpec, stack: readonly ServiceSpec[]): readonly string[] {
   const copies = stack.flatMap((other) => (other.name === name ? [] : (other.task.mounts ?? []).filter(isCopy)))
   return (task.mounts ?? []).flatMap((mount) => {
-    const copy = copies.find((each) => standsFor(each, mount))
+    const copy = copies.find((each) => mayBeSameComposeMount(each, mount))
     if (copy === undefined) return []
     return `${name}: ${mount.target} shows ${describeMountSource(mount)}, and other services have ${describeMountSource(copy)}; to share that copy, use \`skein stack deploy\``
   })

@@ -118,7 +118,7 @@ const taskTemplate = struct({
   Runtime: orElse(text, 'container'),
 })
 
-const pace = struct({
+const updateConfig = struct({
   Parallelism: orElse(integer, 0),
   Delay: integer,
   FailureAction: orElse(oneOf('pause', 'continue', 'rollback'), 'pause'),
@@ -145,8 +145,8 @@ const serviceSpec = struct({
     ReplicatedJob: struct({ MaxConcurrent: anyInteger, TotalCompletions: anyInteger }),
     GlobalJob: struct({}),
   }),
-  UpdateConfig: pace,
-  RollbackConfig: pace,
+  UpdateConfig: updateConfig,
+  RollbackConfig: updateConfig,
   /** Where clients before API 1.25 put the networks. */
   Networks: networks,
   EndpointSpec: struct({ Mode: orElse(oneOf('vip', 'dnsrr'), 'vip'), Ports: list(port) }),
@@ -157,7 +157,7 @@ export type DockerTemplate = Read<typeof taskTemplate>
 export type DockerContainer = Read<typeof containerSpec>
 export type DockerMount = Read<typeof mount>
 export type DockerPort = Read<typeof port>
-export type DockerUpdateConfig = Read<typeof pace>
+export type DockerUpdateConfig = Read<typeof updateConfig>
 export type DockerFile = Read<typeof file>
 
 /** Reading the result again changes nothing. @throws {DockerError} 400 */

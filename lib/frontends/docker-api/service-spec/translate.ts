@@ -13,7 +13,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import { type DockerField, fieldReporter, toNanos, valueAt, withValue } from './field.js'
 import { dockerFields } from './fields.js'
 import { noteOf, noteText } from './note.js'
-import { defaultPace } from './policy-fields.js'
+import { swarmDefaultUpdateConfig } from './policy-fields.js'
 import { withIsolationPreserved } from './preserve-isolation.js'
 import { withMountsPreserved } from './preserve-mounts.js'
 import { type DockerSpec, readDockerSpec } from './shape.js'
@@ -27,7 +27,7 @@ export function toDocker(stored: StoredServiceSpec): DockerSpec {
   const { sent } = noteOf(spec)
   const stillHolds = (field: DockerField): boolean => {
     try {
-      return means(field, spec, valueAt(sent, field.path))
+      return alreadySatisfies(field, spec, valueAt(sent, field.path))
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) return false
       throw error
@@ -64,7 +64,7 @@ export function toSkein(
     const value = valueAt(sent, field.path)
     const next = field.apply(spec, value, fieldReporter(field.path, warnings))
     // An earlier row may have changed this row's default, as the monitor of updates does for rollbacks.
-    if (was === undefined || !means(field, isEcho ? was : spec, value)) spec = next
+    if (was === undefined || !alreadySatisfies(field, isEcho ? was : spec, value)) spec = next
   }
   if (was !== undefined)
     spec = withMountsPreserved(was, spec, { ...fieldReporter('TaskTemplate.ContainerSpec.Mounts', warnings), isEcho })
@@ -86,7 +86,7 @@ function withCount({ spec, desired }: StoredServiceSpec): ServiceSpec {
 }
 
 /** True if the spec already is what this value of the field asks for. */
-function means(
+function alreadySatisfies(
   { path, show, apply, isSet, meaningOf = (item) => item }: DockerField,
   spec: ServiceSpec,
   value: unknown,
@@ -124,8 +124,8 @@ export function withDefaults(spec: DockerSpec): DockerSpec {
   return readDockerSpec({
     ...spec,
     TaskTemplate: { Resources: {}, Placement: {}, ...template, ContainerSpec, RestartPolicy },
-    UpdateConfig: { ...defaultPace, ...UpdateConfig },
-    RollbackConfig: { ...defaultPace, ...RollbackConfig },
+    UpdateConfig: { ...swarmDefaultUpdateConfig, ...UpdateConfig },
+    RollbackConfig: { ...swarmDefaultUpdateConfig, ...RollbackConfig },
     EndpointSpec,
   })
 }

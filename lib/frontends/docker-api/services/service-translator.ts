@@ -60,10 +60,10 @@ class ServiceTranslator {
   async #translated(services: readonly Service[]): Promise<readonly TranslatedService[]> {
     const known = services.map((service) => {
       const cached = this.#byId.get(service.id)
-      return cached?.state === stateOf(service) ? cached : undefined
+      return cached?.state === cacheKeyOf(service) ? cached : undefined
     })
     const missing = services.filter((_, index) => known[index] === undefined)
-    const directory = await this.#directoryFor(missing)
+    const directory = await this.#referenceTargetsFor(missing)
     return services.map((service, index) => ({ ...(known[index] ?? this.#translate(service, directory)), service }))
   }
 
@@ -71,7 +71,7 @@ class ServiceTranslator {
     const { id, spec, previous, desired } = service
     const names = spec.task.container?.networkMode ? [] : spec.task.networks?.length ? spec.task.networks : [defaultNetwork.name]
     const translated = {
-      state: stateOf(service),
+      state: cacheKeyOf(service),
       spec: withIds(toDocker(service), directory),
       previous: previous && withIds(toDocker({ spec: previous, desired }), directory),
       networks: names.flatMap((name) => directory.networks.find((network) => network.name === name) ?? []),
@@ -82,7 +82,7 @@ class ServiceTranslator {
   }
 
   /** An object cannot be removed while a service uses it, so its id holds for the whole version. */
-  async #directoryFor(services: readonly Service[]): Promise<ReferenceTargets> {
+  async #referenceTargetsFor(services: readonly Service[]): Promise<ReferenceTargets> {
     const { reads, cluster, rights } = this.#deps
     const tasks = services.flatMap(({ spec, previous = spec }) => [spec.task, previous.task])
     const wantsSecrets = tasks.some((task) => task.secrets) && (await rights()).seesValues
@@ -96,7 +96,7 @@ class ServiceTranslator {
 }
 
 /** An autoscaler changes the count without a new version. */
-function stateOf({ version, desired }: Service): string {
+function cacheKeyOf({ version, desired }: Service): string {
   return `${version} ${desired}`
 }
 

@@ -58,7 +58,7 @@ export async function createService(deps: DockerApiDeps, request: ApiRequest): P
 export async function updateService(deps: DockerApiDeps, request: ApiRequest): Promise<Warnings> {
   const { services } = deps.cluster
   const { sent, isEcho, isRouted } = await readSent(deps, request)
-  const was = await unchangedService(deps, request)
+  const was = await serviceAtExpectedVersion(deps, request)
   if ((sent.Name ?? was.name) !== was.name) throw rpcError('Unimplemented', 'renaming services is not supported')
   const translation = toSkein({ Name: was.name, ...sent }, was, { isEcho, isRouted, mustWrite: hasMisleadingStatus(was) })
   const [mode = 'Replicated'] = Object.keys(sent.Mode ?? {})
@@ -98,7 +98,7 @@ function jobWarnings(was: Service, { name, job, specVersion }: Service): Warning
 /** Swarm undoes the last write, whatever that has changed. skein's own rollback would go to the last good version. */
 export async function rollBackService(deps: DockerApiDeps, request: ApiRequest): Promise<Warnings> {
   const { services } = deps.cluster
-  const was = await unchangedService(deps, request)
+  const was = await serviceAtExpectedVersion(deps, request)
   const { id, spec, previous } = was
   if (previous === undefined || !hasPrevious(was))
     throw rpcError('FailedPrecondition', `service ${id} does not have a previous spec`)
@@ -126,7 +126,7 @@ function asDeploy({ call }: ApiRequest, { labels }: ServiceSpec) {
   return withFence(call, stack === undefined ? undefined : { stack, kind: 'socket' })
 }
 
-async function unchangedService({ cluster }: DockerApiDeps, { ref, query, call }: ApiRequest): Promise<Service> {
+async function serviceAtExpectedVersion({ cluster }: DockerApiDeps, { ref, query, call }: ApiRequest): Promise<Service> {
   const version = query.version('service')
   const service = await cluster.services.get(ref, call)
   if (service.version !== version) throw outOfSequence()
@@ -200,9 +200,9 @@ async function throwAsSwarmError({ cluster }: DockerApiDeps, error: unknown): Pr
     throw rpcError('InvalidArgument', `${error.detail.kind} not found: ${error.detail.ref}`)
   if (!isSkeinError(error, 'ERR_SKEIN_PORT_IN_USE')) throw error
   const [port, protocol] = error.detail.address.split('/')
-  const isIt = (each: ResolvedPort): boolean =>
+  const isConflicting = (each: ResolvedPort): boolean =>
     `${each.published}` === port && each.protocol === protocol && each.mode === 'ingress'
-  const holder = (await cluster.services.list()).items.find(({ ports }) => ports?.some(isIt))
+  const holder = (await cluster.services.list()).items.find(({ ports }) => ports?.some(isConflicting))
   if (holder === undefined) throw error
   throw rpcError(
     'InvalidArgument',

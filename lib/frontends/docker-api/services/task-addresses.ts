@@ -47,11 +47,11 @@ export class TaskAddressLookup {
   async of(owners: readonly Owner[]): Promise<(owner: Owner) => string | undefined> {
     const isDue = ({ observed = 'running' }: Owner): boolean => observed === 'running' && this.#deps.node !== undefined
     const missing = () => owners.flatMap((owner) => (isDue(owner) && !this.#known.has(owner.id) ? owner.id : []))
-    if (missing().length > 0) await this.#serially(() => this.#learn(missing()))
+    if (missing().length > 0) await this.#serially(() => this.#fetchAddresses(missing()))
     return (owner) => (isDue(owner) ? this.#known.get(owner.id) : undefined)
   }
 
-  async #learn(ids: readonly string[]): Promise<void> {
+  async #fetchAddresses(ids: readonly string[]): Promise<void> {
     for (let at = 0; at < ids.length; at += idsPerCall) {
       const some = ids.slice(at, at + idsPerCall)
       const { addresses, obstacle } = await this.#sendRequest(some)

@@ -8,7 +8,7 @@
  * not delay an election, and `disturb` that an old one does not depose a leader.
  */
 import { addressedTo, type Scenario } from '../director.js'
-import { loyalTimeouts, momentMs } from '../reactions.js'
+import { leaderStickinessTimeouts, momentMs } from '../reactions.js'
 import { campaignPast, keepDelivering, learnFromReply, momentsPerTimeout } from './reactions.js'
 
 export const healthyStart: Scenario = { name: 'the servers start on a healthy network', play: () => undefined }
@@ -128,7 +128,7 @@ export const electionScenarios: readonly Scenario[] = [
       const [first, second] = [d.campaign(a), d.campaign(b)]
       for (const request of addressedTo(first, voters)) d.exchange(request)
       // The leader may step down at any of these moments (thesis §6.2), and soon campaigns again.
-      for (let done = 0; done < 4 * loyalTimeouts; done++) {
+      for (let done = 0; done < 4 * leaderStickinessTimeouts; done++) {
         d.wait(a, Math.ceil(d.sim.options.timeoutMs / 4))
         for (const request of second) d.exchange(request)
       }

@@ -4,7 +4,7 @@
  */
 import type { GraderMessage } from '../actions.js'
 import { addressedTo, type ScenarioDirector } from '../director.js'
-import { loyalTimeouts, momentMs } from '../reactions.js'
+import { leaderStickinessTimeouts, momentMs } from '../reactions.js'
 
 /** This many waits of `momentMs`, a sixteenth of the measured timeout, outlast any election timeout. */
 export const momentsPerTimeout = 22
@@ -44,6 +44,6 @@ export function rejectNewerCandidate(d: ScenarioDirector): void {
   d.forgetLeader(d.allBut(a))
   const early = d.campaign(b)
   d.commit(a, voters)
-  for (const voter of voters) d.wait(voter, loyalTimeouts * d.sim.options.timeoutMs)
+  for (const voter of voters) d.wait(voter, leaderStickinessTimeouts * d.sim.options.timeoutMs)
   for (const request of addressedTo([...early, ...campaignPast(d, b, voters[0])], voters)) d.deliver(request)
 }

@@ -10,7 +10,7 @@
 import { pick } from '../../../base/random.js'
 import type { GraderMessage } from '../actions.js'
 import { addressedTo, type Scenario, type ScenarioDirector } from '../director.js'
-import { loyalTimeouts } from '../reactions.js'
+import { leaderStickinessTimeouts } from '../reactions.js'
 import { keepDelivering, rejectNewerCandidate } from './reactions.js'
 
 /**
@@ -63,7 +63,7 @@ export const replicationScenarios: readonly Scenario[] = [
       d.install(a)
       d.commit(a, d.allBut(a), d.some(0, 2))
       // A pre-vote would stop the candidate after the commit. So the last rounds let it pass its pre-vote before.
-      if (d.round >= 10) for (const voter of voters) d.wait(voter, loyalTimeouts * d.sim.options.timeoutMs)
+      if (d.round >= 10) for (const voter of voters) d.wait(voter, leaderStickinessTimeouts * d.sim.options.timeoutMs)
       const early = d.round >= 8 ? addressedTo(d.campaign(b), voters) : []
       d.commit(a, voters)
       d.sound(a)

@@ -6,7 +6,7 @@ import type { Challenge } from '../challenges.js'
 import { type Course, resolveLink } from '../course.js'
 import type { Lesson, LessonRun } from '../lessons.js'
 import { actionsMax, formatLink, type LabLink, type LabSettings, parseLink, runMaxMs, type ScriptVerb, stepMs } from '../link.js'
-import { type KeyMoment, latestMoment, tellingOf } from '../moments.js'
+import { type KeyMoment, latestMoment, lessonRunOf } from '../moments.js'
 import type { LabServer } from '../server.js'
 import { Timeline } from '../timeline.js'
 import { attemptOf, type ChallengeAttempt } from './attempt.js'
@@ -51,7 +51,7 @@ export class Player {
   }
 
   get telling(): LessonRun | undefined {
-    return this.lesson && tellingOf(this.lesson, this.timeline.link)
+    return this.lesson && lessonRunOf(this.lesson, this.timeline.link)
   }
 
   /** The lesson's question and answer. They are about its first run, and may be false for the other. */

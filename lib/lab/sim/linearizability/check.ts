@@ -49,7 +49,7 @@ export function checkHistory(history: readonly Operation[], { statesMax = 1_000_
       got: statesMax,
     })
   }
-  const keys = [...byKey(checked(history))].sort(([a], [b]) => (a < b ? -1 : 1))
+  const keys = [...byKey(validateHistory(history))].sort(([a], [b]) => (a < b ? -1 : 1))
   const violated: { readonly key: string; readonly history: readonly Operation[] }[] = []
   const undecided: string[] = []
   let states = 0
@@ -70,7 +70,7 @@ export function checkHistory(history: readonly Operation[], { statesMax = 1_000_
 }
 
 /** Validates and normalises the operations. A caller may omit `client`, and use undefined for fields that are null or unused. */
-function checked(history: readonly Operation[]): readonly Operation[] {
+function validateHistory(history: readonly Operation[]): readonly Operation[] {
   const rejection = (option: string, expected: string, got: unknown) =>
     new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${inspect(got, { depth: 0 })}`, { option })
   if (!Array.isArray(history)) throw rejection('history', 'a list of operations', history)

@@ -41,14 +41,14 @@ interface Unknown {
  * A search state: the placed operations and the key's value. All operations before `low` are placed. Bit i of `window` stands for
  * operation low + i.
  */
-interface Config {
+interface SearchState {
   readonly low: number
   readonly window: bigint
   readonly placed: number
   /** Interned set of unknown writes that took effect. */
   readonly used: number
   readonly holds: number
-  readonly before: Config | undefined
+  readonly before: SearchState | undefined
   /** What was placed since `before`, in order. */
   readonly step: readonly Operation[]
 }
@@ -78,7 +78,7 @@ class Search {
   readonly #values: readonly Value[]
   readonly #sets = new SetTable()
   /** The writes of unknown outcome, by the value that they write. */
-  readonly #makers = new Map<number, number[]>()
+  readonly #unknownWritesByValue = new Map<number, number[]>()
   #states = 0
 
   constructor(history: readonly Operation[]) {
@@ -92,14 +92,14 @@ class Search {
     this.#unknown = history.flatMap((source) => unknownOf(source, numberOf))
     this.#values = [...numbers.keys()]
     this.#unknown.forEach(({ value }, at) => {
-      this.#makers.set(value, [...(this.#makers.get(value) ?? []), at])
+      this.#unknownWritesByValue.set(value, [...(this.#unknownWritesByValue.get(value) ?? []), at])
     })
   }
 
   run(statesMax: number): SearchResult {
     const seen = new Set<string>()
-    const first: Config = { low: 0, window: 0n, placed: 0, used: SetTable.empty, holds: 0, before: undefined, step: [] }
-    const stack: Config[] = [first]
+    const first: SearchState = { low: 0, window: 0n, placed: 0, used: SetTable.empty, holds: 0, before: undefined, step: [] }
+    const stack: SearchState[] = [first]
     let deepest = first
     for (;;) {
       const top = stack.pop()
@@ -119,22 +119,22 @@ class Search {
   }
 
   /** Places every operation that only reads and fits: doing so at once never rules anything out. */
-  #placeReaders(config: Config): Config {
+  #placeReaders(config: SearchState): SearchState {
     let current = config
     for (;;) {
-      const fitting = this.#frontier(current).next.filter((at) => onlyReads(this.#at(at), current.holds))
+      const fitting = this.#frontier(current).next.filter((at) => onlyReads(this.#knownAt(at), current.holds))
       if (fitting.length === 0) return current
       current = this.#place(current, fitting, current.holds, [], 'same step')
     }
   }
 
-  #frontier({ low, window }: Config): Frontier {
+  #frontier({ low, window }: SearchState): Frontier {
     const next: number[] = []
     let untilUs = Number.POSITIVE_INFINITY
     let bits = window
     for (let at = low; at < this.#known.length; at++, bits >>= 1n) {
       if ((bits & 1n) === 1n) continue
-      const { invokeUs, returnUs } = this.#at(at)
+      const { invokeUs, returnUs } = this.#knownAt(at)
       if (invokeUs > untilUs) break // an unplaced operation returned before this one began
       next.push(at)
       untilUs = Math.min(untilUs, returnUs)
@@ -143,19 +143,19 @@ class Search {
   }
 
   /** Every way to go on from here by one known operation, the likeliest first. */
-  #branches(config: Config): Config[] {
+  #branches(config: SearchState): SearchState[] {
     const { next, untilUs } = this.#frontier(config)
     const { holds } = config
-    const ready: Config[] = []
-    const viaUnknown: Config[] = []
-    const byReturn = [...next].sort((a, b) => this.#at(a).returnUs - this.#at(b).returnUs)
+    const ready: SearchState[] = []
+    const viaUnknown: SearchState[] = []
+    const byReturn = [...next].sort((a, b) => this.#knownAt(a).returnUs - this.#knownAt(b).returnUs)
     for (const at of byReturn) {
-      const { kind, from, value } = this.#at(at)
+      const { kind, from, value } = this.#knownAt(at)
       if (kind === 'put') ready.push(this.#place(config, [at], value, []))
       else if (kind === 'cas' && from === holds) ready.push(this.#place(config, [at], value, []))
       else if (kind === 'mismatch') {
-        for (const write of this.#leavers(config, untilUs)) {
-          viaUnknown.push(this.#place(config, [at], this.#maybe(write).value, [write]))
+        for (const write of this.#valueChangingWrites(config, untilUs)) {
+          viaUnknown.push(this.#place(config, [at], this.#unknownAt(write).value, [write]))
         }
       } else {
         const needed = kind === 'get' ? value : from
@@ -166,18 +166,18 @@ class Search {
   }
 
   /** Unknown writes that would change what the key holds. */
-  #leavers({ holds, used }: Config, untilUs: number): number[] {
+  #valueChangingWrites({ holds, used }: SearchState, untilUs: number): number[] {
     return [...this.#unknown.keys()].filter((write) => {
-      const { from, value, invokeUs } = this.#maybe(write)
+      const { from, value, invokeUs } = this.#unknownAt(write)
       const fits = from === undefined || from === holds
       return fits && value !== holds && invokeUs <= untilUs && !this.#sets.has(used, write)
     })
   }
 
   /** Chains of unknown writes after which the key holds `needed`; a cas in it may need another unknown write before. */
-  *#waysTo(needed: number, config: Config, untilUs: number, after: readonly number[]): Generator<readonly number[]> {
-    for (const write of this.#makers.get(needed) ?? []) {
-      const { from, invokeUs } = this.#maybe(write)
+  *#waysTo(needed: number, config: SearchState, untilUs: number, after: readonly number[]): Generator<readonly number[]> {
+    for (const write of this.#unknownWritesByValue.get(needed) ?? []) {
+      const { from, invokeUs } = this.#unknownAt(write)
       if (invokeUs > untilUs || after.includes(write) || this.#sets.has(config.used, write)) continue
       const chain = [write, ...after]
       if (from === undefined || from === config.holds) yield chain
@@ -186,19 +186,19 @@ class Search {
   }
 
   #place(
-    config: Config,
+    config: SearchState,
     known: readonly number[],
     holds: number,
     writes: readonly number[],
     how: 'new step' | 'same step' = 'new step',
-  ): Config {
+  ): SearchState {
     let { low, window } = config
     for (const at of known) window |= 1n << BigInt(at - low)
     while ((window & 1n) === 1n) {
       window >>= 1n
       low++
     }
-    const placed = [...writes.map((write) => this.#maybe(write).source), ...known.map((at) => this.#at(at).source)]
+    const placed = [...writes.map((write) => this.#unknownAt(write).source), ...known.map((at) => this.#knownAt(at).source)]
     return {
       low,
       window,
@@ -210,21 +210,21 @@ class Search {
     }
   }
 
-  #describe(config: Config): DeepestSearchPoint {
+  #describe(config: SearchState): DeepestSearchPoint {
     return {
       order: orderOf(config),
       holds: this.#values[config.holds] as Value,
-      stuck: this.#frontier(config).next.map((at) => this.#at(at).source),
+      stuck: this.#frontier(config).next.map((at) => this.#knownAt(at).source),
     }
   }
 
-  #at(index: number): Known {
+  #knownAt(index: number): Known {
     const found = this.#known[index]
     assert(found !== undefined, 'an index of a known operation')
     return found
   }
 
-  #maybe(index: number): Unknown {
+  #unknownAt(index: number): Unknown {
     const found = this.#unknown[index]
     assert(found !== undefined, 'an index of an unknown write')
     return found
@@ -276,8 +276,8 @@ function onlyReads({ kind, from, value }: Known, holds: number): boolean {
   return (kind === 'get' && value === holds) || (kind === 'mismatch' && from !== holds)
 }
 
-function orderOf(config: Config): readonly Operation[] {
+function orderOf(config: SearchState): readonly Operation[] {
   const steps: (readonly Operation[])[] = []
-  for (let at: Config | undefined = config; at !== undefined; at = at.before) steps.push(at.step)
+  for (let at: SearchState | undefined = config; at !== undefined; at = at.before) steps.push(at.step)
   return steps.reverse().flat()
 }

@@ -64,7 +64,7 @@ const queue = v.custom<string>(isName, queueNameMessage)
 const id = v.custom<string>(isScheduleId, scheduleIdMessage)
 const within = (option: 'everyMs' | 'runsMax') => v.custom<number>((value) => isInRange(option, value), rangeMessage(option))
 
-const ofApps = { access: 'everybody', keyRole: 'coordinator', level: jobSchedulesLevel } as const
+const appMethodTraits = { access: 'everybody', keyRole: 'coordinator', level: jobSchedulesLevel } as const
 
 /** @internal */
 export const jobScheduleMethods = {
@@ -82,7 +82,7 @@ export const jobScheduleMethods = {
     result: returns<{ readonly isNew: boolean; readonly nextAt?: Date }>(),
     effect: 'write',
     target: { of: ({ queue, job }) => [queue, job[0]] },
-    ...ofApps,
+    ...appMethodTraits,
     audit: 'refusals',
     isQueued: true,
   }),
@@ -91,7 +91,7 @@ export const jobScheduleMethods = {
     result: returns<boolean>(),
     effect: 'write',
     target: ['queue', 'id'],
-    ...ofApps,
+    ...appMethodTraits,
     audit: 'refusals',
     isQueued: true,
   }),
@@ -100,7 +100,7 @@ export const jobScheduleMethods = {
     result: returns<QueueSchedulePage<Uint8Array>>(),
     effect: 'read',
     stale: 'refused',
-    ...ofApps,
+    ...appMethodTraits,
     isList: true,
   }),
 }

@@ -209,12 +209,12 @@ export interface KV {
  * The most puts that a caller batches into one `kv.puts` call.
  * @internal
  */
-export const gatheredPutsMax = 256
+export const batchedPutsMax = 256
 /**
  * A larger put is not batched. Its bytes cost more than its call, and a full batch must stay small enough for a slow connection.
  * @internal
  */
-export const gatheredPutBytesMax = 1024
+export const batchedPutBytesMax = 1024
 /** @internal */
 export const ttlMessage = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`
 /** @internal */
@@ -283,7 +283,7 @@ export const kvMethods = {
   }),
   /** Responds with the version or the final rejection of each put. If the call fails, its error holds for every put. */
   'kv.puts': defineMethod({
-    params: v.strictObject({ puts: v.pipe(v.array(v.strictTuple([requestId, key, bytes])), v.maxLength(gatheredPutsMax)) }),
+    params: v.strictObject({ puts: v.pipe(v.array(v.strictTuple([requestId, key, bytes])), v.maxLength(batchedPutsMax)) }),
     result: returns<readonly (Version | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
     effect: 'write',
     target: [],

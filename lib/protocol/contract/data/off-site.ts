@@ -267,9 +267,9 @@ export type GroupItem =
 const secret = v.optional(v.pipe(v.string('expected a text'), v.maxLength(8_192, 'expected at most 8,192 characters')))
 const url = v.pipe(v.string(), v.maxLength(4_400))
 const retentionCount = v.pipe(count, v.maxValue(10_000))
-const ofAdmin = { access: 'operators', keyRole: 'clusterAdmin', level: 6 } as const
-const reads = { ...ofAdmin, params: nothing, effect: 'read', stale: 'refused' } as const
-const writes = { ...ofAdmin, result: returns<null>(), effect: 'write' } as const
+const adminOnly = { access: 'operators', keyRole: 'clusterAdmin', level: 6 } as const
+const reads = { ...adminOnly, params: nothing, effect: 'read', stale: 'refused' } as const
+const writes = { ...adminOnly, result: returns<null>(), effect: 'write' } as const
 
 /** @internal */
 export const offSiteMethods = {
@@ -279,7 +279,7 @@ export const offSiteMethods = {
    * snapshotted first.
    */
   'backups.data': defineMethod({
-    ...ofAdmin,
+    ...adminOnly,
     params: v.strictObject({ name: url, mustCopy: v.boolean() }),
     result: returns<GroupItem>(),
     effect: 'stream',
@@ -288,7 +288,7 @@ export const offSiteMethods = {
     audit: 'always',
   }),
   'backups.files': defineMethod({
-    ...ofAdmin,
+    ...adminOnly,
     level: 8,
     params: v.strictObject({ stack: url, namespace: v.exactOptional(shortText), path: url }),
     result: returns<FilesItem>(),
@@ -361,7 +361,7 @@ export const offSiteMethods = {
 }
 
 /** @internal */
-export function scheduleOvertaken(): SkeinError {
+export function scheduleSupersededError(): SkeinError {
   const message =
     'another call has removed the backup schedule or changed its target meanwhile; `skein backups schedule` shows it'
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'schedule', reason: 'superseded' })

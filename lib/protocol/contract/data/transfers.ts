@@ -197,14 +197,14 @@ export interface VolumeTransfers {
 }
 
 const name = v.pipe(v.string(), v.nonEmpty('expected at least one character'), v.maxLength(4_400))
-const maybe = v.optional(shortText)
+const optionalText = v.optional(shortText)
 const bytesUpTo = (most: number) =>
   v.pipe(
     v.custom<Uint8Array>((value) => value instanceof Uint8Array, 'expected bytes'),
     v.maxLength(most),
   )
 const forDeployers = { access: 'operators', keyRole: 'deployer', level: 5 } as const
-const begins = { ...forDeployers, result: returns<VolumeTransfer>(), effect: 'write' } as const
+const transferWrite = { ...forDeployers, result: returns<VolumeTransfer>(), effect: 'write' } as const
 const streams = { ...forDeployers, result: returns<Uint8Array>(), effect: 'stream', servedBy: 'leader' } as const
 
 /** The size limit of `have`, the digests of what a resumed export has already received. It is enough for 256 GiB. */
@@ -213,18 +213,18 @@ export const feedBytesMax = 1024 * 1024
 
 /** @internal */
 export const transferMethods = {
-  'volumes.move': defineMethod({ ...begins, target: ['name'], params: v.strictObject({ name, node: shortText }) }),
-  'volumes.moveBack': defineMethod({ ...begins, target: ['name'], params: v.strictObject({ name }) }),
-  'volumes.cancel': defineMethod({ ...begins, target: ['name'], params: v.strictObject({ name }) }),
+  'volumes.move': defineMethod({ ...transferWrite, target: ['name'], params: v.strictObject({ name, node: shortText }) }),
+  'volumes.moveBack': defineMethod({ ...transferWrite, target: ['name'], params: v.strictObject({ name }) }),
+  'volumes.cancel': defineMethod({ ...transferWrite, target: ['name'], params: v.strictObject({ name }) }),
   'volumes.restore': defineMethod({
-    ...begins,
+    ...transferWrite,
     target: ['name'],
-    params: v.strictObject({ name, copy: maybe, to: maybe, force: v.boolean(), all: v.optional(v.boolean()) }),
+    params: v.strictObject({ name, copy: optionalText, to: optionalText, force: v.boolean(), all: v.optional(v.boolean()) }),
   }),
   /** With `forExport`, the response is null unless a task writes the data. */
   'volumes.copy': defineMethod({
     ...forDeployers,
-    params: v.strictObject({ name, to: maybe, forExport: v.boolean(), pin: v.optional(v.boolean()) }),
+    params: v.strictObject({ name, to: optionalText, forExport: v.boolean(), pin: v.optional(v.boolean()) }),
     result: returns<VolumeTransfer | null>(),
     effect: 'write',
     target: ['name'],
@@ -277,13 +277,13 @@ export const transferMethods = {
   /** Frames with the pieces of a tar archive. */
   'volumes.export': defineMethod({
     ...streams,
-    params: v.strictObject({ name, copy: maybe, live: v.boolean(), have: bytesUpTo(haveBytesMax) }),
+    params: v.strictObject({ name, copy: optionalText, live: v.boolean(), have: bytesUpTo(haveBytesMax) }),
     audit: 'always',
   }),
   /** Responds with the id of an upload, which `volumes.restore` takes once it is complete. */
   'volumes.upload': defineMethod({
     ...forDeployers,
-    params: v.strictObject({ name, to: maybe, force: v.boolean() }),
+    params: v.strictObject({ name, to: optionalText, force: v.boolean() }),
     result: returns<string>(),
     effect: 'write',
     target: ['name'],

@@ -132,7 +132,7 @@ export type AlarmState = 'led' | 'raised' | 'ready' | 'none'
 const urlMessage = 'expected an http: or https: URL of at most 2,048 characters'
 const secretMessage = 'expected a text of 1 to 1,024 characters'
 const isWebUrl = (text: string): boolean => text.length <= 2_048 && /^https?:\/\/\S+$/i.test(text) && URL.canParse(text)
-const ofAdmin = { access: 'operators', keyRole: 'clusterAdmin', level: 5 } as const
+const adminOnly = { access: 'operators', keyRole: 'clusterAdmin', level: 5 } as const
 
 /** @internal */
 export const problemMethods = {
@@ -158,14 +158,14 @@ export const problemMethods = {
     effect: 'write',
     target: [],
     hidden: 'url',
-    ...ofAdmin,
+    ...adminOnly,
   }),
   'webhook.get': defineMethod({
     params: nothing,
     result: returns<Webhook | null>(),
     effect: 'read',
     stale: 'refused',
-    ...ofAdmin,
+    ...adminOnly,
   }),
   'webhook.test': defineMethod({
     params: nothing,
@@ -173,9 +173,9 @@ export const problemMethods = {
     effect: 'write',
     target: [],
     audit: 'always',
-    ...ofAdmin,
+    ...adminOnly,
   }),
-  'webhook.remove': defineMethod({ params: nothing, result: returns<null>(), effect: 'write', target: [], ...ofAdmin }),
+  'webhook.remove': defineMethod({ params: nothing, result: returns<null>(), effect: 'write', target: [], ...adminOnly }),
   /** Managers without a leader query each other, so that only one of them reports the lost quorum to the webhook. */
   'webhook.alarm': defineMethod({
     params: nothing,

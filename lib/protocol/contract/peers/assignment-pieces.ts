@@ -3,7 +3,7 @@
  * reassembles it on the worker. Each spec is sent once per message. The message size limit therefore does not limit a worker's
  * tasks. Does no I/O.
  */
-import { encodeLent } from '../../../base/wire/codec.js'
+import { encodeBorrowed } from '../../../base/wire/codec.js'
 import type { AssignedTask, Assignments } from './session.js'
 
 type Spec = AssignedTask['spec']
@@ -44,7 +44,7 @@ export function* piecesOf({ set, remove, ...rest }: Assignments): Generator<Assi
       spec = numbers.size
       numbers.set(entry.spec, spec)
       piece.specs.push(entry.spec)
-      bytes += encodeLent(entry.spec).length
+      bytes += encodeBorrowed(entry.spec).length
     }
     piece.set.push({ ...entry, spec })
   }

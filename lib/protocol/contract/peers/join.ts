@@ -72,11 +72,11 @@ export interface IssuedCertificate {
 }
 
 /** The version of the cluster record that the trust data came from. A receiver that has a newer version keeps it. */
-interface OfRecord {
+interface TrustVersion {
   readonly version: number
 }
 
-export interface JoinResponse extends IssuedCertificate, OfRecord {
+export interface JoinResponse extends IssuedCertificate, TrustVersion {
   /** The node's name as recorded in the cluster. */
   readonly name: string
   readonly role: TokenRole
@@ -87,7 +87,7 @@ export interface JoinResponse extends IssuedCertificate, OfRecord {
   readonly managers: readonly ManagerAddress[]
 }
 
-export interface RenewResponse extends IssuedCertificate, OfRecord {
+export interface RenewResponse extends IssuedCertificate, TrustVersion {
   readonly role: TokenRole
   /** Only for managers. */
   readonly raftId: number | undefined

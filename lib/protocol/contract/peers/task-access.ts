@@ -8,9 +8,9 @@ import type { Validated } from '../define.js'
 /** Input and output travel in pieces of at most this size, so that they do not hold up a link. */
 export const pieceBytesMax = 64 * 1024
 
-const side = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535))
+const terminalDimension = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535))
 
-const size = v.object({ columns: side, rows: side })
+const size = v.object({ columns: terminalDimension, rows: terminalDimension })
 
 const id = v.pipe(v.string(), v.nonEmpty(), v.maxLength(64))
 

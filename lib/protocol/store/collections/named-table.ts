@@ -2,7 +2,7 @@ import { defaultNamespace, type InNamespace, namespaceOf } from '../../../model/
 import { SortedTable } from './sorted-table.js'
 
 /** The records of one namespace. */
-interface Part<T> {
+interface NamespaceIndex<T> {
   readonly items: SortedTable<T>
   readonly idByName: Map<string, string>
 }
@@ -10,7 +10,7 @@ interface Part<T> {
 /** Records sorted by id, with an index on their names, which are unique within a namespace. Pure. */
 export class NamedTable<T extends object> {
   readonly #items = new SortedTable<T>()
-  readonly #parts = new Map<string, Part<T>>()
+  readonly #parts = new Map<string, NamespaceIndex<T>>()
   readonly #nameOf: (item: T) => string
 
   constructor(nameOf: (item: T) => string) {
@@ -50,12 +50,12 @@ export class NamedTable<T extends object> {
   /** Undefined deletes the record. */
   put(id: string, item: T | undefined): void {
     const was = this.#items.get(id)
-    if (was !== undefined) this.#leave(id, was, item)
-    if (item !== undefined) this.#enter(id, item)
+    if (was !== undefined) this.#removeFromIndex(id, was, item)
+    if (item !== undefined) this.#addToIndex(id, item)
     this.#items.put(id, item)
   }
 
-  #enter(id: string, item: T): void {
+  #addToIndex(id: string, item: T): void {
     const namespace = namespaceOf(item as InNamespace)
     const part = this.#parts.get(namespace) ?? { items: new SortedTable<T>(), idByName: new Map<string, string>() }
     part.idByName.set(this.#nameOf(item), id)
@@ -64,9 +64,9 @@ export class NamedTable<T extends object> {
   }
 
   /** A record never changes its namespace. */
-  #leave(id: string, was: T, next: T | undefined): void {
+  #removeFromIndex(id: string, was: T, next: T | undefined): void {
     const [namespace, name] = [namespaceOf(was as InNamespace), this.#nameOf(was)]
-    const { items, idByName } = this.#parts.get(namespace) as Part<T>
+    const { items, idByName } = this.#parts.get(namespace) as NamespaceIndex<T>
     // A command may write its rows in any order, so another record may already have taken this name.
     if (idByName.get(name) === id) idByName.delete(name)
     if (next !== undefined) return

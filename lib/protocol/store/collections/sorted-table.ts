@@ -30,7 +30,7 @@ export class SortedTable<T> {
       this.#replace(0, 0, { keys: [key], items: [item], age: this.#age })
       return
     }
-    const chunk = this.#changeable(at)
+    const chunk = this.#writableChunk(at)
     const position = firstFrom(chunk.keys, key)
     if (!isNew) {
       chunk.items[position] = item
@@ -47,7 +47,7 @@ export class SortedTable<T> {
   delete(key: string): void {
     if (!this.#items.delete(key)) return
     const at = chunkOf(this.#chunks, key)
-    const chunk = this.#changeable(at)
+    const chunk = this.#writableChunk(at)
     const position = firstFrom(chunk.keys, key)
     chunk.keys.splice(position, 1)
     chunk.items.splice(position, 1)
@@ -88,7 +88,7 @@ export class SortedTable<T> {
     return this.#chunks
   }
 
-  #changeable(at: number): Chunk<T> {
+  #writableChunk(at: number): Chunk<T> {
     const chunk = this.#chunks[at] as Chunk<T>
     if (chunk.age === this.#age) return chunk
     const copy = { keys: [...chunk.keys], items: [...chunk.items], age: this.#age }

@@ -41,7 +41,7 @@ export class Watchers {
   /** Maps each watcher to the function that stops its marks and removes its abort listener. */
   readonly #watchers = new Map<Watcher, () => void>()
   /** The watchers of each window. Those of all windows are under `undefined`. */
-  readonly #audiences = new Map<string | undefined, Set<Watcher>>()
+  readonly #watchersByWindow = new Map<string | undefined, Set<Watcher>>()
   #retained: ChangeWindows
   #version: number
   #closed = false
@@ -62,13 +62,15 @@ export class Watchers {
     this.#version = version
     // Every worker watches nodes, and a command may change a thousand tasks. So the matching watchers are computed only once for
     // each window and kind.
-    const sortedOut = new Map<string, readonly Watcher[]>()
+    const readersCache = new Map<string, readonly Watcher[]>()
     const readersOf = (window: string, kind: WatchedRowKind): readonly Watcher[] => {
       const key = `${kind} ${window}`
       const readers =
-        sortedOut.get(key) ??
-        [window, undefined].flatMap((each) => [...(this.#audiences.get(each) ?? [])]).filter((watcher) => watcher.takes(kind))
-      sortedOut.set(key, readers)
+        readersCache.get(key) ??
+        [window, undefined]
+          .flatMap((each) => [...(this.#watchersByWindow.get(each) ?? [])])
+          .filter((watcher) => watcher.takes(kind))
+      readersCache.set(key, readers)
       return readers
     }
     let run: { readonly window: string; readonly kind: WatchedRowKind; readonly readers: readonly Watcher[] } | undefined
@@ -76,13 +78,13 @@ export class Watchers {
       const window = windowOf(change)
       if (run?.window !== window || run.kind !== change.kind)
         run = { window, kind: change.kind, readers: readersOf(window, change.kind) }
-      const isOfNamespace = marksNamespace(change)
+      const isOfNamespace = isNamespaceMarker(change)
       if (isOfNamespace && change.was === undefined) this.#retained.created(window)
       this.#retained.add(window, change)
       for (const watcher of run.readers) watcher.push(change)
       if (!isOfNamespace || change.type === 'set') continue
       this.#retained.removed(window, change.version)
-      for (const watcher of this.#audiences.get(window) ?? []) watcher.endAt(change.version)
+      for (const watcher of this.#watchersByWindow.get(window) ?? []) watcher.endAt(change.version)
     }
   }
 
@@ -108,7 +110,8 @@ export class Watchers {
     if (missed === undefined) watcher.lose()
     else for (const change of missed) watcher.push(change)
     const windows = watcher.windows ?? [undefined]
-    for (const window of windows) this.#audiences.set(window, (this.#audiences.get(window) ?? new Set()).add(watcher))
+    for (const window of windows)
+      this.#watchersByWindow.set(window, (this.#watchersByWindow.get(window) ?? new Set()).add(watcher))
     const stopMarks = this.#marks.add(() => watcher.owe(this.#version))
     // Release on abort too. A reader that abandons the iterator between two changes never reaches the `finally` block.
     const release = (): void => {
@@ -116,8 +119,8 @@ export class Watchers {
       stopMarks()
       this.#watchers.delete(watcher)
       for (const window of windows) {
-        const audience = this.#audiences.get(window)
-        if (audience?.delete(watcher) && audience.size === 0) this.#audiences.delete(window)
+        const audience = this.#watchersByWindow.get(window)
+        if (audience?.delete(watcher) && audience.size === 0) this.#watchersByWindow.delete(window)
       }
       watcher.wake()
     }
@@ -146,8 +149,8 @@ class Watcher {
   #since: number
   readonly #queue = new BoundedQueue<RecordChange>(queuedMax, 'refuse')
   #queuedBytes = 0
-  #lost = false
-  #owed = true
+  #needsResync = false
+  #isMarkDue = true
   #isEnding = false
   #waiting: Deferred<void> | undefined
 
@@ -167,7 +170,7 @@ class Watcher {
 
   push(change: RecordChange): void {
     // Queue nothing after an overflow. The reader lists all objects again when it receives the resync.
-    if (this.#lost || this.#isEnding) return
+    if (this.#needsResync || this.#isEnding) return
     if (change.version <= this.#since || !this.takes(change.kind) || !this.#wants(change)) return
     this.#queuedBytes += valueBytes(change)
     if (this.#queuedBytes > watchBufferBytesMax || !this.#queue.push(change)) this.lose()
@@ -195,7 +198,7 @@ class Watcher {
 
   /** Discards the queued changes, so that the reader gets a resync next. */
   lose(): void {
-    this.#lost = true
+    this.#needsResync = true
     this.#queue.drain()
     this.#queuedBytes = 0
     this.wake()
@@ -205,15 +208,15 @@ class Watcher {
   owe(version: number): void {
     // If the reader is still ahead when a mark is due, assume that its version comes from another cluster or a discarded log.
     if (version < this.#since) this.lose()
-    else this.#owed = true
+    else this.#isMarkDue = true
     this.wake()
   }
 
   /** Returns the next event. A resync or mark reports `version`. */
   take(version: number): StoreChange | undefined {
-    if (this.#lost) {
-      this.#lost = false
-      this.#owed = false
+    if (this.#needsResync) {
+      this.#needsResync = false
+      this.#isMarkDue = false
       this.#since = version
       return { type: 'resync', version }
     }
@@ -222,8 +225,8 @@ class Watcher {
       this.#queuedBytes -= valueBytes(change)
       return this.#isMidway(change) ? change : { ...change, version: commandOf(change) }
     }
-    if (!this.#owed) return undefined
-    this.#owed = false
+    if (!this.#isMarkDue) return undefined
+    this.#isMarkDue = false
     return { type: 'mark', version: Math.max(version, this.#since) }
   }
 
@@ -269,7 +272,7 @@ function commandOf({ version }: RecordChange): number {
 }
 
 /** A tenant's network `default` is created and removed with its namespace, whose own record reaches no watcher. */
-function marksNamespace(change: RecordChange): boolean {
+function isNamespaceMarker(change: RecordChange): boolean {
   if (change.kind !== 'network') return false
   const { name, namespace } = change.type === 'set' ? change.object : change.was
   return namespace !== undefined && name === defaultNetwork.name

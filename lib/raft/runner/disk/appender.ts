@@ -76,9 +76,9 @@ export class Appender {
   }
 
   push(message: Message): void {
-    if (this.#isLoneCommit(message)) {
+    if (this.#isCommitOnly(message)) {
       this.#hardState = { ...this.#hardState, commit: Math.max(message.commit, this.#hardState.commit) }
-      this.#remember(message)
+      this.#updateMemoryStorage(message)
       return
     }
     this.#queue.push({ type: 'append', message })
@@ -90,7 +90,7 @@ export class Appender {
    * True if the message only raises the commit index, and nothing waits before it or for it. It then needs no job, because the
    * next write includes it.
    */
-  #isLoneCommit({ term, vote, entries, snapshot, responses }: Message): boolean {
+  #isCommitOnly({ term, vote, entries, snapshot, responses }: Message): boolean {
     const isIdle = !this.#busy && !this.#stopped && this.#queue.length === 0
     const isSameVote = term === this.#durable.term && vote === this.#durable.vote
     return isIdle && isSameVote && entries.length === 0 && snapshot === null && responses.length === 0
@@ -154,13 +154,13 @@ export class Appender {
     if (batches.length > 0) await this.#write(batches)
     settle(jobs)
     if (batches.length > 0 && this.#stopped) return 'written' // the runner has stopped, so send no acknowledgements
-    const promises: Message[] = []
-    const deliver = (): void => this.#hooks.respond(latestAcknowledgements(promises.splice(0)))
+    const responses: Message[] = []
+    const deliver = (): void => this.#hooks.respond(latestAcknowledgements(responses.splice(0)))
     for (const job of jobs) {
       if (job.type === 'commit') continue
       if (job.type === 'append' && job.message.snapshot === null) {
-        this.#remember(job.message)
-        for (const promise of job.message.responses) promises.push(promise)
+        this.#updateMemoryStorage(job.message)
+        for (const response of job.message.responses) responses.push(response)
         continue
       }
       deliver()
@@ -231,7 +231,7 @@ export class Appender {
     if (this.#stopped) return
     this.#storage.applySnapshot(snapshot)
     const all = [message, ...written]
-    for (const each of all) this.#remember(each)
+    for (const each of all) this.#updateMemoryStorage(each)
     await this.#disk.release()
     this.#hooks.respond(latestAcknowledgements(all.flatMap(({ responses }) => responses)))
   }
@@ -277,7 +277,7 @@ export class Appender {
     return written
   }
 
-  #remember({ term, vote, commit, entries }: Message): void {
+  #updateMemoryStorage({ term, vote, commit, entries }: Message): void {
     if (term > 0) this.#storage.setHardState({ term, vote, commit })
     if (entries.length > 0) this.#storage.append(entries)
   }

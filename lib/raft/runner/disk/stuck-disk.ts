@@ -17,7 +17,7 @@ export interface StuckDiskDeps {
  */
 export class StuckDisk {
   readonly #deps: StuckDiskDeps
-  #yieldedMs = Number.NEGATIVE_INFINITY
+  #lastTransferAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: StuckDiskDeps) {
     this.#deps = deps
@@ -26,10 +26,10 @@ export class StuckDisk {
   check(nowMs: number): void {
     const { writeTimeoutMs, writingSinceMs, heirs, node } = this.#deps
     const sinceMs = writingSinceMs()
-    if (sinceMs === undefined || nowMs - Math.max(sinceMs, this.#yieldedMs) < writeTimeoutMs) return
+    if (sinceMs === undefined || nowMs - Math.max(sinceMs, this.#lastTransferAtMs) < writeTimeoutMs) return
     const { raftState, progress } = node.status()
     if (raftState !== 'StateLeader') return
-    this.#yieldedMs = nowMs
+    this.#lastTransferAtMs = nowMs
     const matchOf = (id: RaftId): number => progress.get(id)?.match ?? 0
     const [to] = [...heirs()].sort((one, other) => matchOf(other) - matchOf(one))
     if (to !== undefined) node.transferLeader(to)

@@ -21,10 +21,10 @@ export interface EarlyElectionParts {
  */
 export class EarlyElection {
   readonly #parts: EarlyElectionParts
-  #early = 0
+  #retries = 0
   #state: BasicStatus['raftState'] = 'StateFollower'
   /** Ticks until the next retry; undefined when this peer is not campaigning. */
-  #left: number | undefined
+  #ticksLeft: number | undefined
 
   constructor(parts: EarlyElectionParts) {
     this.#parts = parts
@@ -34,22 +34,22 @@ export class EarlyElection {
   tick(): void {
     const { raftState, lead } = this.#parts.status()
     // Restart the wait when a pre-candidate becomes a candidate, so that the real votes also get the full time.
-    if (raftState !== this.#state) this.#left = undefined
+    if (raftState !== this.#state) this.#ticksLeft = undefined
     this.#state = raftState
     if (raftState !== 'StatePreCandidate' && raftState !== 'StateCandidate') {
-      this.#left = undefined
-      if (lead !== 0) this.#early = 0
+      this.#ticksLeft = undefined
+      if (lead !== 0) this.#retries = 0
       return
     }
-    this.#left ??= this.#draw()
-    if (this.#early >= earlyMax || --this.#left > 0) return
-    this.#early++
-    this.#left = this.#draw()
+    this.#ticksLeft ??= this.#randomWaitTicks()
+    if (this.#retries >= earlyMax || --this.#ticksLeft > 0) return
+    this.#retries++
+    this.#ticksLeft = this.#randomWaitTicks()
     this.#parts.campaign()
   }
 
-  #draw(): number {
+  #randomWaitTicks(): number {
     const { electionTicks, random } = this.#parts
-    return Math.max(2, Math.round(electionTicks * (0.3 + 0.3 * random()) * 2 ** this.#early))
+    return Math.max(2, Math.round(electionTicks * (0.3 + 0.3 * random()) * 2 ** this.#retries))
   }
 }

@@ -23,7 +23,7 @@ export function provesLeadership({ type }: Message): boolean {
 export class StallGrace {
   readonly #electionTicks: number
   #silentTicks = 0
-  #rememberedTicks = 0
+  #graceWindowTicks = 0
 
   constructor(electionTicks: number) {
     this.#electionTicks = electionTicks
@@ -32,21 +32,21 @@ export class StallGrace {
   /** Counts passed ticks, and returns whether the election timer must ignore them. */
   excuses(ticks: number): boolean {
     this.#silentTicks += ticks
-    return this.#rememberedTicks > 0 && this.#silentTicks <= graceTimeouts * this.#electionTicks
+    return this.#graceWindowTicks > 0 && this.#silentTicks <= graceTimeouts * this.#electionTicks
   }
 
   /** @param sleptTicks Ticks that have passed without a call of `excuses`. */
   onLeaderMessage(sleptTicks: number): void {
     // Half a timeout is longer than the gap between the heartbeats of an idle leader.
     const hasStalled = this.#silentTicks >= Math.max(3, this.#electionTicks / 2)
-    if (hasStalled) this.#rememberedTicks = rememberedTimeouts * this.#electionTicks
-    else this.#rememberedTicks -= this.#silentTicks + sleptTicks
+    if (hasStalled) this.#graceWindowTicks = rememberedTimeouts * this.#electionTicks
+    else this.#graceWindowTicks -= this.#silentTicks + sleptTicks
     this.#silentTicks = 0
   }
 
   /** The leader or this member's role has changed. */
   reset(): void {
     this.#silentTicks = 0
-    this.#rememberedTicks = 0
+    this.#graceWindowTicks = 0
   }
 }

@@ -20,7 +20,7 @@ export interface TakeoverWatch {
  */
 export async function waitForTakeover({ to, timeoutMs, clock, observe, over }: TakeoverWatch): Promise<void> {
   const { promise, resolve, reject } = deferred()
-  const forget = observe((event) => {
+  const unsubscribe = observe((event) => {
     if (event.type === 'role' && event.leader === to) resolve()
   })
   const cancel = clock.after(timeoutMs, () =>
@@ -30,6 +30,6 @@ export async function waitForTakeover({ to, timeoutMs, clock, observe, over }: T
     await raceLasting(promise, over)
   } finally {
     cancel()
-    forget()
+    unsubscribe()
   }
 }

@@ -117,7 +117,7 @@ export class Proposals {
     assert(!this.#waiting.has(index), 'one proposal has one index')
     this.#waiting.set(index, { term, proposal })
     this.#size += proposal.entryCount
-    if (proposal.isAbortable) proposal.onAbort(() => this.#unknown(index, 'the caller no longer waits'))
+    if (proposal.isAbortable) proposal.onAbort(() => this.#rejectAsUnknown(index, 'the caller no longer waits'))
   }
 
   /** The entry at this index was applied with this result. */
@@ -142,12 +142,12 @@ export class Proposals {
 
   /** Fails all proposals after a step-down or stop. Their outcome is unknown, because another leader may commit them. */
   failAll(reason: string, cause?: unknown): void {
-    for (const index of [...this.#waiting.keys()]) this.#unknown(index, reason, cause)
+    for (const index of [...this.#waiting.keys()]) this.#rejectAsUnknown(index, reason, cause)
   }
 
   expire(nowMs: number): void {
     for (const [index, { proposal }] of this.#waiting) {
-      if (proposal.deadlineAtMs <= nowMs) this.#unknown(index, 'the deadline passed before it was applied')
+      if (proposal.deadlineAtMs <= nowMs) this.#rejectAsUnknown(index, 'the deadline passed before it was applied')
     }
   }
 
@@ -156,7 +156,7 @@ export class Proposals {
     this.#size -= proposal.entryCount
   }
 
-  #unknown(index: number, reason: string, cause?: unknown): void {
+  #rejectAsUnknown(index: number, reason: string, cause?: unknown): void {
     const waiter = this.#waiting.get(index)
     if (waiter === undefined) return
     this.#forget(index, waiter)

@@ -5,8 +5,8 @@ import { Proposal, type Proposals, type ProposeOptions } from './proposals.js'
 import { proposalRejected, raftAbortedError, raftBusyError, tooLarge } from './rejections.js'
 
 /** Limits on one batch of commands, so that the batch fits in one append message and one link frame. */
-const togetherMaxBytes = 48 * 1024
-const togetherMax = 512
+const batchBytesMax = 48 * 1024
+const batchEntriesMax = 512
 
 interface Command {
   readonly data: Uint8Array
@@ -67,10 +67,10 @@ export class Proposer {
     const commands = this.#commands.filter(({ proposal }) => !proposal.isSettled)
     this.#commands = []
     this.#queuedEntries = 0
-    for (const together of batchesOf(commands)) {
-      if (this.#propose(together) === undefined || together.length === 1) continue
+    for (const batch of batchesOf(commands)) {
+      if (this.#propose(batch) === undefined || batch.length === 1) continue
       // Retry one by one. Some commands may fit individually, and the others get their own error.
-      for (const command of together) this.#propose([command])
+      for (const command of batch) this.#propose([command])
     }
   }
 
@@ -125,7 +125,7 @@ function* batchesOf(commands: readonly Command[]): Iterable<readonly Command[]> 
   let [from, sizeBytes, entries] = [0, 0, 0]
   for (let at = 0; at < commands.length; at++) {
     const [{ length }, { entryCount }] = [commands[at]!.data, commands[at]!.proposal]
-    if (at > from && (sizeBytes + length > togetherMaxBytes || entries + entryCount > togetherMax)) {
+    if (at > from && (sizeBytes + length > batchBytesMax || entries + entryCount > batchEntriesMax)) {
       yield commands.slice(from, at)
       ;[from, sizeBytes, entries] = [at, 0, 0]
     }

@@ -44,7 +44,7 @@ export class ReadCoordinator {
   }
 
   /** Calls `read` synchronously after a successful lease check, or else after a confirmation round. */
-  async readByLease<T>(look: () => T, o: WaitOptions): Promise<T> {
+  async readByLease<T>(read: () => T, o: WaitOptions): Promise<T> {
     if (!this.#options.leaseReads) throw withoutLease()
     const deadline = this.#deadlineOf(o)
     const index = this.#node.leaseIndex(this.#moment())
@@ -53,12 +53,12 @@ export class ReadCoordinator {
       // The lease may have expired during the wait. Check it again, with no await between the check and the read.
       if (this.#node.leaseIndex(this.#moment()) !== undefined) {
         this.byLease++
-        return look()
+        return read()
       }
     }
     await this.#wait(deadline, o)
     this.confirmedCount++
-    return look()
+    return read()
   }
 
   /** Records the send time of the heartbeats that the core has produced. */

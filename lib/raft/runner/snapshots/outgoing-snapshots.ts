@@ -21,7 +21,7 @@ const debug = createDebug('skein:raft')
 const window = 2
 /** Consecutive setbacks before failure is reported to the core, which then retries, possibly with a newer snapshot. */
 const setbacksMax = 8
-const pauses = { firstMs: 100, maxMs: 5000 }
+const retryBackoff = { firstMs: 100, maxMs: 5000 }
 /** A piece counts as lost if it is not answered within this time. */
 const responseTimeoutMs = 30_000
 
@@ -72,7 +72,7 @@ export class OutgoingSnapshots {
   /** Consecutive failures by peer. Used for backoff, because the core would retry immediately. */
   readonly #failures = new Map<RaftId, number>()
   /** When the rate limit, shared by all peers, allows the next piece. */
-  #paidUntilMs = 0
+  #nextSendAtMs = 0
   sent = 0
   damaged = 0
 
@@ -108,7 +108,7 @@ export class OutgoingSnapshots {
     this.#sending.get(to)?.abort.abort()
     const sending: Sending = { snapshot, abort: new AbortController(), digest: undefined, pieces: undefined }
     this.#sending.set(to, sending)
-    this.#carry(message, sending).then(
+    this.#transfer(message, sending).then(
       () => this.#ended(to, sending, undefined),
       (error: unknown) => this.#failed(to, sending, error),
     )
@@ -127,7 +127,7 @@ export class OutgoingSnapshots {
     this.#failures.clear()
   }
 
-  async #carry(message: Message, sending: Sending): Promise<void> {
+  async #transfer(message: Message, sending: Sending): Promise<void> {
     const { disk, frame } = this.#parts
     const reader = await disk.openSnapshot(sending.snapshot)
     try {
@@ -138,8 +138,9 @@ export class OutgoingSnapshots {
       const offer = encodeOffer(digest, frame(message))
       while (!pieces.isDone) {
         await this.#round({ to: message.to, sending, pieces, digest, offer, reader })
-        if (pieces.setbacks >= setbacksMax) throw this.#tooMany(message.to, digest)
-        if (!pieces.isDone) await this.#pause(backoffMs(pieces.setbacks - 1, pauses, this.#parts.random), sending.abort.signal)
+        if (pieces.setbacks >= setbacksMax) throw this.#gaveUpError(message.to, digest)
+        if (!pieces.isDone)
+          await this.#pause(backoffMs(pieces.setbacks - 1, retryBackoff, this.#parts.random), sending.abort.signal)
       }
     } finally {
       await reader.close()
@@ -182,8 +183,8 @@ export class OutgoingSnapshots {
           await Promise.race(underWay)
           continue
         }
-        if (step.type === 'piece') await this.#pay(step.sizeBytes, abortSignal)
-        const request = step.type === 'offer' ? offer : await fill(step, free.pop(), digest, reader)
+        if (step.type === 'piece') await this.#throttle(step.sizeBytes, abortSignal)
+        const request = step.type === 'offer' ? offer : await readPiece(step, free.pop(), digest, reader)
         const pending: Promise<void> = sendRequest(step, request).finally(() => underWay.delete(pending))
         underWay.add(pending)
       }
@@ -194,10 +195,10 @@ export class OutgoingSnapshots {
   }
 
   /** Waits until the rate limit allows sending `sizeBytes`. */
-  async #pay(sizeBytes: number, signal: AbortSignal): Promise<void> {
+  async #throttle(sizeBytes: number, signal: AbortSignal): Promise<void> {
     const nowMs = this.#parts.clock.now()
-    const dueMs = Math.max(this.#paidUntilMs, nowMs)
-    this.#paidUntilMs = dueMs + (sizeBytes / this.#parts.bytesPerSecond) * 1000
+    const dueMs = Math.max(this.#nextSendAtMs, nowMs)
+    this.#nextSendAtMs = dueMs + (sizeBytes / this.#parts.bytesPerSecond) * 1000
     if (dueMs > nowMs) await this.#pause(dueMs - nowMs, signal)
   }
 
@@ -224,7 +225,7 @@ export class OutgoingSnapshots {
     }
     const failures = this.#failures.get(to) ?? 0
     this.#failures.set(to, failures + 1)
-    const delayMs = backoffMs(failures, pauses, this.#parts.random)
+    const delayMs = backoffMs(failures, retryBackoff, this.#parts.random)
     const notify = (): void => this.#ended(to, sending, messageOf(error))
     this.#pause(delayMs, sending.abort.signal).then(notify, notify)
   }
@@ -240,7 +241,7 @@ export class OutgoingSnapshots {
     this.#parts.sent(to, error)
   }
 
-  #tooMany(to: RaftId, { index }: SnapshotDigest): SkeinError {
+  #gaveUpError(to: RaftId, { index }: SnapshotDigest): SkeinError {
     const message = `the snapshot at ${index} did not get through to raft id ${to} in ${setbacksMax} attempts`
     return new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address: String(to) })
   }
@@ -255,7 +256,7 @@ interface Round {
   readonly reader: SnapshotReader
 }
 
-async function fill(
+async function readPiece(
   { offset, sizeBytes }: Extract<SenderStep, { readonly type: 'piece' }>,
   used: Buffer | undefined,
   digest: SnapshotDigest,

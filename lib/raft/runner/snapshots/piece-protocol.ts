@@ -92,7 +92,7 @@ export class PieceSender {
 
   #begin(offset: number): void {
     this.#phase = 'sending'
-    this.#learn(offset)
+    this.#recordProgress(offset)
     this.#next = offset
     // The receiver has every byte but did not report `done`. A new offer makes it finish.
     if (offset === this.#options.sizeBytes) this.broken(this.#round)
@@ -101,7 +101,7 @@ export class PieceSender {
   #onPiece(response: Extract<PieceResponse, { readonly offset: number }>): void {
     assert(this.#inFlight > 0, 'an answer belongs to a piece')
     this.#inFlight--
-    if (response.type === 'want') this.#learn(Math.max(response.offset, this.#wanted))
+    if (response.type === 'want') this.#recordProgress(Math.max(response.offset, this.#wanted))
     else {
       this.#setbacks++
       this.#wanted = response.offset
@@ -114,7 +114,7 @@ export class PieceSender {
     else if (this.#next > this.#wanted) this.#next = this.#wanted
   }
 
-  #learn(offset: number): void {
+  #recordProgress(offset: number): void {
     this.#wanted = offset
     if (offset <= this.#furthest) return
     this.#furthest = offset

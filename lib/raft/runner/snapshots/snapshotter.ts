@@ -16,7 +16,7 @@ const debug = createDebug('skein:raft')
 /** Memory limit on the entries kept from before a snapshot for slightly lagging peers. */
 const trailingBytesMax = 16 * 1024 * 1024
 /** The higher limit during a transfer. Without the entries after its snapshot, the receiver would need new snapshots forever. */
-const awaitedBytesMax = 256 * 1024 * 1024
+const transferTrailingBytesMax = 256 * 1024 * 1024
 /** A state above this size is snapshotted again only after the log has grown by an eighth of the state's size. */
 const smallStateBytes = 1024 * 1024
 /** Lower bound of the random factor on the snapshot interval. Without jitter, all peers would pause at the same entry. */
@@ -68,7 +68,7 @@ export class Snapshotter {
   #affordableAtMs = 0
   #lastWrite = { index: 0, atMs: 0 }
   /** The entry count triggers no snapshot until `appliedBytes` reaches this value. */
-  #worthBytes = 0
+  #appliedBytesMin = 0
   #underWay = false
   #saving: Promise<void> = Promise.resolve()
   /** The chunk that is waited for. */
@@ -122,7 +122,7 @@ export class Snapshotter {
     try {
       captured = captureSnapshot(machine)
     } catch (error) {
-      this.#missed(meta, error)
+      this.#onFailure(meta, error)
       return
     }
     const save = (chunks: SnapshotChunks) => disk.saveSnapshot(meta, this.#untilStopped(chunks))
@@ -132,11 +132,11 @@ export class Snapshotter {
         this.seconds.add((clock.now() - beganMs) / 1_000)
         debug('snapshot at %d: %d bytes', meta.index, sizeBytes)
         this.failure = undefined
-        this.#weigh(sizeBytes)
+        this.#adjustIntervalForSize(sizeBytes)
         this.#affordableAtMs = beganMs + (clock.now() - beganMs) / earlyShare
         mark(meta)
       },
-      (error: unknown) => this.#missed(meta, error),
+      (error: unknown) => this.#onFailure(meta, error),
     )
   }
 
@@ -161,7 +161,7 @@ export class Snapshotter {
     await this.#paused?.promise.catch(() => undefined)
   }
 
-  #missed({ index }: SnapshotMeta, error: unknown): void {
+  #onFailure({ index }: SnapshotMeta, error: unknown): void {
     this.#underWay = false
     this.failures++
     for (const request of this.#awaiting.splice(0)) request.reject(error)
@@ -199,8 +199,8 @@ export class Snapshotter {
   /** Abandons the snapshot in progress and rejects all requests with `reason`. */
   stop(reason: unknown): void {
     this.#stopped = true
-    this.#next?.reject(stops())
-    this.#paused?.reject(stops())
+    this.#next?.reject(stoppedError())
+    this.#paused?.reject(stoppedError())
     for (const request of [...this.#requested.splice(0), ...this.#awaiting.splice(0)]) request.reject(reason)
   }
 
@@ -213,9 +213,9 @@ export class Snapshotter {
     const { applier, sendingIndex } = this.#parts
     if (this.#nextIndex === 0) return true // requested, or the last snapshot is unusable
     const { appliedIndex, appliedBytes } = applier
-    if (sendingIndex() !== undefined) return appliedBytes >= this.#nextBytes + awaitedBytesMax
+    if (sendingIndex() !== undefined) return appliedBytes >= this.#nextBytes + transferTrailingBytesMax
     if (appliedBytes >= this.#nextBytes) return true
-    if (appliedBytes < this.#worthBytes) return false
+    if (appliedBytes < this.#appliedBytesMin) return false
     return appliedIndex >= this.#nextIndex || this.#isEarlyDue(appliedIndex)
   }
 
@@ -227,15 +227,15 @@ export class Snapshotter {
   }
 
   /** Thesis §5.1.3: the snapshot interval grows with the size of the state. */
-  #weigh(sizeBytes: number): void {
+  #adjustIntervalForSize(sizeBytes: number): void {
     const { everyBytes, applier } = this.#parts
-    this.#worthBytes = sizeBytes <= smallStateBytes ? 0 : applier.appliedBytes + Math.min(sizeBytes / 8, everyBytes)
+    this.#appliedBytesMin = sizeBytes <= smallStateBytes ? 0 : applier.appliedBytes + Math.min(sizeBytes / 8, everyBytes)
     this.#early.atMs += earlyAfterMs * Math.max(0, sizeBytes / smallStateBytes - 1)
   }
 
   #scheduleAfter(index: number): void {
     const { random, everyEntries, earlyEntries, everyBytes, applier, clock } = this.#parts
-    const wait = drawWait(random)
+    const wait = randomIntervalFactor(random)
     this.#nextIndex = index + Math.ceil(everyEntries * wait)
     this.#nextBytes = applier.appliedBytes + everyBytes * wait
     this.#early = { index: index + Math.ceil(earlyEntries * wait), atMs: clock.now() + earlyAfterMs / wait }
@@ -245,7 +245,7 @@ export class Snapshotter {
   #compactTo(snapshotIndex: number): number {
     const { storage, trailingEntries, sendingIndex } = this.#parts
     const awaited = sendingIndex()
-    const limitBytes = awaited === undefined ? trailingBytesMax : awaitedBytesMax
+    const limitBytes = awaited === undefined ? trailingBytesMax : transferTrailingBytesMax
     const from = Math.min(snapshotIndex - trailingEntries, awaited ?? snapshotIndex) + 1
     const first = Math.max(storage.firstIndex(), from)
     if (first > snapshotIndex) return snapshotIndex
@@ -273,7 +273,7 @@ export class Snapshotter {
         if (isOver) return
         yield value
       }
-      throw stops()
+      throw stoppedError()
     } finally {
       // Do not await `return`, because it would queue behind the stalled chunk.
       if (!isOver) void (async () => await source.return?.())().catch(() => undefined)
@@ -281,10 +281,10 @@ export class Snapshotter {
   }
 }
 
-function stops(): SkeinError<'ERR_SKEIN_STOPPED'> {
+function stoppedError(): SkeinError<'ERR_SKEIN_STOPPED'> {
   return new SkeinError('ERR_SKEIN_STOPPED', 'the runner stops', { what: 'snapshot' })
 }
 
-function drawWait(random: Random): number {
+function randomIntervalFactor(random: Random): number {
   return shortestWait + (1 - shortestWait) * random()
 }

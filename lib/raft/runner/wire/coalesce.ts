@@ -36,7 +36,7 @@ export function latestAcknowledgements(responses: readonly Message[]): readonly 
     const message = responses[at] as Message
     if (isAcknowledgement(message)) {
       const later = newest.get(message.to)
-      if (later !== undefined && outdates(later, message)) continue
+      if (later !== undefined && supersedes(later, message)) continue
       newest.set(message.to, message)
     }
     retained.push(message)
@@ -48,7 +48,7 @@ function isAcknowledgement(m: Message): boolean {
   return m.type === 'MsgAppResp' && !m.reject
 }
 
-function outdates(later: Message, earlier: Message): boolean {
+function supersedes(later: Message, earlier: Message): boolean {
   return later.term === earlier.term && later.index >= earlier.index
 }
 
@@ -70,7 +70,7 @@ class AppendRun {
   takes(next: Message): boolean {
     const head = this.#head
     if (next.type !== head.type || next.term !== head.term || next.from !== head.from) return false
-    if (isAcknowledgement(head) && isAcknowledgement(next) && outdates(next, head)) {
+    if (isAcknowledgement(head) && isAcknowledgement(next) && supersedes(next, head)) {
       this.#head = next
       return true
     }

@@ -89,7 +89,7 @@ export class Inbox {
     try {
       this.#node.step(message)
     } catch (error) {
-      if (isRaftError(error, 'ERR_OTHER_HISTORY')) throw this.#otherHistory(error)
+      if (isRaftError(error, 'ERR_OTHER_HISTORY')) throw this.#divergedLogError(error)
       if (!(error instanceof RaftError) && !isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
       this.messagesDropped++
       debug('%d: dropped %s from %d: %s', this.#id, message.type, message.from, messageOf(error))
@@ -109,7 +109,7 @@ export class Inbox {
     throw corruptFileError(this.#dir, undefined, reason)
   }
 
-  #otherHistory(cause: RaftError): SkeinError {
+  #divergedLogError(cause: RaftError): SkeinError {
     const message =
       `${this.#dir}: ${cause.message}. A member was put back to an older copy, or lost its disk, and then elected a leader that lacks what was acknowledged before. ` +
       'This peer may be the last one that has it: keep a copy of this directory. To go on with what the leader has, remove the data directory and let ' +

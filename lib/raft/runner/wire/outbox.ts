@@ -54,7 +54,7 @@ const holdMs = 3
  */
 const stragglerHoldMs = 20
 /** This many entries are worth a frame and a sync. Under heavy load nothing is held, so any follower can cover another's pause. */
-const worthEntries = 16
+const flushAtEntries = 16
 
 /** The messages that wait for one peer. */
 interface Waiting {
@@ -87,7 +87,7 @@ export class RaftOutbox {
     const waiting = this.#waiting.get(message.to) ?? { messages: [], entries: 0, cancelHold: undefined, isDue: false }
     waiting.messages.push(message)
     waiting.entries += message.entries.length
-    waiting.isDue ||= waiting.entries >= worthEntries
+    waiting.isDue ||= waiting.entries >= flushAtEntries
     this.#waiting.set(message.to, waiting)
   }
 
@@ -132,8 +132,8 @@ export class RaftOutbox {
       this.#send(to, messages, isAppend(first) ? 'appends' : 'raft')
       return
     }
-    for (const frame of fill(messages.filter((message) => !isAppend(message)))) this.#send(to, frame, 'raft')
-    for (const frame of fill(messages.filter(isAppend))) this.#send(to, frame, 'appends')
+    for (const frame of splitIntoFrames(messages.filter((message) => !isAppend(message)))) this.#send(to, frame, 'raft')
+    for (const frame of splitIntoFrames(messages.filter(isAppend))) this.#send(to, frame, 'appends')
   }
 
   #send(to: RaftId, messages: readonly Message[], lane: RaftLane): void {
@@ -163,7 +163,7 @@ function isEmptyAppend(message: Message): boolean {
 }
 
 /** Splits messages, in order, into frames of about `frameFullBytes` at most. */
-function* fill(messages: readonly Message[]): Iterable<readonly Message[]> {
+function* splitIntoFrames(messages: readonly Message[]): Iterable<readonly Message[]> {
   let frame: Message[] = []
   let sizeBytes = 0
   for (const message of messages) {

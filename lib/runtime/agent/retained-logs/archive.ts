@@ -28,7 +28,7 @@ export interface ArchiveOptions extends LogRetention {
 }
 
 /** The archive's state for one service. */
-interface Share {
+interface ServiceLogs {
   namespaceId?: string | undefined
   /** Its namespace is gone. A task that is still stopping may write more lines, which are not kept. */
   isPurged?: boolean
@@ -60,7 +60,7 @@ const newline = 0x0a
 
 export class LogArchive {
   readonly options: ArchiveOptions
-  readonly #shares = new Map<string, Share>()
+  readonly #byService = new Map<string, ServiceLogs>()
   /** The segments that may grow. A segment of an earlier process, or one with a failed write, may end in a torn record. */
   readonly #growing = new WeakMap<ArchiveSegment, { isInLine: boolean }>()
   readonly #serially = limitConcurrency(1)
@@ -78,8 +78,8 @@ export class LogArchive {
   /** Finds the segments of earlier processes in the background. Writes and `flush` wait for that. */
   open(): void {
     void this.#serially(async () => {
-      for (const segment of (await this.options.store.list()).sort((a, b) => a.number - b.number)) this.#enter(segment)
-      for (const share of this.#shares.values()) share.deletedMs = deletedEarlierMs(share)
+      for (const segment of (await this.options.store.list()).sort((a, b) => a.number - b.number)) this.#addSegment(segment)
+      for (const share of this.#byService.values()) share.deletedMs = deletedEarlierMs(share)
       await this.#sweep()
     })
     this.#cancelSweep = this.options.clock.every(sweepMs, () => void this.#serially(() => this.#sweep()))
@@ -94,10 +94,11 @@ export class LogArchive {
   /** Adds whole records. Await a returned promise before adding more. Never rejects. */
   add(service: string, task: string, records: Uint8Array, namespaceId?: string): Promise<void> | undefined {
     if (this.#isClosed) return undefined
-    const share = this.#shareOf(service)
+    const share = this.#logsOf(service)
     share.namespaceId ??= namespaceId
     if (share.isPurged) return undefined
-    if (share.waitingBytes > waitingBytes.drop) return void this.#lose(service, task, 'they come faster than they can be stored')
+    if (share.waitingBytes > waitingBytes.drop)
+      return void this.#recordLoss(service, task, 'they come faster than they can be stored')
     const waiting = share.waiting.get(task) ?? []
     share.waiting.set(task, waiting)
     if (share.lost.delete(task)) waiting.push(gapRecord(records))
@@ -115,14 +116,14 @@ export class LogArchive {
     this.#nextFlush ??= this.#serially(async () => {
       await Promise.resolve() // the assignment above comes first
       this.#nextFlush = undefined
-      for (const [service, share] of this.#shares) {
+      for (const [service, share] of this.#byService) {
         const { waiting } = share
         if (waiting.size === 0) continue
         share.waiting = new Map()
         share.waitingBytes = 0
         for (const [task, records] of waiting)
           await this.#write(service, task, Buffer.concat(records)).catch((error: unknown) =>
-            this.#lose(service, task, messageOf(error)),
+            this.#recordLoss(service, task, messageOf(error)),
           )
       }
     })
@@ -135,9 +136,9 @@ export class LogArchive {
    */
   purge(isGone: (namespaceId: string) => boolean | undefined): Promise<void> {
     // `isGone` knows nothing of a namespace that is created while this call waits for its turn.
-    const known = new Set(this.#shares.values())
+    const known = new Set(this.#byService.values())
     return this.#serially(async () => {
-      for (const share of this.#shares.values()) {
+      for (const share of this.#byService.values()) {
         if (share.namespaceId === undefined || (!known.has(share) && share.segments.size === 0)) continue
         share.isPurged = isGone(share.namespaceId) ?? share.isPurged ?? false
         if (!share.isPurged) continue
@@ -150,21 +151,21 @@ export class LogArchive {
 
   /** A service's segments by task, oldest first. They change while lines are written. */
   segmentsOf(service: string): ReadonlyMap<string, readonly ArchiveSegment[]> {
-    return this.#shares.get(service)?.segments ?? new Map()
+    return this.#byService.get(service)?.segments ?? new Map()
   }
 
   /** The time up to which lines of the service were deleted, or 0. */
   deletedMs(service: string): number {
-    return this.#shares.get(service)?.deletedMs ?? 0
+    return this.#byService.get(service)?.deletedMs ?? 0
   }
 
   /** Puts a notice of missing lines before the task's next records. */
   markGap(service: string, task: string): void {
-    this.#shareOf(service).lost.add(task)
+    this.#logsOf(service).lost.add(task)
   }
 
   hasLost(service: string, task: string): boolean {
-    return this.#shares.get(service)?.lost.has(task) === true
+    return this.#byService.get(service)?.lost.has(task) === true
   }
 
   /** The whole records among the first `sizeBytes` of a segment. */
@@ -177,7 +178,7 @@ export class LogArchive {
 
   async #write(service: string, task: string, all: Buffer): Promise<void> {
     const { store, bytesMax } = this.options
-    const share = this.#shareOf(service)
+    const share = this.#logsOf(service)
     const fullBytes = Math.min(segmentBytesMax, bytesMax / segmentsMin)
     for (let rest = all; rest.length > 0; ) {
       const segment = await this.#segmentFor(service, task, rest, fullBytes)
@@ -198,7 +199,7 @@ export class LogArchive {
   /** A long line or a stack trace stays in one segment, because a search matches each segment alone. */
   async #segmentFor(service: string, task: string, records: Buffer, fullBytes: number): Promise<ArchiveSegment> {
     const { atMs: firstMs, isIndented } = recordAt(records, 0)
-    const share = this.#shareOf(service)
+    const share = this.#logsOf(service)
     const last = share.segments.get(task)?.at(-1)
     const growing = last && this.#growing.get(last)
     if (last !== undefined && growing !== undefined) {
@@ -218,7 +219,7 @@ export class LogArchive {
       lastMs: firstMs,
       sizeBytes: 0,
     }
-    this.#enter(segment)
+    this.#addSegment(segment)
     return segment
   }
 
@@ -230,28 +231,28 @@ export class LogArchive {
     const targetBytes = this.#usedBytes + (await this.options.store.availableBytes(this.#usedBytes)) - wantedBytes
     if (targetBytes < 0) return false
     while (this.#usedBytes > targetBytes)
-      await this.#dropOldest([...this.#shares.values()].reduce((a, b) => (b.usedBytes > a.usedBytes ? b : a)))
+      await this.#dropOldest([...this.#byService.values()].reduce((a, b) => (b.usedBytes > a.usedBytes ? b : a)))
     return true
   }
 
   async #sweep(): Promise<void> {
     const { clock, keepMs, bytesMax } = this.options
     const oldMs = clock.wallMs() - keepMs
-    for (const [service, share] of this.#shares) {
+    for (const [service, share] of this.#byService) {
       for (const segment of [...share.segments.values()].flat()) if (segment.lastMs < oldMs) await this.#drop(segment)
       while (share.usedBytes > bytesMax) await this.#dropOldest(share)
-      if (share.segments.size === 0 && share.waiting.size === 0 && share.deletedMs < oldMs) this.#shares.delete(service)
+      if (share.segments.size === 0 && share.waiting.size === 0 && share.deletedMs < oldMs) this.#byService.delete(service)
     }
     if (this.#usedBytes > 0) await this.#reclaimSpace(0)
   }
 
-  async #dropOldest({ segments }: Share): Promise<void> {
+  async #dropOldest({ segments }: ServiceLogs): Promise<void> {
     const firsts = Array.from(segments.values(), ([first]) => first as ArchiveSegment)
     await this.#drop(firsts.reduce((a, b) => ((b.lastMs - a.lastMs || b.number - a.number) < 0 ? b : a)))
   }
 
   async #drop(segment: ArchiveSegment): Promise<void> {
-    const share = this.#shareOf(segment.service)
+    const share = this.#logsOf(segment.service)
     const { segments } = share
     if (segment.sizeBytes > 0) share.deletedMs = Math.max(share.deletedMs, segment.lastMs)
     const others = segments.get(segment.task)?.filter((each) => each !== segment) ?? []
@@ -261,8 +262,8 @@ export class LogArchive {
     await this.options.store.remove(segment)
   }
 
-  #enter(segment: ArchiveSegment): void {
-    const share = this.#shareOf(segment.service)
+  #addSegment(segment: ArchiveSegment): void {
+    const share = this.#logsOf(segment.service)
     const segments = share.segments.get(segment.task) ?? []
     share.segments.set(segment.task, segments)
     segments.push(segment)
@@ -273,12 +274,12 @@ export class LogArchive {
 
   #count({ service, sizeBytes }: ArchiveSegment, sign: 1 | -1): void {
     const bytes = sign * Math.ceil(sizeBytes / blockBytes) * blockBytes
-    this.#shareOf(service).usedBytes += bytes
+    this.#logsOf(service).usedBytes += bytes
     this.#usedBytes += bytes
   }
 
-  #shareOf(service: string): Share {
-    const known = this.#shares.get(service)
+  #logsOf(service: string): ServiceLogs {
+    const known = this.#byService.get(service)
     if (known !== undefined) return known
     const share = {
       segments: new Map(),
@@ -289,11 +290,11 @@ export class LogArchive {
       waitingBytes: 0,
       lost: new Set<string>(),
     }
-    this.#shares.set(service, share)
+    this.#byService.set(service, share)
     return share
   }
 
-  #lose(service: string, task: string, why: string): void {
+  #recordLoss(service: string, task: string, why: string): void {
     this.markGap(service, task)
     const { clock, logger } = this.options
     if (clock.now() - this.#warnedAtMs < sweepMs) return
@@ -303,7 +304,7 @@ export class LogArchive {
 }
 
 /** A missing number shows that an earlier process has deleted a segment. That segment ended before all that are left. */
-function deletedEarlierMs({ segments, lastNumber }: Share): number {
+function deletedEarlierMs({ segments, lastNumber }: ServiceLogs): number {
   const left = [...segments.values()].flat()
   return left.length < lastNumber ? left.reduce((ms, { lastMs }) => Math.min(ms, lastMs), Infinity) : 0
 }

@@ -43,7 +43,7 @@ export class LogCollector {
   readonly archive: LogArchive
   readonly #entries = new Map<string, Entry>()
   /** Running tasks without an open log stream, in the order of their next poll. */
-  readonly #silent = new Set<Entry>()
+  readonly #pollQueue = new Set<Entry>()
   /** Limits the final reads, because a starting peer may find thousands of ended tasks at once. */
   readonly #limit = limitConcurrency(8)
   #cancelPoll: (() => void) | undefined
@@ -111,21 +111,21 @@ export class LogCollector {
 
   #pollLater(entry: Entry): void {
     if (entry.phase !== 'begun' || this.#isClosed) return
-    this.#silent.add(entry)
+    this.#pollQueue.add(entry)
     this.#cancelPoll ??= this.archive.options.clock.after(poll.everyMs, () => this.#poll())
   }
 
   #poll(): void {
     this.#cancelPoll = undefined
     const due: Entry[] = []
-    for (const entry of this.#silent) if (due.push(entry) === poll.tasksMax) break
+    for (const entry of this.#pollQueue) if (due.push(entry) === poll.tasksMax) break
     for (const entry of due) {
-      this.#silent.delete(entry)
+      this.#pollQueue.delete(entry)
       void newestLine(entry.source).then((line) =>
         line || isContainer(entry.task.spec) ? this.#follow(entry) : this.#pollLater(entry),
       )
     }
-    if (this.#silent.size > 0) this.#cancelPoll ??= this.archive.options.clock.after(poll.everyMs, () => this.#poll())
+    if (this.#pollQueue.size > 0) this.#cancelPoll ??= this.archive.options.clock.after(poll.everyMs, () => this.#poll())
   }
 
   /** A stream that stalls or ends before its task, as in a restart of the engine, is opened again by a poll. */
@@ -141,7 +141,7 @@ export class LogCollector {
   }
 
   #readRest(entry: Entry): Promise<void> {
-    this.#silent.delete(entry)
+    this.#pollQueue.delete(entry)
     const { reading } = entry
     const bounded = async (read: Promise<unknown>): Promise<void> => {
       if (!(await settlesWithin(read, this.archive.options.clock, lastLinesMs))) entry.stop?.abort()

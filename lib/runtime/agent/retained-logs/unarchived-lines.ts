@@ -39,7 +39,7 @@ export async function* linesAfter(
   onGap?: () => void,
 ): AsyncGenerator<UnitLogLine> {
   const { sinceMs, position } = await positionAfter(archive, extents)
-  const repeats = new Repeats()
+  const repeats = new RepeatDetector()
   const start = sinceMs !== undefined && { since: new Date(sinceMs), ...(await tailFor(extents, source, options, sinceMs)) }
   let isFirst = true
   for await (const line of source({ ...options, ...start })) {
@@ -65,7 +65,7 @@ async function tailFor(extents: readonly SegmentExtent[], source: LineSource, op
  * Docker 20.10 sends its newest file to a follower again if it has rotated twice meanwhile. The time then steps back to a line that
  * came before, which it does not when a clock is set back.
  */
-class Repeats {
+class RepeatDetector {
   readonly #lastMs = { stdout: -Infinity, stderr: -Infinity }
   /** Checksums of the latest lines, as a ring. */
   readonly #sums: number[] = []

@@ -8,7 +8,7 @@ import { isTerminal, type TaskState, taskStateRank } from '../../../model/tasks/
 import { taskStatus } from '../../../model/tasks/task-status.js'
 import { type AssignedTask, reportedStates, type TaskReport } from '../../../protocol/contract/peers/session.js'
 import type { RuntimeDriver, Unit } from '../../drivers/driver.js'
-import { byTask, callDriver, type DriverCaller } from '../driver-calls.js'
+import { callDriver, type DriverCaller, requireMapByTask } from '../driver-calls.js'
 import { assignedOf } from '../task-runner.js'
 import { isStopWanted } from '../task-states.js'
 import type { StoredTask } from './task-db.js'
@@ -43,7 +43,7 @@ export async function recoverWith(
   const tasks = rows
     .filter((row) => row.task.spec.driver === driver.name && mayRun(row.report))
     .map(({ task }) => assignedOf(structuredClone(task), node))
-  return await callDriver(driver, 'recover', async () => byTask('recover', await driver.recover?.(tasks)), caller)
+  return await callDriver(driver, 'recover', async () => requireMapByTask('recover', await driver.recover?.(tasks)), caller)
 }
 
 export function mayRun({ state }: TaskReport): boolean {

@@ -96,7 +96,7 @@ export class TaskDb {
     this.#hasForgotten = wasEmptied || unreadable.length > 0 || !isIntact
     // Write the digest even without tasks, so that a completely empty database always means lost data.
     await this.#storage.batch([...unreadable, this.#writeDigest()], writeOptions)
-    return this.#hasForgotten ? rows.map(asBegun) : rows
+    return this.#hasForgotten ? rows.map(asPossiblyStarted) : rows
   }
 
   /** @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED */
@@ -171,7 +171,7 @@ function rowIn(value: Uint8Array): StoredRow | undefined {
 }
 
 /** Raises the state to at least `starting`, because a later state may be among the lost writes. */
-function asBegun({ task, report }: StoredTask): StoredTask {
+function asPossiblyStarted({ task, report }: StoredTask): StoredTask {
   const isBefore = taskStateRank(report.state) < taskStateRank('starting')
   return { task, report: isBefore ? { ...report, state: 'starting' } : report }
 }
@@ -181,7 +181,7 @@ const limitation = object({ cpuNanos: optional(natural), memoryBytes: optional(n
 
 const payloadRefs = array(object({ id: string, target: string }))
 
-const firstFields: Reader<AssignedTask['spec']> = transform(
+const baseSpecFields: Reader<AssignedTask['spec']> = transform(
   object({
     driver: string,
     command: array(string),
@@ -215,7 +215,7 @@ const firstFields: Reader<AssignedTask['spec']> = transform(
  * damage to them.
  */
 const taskSpec: Reader<AssignedTask['spec']> = (value, path) => {
-  const first = firstFields(value, path)
+  const first = baseSpecFields(value, path)
   const stored = value as Partial<AssignedTask['spec']>
   return { ...first, ...stored, limit: { ...first.limit, ...stored.limit } }
 }

@@ -13,7 +13,7 @@ export interface UsageTables {
 }
 
 /** A metric that changes by less than this fraction is not sent at once. It is half of the autoscaler's tolerance. */
-const moveMin = 0.05
+const relativeChangeMin = 0.05
 /** Smaller metrics are compared as if they had this size, so that one clock tick of an idle process is no change. */
 const floors = { cpus: 0.15, memoryBytes: 32 * 1024 * 1024, latencyMs: 5, open: 10 }
 /** About 15 KB. A node with more changes sends the largest first, and the others in the next seconds. */
@@ -47,8 +47,8 @@ export class UsageWriter {
       this.#tables.rows.delete(service)
     }
     const moved = [...rows]
-      .map(([service, row]) => ({ service, row, move: moveOf(this.#written.get(service), row) }))
-      .filter(({ move }) => move > (isExact ? 0 : moveMin))
+      .map(([service, row]) => ({ service, row, move: relativeChangeOf(this.#written.get(service), row) }))
+      .filter(({ move }) => move > (isExact ? 0 : relativeChangeMin))
       .sort((a, b) => b.move - a.move)
     for (const { service, row } of moved.slice(0, rowsAtOnceMax)) {
       this.#written.set(service, row)
@@ -70,9 +70,9 @@ export class UsageWriter {
 }
 
 /** The largest relative change of any metric. A change of what is known, or of the number of tasks, exceeds every other. */
-function moveOf(a: UsageRow | undefined, b: UsageRow): number {
-  const first = 3
-  if (a === undefined || shapeOf(a) !== shapeOf(b)) return first
+function relativeChangeOf(a: UsageRow | undefined, b: UsageRow): number {
+  const highestPriority = 3
+  if (a === undefined || shapeOf(a) !== shapeOf(b)) return highestPriority
   const of = (metric: (row: UsageRow) => number | undefined, floor = Number.MIN_VALUE): number => {
     const [x = 0, y = 0] = [metric(a), metric(b)]
     return Math.abs(x - y) / Math.max(Math.abs(x), Math.abs(y), floor)

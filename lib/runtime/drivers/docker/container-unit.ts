@@ -26,7 +26,7 @@ import { containerUsage } from './container-usage.js'
 import { type Engine, ignoreStatuses } from './engine.js'
 import { execIn } from './exec.js'
 import { endedWithHost } from './network/host-end.js'
-import { despitePrunes } from './prunes.js'
+import { retryIfPruned } from './prunes.js'
 import type { ContainerEndReason, ContainerRun } from './reuse/rules.js'
 import { runOf } from './reuse/stopped-container.js'
 import { type EngineStats, statsOf } from './stats.js'
@@ -83,7 +83,7 @@ export class ContainerUnit implements Unit {
   #inspected: Inspected | undefined
   #starting: Promise<void> | undefined
   readonly #stopping = new AbortController()
-  #isEngineAway = false
+  #isEngineUnreachable = false
   #isSignalled = false
   #hasExited = false
   #ending: ContainerEndReason = 'cancelled'
@@ -246,17 +246,17 @@ export class ContainerUnit implements Unit {
       })
     }
     try {
-      await despitePrunes(engine, this.#parts, start)
+      await retryIfPruned(engine, this.#parts, start)
       this.#attached.resolve(attachment)
       this.adopt(await engine.read<Inspected>(`${this.#path}/json`))
     } catch (cause) {
       attachment?.close()
       const isAborted = isSkeinError(cause, 'ERR_SKEIN_ABORTED')
       if (!isAborted) failed()
-      this.#isEngineAway = !isAborted && (await engine.isGone(cause))
+      this.#isEngineUnreachable = !isAborted && (await engine.isGone(cause))
       if (!isAborted) this.#ending = 'refused'
       const advice = this.#parts.adviceOn({ ending: this.#ending, exitCode: 126, lastedMs: 0 })
-      const why = this.#isEngineAway ? engineLost : [startFailure(messageOf(cause)), advice ?? []].flat().join('; ')
+      const why = this.#isEngineUnreachable ? engineLost : [startFailure(messageOf(cause)), advice ?? []].flat().join('; ')
       await this.#finish({ code: isAborted ? killedCode : 126, why })
       throw isAborted ? cause : new Error(why, { cause })
     }
@@ -299,8 +299,8 @@ export class ContainerUnit implements Unit {
         lostAtMs ??= performance.now()
         const waitMs = (await this.#awaitsRestore()) ? liveRestoreWaitMs : containerWaitMs
         // The container may still run. A self-fencing task must not be replaced on a guess.
-        this.#isEngineAway = performance.now() - lostAtMs >= waitMs && task.spec.selfFenceAfterMs === undefined
-        if (this.#isEngineAway) return { code: killedCode, why: engineLost }
+        this.#isEngineUnreachable = performance.now() - lostAtMs >= waitMs && task.spec.selfFenceAfterMs === undefined
+        if (this.#isEngineUnreachable) return { code: killedCode, why: engineLost }
       }
       await sleep(reconnectMs)
     }
@@ -336,7 +336,7 @@ export class ContainerUnit implements Unit {
     this.#attached.resolve(undefined)
     this.#parts.entered('ended')
     // A lost engine may take minutes to respond, and the replacement must not wait for that.
-    if (this.#isEngineAway) {
+    if (this.#isEngineUnreachable) {
       this.#log.close()
       this.#ended.resolve(end)
       return await this.#parts.abandon(this.#log)

@@ -100,13 +100,13 @@ export function endpointOf({ id, aliases, address, interfaceName }: NetworkAttac
   }
 }
 
-export function createBody(task: Assigned, around: ContainerSetup) {
+export function createBody(task: Assigned, setup: ContainerSetup) {
   const { id, service, serviceName = service, slot, spec } = task
   const { container = {} } = spec
-  const { network } = around
+  const { network } = setup
   const env = { ...spec.env, SKEIN_TASK: id, SKEIN_SERVICE: service, SKEIN_SLOT: slot }
   return {
-    Image: around.image,
+    Image: setup.image,
     // The engine clears the image's entrypoint if it is given a single empty string.
     Entrypoint: container.entrypoint?.length === 0 ? [''] : container.entrypoint,
     Cmd: spec.command.length === 0 ? undefined : spec.command,
@@ -124,31 +124,31 @@ export function createBody(task: Assigned, around: ContainerSetup) {
     Labels: {
       ...container.labels,
       ...namespaceLabels(spec),
-      [dockerLabels.node]: around.node,
+      [dockerLabels.node]: setup.node,
       [dockerLabels.service]: service,
       [dockerLabels.serviceName]: serviceName,
       [dockerLabels.task]: id,
       [dockerLabels.taskName]: `${serviceName}.${slot}`,
       [dockerLabels.container]: containerName(task),
-      ...(around.retained && { [dockerLabels.key]: around.retained.key, [dockerLabels.slot]: String(around.retained.slot) }),
+      ...(setup.retained && { [dockerLabels.key]: setup.retained.key, [dockerLabels.slot]: String(setup.retained.slot) }),
     },
-    ExposedPorts: Object.fromEntries(Object.keys(portBindings(spec, around)).map((port) => [port, {}])),
-    HostConfig: hostConfig(task, around),
+    ExposedPorts: Object.fromEntries(Object.keys(portBindings(spec, setup)).map((port) => [port, {}])),
+    HostConfig: hostConfig(task, setup),
     NetworkingConfig: network && { EndpointsConfig: { [network.name]: endpointOf(network) } },
   }
 }
 
-function hostConfig(task: Assigned, around: ContainerSetup) {
+function hostConfig(task: Assigned, setup: ContainerSetup) {
   const { spec, genericIds } = task
   const { container = {}, limit } = spec
   return {
-    NetworkMode: container.networkMode ?? around.network?.name,
+    NetworkMode: container.networkMode ?? setup.network?.name,
     PidMode: container.pidMode,
     IpcMode: container.ipcMode,
-    PortBindings: portBindings(spec, around),
-    Mounts: around.mounts,
-    Binds: around.binds,
-    Tmpfs: around.tmpfs,
+    PortBindings: portBindings(spec, setup),
+    Mounts: setup.mounts,
+    Binds: setup.binds,
+    Tmpfs: setup.tmpfs,
     Init: container.init,
     ReadonlyRootfs: container.readOnly,
     Privileged: container.privileged,
@@ -159,20 +159,20 @@ function hostConfig(task: Assigned, around: ContainerSetup) {
     Sysctls: container.sysctls,
     Ulimits: Object.entries(container.ulimits ?? {}).map(([Name, { soft, hard }]) => ({ Name, Soft: soft, Hard: hard })),
     ExtraHosts: extraHosts(task),
-    Dns: around.dnsServers ?? container.dns?.servers,
+    Dns: setup.dnsServers ?? container.dns?.servers,
     DnsSearch: container.dns?.search,
-    DnsOptions: around.dnsOptions ?? container.dns?.options,
+    DnsOptions: setup.dnsOptions ?? container.dns?.options,
     Devices: container.devices?.map(deviceOf),
     DeviceRequests: deviceRequests(container.cdiDevices, genericIds?.[gpuKind]),
     ShmSize: container.shmBytes,
     OomScoreAdj: container.oomScoreAdj,
     // The engine refuses a limit above its processor count, although such a limit holds trivially.
-    NanoCpus: limit.cpuNanos && Math.min(Math.max(limit.cpuNanos, cpuNanosMin), around.cpus * 1e9),
+    NanoCpus: limit.cpuNanos && Math.min(Math.max(limit.cpuNanos, cpuNanosMin), setup.cpus * 1e9),
     Memory: limit.memoryBytes,
     // Without this the container could use as much again in swap.
     MemorySwap: limit.memoryBytes,
     PidsLimit: limit.pids,
-    LogConfig: logConfig(container.logging?.driver ?? around.log.driver, container.logging?.options, around.log),
+    LogConfig: logConfig(container.logging?.driver ?? setup.log.driver, container.logging?.options, setup.log),
     // The caller takes the output, which may be a dump of many gigabytes.
     ...(spec.attach && { LogConfig: { Type: 'none', Config: {} } }),
     ...(spec.attach?.terminal && { ConsoleSize: [spec.attach.terminal.rows, spec.attach.terminal.columns] }),

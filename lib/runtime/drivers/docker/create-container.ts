@@ -11,20 +11,20 @@ import { dockerLabels, ofNode } from './labels.js'
 export async function createContainer(
   engine: Engine,
   task: Assigned,
-  around: ContainerSetup,
+  setup: ContainerSetup,
   remove: (id: string) => Promise<void>,
 ): Promise<string> {
   const name = containerName(task)
   // If the image name is one of skein's own marker tags, it already refers to the variant for the task's platform.
-  const platform = isMark(around.image) ? undefined : task.spec.container?.platform
-  const request = { query: { name, platform }, body: createBody(task, around) }
+  const platform = isMark(setup.image) ? undefined : task.spec.container?.platform
+  const request = { query: { name, platform }, body: createBody(task, setup) }
   const create = async (): Promise<string> => (await engine.call<{ Id: string }>('POST', '/containers/create', request)).Id
   try {
     return await create()
   } catch (cause) {
     if (statusOf(cause) !== 409) throw cause
     // An earlier start of this peer may have prepared the same task.
-    const own = await ownContainer(engine, around.node, name)
+    const own = await ownContainer(engine, setup.node, name)
     if (own === undefined)
       throw new Error(`the name ${name} is taken by a container that this node did not create; rename or remove that container`, {
         cause,

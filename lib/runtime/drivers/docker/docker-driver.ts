@@ -47,7 +47,7 @@ import { BridgeNetworks } from './network/networks.js'
 import type { DockerSettings } from './options.js'
 import { PausedContainers } from './pauses.js'
 import { PayloadFiles, type WrittenFiles } from './payload-files.js'
-import { despitePrunes } from './prunes.js'
+import { retryIfPruned } from './prunes.js'
 import { RetainedContainers } from './reuse/retained-containers.js'
 import type { ContainerEndReason } from './reuse/rules.js'
 import { createFolders, reconnectNetworks } from './reuse/stopped-container.js'
@@ -62,15 +62,15 @@ const requestsAtOnceMax = 8
  * What has been created for a task so far. Its container is created again if `docker container prune` removes it before the
  * start.
  */
-interface Made {
+interface TaskResources {
   id: string | undefined
   files?: WrittenFiles
-  plan?: Plan
+  plan?: ContainerPlan
   /** For a reused container, the time at which the log of its earlier tasks ends. */
   afterMs?: number | undefined
 }
 
-interface Plan extends ContainerSetup {
+interface ContainerPlan extends ContainerSetup {
   readonly networks: readonly NetworkAttachment[]
 }
 
@@ -93,7 +93,7 @@ export class DockerDriver {
   readonly #hostCheck: HostChecker
   readonly #dir: string | undefined
   readonly #logStore: LogStore
-  readonly #sent: SentFiles
+  readonly #uploadedFiles: SentFiles
   readonly #logBounds: LogBounds
   /** By task, the logs that are still in the engine because it was unreachable when their tasks ended. */
   readonly #uncopied = new Map<string, ContainerLog>()
@@ -114,7 +114,7 @@ export class DockerDriver {
     this.#settings = settings
     this.#host = host
     this.#engine = new Engine(settings.socket)
-    this.#watch = new EngineWatch(this.#engine, (hasChanged) => this.#checked(hasChanged))
+    this.#watch = new EngineWatch(this.#engine, (hasChanged) => this.#onEngineChecked(hasChanged))
     this.retained = new RetainedContainers({ ...host, engine: this.#engine, copyLog: (task) => this.#copyLog(task) })
     this.#networks = new BridgeNetworks(this.#engine, host.node, settings.pools, host.routes, () =>
       this.retained.ledger.networks(),
@@ -142,7 +142,7 @@ export class DockerDriver {
       lastTaskOf: (container) => this.retained.ledger.get(container)?.task,
     })
     this.holders = new HolderContainers(this.#engine, host.node, this.#tasks)
-    this.#sent = new SentFiles({ ...host, engine: this.#engine, cluster: () => store.host.cluster })
+    this.#uploadedFiles = new SentFiles({ ...host, engine: this.#engine, cluster: () => store.host.cluster })
     const root = () => this.#watch.info?.DockerRootDir
     const peek = async (volumes: readonly string[], signal: AbortSignal) => (await this.transfers()).peek(volumes, signal)
     const layersDir = () => this.#watch.info?.layersDir
@@ -253,7 +253,7 @@ export class DockerDriver {
         if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false).catch(ignoreStatuses(409, 500))
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoreStatuses(404))
         await this.data.adopt(task, found)
-        this.#sent.adopt(task, found.Image, found.Id)
+        this.#uploadedFiles.adopt(task, found.Image, found.Id)
         this.#tasks.add(task.id)
         if (task.spec.selfFenceAfterMs !== undefined)
           this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
@@ -290,7 +290,7 @@ export class DockerDriver {
    */
   async close(): Promise<void> {
     const timer = setTimeout(() => this.#engine.close(), engineTimeoutMs)
-    this.#sent.close()
+    this.#uploadedFiles.close()
     await this.disk.close()
     await this.#hostCheck.close()
     await (await this.#transfers)?.close()
@@ -306,10 +306,10 @@ export class DockerDriver {
   }
 
   async #prepare(task: Assigned, signal: AbortSignal): Promise<Unit> {
-    const made: Made = { id: undefined }
+    const made: TaskResources = { id: undefined }
     this.#tasks.add(task.id)
     try {
-      const imageHealth = await despitePrunes(this.#engine, made, async (attempt) => {
+      const imageHealth = await retryIfPruned(this.#engine, made, async (attempt) => {
         if (attempt === 'again') await this.#undo(task, made)
         return await this.#assemble(task, made, signal)
       })
@@ -334,13 +334,13 @@ export class DockerDriver {
   }
 
   /** Creates all that the container needs, and the container unless the slot has one. Resolves with the image's health check. */
-  async #assemble(task: Assigned, made: Made, signal: AbortSignal): Promise<HealthCheck | undefined> {
+  async #assemble(task: Assigned, made: TaskResources, signal: AbortSignal): Promise<HealthCheck | undefined> {
     await this.disk.awaitFreeSpace(task, signal)
     const info = await this.#ready()
     assertCanRunTask(task, info, this.#settings)
     const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
     const { Mounts, Binds, Tmpfs } = await this.data.mountsOf(task, imageInfo.Config?.Volumes, signal)
-    const sent = await this.#sent.mountsOf(task, image, signal)
+    const sent = await this.#uploadedFiles.mountsOf(task, image, signal)
     await this.#networks.prepareRoutes(task, signal)
     const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.blocker === undefined)
     if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
@@ -364,8 +364,8 @@ export class DockerDriver {
     return imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
   }
 
-  async #createConnected(task: Assigned, made: Made, signal: AbortSignal): Promise<void> {
-    const [{ dir }, { networks, ...around }] = [this.#host, made.plan as Plan]
+  async #createConnected(task: Assigned, made: TaskResources, signal: AbortSignal): Promise<void> {
+    const [{ dir }, { networks, ...around }] = [this.#host, made.plan as ContainerPlan]
     made.id = await this.#limit(() => this.#create(task, { ...around, retained: this.retained.ledger.keyOf(task) }, signal))
     if (dir === undefined || task.spec.selfFenceAfterMs !== undefined || task.spec.attach !== undefined) {
       const own = dir === undefined ? networks.filter(({ bridge }) => bridge !== undefined && !bridge.isShared) : []
@@ -378,8 +378,8 @@ export class DockerDriver {
   }
 
   /** Gives the task its slot's container, or else a new one. The slot may have got or lost one since the task was prepared. */
-  async #claim(task: Assigned, made: Made, signal: AbortSignal): Promise<void> {
-    const [plan, unused] = [made.plan as Plan, made.id]
+  async #claim(task: Assigned, made: TaskResources, signal: AbortSignal): Promise<void> {
+    const [plan, unused] = [made.plan as ContainerPlan, made.id]
     const found = await this.retained.claim(task, plan, signal)
     if (found === undefined) return unused === undefined ? await this.#createConnected(task, made, signal) : undefined
     Object.assign(made, this.retained.sourceOf(task), { id: found.Id })
@@ -394,7 +394,7 @@ export class DockerDriver {
    * Undoes `#assemble`, so that it can run again. The task's secret and config files stay, because its secrets are no longer in
    * memory.
    */
-  async #undo(task: Assigned, made: Made): Promise<void> {
+  async #undo(task: Assigned, made: TaskResources): Promise<void> {
     await this.#discard(task, made.id, 'cancelled')
     made.id = undefined
     await this.#leave(task)
@@ -437,18 +437,18 @@ export class DockerDriver {
     return imageHealthOf((await this.#engine.read<{ Config: ImageConfig | null }>(`/images/${image}/json`)).Config ?? {})
   }
 
-  async #create(task: Assigned, around: ContainerSetup, signal: AbortSignal): Promise<string> {
+  async #create(task: Assigned, setup: ContainerSetup, signal: AbortSignal): Promise<string> {
     const remove = (id: string) => this.#remove(id, task.id)
     const vacate = async (id: string) => ((await this.retained.vacate(containerName(task))) ? undefined : await remove(id))
     const create = async (bounds: 'own' | 'engine'): Promise<string> => {
       signal.throwIfAborted()
-      const log = { ...around.log, isLeftToEngine: bounds === 'engine' }
-      return await createContainer(this.#engine, task, { ...around, log }, vacate)
+      const log = { ...setup.log, isLeftToEngine: bounds === 'engine' }
+      return await createContainer(this.#engine, task, { ...setup, log }, vacate)
     }
-    return await (leavesSizeOpen(task, around.log.driver) ? this.#logBounds.create(create, remove) : create('own'))
+    return await (leavesSizeOpen(task, setup.log.driver) ? this.#logBounds.create(create, remove) : create('own'))
   }
 
-  #unit(task: Assigned, made: Made, imageHealth: HealthCheck | undefined): ContainerUnit {
+  #unit(task: Assigned, made: TaskResources, imageHealth: HealthCheck | undefined): ContainerUnit {
     const id = (): string => made.id as string
     let watched = made.id
     const unit: ContainerUnit = new ContainerUnit({
@@ -480,7 +480,7 @@ export class DockerDriver {
         if (watched !== id()) await this.disk.watch(task, id(), 'new', unit)
         watched = undefined
         await this.data.awaitPredecessors(task, signal)
-        await this.#sent.beforeStart(task, id(), signal)
+        await this.#uploadedFiles.beforeStart(task, id(), signal)
         await this.#networks.beforeStart(task, signal)
         await this.retained.beforeStart(task, made.plan?.networks ?? [])
       },
@@ -508,7 +508,7 @@ export class DockerDriver {
   async #discard(task: Assigned, container: string | undefined, ending: ContainerEndReason | undefined): Promise<void> {
     const later = (error: unknown): void => this.#sweepLater(error)
     this.disk.release(task.id)
-    await this.#sent.release(task, container, async () => {
+    await this.#uploadedFiles.release(task, container, async () => {
       if (this.retained.ledger.claimedBy(task.id)) {
         await this.retained.release(task.id, ending).catch(later)
         await this.data.release(task.id).catch(later)
@@ -542,7 +542,7 @@ export class DockerDriver {
     void this.#watch.check()
   }
 
-  #checked(hasChanged: boolean): void {
+  #onEngineChecked(hasChanged: boolean): void {
     const { trouble } = this.#watch.status
     if (hasChanged && trouble !== undefined) this.#host.logger.warn({}, `this node cannot run containers: ${trouble}`)
     if (hasChanged) this.#defaultBridge.forget()
@@ -561,16 +561,19 @@ export class DockerDriver {
       await this.#files.keepOnly(this.#tasks).catch(later)
       if (this.#watch.info === undefined) return later(this.#watch.status.trouble)
       const left = (await this.retained.listOthers()).filter(({ Labels }) => !this.#tasks.has(Labels[dockerLabels.task] ?? ''))
-      await Promise.all([this.retained.sweep().catch(later), ...left.map((container) => this.#retire(container).catch(later))])
+      await Promise.all([
+        this.retained.sweep().catch(later),
+        ...left.map((container) => this.#removeLeftover(container).catch(later)),
+      ])
       await this.#networks.prune()
-      await this.#sent.sweep()
+      await this.#uploadedFiles.sweep()
     } catch (error) {
       later(error)
     }
   }
 
   /** A leftover that still runs gets its stop signal and grace period, which the engine has stored. */
-  async #retire({ Id, State, Labels }: Dockerode.ContainerInfo): Promise<void> {
+  async #removeLeftover({ Id, State, Labels }: Dockerode.ContainerInfo): Promise<void> {
     if (State === 'running') await this.#engine.call('POST', `/containers/${Id}/stop`).catch(ignoreStatuses(404))
     const task = Labels[dockerLabels.task] ?? ''
     await this.#copyLog(task)

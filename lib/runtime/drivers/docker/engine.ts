@@ -117,7 +117,7 @@ export class Engine {
 
   /** Sends a request, and resolves with the parsed JSON response. */
   call<T = unknown>(method: Method, path: string, request: EngineRequest = {}): Promise<T> {
-    return this.#within(request, async (signal) => {
+    return this.#withTimeout(request, async (signal) => {
       const response = await responseTo(this.#send(method, this.#versioned(path), request, signal))
       const responseText = await text(response)
       const body = jsonIn(responseText)
@@ -129,7 +129,7 @@ export class Engine {
   /** Opens a response as a stream. The caller destroys it. */
   async stream(method: 'GET' | 'HEAD' | 'POST', path: string, request: EngineRequest = {}): Promise<IncomingMessage> {
     if (this.#api === undefined) await this.greet(requestTimeoutMs)
-    return await this.#within(request, async (signal) => {
+    return await this.#withTimeout(request, async (signal) => {
       const response = await responseTo(this.#send(method, this.#versioned(path), request, signal))
       if (isSuccess(response)) return response
       throw rejectionOf(response, await text(response))
@@ -192,7 +192,7 @@ export class Engine {
 
   #upgrade(path: string, protocol: string, request: EngineRequest): Promise<Duplex> {
     const headers = { ...request.headers, Connection: 'Upgrade', Upgrade: protocol }
-    return this.#within(request, (signal) => {
+    return this.#withTimeout(request, (signal) => {
       const sent = this.#send('POST', path, { ...request, headers }, signal)
       return new Promise((resolve, reject) => {
         sent.on('upgrade', (_response, socket, head) => {
@@ -206,22 +206,22 @@ export class Engine {
     })
   }
 
-  async #within<T>(
+  async #withTimeout<T>(
     { signal, timeoutMs = requestTimeoutMs }: EngineRequest,
     send: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     if (this.#isClosed) throw new SkeinError('ERR_SKEIN_STOPPED', 'the docker driver is closed', { what: 'driver' })
     signal?.throwIfAborted()
-    const over = new AbortController()
-    const abort = (): void => over.abort()
+    const cancellation = new AbortController()
+    const abort = (): void => cancellation.abort()
     const timer = Number.isFinite(timeoutMs) ? setTimeout(abort, timeoutMs).unref() : undefined
     if (signal !== undefined) setMaxListeners(0, signal) // one signal may cover a request for each volume
     signal?.addEventListener('abort', abort)
     try {
-      return await abortable(send(over.signal), over.signal, 'engine request')
+      return await abortable(send(cancellation.signal), cancellation.signal, 'engine request')
     } catch (error) {
       if (signal?.aborted) throw error
-      if (!over.signal.aborted) throw this.#explained(error)
+      if (!cancellation.signal.aborted) throw this.#toReadableError(error)
       const message = `the Docker engine at ${this.socket} ${driverPhrases.engineSlow}: no response within ${timeoutMs / 1000} s`
       throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'engine', timeoutMs })
     } finally {
@@ -230,7 +230,7 @@ export class Engine {
     }
   }
 
-  #explained(cause: unknown): Error {
+  #toReadableError(cause: unknown): Error {
     const statusCode = statusOf(cause)
     if (statusCode === forEngineOnly.status) {
       const message = `${this.socket} is the socket of \`skein docker-socket\`, not of a Docker engine; name the engine's with --docker`

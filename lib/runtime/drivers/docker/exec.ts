@@ -42,10 +42,10 @@ export async function execIn(
   const { signal, input, terminal, isProbe, env = {}, workingDir, user } = options
   // A backup command's input carries no data, and `execBackup` kills it.
   const isPiped = input !== undefined && terminal === undefined && options.backupKey === undefined
-  const setting = `${markVariable}=${randomUUID()}`
-  const marks = isProbe || isPiped ? [setting] : []
+  const markEnv = `${markVariable}=${randomUUID()}`
+  const marks = isProbe || isPiped ? [markEnv] : []
   const body = {
-    ...screenOf(terminal),
+    ...ttyOptionsOf(terminal),
     DetachKeys: terminal && detachKeys,
     Cmd: command,
     Env: [...Object.entries(env).map(([name, value]) => `${name}=${value}`), ...marks],
@@ -57,10 +57,10 @@ export async function execIn(
   }
   options.onDelay?.('the Docker engine does not respond in time')
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, signal })
-  const marked = { container, exec: Id, setting, user, isPiped }
-  if (isPiped) return await attendPiped(engine, marked, options)
+  const marked = { container, exec: Id, setting: markEnv, user, isPiped }
+  if (isPiped) return await runPipedExec(engine, marked, options)
   try {
-    return await (isProbe ? attendProbe : attend)(engine, Id, options)
+    return await (isProbe ? runProbeExec : startAndWait)(engine, Id, options)
   } catch (error) {
     // If this fails, the container or its engine has ended, and the command with it.
     if (isProbe) await killExec(engine, marked).catch(() => undefined)
@@ -68,7 +68,7 @@ export async function execIn(
   }
 }
 
-function screenOf(terminal: TerminalSize | undefined) {
+function ttyOptionsOf(terminal: TerminalSize | undefined) {
   return { Tty: terminal !== undefined, ConsoleSize: terminal && [terminal.rows, terminal.columns] }
 }
 
@@ -76,7 +76,7 @@ function screenOf(terminal: TerminalSize | undefined) {
  * Runs a probe, and reports through `onDelay` whether the engine is holding it up. The engine accepts a start before it calls
  * containerd, so only output, an exit or a process id shows that the command reached the container.
  */
-async function attendProbe(engine: Engine, Id: string, options: ExecOptions): Promise<number> {
+async function runProbeExec(engine: Engine, Id: string, options: ExecOptions): Promise<number> {
   const over = new AbortController()
   const signal = anySignal([options.signal, over.signal])
   const hasProcess = async () => (await engine.read<Dockerode.ExecInspectInfo>(`/exec/${Id}/json`, { signal })).Pid !== 0
@@ -90,7 +90,7 @@ async function attendProbe(engine: Engine, Id: string, options: ExecOptions): Pr
   // `startAndWait` reports the same abort or outage
   watchStart().catch(() => {})
   try {
-    const code = await attend(engine, Id, {
+    const code = await startAndWait(engine, Id, {
       ...options,
       onOutput(stream, data) {
         firstOutput ??= Buffer.from(data.subarray(0, 255)).toString()
@@ -110,7 +110,7 @@ async function attendProbe(engine: Engine, Id: string, options: ExecOptions): Pr
  * Runs a command with piped input. A closed connection reads as end-of-file, so if the input is interrupted, the command is
  * killed first. Otherwise it could mistake half an upload for the whole.
  */
-async function attendPiped(engine: Engine, marked: MarkedExec, options: ExecOptions): Promise<number> {
+async function runPipedExec(engine: Engine, marked: MarkedExec, options: ExecOptions): Promise<number> {
   const { signal, input = [] } = options
   signal.throwIfAborted()
   const closed = new AbortController()
@@ -142,7 +142,7 @@ async function attendPiped(engine: Engine, marked: MarkedExec, options: ExecOpti
   }
   const unlisten = whenAborted(signal, () => void interrupt(signal.reason))
   const streams = { signal: closed.signal, input: fullInput(), onOutput }
-  const code = await attend(engine, marked.exec, streams, execKiller(engine, marked)).finally(unlisten)
+  const code = await startAndWait(engine, marked.exec, streams, execKiller(engine, marked)).finally(unlisten)
   await closing
   closed.signal.throwIfAborted()
   return code
@@ -152,13 +152,13 @@ async function attendPiped(engine: Engine, marked: MarkedExec, options: ExecOpti
  * Starts an exec, relays its input and output, and resolves with its exit code.
  * @param killer A command that runs if the peer crashes before the input is complete.
  */
-async function attend(
+async function startAndWait(
   engine: Engine,
   Id: string,
   { signal, onOutput, input, terminal }: ExecOptions,
   killer?: readonly string[],
 ): Promise<number> {
-  const socket = await engine.hijack(`/exec/${Id}/start`, { body: screenOf(terminal), signal })
+  const socket = await engine.hijack(`/exec/${Id}/start`, { body: ttyOptionsOf(terminal), signal })
   socket.on('error', () => {}) // the loops below see the error
   ignoreWriteErrors(socket)
   if (killer !== undefined) guardInput(socket, killer)

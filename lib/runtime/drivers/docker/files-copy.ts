@@ -60,7 +60,7 @@ export async function mergeInto(
 ): Promise<readonly string[]> {
   const entries = () => readSent(version.archive(), version.name, filesLimits.mount)
   const next = new Map<string, FileState>()
-  for await (const entry of entries()) next.set(entry.path, await shapeOf(entry))
+  for await (const entry of entries()) next.set(entry.path, await fileStateOf(entry))
   const [base, pending] = [new Map(state.base), new Set(state.pending)]
   const merge = planMerge({ base, next, pending, ...(await listCopy(location, base, next, pending)) })
   const touched = [...merge.write.keys(), ...merge.remove]
@@ -87,7 +87,7 @@ export async function isUnchanged(location: CopyLocation, state?: FilesCopyState
   const base = new Map(listed)
   let count = 0
   for await (const entry of entriesAt(location, rootName)) {
-    if (!isSame(await shapeOf(entry, [base]), base.get(entry.path))) return false
+    if (!isSame(await fileStateOf(entry, [base]), base.get(entry.path))) return false
     count++
   }
   return digest !== undefined && count === base.size
@@ -107,7 +107,7 @@ async function listCopy(
   const seen = new Map<string, FileState>()
   let [bytes, isComplete] = [0, true]
   for await (const entry of entriesAt(location, rootName)) {
-    seen.set(entry.path, await shapeOf(entry, [base, next]))
+    seen.set(entry.path, await fileStateOf(entry, [base, next]))
     bytes += entry.sizeBytes
     isComplete = bytes <= listingLimit.bytes && seen.size <= listingLimit.entries
     if (!isComplete) break
@@ -119,7 +119,7 @@ async function listCopy(
     now.delete(path)
     if (path !== rootName && now.get(parentOf(path))?.type !== 'directory') continue
     for await (const entry of entriesAt(location, path)) {
-      now.set(path, await shapeOf({ ...entry, path }, [base, next]))
+      now.set(path, await fileStateOf({ ...entry, path }, [base, next]))
       break
     }
   }
@@ -127,7 +127,7 @@ async function listCopy(
 }
 
 /** @param known A file is read only if it has the size that one of these listings expects. */
-async function shapeOf(entry: ReadEntry, known?: readonly FileListing[]): Promise<FileState> {
+async function fileStateOf(entry: ReadEntry, known?: readonly FileListing[]): Promise<FileState> {
   const { path, type, mode, uid, gid, link, sizeBytes, content } = entry
   if (type !== 'file') return { type, content: link, mode, uid, gid }
   const hash = createHash('sha256')

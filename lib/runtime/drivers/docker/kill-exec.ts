@@ -9,7 +9,7 @@ import type { Engine } from './engine.js'
 /** Each command that may be killed has this variable with a value of its own, and its children inherit it. */
 export const markVariable = 'SKEIN_PROBE'
 
-const withinMs = 10_000
+const requestTimeoutMs = 10_000
 
 /** All processes are stopped first, so that none acts on the death of another. `$1` is the variable that marks them. */
 const killAtOnce = `cd /proc
@@ -73,13 +73,15 @@ case $first in ${postgres.join('|')}) ${isPiped ? suspendParents : killChildrenF
 /** Resolves with the id of the exec whose exit shows that the kill is complete. */
 export async function killExec(engine: Engine, marked: MarkedExec): Promise<string> {
   const { container, exec, setting } = marked
-  const { Running, Pid } = await engine.read<Dockerode.ExecInspectInfo>(`/exec/${exec}/json`, { timeoutMs: withinMs })
+  const { Running, Pid } = await engine.read<Dockerode.ExecInspectInfo>(`/exec/${exec}/json`, { timeoutMs: requestTimeoutMs })
   if (!Running) return exec
-  const { State } = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${container}/json`, { timeoutMs: withinMs })
+  const { State } = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${container}/json`, {
+    timeoutMs: requestTimeoutMs,
+  })
   if (await killFromOutside(Pid, State.Pid, setting)) return exec
   const body = killerBody(marked)
-  const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, timeoutMs: withinMs })
-  await engine.call('POST', `/exec/${Id}/start`, { body: { Detach: true }, timeoutMs: withinMs })
+  const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, timeoutMs: requestTimeoutMs })
+  await engine.call('POST', `/exec/${Id}/start`, { body: { Detach: true }, timeoutMs: requestTimeoutMs })
   return Id
 }
 

@@ -55,24 +55,24 @@ export class LogFollower {
     const { open, canOpen, wallMs } = this.#deps
     const openedMs = wallMs()
     let last: { readonly at: Date; readonly receivedMs: number } | undefined
-    let isJoined = since === undefined
-    for await (const some of open(since)) {
-      if (some.lines.length === 0) continue
-      const [atMs, receivedMs] = [some.at.getTime(), wallMs()]
-      const isRepeat = since !== undefined && last === undefined && some.at <= since
-      isJoined ||= isRepeat
+    let isContiguous = since === undefined
+    for await (const batch of open(since)) {
+      if (batch.lines.length === 0) continue
+      const [atMs, receivedMs] = [batch.at.getTime(), wallMs()]
+      const isRepeat = since !== undefined && last === undefined && batch.at <= since
+      isContiguous ||= isRepeat
       if (isRepeat) continue
       // A file is skipped only if its successor began before the previous lines had arrived.
       if (last && this.isBehind && atMs > openedMs && atMs - last.at.getTime() >= fillMs && atMs <= last.receivedMs) {
         if (canOpen()) return last.at
-        isJoined = false
+        isContiguous = false
       }
-      if (!isJoined) yield { stream: 'stderr', at: some.at, lines: [Buffer.from(`${missingText}\n`)] }
-      isJoined = true
-      last = { at: some.at, receivedMs }
+      if (!isContiguous) yield { stream: 'stderr', at: batch.at, lines: [Buffer.from(`${missingText}\n`)] }
+      isContiguous = true
+      last = { at: batch.at, receivedMs }
       const isLate = receivedMs - atMs >= fillMs
-      this.#lateBytes = isLate ? some.lines.reduce((sum, line) => sum + line.length + frameBytes, this.#lateBytes) : 0
-      yield some
+      this.#lateBytes = isLate ? batch.lines.reduce((sum, line) => sum + line.length + frameBytes, this.#lateBytes) : 0
+      yield batch
     }
     return undefined
   }

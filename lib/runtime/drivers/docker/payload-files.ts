@@ -25,19 +25,19 @@ export interface WrittenFiles {
 }
 
 export class PayloadFiles {
-  readonly #memory: string
+  readonly #tmpfsDir: string
   /** The tmpfs, or a directory on disk if the host has none. Only configs may be written to disk. */
   readonly #root: string
   readonly #prefix: string
   /** By directory, the function that stops restoring its files. */
   readonly #watches = new Map<string, () => void>()
   /** By directory, the hashed id of the task that owns it now. A reused container's directory is named after its first task. */
-  readonly #heirs = new Map<string, string>()
+  readonly #currentOwners = new Map<string, string>()
   /** Prevents a directory from being removed while it is handed to another task. */
   readonly #serially = limitConcurrency(1)
 
   constructor(memory: string, node: string) {
-    this.#memory = memory
+    this.#tmpfsDir = memory
     this.#root = isTmpfs(memory) ? memory : diskRoot()
     this.#prefix = `skein-container-${digest(node)}-`
   }
@@ -46,7 +46,7 @@ export class PayloadFiles {
   async write(task: Assigned): Promise<WrittenFiles> {
     if (task.secrets.size + task.configs.size === 0) return { mounts: [] }
     if (task.secrets.size > 0 && !isTmpfs(this.#root))
-      throw new Error(`secrets are never written to disk, and ${this.#memory} is not a writable tmpfs; mount one there`)
+      throw new Error(`secrets are never written to disk, and ${this.#tmpfsDir} is not a writable tmpfs; mount one there`)
     const dir = await this.scratch(task.id)
     const mounts: Dockerode.MountSettings[] = []
     for (const kind of ['secrets', 'configs'] as const) {
@@ -57,7 +57,7 @@ export class PayloadFiles {
         mounts.push({ Type: 'bind', Source: file, Target: posix.resolve(bases[kind], target), ReadOnly: true })
       }
     }
-    return this.#watched(dir, mounts)
+    return this.#watchFiles(dir, mounts)
   }
 
   /** Moves a task's files to the paths that an existing container mounts. */
@@ -78,7 +78,7 @@ export class PayloadFiles {
         mounts.push({ ...mount, Source })
       }
       await rmdir(written.dir)
-      return this.#watched(dir, mounts)
+      return this.#watchFiles(dir, mounts)
     })
   }
 
@@ -86,7 +86,7 @@ export class PayloadFiles {
   adopt(task: string, { HostConfig }: Dockerode.ContainerInspectInfo): string | undefined {
     const dir = dirname(HostConfig.Mounts?.at(-1)?.Source ?? '')
     if (dir !== join(this.#root, basename(dir)) || !basename(dir).startsWith(this.#prefix)) return undefined
-    this.#heirs.set(dir, digest(task))
+    this.#currentOwners.set(dir, digest(task))
     return dir
   }
 
@@ -94,7 +94,7 @@ export class PayloadFiles {
    * Restores the files if the host deletes them at a logout. A running container keeps its mounts, but the engine needs the paths
    * for a start and for each `docker cp`.
    */
-  #watched(dir: string, mounts: WrittenFiles['mounts']): WrittenFiles {
+  #watchFiles(dir: string, mounts: WrittenFiles['mounts']): WrittenFiles {
     const files = mounts.map(({ Source }) => Source)
     this.#watches.set(
       dir,
@@ -112,7 +112,7 @@ export class PayloadFiles {
   async remove({ id, spec, secrets, configs }: Assigned): Promise<void> {
     if (spec.secrets.length + spec.configs.length + secrets.size + configs.size === 0) return
     await this.#serially(async () => this.#removeAll((await this.#list()).filter(({ task }) => task === digest(id))))
-    for (const [dir, task] of this.#heirs) if (task === digest(id)) this.#heirs.delete(dir)
+    for (const [dir, task] of this.#currentOwners) if (task === digest(id)) this.#currentOwners.delete(dir)
   }
 
   /** Removes the files of all other tasks. Reads `tasks` after listing the files, so that a task that starts meanwhile is safe. */
@@ -134,7 +134,7 @@ export class PayloadFiles {
     const names = (existsSync(this.#root) ? await readdir(this.#root) : []).filter((name) => name.startsWith(this.#prefix))
     return names.map((name) => {
       const dir = join(this.#root, name)
-      return { task: this.#heirs.get(dir) ?? name.slice(length, length + digestChars), dir }
+      return { task: this.#currentOwners.get(dir) ?? name.slice(length, length + digestChars), dir }
     })
   }
 

@@ -14,7 +14,7 @@ const retriesMax = 5
  * Repeats a step on the way to a container's start, if it has failed because something was removed from the engine.
  * @param container Has the id of the step's latest container, if there is one.
  */
-export function despitePrunes<T>(
+export function retryIfPruned<T>(
   engine: Engine,
   container: { readonly id: string | undefined },
   step: (attempt: 'first' | 'again') => Promise<T>,

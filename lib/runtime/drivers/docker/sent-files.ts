@@ -111,17 +111,18 @@ export class SentFiles {
   async release(task: Assigned, container: string | undefined, dispose: () => Promise<void>): Promise<void> {
     const uses = this.#uses.get(task.id) ?? []
     this.#uses.delete(task.id)
-    const later = (error: unknown): void => this.#parts.logger.warn({ why: messageOf(error) }, 'could not tidy up sent files')
+    const logFailure = (error: unknown): void =>
+      this.#parts.logger.warn({ why: messageOf(error) }, 'could not tidy up sent files')
     for (const use of uses) this.#volume(use).uses.delete(use)
     const reports = new Map<string, FilesReport>()
     for (const use of uses.filter(isStarted)) {
       this.#watch(use)
-      const report = container === undefined ? undefined : await this.#lastCheck(use, container).catch(later)
+      const report = container === undefined ? undefined : await this.#lastCheck(use, container).catch(logFailure)
       if (report) reports.set(use.volume, report)
     }
     await dispose()
     for (const report of reports.values()) void this.#report(task, report)
-    for (const use of uses) await (use.mount.copy === undefined ? this.#drop(use.volume) : this.#revert(use)).catch(later)
+    for (const use of uses) await (use.mount.copy === undefined ? this.#drop(use.volume) : this.#revert(use)).catch(logFailure)
   }
 
   /** Removes the read-only versions that an earlier peer has left. */
@@ -160,7 +161,9 @@ export class SentFiles {
     const copyToWatch: WatchedCopy = {
       source,
       open: (work) =>
-        volume.serially(() => (isReadable ? work({ engine, container, at, signal }) : this.#opened(use, work, signal))),
+        volume.serially(() =>
+          isReadable ? work({ engine, container, at, signal }) : this.#withHelperContainer(use, work, signal),
+        ),
       report: (isData) => this.#report(task, { type: 'checked', copy, isData }),
     }
     void import('./copy-watch.js').then(
@@ -219,7 +222,7 @@ export class SentFiles {
     try {
       await volume.serially(async () => {
         // The cached digest is valid only while a container keeps the volume from being removed or replaced.
-        if (!(isHeld() && volume.digest === (digest ?? volume.digest))) await this.#opened(use, merge, signal)
+        if (!(isHeld() && volume.digest === (digest ?? volume.digest))) await this.#withHelperContainer(use, merge, signal)
       })
     } catch (cause) {
       if (signal?.aborted) throw cause
@@ -231,7 +234,7 @@ export class SentFiles {
    * Runs `work` with a helper container that mounts the volume and never starts. Its fixed name acts as a lock against other
    * peers on this engine.
    */
-  async #opened(use: Use, work: (location: CopyLocation) => Promise<void>, signal?: AbortSignal): Promise<void> {
+  async #withHelperContainer(use: Use, work: (location: CopyLocation) => Promise<void>, signal?: AbortSignal): Promise<void> {
     const { engine, node } = this.#parts
     const name = `${use.volume}-open`
     const body = {

@@ -31,7 +31,7 @@ export function findEngineSocket(env: Readonly<Record<string, string | undefined
 
 /** DOCKER_HOST, unless it is empty or names skein's own socket. */
 export function engineHostIn({ DOCKER_HOST: host }: Readonly<Record<string, string | undefined>>): string | undefined {
-  return !host || (host.startsWith('unix://') && isOwn(host.slice('unix://'.length) || defaultSocket)) ? undefined : host
+  return !host || (host.startsWith('unix://') && isSkeinSocket(host.slice('unix://'.length) || defaultSocket)) ? undefined : host
 }
 
 /** The Unix socket of the current Docker context, by which Colima, OrbStack and Rancher Desktop announce their engines. */
@@ -49,7 +49,7 @@ export function contextSocket(env: Readonly<Record<string, string | undefined>>)
 }
 
 /** Whether `skein docker-socket` serves this socket, which it marks with a fixed modification time. */
-function isOwn(path: string): boolean {
+function isSkeinSocket(path: string): boolean {
   try {
     return statSync(path).mtimeMs === ownSocketMtime * 1000
   } catch {
@@ -60,7 +60,7 @@ function isOwn(path: string): boolean {
 function isSocket(path: string, access: number): boolean {
   try {
     accessSync(path, access)
-    return statSync(path).isSocket() && !isOwn(path)
+    return statSync(path).isSocket() && !isSkeinSocket(path)
   } catch {
     return false // missing, or reserved for other users
   }

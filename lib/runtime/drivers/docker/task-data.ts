@@ -74,7 +74,7 @@ export class TaskData {
       existing = [],
       isGlobal = false,
       volumes = {},
-    } = paths.length > 0 || mounts.some(mayHoldData) || task.hasSlotVolumes ? await this.#admitted(task, paths, signal) : {}
+    } = paths.length > 0 || mounts.some(mayHoldData) || task.hasSlotVolumes ? await this.#awaitAdmission(task, paths, signal) : {}
     const owner = this.#ownerOf(task, { isGlobal })
     const named = Object.entries(volumes).map(([path, name]) => namedVolume(name, owner, path))
     const chosen = await this.#choose(
@@ -174,7 +174,11 @@ export class TaskData {
     return chooseVolumes(task, owner, paths, ofSlot, wanted)
   }
 
-  async #admitted(task: Assigned, paths: readonly string[], signal: AbortSignal): Promise<Extract<Admission, { type: 'go' }>> {
+  async #awaitAdmission(
+    task: Assigned,
+    paths: readonly string[],
+    signal: AbortSignal,
+  ): Promise<Extract<Admission, { type: 'go' }>> {
     const { engine, host, logger } = this.#parts
     for (let pauseMs = retryBackoff.firstMs; ; pauseMs = Math.min(2 * pauseMs, retryBackoff.maxMs)) {
       let rejection: string | undefined

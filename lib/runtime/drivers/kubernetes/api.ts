@@ -45,7 +45,7 @@ export function statusOf(error: unknown): number | undefined {
 }
 
 /** Whether the same request may succeed later. That includes 401, because the kubelet renews the token's file. */
-export function isPassing(error: unknown): boolean {
+export function isTransientApiError(error: unknown): boolean {
   // Pods that are created together conflict over the counters of a quota, with 409.
   return [0, 401, 409, 429, 500, 502, 503, 504].includes(statusOf(error) ?? -1) && !isDuplicate(error)
 }
@@ -76,7 +76,7 @@ export class KubernetesApi {
   readonly #closing = new AbortController()
   readonly #limit = limitConcurrency(callsAtOnceMax)
   readonly closed: AbortSignal = this.#closing.signal
-  #awayAtMs = Number.NEGATIVE_INFINITY
+  #lastUnreachableAtMs = Number.NEGATIVE_INFINITY
 
   constructor(settings: KubernetesSettings) {
     this.#settings = settings
@@ -112,7 +112,7 @@ export class KubernetesApi {
       try {
         return await this.call<T>(method, path, call)
       } catch (error) {
-        if (!isPassing(error)) throw error
+        if (!isTransientApiError(error)) throw error
         onRetry(messageOf(error))
         if (!(await this.pause(retryMs(attempt, error), signal))) throw error
       }
@@ -143,7 +143,7 @@ export class KubernetesApi {
       throw await this.rejectionOf(response)
     } catch (error) {
       if (error instanceof KubernetesApiError) throw error
-      this.#awayAtMs = performance.now()
+      this.#lastUnreachableAtMs = performance.now()
       throw this.unreachable(error)
     } finally {
       clearTimeout(timer)
@@ -174,7 +174,7 @@ export class KubernetesApi {
     } catch {
       // A proxy, or the API server's limit on requests, responds in plain text.
     }
-    if (status === 403 && performance.now() - this.#awayAtMs < startingMs)
+    if (status === 403 && performance.now() - this.#lastUnreachableAtMs < startingMs)
       return new KubernetesApiError(503, `Kubernetes returned 403, just after an outage: ${reason}`)
     if (status === 401)
       reason = "the token of the peer's account has expired or was revoked; restart the peer's pod if this lasts"

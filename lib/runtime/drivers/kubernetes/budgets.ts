@@ -4,7 +4,7 @@
  * long as it does.
  */
 import { messageOf } from '../../../base/errors.js'
-import { isPassing, type KubernetesApi, retryMs, statusOf } from './api.js'
+import { isTransientApiError, type KubernetesApi, retryMs, statusOf } from './api.js'
 import { uniqueName } from './pod-names.js'
 import { budgetOf, type OwnerRef, peerBudgetOf, servingLabel } from './task-objects.js'
 
@@ -75,7 +75,7 @@ export class DisruptionBudgets {
         if (this.#written !== this.#desired) await this.#writeBudgets(this.#desired)
         for (const [pod, serving] of this.#dueLabels()) await this.#writeLabel(pod, serving)
       } catch (error) {
-        if (!isPassing(error)) this.#onTrouble(troubleOf(error))
+        if (!isTransientApiError(error)) this.#onTrouble(troubleOf(error))
         if (!(await this.#api.pause(retryMs(failures++, error)))) return
       }
     }

@@ -30,7 +30,7 @@ export async function execIn(
   const { signal, input, terminal, onOutput, onDelay, isProbe } = options
   signal.throwIfAborted()
   const flags = { container, stdin: `${!!(input ?? terminal)}`, stdout: 'true', stderr: `${!terminal}`, tty: `${!!terminal}` }
-  const commandParams = wrapped(command, options).map((word): [string, string] => ['command', word])
+  const commandParams = withEnvAndWorkingDir(command, options).map((word): [string, string] => ['command', word])
   // Health checks use version 4, with which an open socket has reached the pod's node. The API server accepts version 5 before it
   // connects to the kubelet.
   const offered = isProbe ? protocols.slice(1) : protocols
@@ -71,7 +71,7 @@ export async function execIn(
 }
 
 /** Kubernetes takes only a command. Variables need `env` in the image, and a directory needs `sh`. */
-function wrapped(command: readonly string[], { env = {}, workingDir, user }: ExecOptions): readonly string[] {
+function withEnvAndWorkingDir(command: readonly string[], { env = {}, workingDir, user }: ExecOptions): readonly string[] {
   if (user !== undefined) throw new Error("Kubernetes runs a command only as the container's user; leave out the user")
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`)
   return [

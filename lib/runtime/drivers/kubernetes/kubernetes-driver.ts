@@ -9,7 +9,7 @@ import { kubernetesAbilities, kubernetesDriverName } from '../../../model/nodes/
 import type { DriverStatus } from '../../../model/nodes/node.js'
 import type { Assigned, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import { LogStore } from '../log-store.js'
-import { isDuplicate, isPassing, KubernetesApi, retryMs, statusOf } from './api.js'
+import { isDuplicate, isTransientApiError, KubernetesApi, retryMs, statusOf } from './api.js'
 import { DisruptionBudgets } from './budgets.js'
 import { type LivePod, stateOf } from './live-pod.js'
 import { type KubernetesDriverOptions, type KubernetesSettings, resolveKubernetesOptions } from './options.js'
@@ -134,7 +134,7 @@ class Pods {
       this.#host.logger.warn({ service: task.serviceName, path, why }, 'a pod lacks a setting of its task')
     }
     this.#watch()
-    return await this.#unit(task, payloads)
+    return await this.#createUnit(task, payloads)
   }
 
   async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
@@ -148,7 +148,7 @@ class Pods {
       const found = this.#strays.get(pod)
       // The agent takes a recovered unit as started.
       if (found === undefined || stateOf(found, container).is === 'waiting') continue
-      const unit = await this.#unit(task, undefined)
+      const unit = await this.#createUnit(task, undefined)
       units.set(task.id, unit)
       // The watch went on while the log was opened.
       const latest = this.#strays.get(pod)
@@ -210,7 +210,7 @@ class Pods {
     void this.#delete(name, undefined).then(() => this.#sweeping.delete(name))
   }
 
-  async #unit(task: Assigned, payloads: ReturnType<typeof payloadsOf>): Promise<PodUnit> {
+  async #createUnit(task: Assigned, payloads: ReturnType<typeof payloadsOf>): Promise<PodUnit> {
     const where = containerOf(task, this.#host.node)
     const taskLog = await this.#logStore.open(task.id)
     const unit = new PodUnit({
@@ -273,7 +273,7 @@ class Pods {
           this.#onTrouble('delete', undefined)
           return false
         }
-        if (!isPassing(error)) this.#onTrouble('delete', messageOf(error))
+        if (!isTransientApiError(error)) this.#onTrouble('delete', messageOf(error))
         if (!(await this.#api.pause(retryMs(attempt, error)))) return false
       }
     }

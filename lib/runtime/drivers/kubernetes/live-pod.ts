@@ -42,7 +42,7 @@ export type PodState =
 export const killedCode = 137
 
 /** The kubelet would retry these for ever. The task fails instead, so that its restart policy and its rollout decide. */
-const hopeless = /^(ErrImagePull|ImagePullBackOff|ErrImageNeverPull|InvalidImageName|CreateContainer(Config)?Error)$/
+const fatalWaitingReasons = /^(ErrImagePull|ImagePullBackOff|ErrImageNeverPull|InvalidImageName|CreateContainer(Config)?Error)$/
 
 /** @param container The task's container. An admission rule may have added others. */
 export function stateOf({ status = {} }: LivePod, container: string): PodState {
@@ -62,7 +62,7 @@ export function stateOf({ status = {} }: LivePod, container: string): PodState {
   }
   if (running !== undefined && status.podIP !== undefined) return { is: 'running' }
   // The kubelet rate-limits image pulls, and many new replicas exceed that limit. Such a failure is only temporary.
-  if (waiting && hopeless.test(waiting.reason ?? '') && !waiting.message?.includes('QPS exceeded'))
+  if (waiting && fatalWaitingReasons.test(waiting.reason ?? '') && !waiting.message?.includes('QPS exceeded'))
     return { is: 'refused', why: describePodReason(waiting) }
   const cause = status.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False') ?? waiting
   return { is: 'waiting', why: cause?.message === undefined ? undefined : describePodReason(cause) }

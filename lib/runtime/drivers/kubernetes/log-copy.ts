@@ -2,11 +2,11 @@
 import { messageOf } from '../../../base/errors.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { TaskLog } from '../task-log.js'
-import { isPassing, type KubernetesApi, retryMs, statusOf } from './api.js'
+import { isTransientApiError, type KubernetesApi, retryMs, statusOf } from './api.js'
 import type { PodContainerRef } from './exec.js'
 
 /** Such as `2030-01-31T12:00:00.123456789Z `. */
-const stampForm = /^(\d{4}-\d\d-\d\dT[\d:]{8})(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) /
+const timestampPattern = /^(\d{4}-\d\d-\d\dT[\d:]{8})(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) /
 const stampBytesMax = 36
 const newline = 0x0a
 /** The end of the task waits for these retries of the last request. */
@@ -70,13 +70,14 @@ export async function copyLog(
         await taskLog.append('stderr', [Buffer.from(`[skein: the log cannot be read: ${messageOf(error)}]\n`)])
       }
     }
-    if (isLast && (!isPassing(failure) || ++lastTries > lastTriesMax)) return
+    if (isLast && (!isTransientApiError(failure) || ++lastTries > lastTriesMax)) return
     await api.pause(1_000 + retryMs(attempt, failure), isLast ? undefined : exited)
   }
 }
 
 function stampOf(line: Uint8Array): { readonly nanos: bigint; readonly length: number } | undefined {
-  const [match, time, fraction = '', zone] = stampForm.exec(Buffer.from(line.subarray(0, stampBytesMax)).toString('latin1')) ?? []
+  const [match, time, fraction = '', zone] =
+    timestampPattern.exec(Buffer.from(line.subarray(0, stampBytesMax)).toString('latin1')) ?? []
   const ms = Date.parse(`${time}${zone}`)
   if (match === undefined || Number.isNaN(ms)) return undefined
   return { nanos: BigInt(ms) * 1_000_000n + BigInt(fraction.padEnd(9, '0')), length: match.length }

@@ -3,12 +3,12 @@
 import { createHash } from 'node:crypto'
 import type { StringMap } from './pod-types.js'
 
-const labelForm = /^(?=.{1,63}$)[a-z0-9](?:[-a-z0-9]*[a-z0-9])?$/
-const wordForm = /^(?=.{1,63}$)[A-Za-z0-9](?:[-\w.]*[A-Za-z0-9])?$/
+const dnsLabelPattern = /^(?=.{1,63}$)[a-z0-9](?:[-a-z0-9]*[a-z0-9])?$/
+const labelValuePattern = /^(?=.{1,63}$)[A-Za-z0-9](?:[-\w.]*[A-Za-z0-9])?$/
 
 /** True for a DNS label of RFC 1123. */
 export function isDnsLabel(text: string): boolean {
-  return labelForm.test(text)
+  return dnsLabelPattern.test(text)
 }
 
 export function isDnsName(text: string): boolean {
@@ -16,13 +16,13 @@ export function isDnsName(text: string): boolean {
 }
 
 export function isLabelValue(text: string): boolean {
-  return text === '' || wordForm.test(text)
+  return text === '' || labelValuePattern.test(text)
 }
 
 /** True for the key of a label or an annotation. */
 export function isLabelKey(text: string): boolean {
   const at = text.indexOf('/')
-  return wordForm.test(text.slice(at + 1)) && (at < 0 || isDnsName(text.slice(0, at)))
+  return labelValuePattern.test(text.slice(at + 1)) && (at < 0 || isDnsName(text.slice(0, at)))
 }
 
 /** The entries whose keys Kubernetes takes for annotations. */

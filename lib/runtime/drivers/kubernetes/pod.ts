@@ -141,9 +141,9 @@ function filesOf(task: ResolvedTask, setting: PodSetup): { volumes: PodVolume[];
         location.kind === 'Secret'
           ? { secret: { secretName: location.name, defaultMode } }
           : { configMap: { name: location.name, defaultMode } }
-      const near = plainName(`${kind}-${location.name}`, 58)
+      const baseName = plainName(`${kind}-${location.name}`, 58)
       const volume = volumes.get(JSON.stringify(source)) ?? {
-        name: names.has(near) ? `${near}-${mounts.length}` : near,
+        name: names.has(baseName) ? `${baseName}-${mounts.length}` : baseName,
         ...source,
       }
       volumes.set(JSON.stringify(source), volume)

@@ -11,7 +11,7 @@ import type { ExecOptions, LogOptions, UnitLogLine } from '../../../model/tasks/
 import type { Unit, UnitEnd, UnitUsage } from '../driver.js'
 import { classifyExecError } from '../probe-failure.js'
 import type { TaskLog } from '../task-log.js'
-import { isPassing, type KubernetesApi } from './api.js'
+import { isTransientApiError, type KubernetesApi } from './api.js'
 import { execIn, type PodContainerRef } from './exec.js'
 import { describePodReason, evictionOf, killedCode, type LivePod, stateOf } from './live-pod.js'
 import { copyLog } from './log-copy.js'
@@ -60,8 +60,8 @@ export class PodUnit implements Unit {
   readonly #logRequested = deferred()
   readonly programExited = this.#leaving.promise
   #creating: Promise<unknown> | undefined
-  #copying: Promise<void> | undefined
-  #waitsFor: string | undefined
+  #logCopy: Promise<void> | undefined
+  #waitingReason: string | undefined
   #onDelay: ((reason: string) => void) | undefined
   #graceMs: number | undefined
   #isDeleting = false
@@ -71,7 +71,7 @@ export class PodUnit implements Unit {
   constructor(parts: PodParts) {
     this.#parts = parts
     const usage = parts.usage(this.#exited.signal)
-    this.usage = async () => (this.#copying === undefined ? undefined : await usage())
+    this.usage = async () => (this.#logCopy === undefined ? undefined : await usage())
   }
 
   async start(signal: AbortSignal, onDelay?: (reason: string) => void): Promise<void> {
@@ -80,11 +80,11 @@ export class PodUnit implements Unit {
     this.#stopping.signal.throwIfAborted()
     this.#onDelay = onDelay
     const timer = setTimeout(() => {
-      const why = `its pod did not start within ${startTimeoutMs / 1_000} s${this.#waitsFor ? `: ${this.#waitsFor}` : ''}`
+      const why = `its pod did not start within ${startTimeoutMs / 1_000} s${this.#waitingReason ? `: ${this.#waitingReason}` : ''}`
       void this.#finish({ code: killedCode, why })
     }, startTimeoutMs).unref()
     const releases = [signal, this.#exited.signal, api.closed].map((each) => whenAborted(each, () => this.#stopping.abort()))
-    this.#creating = create(this.#stopping.signal, (reason) => this.#waits(reason)).then(
+    this.#creating = create(this.#stopping.signal, (reason) => this.#setWaitingReason(reason)).then(
       ({ metadata }) => {
         this.isCreated = true
         void this.#readEvents(metadata.uid)
@@ -111,23 +111,23 @@ export class PodUnit implements Unit {
     }
     const { api, where, taskLog } = this.#parts
     const state = stateOf(pod, where.container)
-    if (state.is === 'waiting') this.#waits(state.why)
+    if (state.is === 'waiting') this.#setWaitingReason(state.why)
     else if (state.is === 'refused') void this.#finish({ code: 126, why: state.why })
     // The kubelet makes up an exit code for a pod that is deleted before its start.
-    else if (state.is === 'ended' && this.#copying === undefined && this.#isDeleting) this.gone()
+    else if (state.is === 'ended' && this.#logCopy === undefined && this.#isDeleting) this.gone()
     else {
       this.host ??= pod.status?.podIP
       this.#onDelay = undefined
-      this.#copying ??= copyLog(api, where, taskLog, this.#exited.signal, this.#logRequested.resolve)
+      this.#logCopy ??= copyLog(api, where, taskLog, this.#exited.signal, this.#logRequested.resolve)
       this.#running.resolve(undefined)
-      if (state.is === 'ended') void this.#finish(this.#explained(state.end))
+      if (state.is === 'ended') void this.#finish(this.#withExitReason(state.end))
     }
   }
 
   /** The pod no longer exists. */
   gone(): void {
     if (this.#graceMs === undefined) void this.#finish({ code: killedCode, why: 'its pod was deleted in Kubernetes' })
-    else void this.#finish(this.#copying === undefined ? unstarted : { code: killedCode })
+    else void this.#finish(this.#logCopy === undefined ? unstarted : { code: killedCode })
   }
 
   wait(): Promise<UnitEnd> {
@@ -140,7 +140,7 @@ export class PodUnit implements Unit {
     else if (graceMs < (this.#graceMs ?? Number.POSITIVE_INFINITY)) {
       this.#graceMs = graceMs
       await this.#creating
-      if (this.#copying !== undefined) await this.#bounded(this.#logRequested.promise)
+      if (this.#logCopy !== undefined) await this.#withCleanupTimeout(this.#logRequested.promise)
       // With 0, Kubernetes would forget the pod while its container still runs.
       if (!this.#exited.signal.aborted && !(await this.#parts.delete(Math.max(1, Math.ceil(graceMs / 1_000))))) this.gone()
     }
@@ -161,7 +161,7 @@ export class PodUnit implements Unit {
     try {
       return await execIn(api, where, command, options)
     } catch (cause) {
-      if (!isPassing(cause)) throw classifyExecError(cause, where.pod, options)
+      if (!isTransientApiError(cause)) throw classifyExecError(cause, where.pod, options)
       throw new SkeinError('ERR_SKEIN_UNREACHABLE', messageOf(cause), { address: where.pod }, { cause })
     }
   }
@@ -170,20 +170,20 @@ export class PodUnit implements Unit {
     if (this.isCreated && !this.#exited.signal.aborted) this.#parts.setServing(isServing)
   }
 
-  #waits(reason: string | undefined): void {
-    this.#waitsFor = reason
+  #setWaitingReason(reason: string | undefined): void {
+    this.#waitingReason = reason
     if (reason !== undefined) this.#onDelay?.(reason)
   }
 
   async #readEvents(uid: string): Promise<void> {
     const { api } = this.#parts
     const query = { fieldSelector: `involvedObject.uid=${uid},type=Warning,reason!=FailedScheduling` }
-    const isWaiting = (): boolean => this.#copying === undefined && !this.#exited.signal.aborted
+    const isWaiting = (): boolean => this.#logCopy === undefined && !this.#exited.signal.aborted
     for (let n = 1; (await api.pause(Math.min(n, 6) * eventsMs, this.#exited.signal)) && isWaiting(); n++) {
       // Without events, the pod's own status remains as the reason.
       const list = await api.call<{ items: object[] }>('GET', 'events', { query }).catch(() => undefined)
       const last = list?.items.at(-1)
-      if (last !== undefined && isWaiting()) this.#waits(describePodReason(last))
+      if (last !== undefined && isWaiting()) this.#setWaitingReason(describePodReason(last))
     }
   }
 
@@ -191,7 +191,7 @@ export class PodUnit implements Unit {
     if (await this.#parts.api.pause(ms, this.#exited.signal)) await this.#parts.delete(0).then(() => this.gone())
   }
 
-  #explained({ code, why }: UnitEnd): UnitEnd {
+  #withExitReason({ code, why }: UnitEnd): UnitEnd {
     if (why !== undefined) return { code, why }
     if (this.#isDeletedByOthers) return { code: code || killedCode, why: 'its pod was deleted in Kubernetes' }
     const isForced = code === killedCode && this.#graceMs !== undefined
@@ -203,11 +203,11 @@ export class PodUnit implements Unit {
     this.#exited.abort()
     this.#leaving.resolve()
     const { taskLog, ended } = this.#parts
-    await this.#bounded(this.#copying)
+    await this.#withCleanupTimeout(this.#logCopy)
     await taskLog.close().catch(() => {}) // a full disk must not hide the end
     // Even a creation that failed may have left a pod.
     if (this.#creating !== undefined || this.isCreated)
-      await this.#bounded(Promise.resolve(this.#creating).then(() => this.#parts.delete(1)))
+      await this.#withCleanupTimeout(Promise.resolve(this.#creating).then(() => this.#parts.delete(1)))
     ended()
     this.#ended.resolve(
       this.#eviction
@@ -216,7 +216,7 @@ export class PodUnit implements Unit {
     )
   }
 
-  async #bounded(work: Promise<unknown> | undefined): Promise<void> {
+  async #withCleanupTimeout(work: Promise<unknown> | undefined): Promise<void> {
     const done = new AbortController()
     await Promise.race([work, this.#parts.api.pause(cleanupMs, done.signal)])
     done.abort()

@@ -43,7 +43,7 @@ export class PodMeter {
   of(where: PodContainerRef, exited: AbortSignal): () => Promise<UnitUsage | undefined> {
     let [cpuSeconds, atMs, hasGrep] = [0, performance.now(), true]
     return async () => {
-      const pods = await this.#listed(`${peerLabel}=${await this.#owner}`)
+      const pods = await this.#cachedMetrics(`${peerLabel}=${await this.#owner}`)
       if (pods === undefined) {
         if (!hasGrep) return undefined
         return await this.#readCgroup(where, exited).catch((error: unknown) => {
@@ -60,7 +60,7 @@ export class PodMeter {
     }
   }
 
-  #listed(labelSelector: string) {
+  #cachedMetrics(labelSelector: string) {
     if (this.#list === undefined || performance.now() - this.#list.atMs > listMs) {
       const call = { group: 'apis/metrics.k8s.io/v1beta1', query: { labelSelector } }
       const pods = this.#api.call<{ items: PodMetrics[] }>('GET', 'pods', call).then(

@@ -17,7 +17,7 @@ import { offersTerminals, onTerminal, resizerOf } from './terminal.js'
  * `env` includes the variable that marks the task's processes, so the command is also killed when the task or its peer ends.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED
  */
-export async function execBeside(
+export async function execInTaskEnvironment(
   { cwd, env }: { readonly cwd: string; readonly env: Readonly<Record<string, string>> },
   command: readonly string[],
   { signal, onOutput, input, terminal, user, workingDir = cwd, env: added }: ExecOptions,

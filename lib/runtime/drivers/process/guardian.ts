@@ -84,8 +84,8 @@ export class Guardian {
       if (this.#shell === shell) this.#shell = undefined
       if (this.#closed) return
       // Respawn at once, unless the helper died right after its start (no /bin/sh). That would be a tight loop.
-      if (performance.now() - startedAt > respawnDelayMs) this.#again()
-      else this.#again(respawnDelayMs)
+      if (performance.now() - startedAt > respawnDelayMs) this.#restartHelper()
+      else this.#restartHelper(respawnDelayMs)
     }
     shell.on('error', gone).on('exit', gone)
     // The `exit` handler deals with a broken pipe. `stdin` is missing if file descriptors ran out, and then `error` follows.
@@ -97,15 +97,15 @@ export class Guardian {
   }
 
   /** Respawns the helper. Retries if the spawn throws (out of memory), because no caller could handle the error. */
-  #again(delayMs = 0): void {
+  #restartHelper(delayMs = 0): void {
     if (delayMs > 0) {
-      this.#respawn = realTimers.setTimeout(() => this.#again(), delayMs).unref()
+      this.#respawn = realTimers.setTimeout(() => this.#restartHelper(), delayMs).unref()
       return
     }
     try {
       this.ensure()
     } catch {
-      this.#again(respawnDelayMs)
+      this.#restartHelper(respawnDelayMs)
     }
   }
 

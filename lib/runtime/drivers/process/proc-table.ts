@@ -48,7 +48,7 @@ export function isRunning(pid: number): boolean {
   }
   if (process.platform !== 'linux') return true
   const stat = readStatSync(pid)
-  return stat !== undefined && !isOver(stat)
+  return stat !== undefined && !isZombieOrDead(stat)
 }
 
 /** Polls whether any process of a group runs. Zombies do not count. */
@@ -68,18 +68,18 @@ export class GroupWatch {
       return !isNoSuchProcess(error)
     }
     if (process.platform !== 'linux') return true
-    if (this.#last !== undefined && (await this.#isOne(this.#last))) return true
+    if (this.#last !== undefined && (await this.#isLiveMember(this.#last))) return true
     for (const pid of await pids()) {
-      if (!(await this.#isOne(pid))) continue
+      if (!(await this.#isLiveMember(pid))) continue
       this.#last = pid
       return true
     }
     return false
   }
 
-  async #isOne(pid: number): Promise<boolean> {
+  async #isLiveMember(pid: number): Promise<boolean> {
     const stat = await readStat(pid)
-    return stat?.group === this.#group && !isOver(stat)
+    return stat?.group === this.#group && !isZombieOrDead(stat)
   }
 }
 
@@ -108,7 +108,7 @@ function isNoSuchProcess(error: unknown): boolean {
 }
 
 /** A zombie or dead process holds no resources except its pid. */
-function isOver(stat: ProcessStat): boolean {
+function isZombieOrDead(stat: ProcessStat): boolean {
   return stat.state === 'Z' || stat.state === 'X'
 }
 

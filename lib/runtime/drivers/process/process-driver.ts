@@ -17,7 +17,7 @@ import { lineBytesMax } from '../line-splitter.js'
 import { LogStore, unitPrefix } from '../log-store.js'
 import { readyCommand } from './command.js'
 import { Guardian, markVariable } from './guardian.js'
-import { processesHere } from './liveness-socket.js'
+import { ownPidNamespace } from './liveness-socket.js'
 import { OutputPipes, openPipes, type PipePaths } from './output-pipes.js'
 import { findMarked, isRunning, startTimeOf } from './proc-table.js'
 import { ProcessTrees } from './process-trees.js'
@@ -239,8 +239,8 @@ class ProcessDriver implements RuntimeDriver {
       const dirId = await dirIdOf(dir)
       const [mark = '', markedDirId, owner = ''] = (await readText(join(dir, markFile)))?.split('\n') ?? []
       // In a copy of a running peer's directory, the records refer to that peer's live tasks.
-      const isOthers = markedDirId !== dirId && mayRun(owner)
-      if (mark !== '' && !isOthers) {
+      const belongsToLivePeer = markedDirId !== dirId && mayRun(owner)
+      if (mark !== '' && !belongsToLivePeer) {
         for (const unit of units) await killRecorded(unit)
         await killMarked(mark, () => true)
         await removeSharedFiles(mark)
@@ -294,13 +294,13 @@ async function dirIdOf(dir: string): Promise<string> {
 /** Identifies this process by pid, start time and pid namespace. */
 function ownerHere(): string {
   const { pid } = process
-  return [pid, startTimeOf(pid) ?? '', processesHere()].join(' ')
+  return [pid, startTimeOf(pid) ?? '', ownPidNamespace()].join(' ')
 }
 
 /** Whether the owner may still run. An owner in another pid namespace cannot be checked, so it counts as running. */
 function mayRun(owner: string): boolean {
   const [pid = '', startedAt = '', processes = ''] = owner.split(' ')
-  if (processes !== processesHere()) return true
+  if (processes !== ownPidNamespace()) return true
   return startedAt !== '' && startTimeOf(Number(pid)) === startedAt && isRunning(Number(pid))
 }
 

@@ -17,7 +17,7 @@ import { LineSplitter } from '../line-splitter.js'
 import type { TaskLog } from '../task-log.js'
 import { relayStreams } from './attach.js'
 import type { ReadyCommand } from './command.js'
-import { execBeside, execRejection } from './exec.js'
+import { execInTaskEnvironment, execRejection } from './exec.js'
 import { markVariable } from './guardian.js'
 import { GroupWatch } from './proc-table.js'
 import type { ProcessTrees } from './process-trees.js'
@@ -55,7 +55,7 @@ export class ProcessUnit implements Unit {
   readonly isSelfSupervised = true
   readonly #command: ReadyCommand
   readonly #env: Readonly<Record<string, string>>
-  readonly #rests = new Map<UnitLogLine['stream'], { readonly at: Date; readonly rest: Uint8Array }>()
+  readonly #partialLines = new Map<UnitLogLine['stream'], { readonly at: Date; readonly rest: Uint8Array }>()
   readonly #log: TaskLog
   readonly #host: UnitHost
   readonly #disk = new DiskWaits()
@@ -162,14 +162,14 @@ export class ProcessUnit implements Unit {
   }
 
   unfinishedLines(): readonly UnitLogLine[] {
-    return [...this.#rests].flatMap(([stream, { at, rest }]) =>
+    return [...this.#partialLines].flatMap(([stream, { at, rest }]) =>
       rest.length > 0 ? { stream, at, text: Buffer.from(rest).toString() } : [],
     )
   }
 
   async exec(command: readonly string[], options: ExecOptions): Promise<number> {
     if (this.#state !== 'started' || this.#hasExited) throw execRejection('the task does not run')
-    return await execBeside({ cwd: this.#command.workingDir, env: this.#env }, command, options)
+    return await execInTaskEnvironment({ cwd: this.#command.workingDir, env: this.#env }, command, options)
   }
 
   stats(signal: AbortSignal): Promise<UnitStats> {
@@ -270,7 +270,7 @@ export class ProcessUnit implements Unit {
     try {
       for await (const chunk of source as AsyncIterable<Uint8Array>) {
         const [at, lines] = [new Date(), splitter.push(chunk)]
-        this.#rests.set(stream, { at, rest: splitter.rest })
+        this.#partialLines.set(stream, { at, rest: splitter.rest })
         await this.#log.append(stream, lines, at)
         windowBytes += chunk.length
         if (windowBytes < pace.bytes) continue
@@ -282,7 +282,7 @@ export class ProcessUnit implements Unit {
     } catch {
       // The pipe was destroyed when the task ended. Keep what was read.
     }
-    this.#rests.delete(stream)
+    this.#partialLines.delete(stream)
     await this.#log.append(stream, splitter.end())
   }
 

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { isError } from '../../../base/errors.js'
 import type { Assigned } from '../driver.js'
-import { isForsaken, LivenessSocket, seesProcessesOf } from './liveness-socket.js'
+import { hasOwnerExited, LivenessSocket, sharesPidNamespace } from './liveness-socket.js'
 import { isOurs, makePrivate, restoreAfterLogout } from './private-dir.js'
 
 /** The standard tmpfs mount on Linux. */
@@ -17,7 +17,7 @@ export const sharedMemory = '/dev/shm'
 /** `f_type` of Linux's tmpfs (statfs(2)). */
 const tmpfsType = 0x01021994
 /** Marks are read from files and used in paths, so they are validated against path traversal. */
-const markForm = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
+const markPattern = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
 
 const sharedPrefix = 'skein-'
 
@@ -28,7 +28,7 @@ export type TaskFileLayout = Pick<Assigned, 'secrets' | 'configs'>
 export class TaskFiles {
   readonly root: string
   readonly #isShared: boolean
-  readonly #sign = new LivenessSocket()
+  readonly #livenessSocket = new LivenessSocket()
   /** By task, the function that stops restoring its files. */
   readonly #watches = new Map<string, () => void>()
   #made = false
@@ -41,7 +41,7 @@ export class TaskFiles {
   constructor(mark: string, dir: string | undefined, memory = sharedMemory) {
     const own = isTmpfs(memory) ? undefined : dir
     this.#isShared = own === undefined
-    this.root = own === undefined ? inShared(mark, memory) : inOwn(mark, own)
+    this.root = own === undefined ? sharedRootOf(mark, memory) : ownRootOf(mark, own)
   }
 
   /** The directory for a task's secrets or configs. */
@@ -97,13 +97,13 @@ export class TaskFiles {
   async close(): Promise<void> {
     for (const end of this.#watches.values()) end()
     if (this.#made) await rm(this.root, { recursive: true, force: true })
-    this.#sign.hide()
+    this.#livenessSocket.hide()
   }
 
   #make(): void {
     const isNew = makePrivate(this.root)
     this.#made = true
-    if (isNew && this.#isShared) this.#sign.show(this.root)
+    if (isNew && this.#isShared) this.#livenessSocket.show(this.root)
   }
 
   #dirOf(task: string): string {
@@ -134,17 +134,17 @@ function writeEach(dir: string, files: ReadonlyMap<string, Uint8Array>, mode: nu
 }
 
 /** How long the liveness socket of another container's dead peer is kept for a peer that can kill its tasks. */
-const awaitedMs = 86_400_000
+const deadPeerRetentionMs = 86_400_000
 
-/** Removes a dead peer's files from the shared directory. With `tasks`, its liveness socket stays for `awaitedMs`. */
+/** Removes a dead peer's files from the shared directory. With `tasks`, its liveness socket stays for `deadPeerRetentionMs`. */
 export async function removeSharedFiles(mark: string, what: 'all' | 'tasks' = 'all'): Promise<void> {
-  if (!markForm.test(mark)) return
-  const dir = inShared(mark)
+  if (!markPattern.test(mark)) return
+  const dir = sharedRootOf(mark)
   try {
     // No task's directory begins with a dot.
     const tasks = what === 'tasks' ? (await readdir(dir)).filter((name) => !name.startsWith('.')) : []
     for (const task of tasks) await rm(join(dir, task), { recursive: true, force: true })
-    if (what === 'all' || (await foundForMs(dir)) > awaitedMs) await rm(dir, { recursive: true, force: true })
+    if (what === 'all' || (await foundForMs(dir)) > deadPeerRetentionMs) await rm(dir, { recursive: true, force: true })
   } catch {
     // Another peer may be removing the same files, or they belong to another user.
   }
@@ -174,15 +174,15 @@ export async function findDeadPeers(memory = sharedMemory): Promise<DeadPeer[]> 
   for (const name of await readdir(shared).catch(() => [])) {
     const mark = name.slice(sharedPrefix.length)
     const dir = join(shared, name)
-    if (name.startsWith(sharedPrefix) && markForm.test(mark) && isOurs(dir) && (await isForsaken(dir)))
-      found.push({ mark, isSeenHere: seesProcessesOf(dir) })
+    if (name.startsWith(sharedPrefix) && markPattern.test(mark) && isOurs(dir) && (await hasOwnerExited(dir)))
+      found.push({ mark, isSeenHere: sharesPidNamespace(dir) })
   }
   return found
 }
 
 /** Removes what an earlier start left in the driver's directory, or what was copied with it. */
 export async function removeOwnFiles(mark: string, dir: string): Promise<void> {
-  if (markForm.test(mark)) await rm(inOwn(mark, dir), { recursive: true, force: true })
+  if (markPattern.test(mark)) await rm(ownRootOf(mark, dir), { recursive: true, force: true })
 }
 
 /** The directory that every starting peer searches for the files of dead peers. */
@@ -190,11 +190,11 @@ function sharedDir(memory: string): string {
   return isTmpfs(memory) ? memory : tmpdir()
 }
 
-function inShared(mark: string, memory = sharedMemory): string {
+function sharedRootOf(mark: string, memory = sharedMemory): string {
   return join(sharedDir(memory), `${sharedPrefix}${mark}`)
 }
 
-function inOwn(mark: string, dir: string): string {
+function ownRootOf(mark: string, dir: string): string {
   return join(dir, `secrets-${mark}`)
 }
 

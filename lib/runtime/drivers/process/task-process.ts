@@ -108,13 +108,13 @@ function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Follow
   // Register the group right after the spawn, so that the driver's helper (the guardian) kills it if the peer dies.
   if (child.pid !== undefined) spawned(child.pid)
   const exited = deferred<ProcessExit>()
-  let unnamed = 0
+  let signalFromProc = 0
   const check = (): void => {
-    if (child.exitCode === null && child.pid !== undefined) unnamed ||= (exitStatusOf(child.pid) ?? 0) & signalBits
+    if (child.exitCode === null && child.pid !== undefined) signalFromProc ||= (exitStatusOf(child.pid) ?? 0) & signalBits
   }
   for (const { source } of pipes ?? []) source.whenEnded(check)
   child.once('exit', (code, signal) =>
-    exited.resolve({ code: code ?? 0, signal: signal === null ? unnamed : osConstants.signals[signal] }),
+    exited.resolve({ code: code ?? 0, signal: signal === null ? signalFromProc : osConstants.signals[signal] }),
   )
   return { started: once(child, 'spawn'), exited: exited.promise }
 }
@@ -122,7 +122,7 @@ function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Follow
 /** Reads the helper's reports. `reaper.ts` describes their format. */
 function followReaper(child: ChildProcess, { spawned }: TaskStart): Followed {
   const [started, exited] = [deferred(), deferred<ProcessExit>()]
-  const hear = (line: string): void => {
+  const onReportLine = (line: string): void => {
     const [kind, text, ...words] = line.split(' ')
     const number = Number(text)
     if (kind === 'started') {
@@ -132,7 +132,7 @@ function followReaper(child: ChildProcess, { spawned }: TaskStart): Followed {
     else if (kind === 'ended') exited.resolve({ code: number >> 8, signal: number & signalBits })
   }
   const report = child.stdio[3] as Readable | null | undefined // missing if the spawn failed
-  if (report) createInterface({ input: report }).on('line', hear)
+  if (report) createInterface({ input: report }).on('line', onReportLine)
   child.once('error', (error) => started.reject(error))
   child.once('close', () => {
     started.reject(new Error('the helper that waits for what a task leaves behind has ended'))

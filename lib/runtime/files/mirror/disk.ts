@@ -35,7 +35,7 @@ export class ReceiverDisk {
    * Checks that the disk of at least one of `paths` has `bytes` free beyond its reserve.
    * @throws {PermanentMirrorError}
    */
-  demand(bytes: number, paths = this.#roots.map(nearestOf)): void {
+  demand(bytes: number, paths = this.#roots.map(rootOrParent)): void {
     const free = paths.map((path) => Math.max(0, diskSpaceAt(path).freeBytes))
     if (bytes <= Math.max(...free)) return
     const [needed, left] = [Math.ceil(bytes / mebibyte), Math.floor(Math.max(...free) / mebibyte)]
@@ -87,7 +87,7 @@ export class ReceiverDisk {
  * @param grafts The volumes that are mounted inside a root, by path.
  */
 export function surveyDisk(roots: readonly string[], grafts: ReadonlyMap<string, string>) {
-  const places = roots.map((root) => (nearestOf(root) === root ? { usedBytes: 0, disk: diskSpaceAt(root) } : null))
+  const places = roots.map((root) => (rootOrParent(root) === root ? { usedBytes: 0, disk: diskSpaceAt(root) } : null))
   for (const { entry, stats } of walkTrees(roots, grafts)) {
     const location = places[Number.parseInt(entry.path, 10)]
     if (location && entry.type !== 'hard-link') location.usedBytes += Number(stats.blocks) * 512
@@ -104,7 +104,7 @@ export function reserveOf(sizeBytes: number): number {
   return Math.min(reserveBytes, sizeBytes / 20)
 }
 
-function nearestOf(root: string): string | Buffer {
+function rootOrParent(root: string): string | Buffer {
   return lstatSync(root, { throwIfNoEntry: false }) === undefined ? dirname(root) : root
 }
 

@@ -55,7 +55,7 @@ export class MirrorReceiver {
     yield { type: 'key', key: this.#key }
     this.#storedBytes = 0
     for (const { entry, usedBytes, blocks } of walkTrees(this.#roots, this.#grafts)) {
-      this.#touch(entry.path)
+      this.#markUnsynced(entry.path)
       this.#storedBytes += usedBytes
       yield { type: 'entry', entry }
       const digests: [number, string][] = []
@@ -78,7 +78,7 @@ export class MirrorReceiver {
     let [writtenBytes, isFirst] = [0, true]
     try {
       for await (const change of changes) {
-        if (change.type === 'entry') this.#enter(checked(change.entry), change.isNew === true)
+        if (change.type === 'entry') this.#applyEntry(checked(change.entry), change.isNew === true)
         else if (change.type === 'data') writtenBytes += this.#write(change.at, change.bytes)
         else if (change.type === 'remove') this.#remove(change.path)
         else if (change.type === 'end') end = change
@@ -99,25 +99,25 @@ export class MirrorReceiver {
       this.#closeFile()
     }
     if (end === undefined) throw new Error('the transfer was cut off')
-    for (const entry of [...this.#unfinished.values()].reverse()) if (this.#isDirectory(entry.path)) this.#describe(entry)
+    for (const entry of [...this.#unfinished.values()].reverse()) if (this.#isDirectory(entry.path)) this.#applyMetadata(entry)
     this.#unfinished.clear()
     await this.#disk.sync()
     this.#storedBytes = end.totalBytes
     yield end
   }
 
-  #enter(entry: Entry, isNew: boolean): void {
+  #applyEntry(entry: Entry, isNew: boolean): void {
     this.#closeFile()
     const { path, type, link } = entry
-    const real = this.#inside(path)
+    const real = this.#checkedDiskPath(path)
     const [at, stats] = [bytesOf(real), lstatIn(real)]
     if (!path.includes('/') && type !== 'directory' && type !== 'file') throw leadsOutside(path)
     if (type === 'directory') this.#unfinished.set(path, entry)
     if (type === 'directory' && stats?.isDirectory()) return
-    const shared = type === 'hard-link' ? this.#sharedBy(entry) : undefined
+    const shared = type === 'hard-link' ? this.#hardLinkTarget(entry) : undefined
     if (shared !== undefined && stats?.ino === lstatIn(shared)?.ino) return
     if (type !== 'file' || isNew || !stats?.isFile()) this.#remove(path)
-    this.#touch(path)
+    this.#markUnsynced(path)
     if (shared !== undefined) fs.linkSync(bytesOf(shared), at)
     else if (type === 'directory') fs.mkdirSync(at, 0o700)
     else if (type === 'file') {
@@ -127,12 +127,12 @@ export class MirrorReceiver {
       if (type === 'link') fs.symlinkSync(bytesOf(link), at)
       else if (spawnSync('mkfifo', [at.toString()], { stdio: 'ignore' }).status !== 0)
         throw new PermanentMirrorError(`${displayPath(path)} is a named pipe, and this host's mkfifo cannot create it; remove it`)
-      this.#describe(entry)
+      this.#applyMetadata(entry)
     }
   }
 
-  #sharedBy({ path, link }: Entry): string {
-    const real = link.split('/', 1)[0] === path.split('/', 1)[0] ? this.#inside(link) : undefined
+  #hardLinkTarget({ path, link }: Entry): string {
+    const real = link.split('/', 1)[0] === path.split('/', 1)[0] ? this.#checkedDiskPath(link) : undefined
     if (real === undefined || !lstatIn(real)?.isFile())
       throw new PermanentMirrorError(
         `${displayPath(path)} is a hard link to ${displayPath(link)}, which is not a file of the volume`,
@@ -145,7 +145,7 @@ export class MirrorReceiver {
     if (this.#file === undefined || at + bytes.length > this.#file.entry.sizeBytes)
       throw new PermanentMirrorError('data arrived for no file')
     const { fd, entry } = this.#file
-    this.#disk.writes(this.#real(entry.path), bytes.length)
+    this.#disk.writes(this.#diskPath(entry.path), bytes.length)
     const present = entry.isSparse ? Buffer.alloc(bytes.length) : undefined
     if (present !== undefined) fs.readSync(fd, present, 0, present.length, at)
     const step = present === undefined ? bytes.length : pageBytes
@@ -162,12 +162,12 @@ export class MirrorReceiver {
     this.#file = undefined
     if (file === undefined) return
     fs.closeSync(file.fd)
-    this.#describe(file.entry)
+    this.#applyMetadata(file.entry)
   }
 
   /** The owner comes first, because a new owner clears the set-user-ID bit. */
-  #describe({ path, type, uid, gid, mode, modifiedUs }: Entry): void {
-    const real = this.#real(path)
+  #applyMetadata({ path, type, uid, gid, mode, modifiedUs }: Entry): void {
+    const real = this.#diskPath(path)
     const [at, stats] = [bytesOf(real), lstatIn(real)]
     const isOwned = Number(stats?.uid) === uid && Number(stats?.gid) === gid
     const hasMode = type === 'link' || (Number(stats?.mode) & 0o7777) === mode
@@ -177,14 +177,14 @@ export class MirrorReceiver {
     // Node takes a negative number for "now", and cuts the fraction off after the microseconds.
     const seconds = String((modifiedUs + 0.5) / 1e6)
     fs.lutimesSync(at, seconds, seconds)
-    this.#touch(path)
+    this.#markUnsynced(path)
   }
 
   /** Does nothing if the parent is no longer a directory, because its contents were removed when it was replaced. */
   #remove(path: string): void {
     this.#closeFile()
     if (path.includes('/') && !this.#isDirectory(parentOf(path))) return
-    const real = this.#real(path)
+    const real = this.#diskPath(path)
     if (lstatIn(real)?.isDirectory()) this.#directories.clear()
     removeTree(real)
     for (const [at, graft] of this.#grafts) if (isAtOrBelow(at, path)) removeTree(graft)
@@ -192,28 +192,28 @@ export class MirrorReceiver {
     this.#disk.touched(dirname(real))
   }
 
-  #touch(path: string): void {
-    const real = this.#real(path)
+  #markUnsynced(path: string): void {
+    const real = this.#diskPath(path)
     this.#disk.touched(real)
     this.#disk.touched(dirname(real))
   }
 
   /** @throws {PermanentMirrorError} unless every parent is a directory of the root */
-  #inside(path: string): string {
-    const real = this.#real(path)
+  #checkedDiskPath(path: string): string {
+    const real = this.#diskPath(path)
     if (path.includes('/') && !this.#isDirectory(parentOf(path))) throw leadsOutside(path)
     return real
   }
 
   #isDirectory(path: string): boolean {
     if (this.#directories.has(path)) return true
-    const real = this.#real(path)
+    const real = this.#diskPath(path)
     if ((path.includes('/') && !this.#isDirectory(parentOf(path))) || !lstatIn(real)?.isDirectory()) return false
     this.#directories.add(path)
     return true
   }
 
-  #real(path: string): string {
+  #diskPath(path: string): string {
     const [index = '', ...names] = path.split('/')
     const root = /^(?:0|[1-9]\d*)$/.test(index) ? this.#roots[Number(index)] : undefined
     // Encoding would cut a character above 255 to one byte, which may be a slash.

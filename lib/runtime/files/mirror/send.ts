@@ -28,9 +28,9 @@ interface Source {
  * The file systems whose ctime reliably shows a change: ext4, XFS and Btrfs. They update it at the first write to a mapped page
  * after a sync, which tmpfs never does.
  */
-const truthfulSystems = new Set([0xef53, 0x58465342, 0x9123683e])
+const reliableCtimeSystems = new Set([0xef53, 0x58465342, 0x9123683e])
 /** A ctime is as coarse as a clock tick, or a second. A second write within that time leaves it unchanged. */
-const coarseMs = 2_000
+const ctimeResolutionMs = 2_000
 const progressEveryMs = 250
 
 /** @throws {PermanentMirrorError} */
@@ -43,7 +43,7 @@ export function* sendChanges(
   if (!roots.every((root) => existsSync(root))) throw new PermanentMirrorError('the data is missing')
   let totalBytes = 0
   const obsolete = new Set(isEarly ? remote.paths() : [])
-  const cuts: MirrorChange[] = []
+  const truncations: MirrorChange[] = []
   let seeksDatabase = options.isLive
   for (const found of isEarly || withExtents ? walkTrees(roots, grafts) : []) {
     const { entry, usedBytes } = found
@@ -54,12 +54,14 @@ export function* sendChanges(
     }
     totalBytes += usedBytes
     obsolete.delete(entry.path)
-    cuts.push(...remote.shorten(entry))
+    truncations.push(...remote.shorten(entry))
   }
-  const settledBeforeMs = Date.now() - coarseMs
-  const isTruthful =
+  const settledBeforeMs = Date.now() - ctimeResolutionMs
+  const isCtimeReliable =
     isEarly &&
-    [...roots, ...(grafts?.values() ?? [])].every((root) => truthfulSystems.has(statfsSync(root).type) && syncFileSystem(root))
+    [...roots, ...(grafts?.values() ?? [])].every(
+      (root) => reliableCtimeSystems.has(statfsSync(root).type) && syncFileSystem(root),
+    )
   let [doneBytes, reportAtMs] = [0, 0]
   const progress = (moreBytes: number): readonly MirrorChange[] => {
     if (performance.now() < reportAtMs) return []
@@ -70,7 +72,7 @@ export function* sendChanges(
   // files need not fit on its disk together.
   yield* progress(0)
   for (const path of obsolete) yield remote.remove(path)
-  yield* cuts
+  yield* truncations
   for (const found of walkTrees(roots, grafts)) {
     const { stats, usedBytes } = found
     const mask = attributes?.masks.get(found.entry.path)
@@ -80,7 +82,7 @@ export function* sendChanges(
     for (const reading of remote.isUnchanged(found.entry, signature) ? [] : found.readings()) {
       const entry = mask === undefined ? reading.entry : { ...reading.entry, mode: reading.entry.mode & mask }
       const extents = withExtents && entry.isSparse ? { extents: extentsOf(reading) } : undefined
-      const isSettled = isTruthful && Number(stats.ctimeMs) < settledBeforeMs
+      const isSettled = isCtimeReliable && Number(stats.ctimeMs) < settledBeforeMs
       for (const change of remote.enter(entry, isSettled ? signature : undefined)) yield { ...change, ...extents }
       for (const [at, bytes] of reading.blocks()) {
         yield* remote.block(at, bytes)

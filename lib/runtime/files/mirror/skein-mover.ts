@@ -31,7 +31,7 @@ let attributes: ExtendedAttributes | undefined
 let remote = new RemoteIndex()
 let queueTail: Promise<unknown> = Promise.resolve()
 // The mover lives as long as the peer's `hold` connection. This timer covers a peer that dies before it connects.
-const unheld = setTimeout(() => process.exit(1), 60_000)
+const connectTimeout = setTimeout(() => process.exit(1), 60_000)
 
 createServer({ allowHalfOpen: true, highWaterMark: 1024 * 1024 }, (socket) => void serve(socket).catch(() => socket.destroy()))
   // The socket's directory keeps other users out.
@@ -43,7 +43,7 @@ async function serve(socket: Socket): Promise<void> {
   for (; line === null; line = socket.read(commandBytes)) await once(socket, 'readable')
   const command = JSON.parse(line.toString()) as MoverCommand
   if (command.type === 'hold') {
-    clearTimeout(unheld)
+    clearTimeout(connectTimeout)
     for (const event of ['end', 'close']) socket.on(event, () => process.exit(0))
     socket.resume()
   } else queueTail = queueTail.then(() => pipeline(respond(command, socket), socket)).catch(() => socket.destroy())

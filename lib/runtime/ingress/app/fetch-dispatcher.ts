@@ -40,7 +40,7 @@ interface Controller {
 }
 
 /** The same as undici's timeout for an unresponsive server. */
-const silenceMs = 300_000
+const idleTimeoutMs = 300_000
 
 export function fetchDispatcher(agent: Agent): {
   dispatch(options: DispatchOptions, handler: Handler | ControlledHandler): boolean
@@ -48,9 +48,9 @@ export function fetchDispatcher(agent: Agent): {
   return {
     dispatch({ origin, path, method, headers = {}, body }, handler) {
       const url = new URL(origin)
-      const options = { path, method, headers, timeout: silenceMs }
+      const options = { path, method, headers, timeout: idleTimeoutMs }
       const request = url.protocol === 'https:' ? https(url, options) : http(url, { ...options, agent })
-      const fail = relay(request, 'onRequestStart' in handler ? handler : controlled(handler))
+      const fail = relay(request, 'onRequestStart' in handler ? handler : adaptLegacyHandler(handler))
       if (!body || typeof body === 'string' || body instanceof Uint8Array) request.end(body)
       else {
         // Node would send a streamed body of DELETE without framing.
@@ -98,7 +98,7 @@ function relay(request: ClientRequest, handler: ControlledHandler): (error: Erro
     }
   }
   request.on('error', fail).on('response', receive)
-  request.on('timeout', () => fail(new Error(`the server was unresponsive for ${silenceMs / 1000} s`)))
+  request.on('timeout', () => fail(new Error(`the server was unresponsive for ${idleTimeoutMs / 1000} s`)))
   request.on('upgrade', (_response, socket) => {
     socket.destroy()
     fail(new Error('fetch cannot switch protocols; use endpoints.agent()'))
@@ -107,7 +107,7 @@ function relay(request: ClientRequest, handler: ControlledHandler): (error: Erro
   return fail
 }
 
-function controlled(handler: Handler): ControlledHandler {
+function adaptLegacyHandler(handler: Handler): ControlledHandler {
   return {
     onRequestStart: ({ abort }) => handler.onConnect(abort),
     onResponseStart: ({ rawHeaders, pause, resume }, status, _headers, statusText) => {

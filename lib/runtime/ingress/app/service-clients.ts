@@ -49,7 +49,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
 
   pick(name: string): Endpoint | undefined {
     const { listed, clock } = this.#deps
-    const service = this.#routeOf(name)
+    const service = this.#findService(name)
     if (service === undefined) return this.#eligible(listed(name))[0]
     const known = listed(service.id)
     const ineligible = new Set(known.filter(({ eligible }) => !eligible).map(({ task }) => task))
@@ -65,7 +65,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
     const isNumber = typeof port === 'number' && Number.isInteger(port) && port >= 1 && port <= 65_535
     if (!isNumber && port !== undefined && typeof port !== 'string')
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'port: expected a name, or a number from 1 to 65535', { option: 'port' })
-    const service = this.#routeOf(name)
+    const service = this.#findService(name)
     if (service === undefined)
       throw new SkeinError('ERR_SKEIN_NOT_FOUND', `this node knows no service ${name} with ports or an image`, {
         kind: 'service',
@@ -87,7 +87,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
     return fetchDispatcher(this.agent()) as unknown as FetchDispatcher
   }
 
-  #routeOf(name: string): CatalogService | undefined {
+  #findService(name: string): CatalogService | undefined {
     if (typeof name !== 'string' || name === '')
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'service: expected the name or id of a service', { option: 'service' })
     const { catalog, silentNodes, refresh } = this.#deps
@@ -99,7 +99,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
 
   /** Undefined if the host is not a service. A URL without a port arrives as 80, and means the service's main port. */
   #connect(host: string, number: number): Promise<Socket> | undefined {
-    const service = this.#routeOf(host)
+    const service = this.#findService(host)
     if (service !== undefined) {
       const isMain = number === 80 && !service.ports.some(({ target }) => target === 80)
       const port = (isMain ? portByName(service, undefined) : undefined) ?? portByNumber(service, 'tcp', number)

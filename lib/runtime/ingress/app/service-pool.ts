@@ -59,7 +59,7 @@ export class ServicePool {
     const idle = [...(this.#idle.get(keyOf(preferred, to)) ?? [])].findLast(({ socket }) => socket.writable)
     const connection = idle ?? (await this.#connect(to, preferred, wakeMs))
     if (idle !== undefined) this.#count(idle.task)
-    this.#unlist(connection)
+    this.#removeFromIdle(connection)
     this.#setBusy(connection, 'busy')
     return connection.socket.setTimeout(0).ref()
   }
@@ -120,7 +120,7 @@ export class ServicePool {
     })
     socket.on('close', () => {
       this.#setBusy(connection, 'idle')
-      this.#unlist(connection)
+      this.#removeFromIdle(connection)
       this.#open.delete(connection)
     })
     return connection
@@ -132,7 +132,7 @@ export class ServicePool {
     connection.isBusy = isBusy
   }
 
-  #unlist(connection: Connection): void {
+  #removeFromIdle(connection: Connection): void {
     const idle = this.#idle.get(connection.key)
     if (idle?.delete(connection) && idle.size === 0) this.#idle.delete(connection.key)
   }

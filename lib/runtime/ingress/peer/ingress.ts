@@ -68,7 +68,7 @@ export interface IngressDeps extends Pick<NodeNamesDeps, 'listed'> {
 }
 
 /** The timeout for most calls to the proxy. If the check of a task's published ports takes longer, the task starts without it. */
-const checkMs = 10_000
+const callTimeoutMs = 10_000
 /** The pause before a crashed proxy is started again. It keeps a proxy that cannot start from using a whole core. */
 const restartMs = 500
 /** A proxy that takes longer to respond counts as not serving. Balancers commonly give a check 2 s or more. */
@@ -117,7 +117,7 @@ export class Ingress implements TaskTraffic {
       catalog: this.catalog,
       ports: this.#ports,
       call: this.call,
-      atMost: (timeoutMs, response, signal) => this.#atMost(timeoutMs, response, signal),
+      atMost: (timeoutMs, response, signal) => this.#withTimeout(timeoutMs, response, signal),
       silentNodes: () => (this.#silentNodes ??= this.#otherNodes().silentNodes),
     })
     this.#tickets = new TunnelTickets({
@@ -162,7 +162,7 @@ export class Ingress implements TaskTraffic {
   }
 
   /** Updates all proxies that run. Errors are only logged, because a new proxy receives the whole state. */
-  readonly #send = <Name extends keyof NodeProxy>(method: Name, ...args: Parameters<NodeProxy[Name]>): void => {
+  readonly #sendToProxies = <Name extends keyof NodeProxy>(method: Name, ...args: Parameters<NodeProxy[Name]>): void => {
     for (const proxy of this.#started)
       proxy.call(method, ...(args as never)).catch((error: unknown) => {
         this.#deps.options.logger.debug({ method, error: messageOf(error) }, 'could not update the proxy')
@@ -171,7 +171,7 @@ export class Ingress implements TaskTraffic {
 
   updateCatalog(update: CatalogUpdate): void {
     this.catalog.apply(update)
-    this.#send('updateCatalog', update)
+    this.#sendToProxies('updateCatalog', update)
     if (update.isComplete || update.removed.length > 0)
       void this.#accessLogs.keepOnly((id) => this.catalog.service(id) !== undefined)
     if (update.services.length > 0) this.#followDrainTimes(update.services)
@@ -184,7 +184,7 @@ export class Ingress implements TaskTraffic {
     const numbers = await this.#ports.choose(task)
     const local = localTaskOf({ ...task, ownPorts: numbers }, {})
     if (this.#proxy === undefined && local.ports.every(({ isProxied }) => !isProxied)) return numbers
-    const blocker = await this.#atMost(checkMs, this.call('findObstacle', task.service), signal)
+    const blocker = await this.#withTimeout(callTimeoutMs, this.call('findObstacle', task.service), signal)
     // A port that moves from host mode to ingress stays with the old task until that task has ended.
     if (blocker !== undefined && !this.#ports.isClaimed(blocker.port)) throw portInUse(blocker.why, blocker.port)
     return numbers
@@ -198,7 +198,7 @@ export class Ingress implements TaskTraffic {
     this.#ports.claim(task)
     const local = { ...localTaskOf(task, unit), drainMs: this.catalog.service(task.service)?.drainMs }
     this.#tasks.set(task.id, local)
-    this.#send('setTask', task.id, local)
+    this.#sendToProxies('setTask', task.id, local)
     if (this.#needsProxyFor(local)) this.#startProxy()
   }
 
@@ -207,7 +207,7 @@ export class Ingress implements TaskTraffic {
     if (was === undefined) return
     const local = { ...was, isUnhealthy: health !== 'healthy', isUnready: health === 'unready' }
     this.#tasks.set(id, local)
-    this.#send('setTask', id, local)
+    this.#sendToProxies('setTask', id, local)
   }
 
   /** Stops sending new connections to a task, and waits for its open ones, at most for its drain time. */
@@ -215,13 +215,13 @@ export class Ingress implements TaskTraffic {
     const { drainMs = defaultDrainMs } = this.#tasks.get(task) ?? {}
     if (!this.#tasks.delete(task) || this.#started.size === 0) return undefined
     const drains = Promise.allSettled([...this.#started].map((proxy) => proxy.call('drain', task)))
-    return this.#atMost(drainMs, drains, signal).then(() => undefined)
+    return this.#withTimeout(drainMs, drains, signal).then(() => undefined)
   }
 
   close(task: string): void {
     this.#ports.release(task)
     this.names.release(task)
-    if (this.#tasks.delete(task)) this.#send('setTask', task, undefined)
+    if (this.#tasks.delete(task)) this.#sendToProxies('setTask', task, undefined)
     this.#retireIfUnused()
   }
 
@@ -250,20 +250,20 @@ export class Ingress implements TaskTraffic {
     if (request.type === 'challenge') this.#challenges.set(request.host, request)
     if (request.type === 'hold')
       for (const proxy of this.#started)
-        if (proxy !== this.#proxy) void this.#atMost(checkMs, proxy.call('answerLeader', request))
+        if (proxy !== this.#proxy) void this.#withTimeout(callTimeoutMs, proxy.call('answerLeader', request))
     return await this.call('answerLeader', request)
   }
 
   /** Reads this node's access log for a service. */
   async *accessLog(service: string, options: LogOptions): AsyncGenerator<UnitLogLine> {
-    if (this.#proxy !== undefined) await this.#atMost(servingMs, this.#proxy.call('flushAccessRecords'))
+    if (this.#proxy !== undefined) await this.#withTimeout(servingMs, this.#proxy.call('flushAccessRecords'))
     if (this.catalog.service(service) !== undefined) yield* this.#accessLogs.read(service, options)
   }
 
   /** Ends the tunnels of nodes that were removed from the cluster. */
   remove(nodes: readonly string[]): void {
     for (const node of nodes) this.#tickets.revoke(node)
-    this.#send('dismiss', nodes)
+    this.#sendToProxies('dismiss', nodes)
   }
 
   /** The metrics that the proxy last reported, at most a second ago. */
@@ -280,7 +280,7 @@ export class Ingress implements TaskTraffic {
   async notServingReasons(): Promise<readonly string[]> {
     if (!this.catalog.services().some(isPublic) && this.#proxy === undefined) return []
     if (this.#proxy === undefined) return ['the proxy is being started again']
-    return (await this.#atMost(servingMs, this.#proxy.call('whyNotServing'))) ?? ['the proxy does not respond']
+    return (await this.#withTimeout(servingMs, this.#proxy.call('whyNotServing'))) ?? ['the proxy does not respond']
   }
 
   /** Lets the proxy outlive a peer without `keepTasks` that must leave its containers. Call this before `announceStop`. */
@@ -288,9 +288,9 @@ export class Ingress implements TaskTraffic {
     const [{ dir, identity }, proxy] = [this.#deps, this.#proxy]
     if (this.#persistence !== undefined || dir === undefined || proxy === undefined) return
     const build = buildOf(identity)
-    if (build === undefined || !(await this.#atMost(checkMs, proxy.call('countContainers')))) return
+    if (build === undefined || !(await this.#withTimeout(callTimeoutMs, proxy.call('countContainers')))) return
     this.#persistence = { dir, build }
-    await this.#outlive(proxy)
+    await this.#makePersistent(proxy)
   }
 
   /**
@@ -300,7 +300,7 @@ export class Ingress implements TaskTraffic {
   announceStop(timeoutMs: number): void {
     this.#isStopping = true
     if (this.#started.size === 0) return
-    if (!this.#isKeeping) this.#send('stopListening')
+    if (!this.#isKeeping) this.#sendToProxies('stopListening')
     void pause(this.#deps.clock, Math.min(timeoutMs, this.#longestDrainMs), this.#overdue.signal).then(() =>
       this.#overdue.abort(),
     )
@@ -317,7 +317,8 @@ export class Ingress implements TaskTraffic {
     const proxy = this.#proxy
     this.#proxy = undefined
     // A proxy that does not respond in time decides by itself, once the peer has left.
-    const stays = this.#isKeeping && (proxy === undefined || (await this.#atMost(checkMs, proxy.call('wouldStay'))) !== false)
+    const stays =
+      this.#isKeeping && (proxy === undefined || (await this.#withTimeout(callTimeoutMs, proxy.call('wouldStay'))) !== false)
     if (stays) for (const each of this.#started) each.leave()
     else await Promise.all([...this.#started].map((each) => this.#end(each)))
     await Promise.all([...this.#started].map(({ ended }) => ended))
@@ -336,14 +337,14 @@ export class Ingress implements TaskTraffic {
       const { cluster, node, isRetired } = proxy.greeting
       const isOurs = cluster === identity.cluster && node === identity.node
       const state = isOurs
-        ? await this.#atMost(
-            checkMs,
+        ? await this.#withTimeout(
+            callTimeoutMs,
             proxy.call('attach').then(() => proxy.call('state')),
           )
         : undefined
       if (state === undefined) {
         // The proxy belongs to another node, or is already exiting. Its ports close at once, and its connections need no peer.
-        await this.#atMost(
+        await this.#withTimeout(
           servingMs,
           proxy.call('end').then(() => proxy.ended),
         )
@@ -352,7 +353,7 @@ export class Ingress implements TaskTraffic {
       }
       this.#watch(proxy)
       if (isRetired || current !== undefined) {
-        await this.#atMost(checkMs, proxy.call('retire'))
+        await this.#withTimeout(callTimeoutMs, proxy.call('retire'))
         continue
       }
       current = proxy
@@ -371,21 +372,21 @@ export class Ingress implements TaskTraffic {
   async #replace(old: StartedProxy, sockets: SocketDir): Promise<boolean> {
     const { logger } = this.#deps.options
     const next = this.#spawn()
-    if ((await this.#atMost(takeOverMs, next.call('isRetired'))) === undefined) {
+    if ((await this.#withTimeout(takeOverMs, next.call('isRetired'))) === undefined) {
       logger.warn({}, 'the proxy of this build does not start, so the earlier proxy keeps running')
       next.kill()
       return false
     }
     this.#proxy = next
     const outcome = takeOver(old, next, sockets, () => this.#sendState()).then(() => null, messageOf)
-    const failure = await this.#atMost(takeOverMs, outcome)
+    const failure = await this.#withTimeout(takeOverMs, outcome)
     if (failure !== null) {
       logger.warn({ why: failure ?? 'no response' }, 'the new proxy could not take over the listeners, and opens them anew')
       this.#sendState()
-      void this.#atMost(takeOverMs, next.call('tookOver'))
+      void this.#withTimeout(takeOverMs, next.call('tookOver'))
     }
-    await this.#outlive(next)
-    await this.#atMost(checkMs, old.call('retire'))
+    await this.#makePersistent(next)
+    await this.#withTimeout(callTimeoutMs, old.call('retire'))
     return true
   }
 
@@ -395,7 +396,7 @@ export class Ingress implements TaskTraffic {
       const { drainMs } = this.catalog.service(was.service) ?? was
       if (drainMs === was.drainMs) continue
       this.#tasks.set(id, { ...was, drainMs })
-      this.#send('setTask', id, { ...was, drainMs })
+      this.#sendToProxies('setTask', id, { ...was, drainMs })
     }
   }
 
@@ -409,7 +410,7 @@ export class Ingress implements TaskTraffic {
     this.#metrics = {}
     this.#proxy = proxy
     this.#sendState()
-    void this.#outlive(proxy)
+    void this.#makePersistent(proxy)
   }
 
   #spawn(): StartedProxy {
@@ -423,11 +424,11 @@ export class Ingress implements TaskTraffic {
    * Lets the proxy survive this peer. Call it only once the proxy has the whole state, because from then on the next peer can
    * adopt it.
    */
-  async #outlive(proxy: StartedProxy): Promise<void> {
+  async #makePersistent(proxy: StartedProxy): Promise<void> {
     if (this.#persistence === undefined) return
     const outliving = proxy.call('outlive', this.#persistence.dir, this.#persistence.build)
-    const why = await this.#atMost(
-      checkMs,
+    const why = await this.#withTimeout(
+      callTimeoutMs,
       outliving.then(() => undefined, messageOf),
     )
     // The peer may have ended the proxy as unused meanwhile, which is no failure.
@@ -450,12 +451,12 @@ export class Ingress implements TaskTraffic {
   }
 
   #sendState(): void {
-    this.#send('setHttpPorts', this.#deps.options.httpPorts)
-    this.#send('setTrustedProxies', this.#deps.options.trustedProxies)
+    this.#sendToProxies('setHttpPorts', this.#deps.options.httpPorts)
+    this.#sendToProxies('setTrustedProxies', this.#deps.options.trustedProxies)
     this.#sendMembers()
-    for (const [id, task] of this.#tasks) this.#send('setTask', id, task)
-    for (const challenge of this.#challenges.values()) this.#send('answerLeader', challenge)
-    this.#send('updateCatalog', this.catalog.snapshot())
+    for (const [id, task] of this.#tasks) this.#sendToProxies('setTask', id, task)
+    for (const challenge of this.#challenges.values()) this.#sendToProxies('answerLeader', challenge)
+    this.#sendToProxies('updateCatalog', this.catalog.snapshot())
     this.names.resend()
   }
 
@@ -502,7 +503,7 @@ export class Ingress implements TaskTraffic {
 
   async #end(proxy: StartedProxy): Promise<void> {
     const finished = proxy.pid === undefined ? proxy.call('finish') : proxy.call('end').then(() => proxy.ended)
-    await this.#atMost<unknown>(this.#longestDrainMs, finished)
+    await this.#withTimeout<unknown>(this.#longestDrainMs, finished)
     proxy.kill()
   }
 
@@ -516,7 +517,7 @@ export class Ingress implements TaskTraffic {
   }
 
   #sendMembers(): void {
-    this.#send('setOtherNodes', this.#otherNodes())
+    this.#sendToProxies('setOtherNodes', this.#otherNodes())
   }
 
   #otherNodes(): OtherNodes {
@@ -526,7 +527,7 @@ export class Ingress implements TaskTraffic {
   }
 
   /** The proxy's response. Undefined if the proxy ends, the time is up or the signal aborts: no caller may hang on the proxy. */
-  async #atMost<T>(timeoutMs: number, response: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
+  async #withTimeout<T>(timeoutMs: number, response: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
     const over = new AbortController()
     const aborted = anySignal([over.signal, this.#overdue.signal, ...(signal ? [signal] : [])])
     try {

@@ -72,7 +72,7 @@ export class LocalAddresses {
     if (hasOwnAddress(spec)) return []
     const { catalog } = this.#deps
     const services = () => catalog.services().filter(({ namespace }) => namespace === spec.namespace)
-    await this.#settled(spec.namespace, stackOf(serviceName, services()), signal)
+    await this.#waitForStackToSettle(spec.namespace, stackOf(serviceName, services()), signal)
     const variables: ServiceVariable[] = []
     for (const each of variablesFor(serviceName, spec.networks, services())) {
       const wanted = { ...each, ...inNamespace(spec.namespace) }
@@ -129,7 +129,7 @@ export class LocalAddresses {
     return this.#entries.size < before
   }
 
-  async #settled(namespace: string | undefined, stack: string | undefined, signal: AbortSignal): Promise<void> {
+  async #waitForStackToSettle(namespace: string | undefined, stack: string | undefined, signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps
     const untilMs = clock.now() + settleMs.most
     while (stack !== undefined && !signal.aborted) {

@@ -8,7 +8,7 @@ import { addTraffic, type NodeTraffic, noTraffic, type TrafficSample } from '../
  * A report is stale after this time. A proxy with traffic reports every second, but a shorter limit would drop the metrics of an
  * overloaded one.
  */
-const silentMs = 5_000
+const staleAfterMs = 5_000
 
 export class ProxyTraffic {
   /** Called after each report. */
@@ -33,7 +33,7 @@ export class ProxyTraffic {
     let isBlind = false
     for (const [pid, report] of this.#reports) {
       if (!this.#isRunning(pid)) this.#reports.delete(pid)
-      else if (nowMs - report.atMs > silentMs) isBlind = true
+      else if (nowMs - report.atMs > staleAfterMs) isBlind = true
       else for (const [id, traffic] of report.byId) byId.set(id, addTraffic(byId.get(id) ?? noTraffic, traffic))
     }
     return { byId, isBlind }

@@ -12,7 +12,7 @@ import { bindTcp, bindUdp, describeBindError, isTaken } from '../bind.js'
  * The range from which ports are assigned. It is below the range for published ports, and below the ephemeral range, where an
  * outgoing connection could take the port before the task listens.
  */
-const free = { from: 20_000, count: 10_000 }
+const assignableRange = { from: 20_000, count: 10_000 }
 const attemptsMax = 200
 /** Pauses before a fixed port counts as taken. A proxy may still be closing it for a service that has just given it up. */
 const retriesMs = [50, 200, 500]
@@ -66,15 +66,15 @@ export class TaskPorts {
   /** A port that nobody listens on, reserved until `release`. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
   async free(task: string): Promise<number> {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const port = free.from + Math.floor(this.#random() * free.count)
+      const port = assignableRange.from + Math.floor(this.#random() * assignableRange.count)
       if (this.#assigned.has(port)) continue
       this.#assigned.set(port, task)
       if (((await probe({ port, protocol: 'tcp' })) ?? (await probe({ port, protocol: 'udp' }))) === undefined) return port
       this.#assigned.delete(port)
     }
     throw portInUse(
-      `node ${this.#nodeName} has no free port from ${free.from} to ${free.from + free.count - 1}`,
-      free.from,
+      `node ${this.#nodeName} has no free port from ${assignableRange.from} to ${assignableRange.from + assignableRange.count - 1}`,
+      assignableRange.from,
       'no-free-port',
     )
   }

@@ -38,10 +38,10 @@ export interface DialerDeps {
   readonly sleepers: SleepingServices
 }
 
-type Located = Pick<CatalogTask, 'id' | 'node' | 'address'>
+type TaskLocation = Pick<CatalogTask, 'id' | 'node' | 'address'>
 
 /** How long a connection waits for a task. A longer wait hides slower restarts, but reports a broken service later. */
-const holdMs = 5_000
+const waitForTaskMs = 5_000
 /** After this time another task is tried. It allows for one lost SYN, which Linux repeats after a second. */
 const attemptMs = 1_500
 /** A task is avoided for this long after a failed attempt, plus twice the time that the attempt has wasted. */
@@ -81,7 +81,7 @@ export class Dialer {
     const beganMs = performance.now()
     const wakeMs = to.task === undefined ? catalog.service(to.service)?.wakeTimeoutMs : undefined
     if (wakeMs !== undefined) sleepers.recordUse(to.service, beganMs)
-    const untilMs = beganMs + (wakeMs ?? holdMs)
+    const untilMs = beganMs + (wakeMs ?? waitForTaskMs)
     let tried: Set<string> | undefined
     let reason = noneReady
     for (let nowMs = beganMs; nowMs < untilMs && client?.destroyed !== true; nowMs = performance.now()) {
@@ -124,7 +124,7 @@ export class Dialer {
   }
 
   /** One attempt at one task. The balancer avoids a task that fails, but does not count this connection as load. */
-  open({ id, node, address }: Located, { service, port, carries = 'tcp', isSibling }: ServiceDestination): Promise<Duplex> {
+  open({ id, node, address }: TaskLocation, { service, port, carries = 'tcp', isSibling }: ServiceDestination): Promise<Duplex> {
     const { node: self, local, tunnels, balancer, sleepers } = this.#deps
     const beganMs = performance.now()
     const request = { task: id, port, carries, isLastResort: balancer.isAvoided(id, beganMs), ...(isSibling && { isSibling }) }
@@ -175,7 +175,7 @@ export class Dialer {
     this.#notify(task)
   }
 
-  #pick(to: ServiceDestination, nowMs: number, tried: ReadonlySet<string> | undefined): Located | undefined {
+  #pick(to: ServiceDestination, nowMs: number, tried: ReadonlySet<string> | undefined): TaskLocation | undefined {
     const { node, catalog, balancer, local } = this.#deps
     if (to.task === undefined) {
       const choice = to.prefersLocal ? { ...to, near: node } : to
@@ -185,7 +185,7 @@ export class Dialer {
     return local.all.has(to.task) ? { id: to.task, node, address: '' } : catalog.task(to.task)
   }
 
-  async #openCounted(task: Located, to: ServiceDestination): Promise<Duplex> {
+  async #openCounted(task: TaskLocation, to: ServiceDestination): Promise<Duplex> {
     const { balancer } = this.#deps
     const uncount = (): void => balancer.count(task.id, -1)
     balancer.count(task.id, 1)

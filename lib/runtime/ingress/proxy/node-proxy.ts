@@ -174,13 +174,13 @@ export class NodeProxy {
       else this.#away.delete(task.id)
     }
     this.#context.catalog.apply({ ...update, tasks: withAwayTasks(update.tasks, (node) => this.#reaches(node)) })
-    this.#evaluateSilence()
+    this.#updateUnresponsiveNodes()
     this.#refresh()
   }
 
   setOtherNodes(otherNodes: OtherNodes): void {
     this.#otherNodes = otherNodes
-    this.#evaluateSilence()
+    this.#updateUnresponsiveNodes()
     this.#refresh()
   }
 
@@ -400,10 +400,10 @@ export class NodeProxy {
 
   #announce(task: string, notice: TunnelNotice): void {
     this.#tunnels.announce(task, notice)
-    this.#heed(task, notice)
+    this.#applyNotice(task, notice)
   }
 
-  #heed(task: string, notice: TunnelNotice): void {
+  #applyNotice(task: string, notice: TunnelNotice): void {
     if (notice === 'closeStreams') this.#drains.closeStreamsTo(task)
     else this.#context.dialer.notice(task, notice)
   }
@@ -444,7 +444,7 @@ export class NodeProxy {
    * Tells the balancer which nodes are unresponsive. The failure detector only watches peers, so a node whose proxy still serves
    * without its peer is exempt.
    */
-  #evaluateSilence(): void {
+  #updateUnresponsiveNodes(): void {
     const { silentNodes = new Set<string>() } = this.#otherNodes ?? {}
     const serving = new Set([...this.#away.values()].flatMap(({ node }) => (this.#reaches(node) ? node : [])))
     this.#context.balancer.silentNodes =
@@ -468,7 +468,7 @@ export class NodeProxy {
       },
       // A node's notices count only for its own tasks. Unknown tasks are accepted, because a task of a removed service has left
       // the catalog but may still drain.
-      notice: (task, notice) => (catalog.task(task)?.node ?? node) === node && this.#heed(task, notice),
+      notice: (task, notice) => (catalog.task(task)?.node ?? node) === node && this.#applyNotice(task, notice),
       malformed: () => counters.add('malformed_frames'),
     }
   }

@@ -37,7 +37,7 @@ export class PublishedPorts implements ProxyPart {
     const { catalog, listeners } = this.#context
     const all = [...this.#ofLocalTasks(), ...catalog.services().flatMap((service) => this.#ofService(service))]
     this.#published = new Map(all.map((each) => [formatClaim(each.claim), each]))
-    const wanted = all.map((each) => this.#wanted(each))
+    const wanted = all.map((each) => this.#listenerFor(each))
     listeners.want(owner, wanted)
   }
 
@@ -75,7 +75,7 @@ export class PublishedPorts implements ProxyPart {
     return { port: published, protocol, address }
   }
 
-  #wanted({ claim, to, proxyProtocol }: Published): DesiredListener {
+  #listenerFor({ claim, to, proxyProtocol }: Published): DesiredListener {
     return {
       ...claim,
       isShared: to.task === undefined,

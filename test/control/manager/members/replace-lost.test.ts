@@ -1,16 +1,22 @@
 /**
- * Tests `lostBefore`, which finds the records that a joining manager replaces. An ephemeral manager has no data directory, so it
+ * Tests `managersReplacedBy`, which finds the records that a joining manager replaces. An ephemeral manager has no data directory, so it
  * joins as a new node after a restart. In the table, `isLinked` means that the old manager is still connected.
  */
 import t from 'tap'
-import { lostBefore } from '../../../../lib/control/manager/members/replace-lost.js'
+import { managersReplacedBy } from '../../../../lib/control/manager/members/replace-lost.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'
 
 t.test('a joining in-memory manager replaces a lost one with the same address or name', (t) => {
   const old = { id: 'old', name: 'm3', role: 'manager', address: 'h:1', isEphemeral: true } as Node
   const newcomer = { id: 'new', name: 'm3', role: 'manager', address: 'h:1', isEphemeral: true } as const
   const moved = { ...newcomer, address: 'h:2' }
-  const rows: [what: string, newcomer: Parameters<typeof lostBefore>[0], old: Node, isLinked: boolean, isLost: boolean][] = [
+  const rows: [
+    what: string,
+    newcomer: Parameters<typeof managersReplacedBy>[0],
+    old: Node,
+    isLinked: boolean,
+    isLost: boolean,
+  ][] = [
     ['at its address', newcomer, old, false, true],
     ['at its address, with another name', { ...newcomer, name: 'm3-2' }, old, false, true],
     ['it lives', newcomer, old, true, false],
@@ -25,7 +31,7 @@ t.test('a joining in-memory manager replaces a lost one with the same address or
   ]
   for (const [what, next, before, isLinked, isLost] of rows)
     t.strictSame(
-      lostBefore(next, [before], () => isLinked),
+      managersReplacedBy(next, [before], () => isLinked),
       isLost ? [before] : [],
       what,
     )

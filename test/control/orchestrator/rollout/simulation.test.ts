@@ -16,12 +16,12 @@ import {
   type CanaryTraffic,
   drainOps,
   isCurrent,
-  newDeploy,
   type Planner,
   planEnforcement,
   planReaping,
   planServices,
   promotionOps,
+  redeployOps,
   requestedAbort,
 } from '../../../../lib/control/orchestrator/index.js'
 import { fullLayoutOf } from '../../../../lib/control/orchestrator/layout.js'
@@ -194,7 +194,7 @@ class Simulation {
       case 'deploy':
         return [
           { op: 'service.update', id, spec: this.#sim.specFor(command) },
-          ...newDeploy(tables, id, this.#sim.specFor(command)),
+          ...redeployOps(tables, id, this.#sim.specFor(command)),
         ]
       case 'scale':
       case 'zero':
@@ -202,7 +202,7 @@ class Simulation {
         const mode = { replicas: action === 'zero' ? 0 : this.#scenario.replicas + which }
         const next =
           action === 'label' || this.#scenario.isGlobal ? { ...spec, labels: { at: String(this.#changes++) } } : { ...spec, mode }
-        return isDeepStrictEqual(next, spec) ? [] : [{ op: 'service.update', id, spec: next }, ...newDeploy(tables, id, next)]
+        return isDeepStrictEqual(next, spec) ? [] : [{ op: 'service.update', id, spec: next }, ...redeployOps(tables, id, next)]
       }
       case 'promote':
         return openCanaryOf(this.service) === undefined ? [] : promotionOps(this.service)

@@ -8,9 +8,9 @@ import {
   arrivalOps,
   arrivalsOf,
   drainOps,
-  newDeploy,
   opsAfterProbe,
   portProbeOf,
+  redeployOps,
 } from '../../../../lib/control/orchestrator/index.js'
 import { isMeantToRun, isServing } from '../../../../lib/control/orchestrator/task-predicates.js'
 import type { Node } from '../../../../lib/model/nodes/node.js'
@@ -131,7 +131,7 @@ export class RolloutSimulation extends BenchCluster {
   deploy(command: string, shape: ServiceShape = {}): this {
     const { id, tables } = this
     const spec = this.specFor(command, shape)
-    this.apply(...resolveServiceOps(tables, [{ op: 'service.update', id, spec }, ...newDeploy(tables, id, spec)]))
+    this.apply(...resolveServiceOps(tables, [{ op: 'service.update', id, spec }, ...redeployOps(tables, id, spec)]))
     return this
   }
 

@@ -15,7 +15,7 @@ import type { TransferDeps } from '../../../../lib/features/volumes/transfers/be
 import { routeOf } from '../../../../lib/features/volumes/transfers/locations.js'
 import { restorePlan } from '../../../../lib/features/volumes/transfers/restore-plan.js'
 import { lackWithoutUndo, withSafeguards } from '../../../../lib/features/volumes/transfers/safeguards.js'
-import { undoRetentionMs, warnedMs } from '../../../../lib/model/data/restore.js'
+import { undoRetentionMs, warningGraceMs } from '../../../../lib/model/data/restore.js'
 import { type DataCopy, isActive, type Transfer } from '../../../../lib/model/data/transfer.js'
 import { undoCopyOf } from '../../../../lib/protocol/store/resources/transfer/legs.js'
 import { copiesInNamespace, copiesOf } from '../../../../lib/protocol/store/resources/transfer/queries.js'
@@ -105,23 +105,26 @@ function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
   }
 }
 
-t.test('a restore changes only the named volume, and keeps its old data for a day, exempt from quotas and retention', async (t) => {
-  const { cluster, tables, sourceNode, data, begin, playTo, runs, settle } = shop()
-  await begin('bb')
-  playTo('copying save')
-  t.ok(runs(), 'the task runs until the copy has arrived')
-  cluster.nodeState(sourceNode.id, 'down')
-  playTo('the end')
-  t.same([data.get('aa'), data.get('bb'), data.get('skein-copy-r-undo/0'), runs()], ['old aa', 'copied bb', 'old bb', true])
-  t.same(
-    [...copiesOf(tables, 'bb'), ...copiesInNamespace(tables, undefined)].map(({ id }) => id),
-    ['c', 'c'],
-  )
-  t.same([tables.dataCopy('r-new')?.isDropped, tables.dataCopy('r-undo')?.isDropped], [true, undefined])
-  cluster.nowMs += undoRetentionMs
-  settle()
-  t.ok(tables.dataCopy('r-undo')?.isDropped)
-})
+t.test(
+  'a restore changes only the named volume, and keeps its old data for a day, exempt from quotas and retention',
+  async (t) => {
+    const { cluster, tables, sourceNode, data, begin, playTo, runs, settle } = shop()
+    await begin('bb')
+    playTo('copying save')
+    t.ok(runs(), 'the task runs until the copy has arrived')
+    cluster.nodeState(sourceNode.id, 'down')
+    playTo('the end')
+    t.same([data.get('aa'), data.get('bb'), data.get('skein-copy-r-undo/0'), runs()], ['old aa', 'copied bb', 'old bb', true])
+    t.same(
+      [...copiesOf(tables, 'bb'), ...copiesInNamespace(tables, undefined)].map(({ id }) => id),
+      ['c', 'c'],
+    )
+    t.same([tables.dataCopy('r-new')?.isDropped, tables.dataCopy('r-undo')?.isDropped], [true, undefined])
+    cluster.nowMs += undoRetentionMs
+    settle()
+    t.ok(tables.dataCopy('r-undo')?.isDropped)
+  },
+)
 
 t.test('lost volumes are restored together, and intact ones only with `all` and `force`', async (t) => {
   const { data, plan } = shop()
@@ -191,7 +194,7 @@ t.test('without an undo copy a restore warns before it stops a task, and then go
     t.match(now().warnings, [/cannot be undone/])
     const warnedAtMs = cluster.nowMs
     playTo('stopping write')
-    t.ok(cluster.nowMs >= warnedAtMs + warnedMs)
+    t.ok(cluster.nowMs >= warnedAtMs + warningGraceMs)
     playTo('syncing write')
     cancel()
     fail(false)

@@ -1,7 +1,7 @@
-/** Tests `outlastingOutages`, which wraps the storage target of off-site backups and retries calls while it is down. */
+/** Tests `withOutageRetries`, which wraps the storage target of off-site backups and retries calls while it is down. */
 import t from 'tap'
 import { systemClock } from '../../../../lib/base/system.js'
-import { outlastingOutages, targetOutage } from '../../../../lib/features/backup/off-site/outages.js'
+import { targetOutage, withOutageRetries } from '../../../../lib/features/backup/off-site/outages.js'
 import { memoryTarget } from './support.js'
 
 t.test('parallel uploads report each outage once', async (t) => {
@@ -10,7 +10,7 @@ t.test('parallel uploads report each outage once', async (t) => {
   const put = async () => {
     if (failures-- > 0) throw targetOutage('memory:', 'it is down')
   }
-  const target = outlastingOutages({ ...memoryTarget(), put }, clock, () => reports++)
+  const target = withOutageRetries({ ...memoryTarget(), put }, clock, () => reports++)
   for (const outages of [1, 2]) {
     failures = 4
     await Promise.all(['a', 'b'].map((key) => target.put(key, [])))

@@ -8,7 +8,7 @@ import { buffer } from 'node:stream/consumers'
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError, SkeinError } from '../../../../lib/base/errors.js'
-import { type BackupRunHeader, headIn, headLine, objectBytes } from '../../../../lib/features/backup/off-site/manifest.js'
+import { type BackupRunHeader, headLine, objectBytes, parseHeadLine } from '../../../../lib/features/backup/off-site/manifest.js'
 import { listRuns, openRun, verifyRun } from '../../../../lib/features/backup/off-site/read-run.js'
 import { type ObjectStore, targetFault } from '../../../../lib/features/backup/off-site/target.js'
 import { bindingOf, groupOf, key, leaderIsLost, memoryTarget, state, write } from './support.js'
@@ -107,7 +107,7 @@ t.test('a wrong key does not mark a backup as damaged, and a newer format or fea
   const name = `runs/${(await write(target)).manifest.run}/head`
   await t.rejects(verifyRun(target, { key: { ...key, key: Buffer.alloc(32) } }), { code: 'ERR_SKEIN_LOCKED' })
   const line = String(target.objects.get(name))
-  const ofLaterLevel = headLine({ ...(headIn(line, '') as BackupRunHeader), level: 99, release: '9.0.0' })
+  const ofLaterLevel = headLine({ ...(parseHeadLine(line, '') as BackupRunHeader), level: 99, release: '9.0.0' })
   for (const [head, message] of [
     [line.replace('run 2', 'run 3'), /a newer release wrote/],
     [ofLaterLevel, /skein 9\.0\.0 wrote/],

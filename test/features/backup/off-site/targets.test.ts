@@ -7,7 +7,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import { resolveTarget } from '../../../../lib/features/backup/off-site/open-target.js'
-import { pageIn, textIn } from '../../../../lib/features/backup/off-site/s3-responses.js'
+import { parseListPage, textIn } from '../../../../lib/features/backup/off-site/s3-responses.js'
 import { bucketUrl } from '../../../../lib/features/backup/off-site/s3-target.js'
 
 const env = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'hush' }
@@ -66,14 +66,14 @@ t.test('a page of an S3 listing is parsed completely or not at all', async (t) =
     '<Contents><Key>a&amp;&#34;&#x27;</Key><LastModified>2030-01-01T00:00:00.000Z</LastModified><Size>7</Size></Contents>'
   const more = '<IsTruncated>true</IsTruncated><NextContinuationToken>n</NextContinuationToken>'
   const page = Buffer.from(`<ListBucketResult xmlns="x">${more}${entry}</ListBucketResult>\n`)
-  t.same(pageIn(page), { objects: [{ key: 'a&"\'', sizeBytes: 7, modifiedAtMs: Date.UTC(2030, 0) }], next: 'n' })
-  t.equal(pageIn(Buffer.from(String(page).replace('>n<', '><'))), undefined, 'a further page needs a token')
-  t.notOk([...page.keys()].slice(0, -1).some((length) => pageIn(page.subarray(0, length)) !== undefined))
+  t.same(parseListPage(page), { objects: [{ key: 'a&"\'', sizeBytes: 7, modifiedAtMs: Date.UTC(2030, 0) }], next: 'n' })
+  t.equal(parseListPage(Buffer.from(String(page).replace('>n<', '><'))), undefined, 'a further page needs a token')
+  t.notOk([...page.keys()].slice(0, -1).some((length) => parseListPage(page.subarray(0, length)) !== undefined))
   const junk = fc.oneof(fc.string(), fc.stringMatching(/^&#x?[0-9a-f]{1,9};$/))
   const property = fc.property(fc.nat(page.length), junk, (at, text) => {
     const changed = Buffer.concat([page.subarray(0, at), Buffer.from(text), page.subarray(at)])
     textIn(`<A>${text}</A>`, 'A')
-    return (pageIn(changed)?.objects ?? []).every(({ sizeBytes }) => Number.isSafeInteger(sizeBytes))
+    return (parseListPage(changed)?.objects ?? []).every(({ sizeBytes }) => Number.isSafeInteger(sizeBytes))
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1_000 }))
 })

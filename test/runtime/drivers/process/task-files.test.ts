@@ -29,7 +29,7 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import type { Assigned, RuntimeDriver, Unit } from '../../../../lib/runtime/drivers/driver.js'
 import { processDriver } from '../../../../lib/runtime/drivers/index.js'
-import { isForsaken, LivenessSocket } from '../../../../lib/runtime/drivers/process/liveness-socket.js'
+import { hasOwnerExited, LivenessSocket } from '../../../../lib/runtime/drivers/process/liveness-socket.js'
 import { findMarked } from '../../../../lib/runtime/drivers/process/proc-table.js'
 import {
   findDeadPeers,
@@ -305,7 +305,7 @@ t.test('no peer is considered dead if the path of its liveness socket is too lon
   const sign = new LivenessSocket()
   sign.show(dir)
   t.teardown(() => sign.hide())
-  t.notOk(await isForsaken(dir))
+  t.notOk(await hasOwnerExited(dir))
   t.same(readdirSync(dirname(dir)), [basename(dir)], 'nor is anything made beside it')
 })
 

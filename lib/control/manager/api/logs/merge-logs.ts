@@ -66,9 +66,9 @@ export async function* mergeLogs(
     /** Rethrows an error that another attempt would not fix. */
     const awaitNode = async (error: unknown): Promise<void> => {
       // A restarted peer has to receive its tasks again.
-      const isPassing =
+      const isTransient =
         retryClassOf(error) !== undefined || (isReported && isUnreceived(error, sources.store.view().taskById(id)))
-      if (!request.follow || !isPassing || stop.signal.aborted) throw error
+      if (!request.follow || !isTransient || stop.signal.aborted) throw error
       if (!isReported) await lines.push(unavailableLine(id, nodeName, messageOf(error)))
       isReported = true
       do {
@@ -133,13 +133,17 @@ export async function sortLogLines(
   const bySource = new Map<string, LogLine[]>()
   let chars = 0
   for await (const line of lines) {
-    const its = bySource.get(sourceOf(line)) ?? []
-    bySource.set(sourceOf(line), its)
-    its.push(line)
+    const sourceLines = bySource.get(sourceOf(line)) ?? []
+    bySource.set(sourceOf(line), sourceLines)
+    sourceLines.push(line)
     chars += sizeOf(line)
-    if (its.length > tail) chars -= sizeOf(its.shift() as LogLine)
+    if (sourceLines.length > tail) chars -= sizeOf(sourceLines.shift() as LogLine)
     if (chars <= charsMax) continue
-    its.push({ ...line, stream: 'stderr', text: '[skein] more lines than fit into one response: ask with follow, or for a tail' })
+    sourceLines.push({
+      ...line,
+      stream: 'stderr',
+      text: '[skein] more lines than fit into one response: ask with follow, or for a tail',
+    })
     break
   }
   return [...bySource.values()].flat().sort((a, b) => a.at.getTime() - b.at.getTime())

@@ -22,13 +22,13 @@ import {
 } from '../../../../protocol/store/resources/namespace/demand.js'
 import { scopedIn } from '../../../../protocol/store/resources/namespace/queries.js'
 import { inUnit, quotaOf, quotas, rejectOverQuota } from '../../../../protocol/store/resources/namespace/quotas.js'
-import { dispensablePayloads } from '../../../../protocol/store/resources/payload/reclaim.js'
+import { evictablePayloads } from '../../../../protocol/store/resources/payload/reclaim.js'
 import { measureSpec, servicesOfStack } from '../../../../protocol/store/resources/release/capture.js'
 import { entryBytes } from '../../../../protocol/store/resources/release/queries.js'
 import type { StoreView } from '../../../../protocol/store/view.js'
 
 /** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA with the present use, and what the whole change adds */
-export function rejectEndState(view: StoreView, tenant: Namespace, change: CheckedChange): void {
+export function checkEndStateQuotas(view: StoreView, tenant: Namespace, change: CheckedChange): void {
   const { services = [], removed = [], networks = [] } = change
   rejectSum(
     view,
@@ -67,7 +67,7 @@ export function rejectEndState(view: StoreView, tenant: Namespace, change: Check
 function rejectPayloads(view: StoreView, namespace: string, kind: PayloadKind, added: readonly SizedPayload[]): void {
   if (added.length === 0) return
   const items = [
-    ...dispensablePayloads(view, namespace, kind).map(({ name, sizeBytes }) => ({ name, count: -1, more: -sizeBytes })),
+    ...evictablePayloads(view, namespace, kind).map(({ name, sizeBytes }) => ({ name, count: -1, more: -sizeBytes })),
     ...added.map(({ name, sizeBytes }) => ({ name, count: 1, more: sizeBytes + (kind === 'secret' ? sealingBytesMax : 0) })),
   ]
   rejectSum(

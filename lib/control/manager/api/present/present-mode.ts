@@ -18,7 +18,7 @@ export function presentMode(view: StoreView, service: ServiceRecord): Pick<Servi
   if (spec === undefined) return { desired: 0 }
   const { isGlobal, job } = spec.mode
   if (stopOf(view, service)) return { desired: 0, ...(job && presentStoppedRun(view, service)) }
-  const desired = desiredOf(view, spec) + (isGlobal && !job ? runningOnClosed(view, service) : 0)
+  const desired = desiredOf(view, spec) + (isGlobal && !job ? runningOnInactiveNodes(view, service) : 0)
   const gate = startGateOf(view, service, spec)
   const blocker = isGlobal && desired === 0 ? placementBlocker(view, service) : undefined
   const why = gate.state === 'open' ? blocker && summaryOf(blocker) : gate.reason
@@ -74,7 +74,7 @@ function presentPastRun({ startedAtMs, endedAtMs, scheduledForMs, ...fields }: R
 }
 
 /** A paused or draining node gets no new task, but the task that it has still belongs to the service. */
-function runningOnClosed(view: StoreView, { id }: ServiceRecord): number {
+function runningOnInactiveNodes(view: StoreView, { id }: ServiceRecord): number {
   const nodes = [...view.runningOfService(id).keys()].map((node) => view.node(node))
   return nodes.filter((node) => node !== undefined && node.availability !== 'active' && node.state !== 'down').length
 }

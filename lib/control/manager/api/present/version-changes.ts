@@ -3,7 +3,7 @@
 import { changedFields } from '../../../../model/spec/changed-fields.js'
 import type { Service, ServiceSpec } from '../../../../model/spec/service.js'
 import type { FieldChange } from '../../../../model/tasks/service-plan.js'
-import { withoutValues } from '../../../../model/tenants/hidden.js'
+import { redactValues } from '../../../../model/tenants/hidden.js'
 import { guardWarnings } from '../../../../model/traffic/route-guards.js'
 import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
 import type { StoreView } from '../../../../protocol/store/view.js'
@@ -36,6 +36,6 @@ function onRollback(
 
 /** Values come from the redacted specs. A change that only the real specs show keeps its path and has no values. */
 function presentChanges(from: ServiceSpec, to: ServiceSpec): readonly FieldChange[] {
-  const open = new Map(changedFields(withoutValues(from), withoutValues(to)).map((change) => [change.path, change]))
+  const open = new Map(changedFields(redactValues(from), redactValues(to)).map((change) => [change.path, change]))
   return changedFields(from, to).map(({ path, type }) => open.get(path) ?? { path, type })
 }

@@ -11,14 +11,14 @@ import { mapOf, omitUndefined, recordOf, unlessEmpty } from '../readers.js'
 import { readCommand } from './command.js'
 import type { StackVolumes } from './volumes.js'
 
-interface FileMode extends Omit<MountBackup, 'target'> {
+interface DeclaredBackupMode extends Omit<MountBackup, 'target'> {
   readonly field: YamlField
 }
 
 export interface FileBackup {
   readonly snapshots?: VolumeBackup
   /** By a volume's name in the file, or by a path in the container. */
-  readonly modes?: Readonly<Record<string, FileMode>> | undefined
+  readonly modes?: Readonly<Record<string, DeclaredBackupMode>> | undefined
   readonly timeoutMs?: number | undefined
 }
 
@@ -73,7 +73,7 @@ export function mountBackupsOf(
   return unlessEmpty(all.sort((a, b) => (a.target < b.target ? -1 : 1)))
 }
 
-function readMode(field: YamlField, diagnostics: Diagnostics): FileMode | undefined {
+function readMode(field: YamlField, diagnostics: Diagnostics): DeclaredBackupMode | undefined {
   const { source } = field
   if (source.kind === 'map') {
     const { timeout, ...rest } = readCommandKeys(field, diagnostics)

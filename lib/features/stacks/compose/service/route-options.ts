@@ -99,7 +99,7 @@ export function keysOf(route: object): object {
  * Rejects an access rule without a value. Elsewhere such a key counts as absent, but here an indentation mistake would leave the
  * route unprotected.
  */
-export function rejectEmptyGuards(field: YamlField, diagnostics: Diagnostics): void {
+export function rejectEmptyAccessRules(field: YamlField, diagnostics: Diagnostics): void {
   for (const { key, value } of field.source.kind === 'map' ? field.source.entries : [])
     if (['allow', 'deny', 'rate_limit', 'basic_auth', 'forward_auth'].includes(key) && isNothing(value))
       recordError(fieldAt(field, key), 'has no value; give one, or remove the key to open the route', diagnostics)

@@ -5,7 +5,7 @@ import { readFlag, readMemory, readText } from '../fields.js'
 import { choiceOf, type FieldReader, fieldAt, listOf, mapOf, omitUndefined } from '../readers.js'
 import type { PayloadNames } from './file-context.js'
 import { readPort } from './health.js'
-import { fieldsOf, rejectEmptyGuards, routeOptionReaders } from './route-options.js'
+import { fieldsOf, rejectEmptyAccessRules, routeOptionReaders } from './route-options.js'
 
 export function routesReader(secrets: PayloadNames): FieldReader<readonly Route[]> {
   const readSecret: FieldReader<string> = (field, diagnostics) => {
@@ -27,7 +27,7 @@ export function routesReader(secrets: PayloadNames): FieldReader<readonly Route[
   })
   return listOf((field, diagnostics): Route => {
     if (field.source.kind === 'scalar') return shortRoute(field.source.text)
-    rejectEmptyGuards(field, diagnostics)
+    rejectEmptyAccessRules(field, diagnostics)
     return fieldsOf(readKeys(field, diagnostics))
   }, 'a list of routes')
 }

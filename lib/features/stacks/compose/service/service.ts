@@ -70,8 +70,8 @@ export function driverChooser(
     const wantsImage = name === defaultImageDriver || has(service, 'image') || has(service, 'build')
     const declared = abilitiesOf(name, declarations)
     // A remote driver needs an image. A file without one may be meant for a user's own driver of the same name.
-    const can = declared.remote && !wantsImage ? abilitiesOf(name) : declared
-    return { ...can, name, runsContainer: wantsImage && can.images && !can.isAssumed }
+    const abilities = declared.remote && !wantsImage ? abilitiesOf(name) : declared
+    return { ...abilities, name, runsContainer: wantsImage && abilities.images && !abilities.isAssumed }
   }
 }
 

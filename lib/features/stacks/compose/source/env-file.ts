@@ -102,7 +102,7 @@ export function readEnvText({ text: input, damaged }: DecodedText, env: Environm
     if (found !== undefined) {
       const isDamaged = Array.from({ length: next - line }, (_, index) => line + index).some((each) => damaged.has(each))
       inherited = undefined
-      const variable = valued(found, isDamaged, { outside: (name) => outside(name) ?? earlierFiles?.(name), lookUp })
+      const variable = evaluateAssignment(found, isDamaged, { outside: (name) => outside(name) ?? earlierFiles?.(name), lookUp })
       const caveat = found.caveat ?? inherited
       keep({ ...variable, ...(caveat !== undefined && { caveat }) }, variables)
     } else {
@@ -139,7 +139,7 @@ export function readRawEnvText({ text, damaged }: DecodedText, outside: LookUp):
     if (found !== null) {
       const [, name = '', value] = found
       const raw: Raw = value === undefined ? { kind: 'inherited' } : { kind: 'literal', text: value }
-      keep(valued({ name, line, end: 0, raw }, damaged.has(line), { outside, lookUp: outside }), variables)
+      keep(evaluateAssignment({ name, line, end: 0, raw }, damaged.has(line), { outside, lookUp: outside }), variables)
     } else if (!/^\s*(?:#|$)/.test(detail))
       unreadable.push({ line, why: `expected KEY=VALUE, got "${detail.trim().slice(0, 40)}"` })
   }
@@ -218,7 +218,7 @@ function quotedAt(text: string, start: number, quote: '"' | "'"): Pick<Assignmen
   return { end, raw: { kind: 'interpolated', text: unescaped } }
 }
 
-function valued(
+function evaluateAssignment(
   { name, line, raw }: Assignment,
   isDamaged: boolean,
   { outside, lookUp }: { readonly outside: LookUp; readonly lookUp: LookUp },

@@ -10,12 +10,12 @@ import { entryOf, isNothing } from './source.js'
 import type { SourceEntry, SourceMap, SourceNode } from './source-tree.js'
 
 /** Lists that a later file replaces as a whole. */
-const wholes: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test', 'x-skein-pre-deploy', 'before'])
+const replacedWholeKeys: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test', 'x-skein-pre-deploy', 'before'])
 /**
  * Lists in which a later item replaces an earlier item with the same source or target. Each maps to the base directory of
  * relative targets.
  */
-const uses = new Map([
+const mountDirByList = new Map([
   ['secrets', '/run/secrets'],
   ['configs', '/'],
 ])
@@ -25,7 +25,7 @@ const publishedForm = /^(?:(.*):)?([\d-]+):[\d-]+(?:\/(\w+))?$/
 /** A service's lists that may be written as their only item. */
 const shortLists: ReadonlySet<string> = new Set(['dns', 'dns_search', 'tmpfs', 'env_file'])
 /** Maps that may be written as lists of `KEY=VALUE` or of names. */
-const pairs: ReadonlySet<string> = new Set([
+const keyValueKeys: ReadonlySet<string> = new Set([
   'environment',
   'labels',
   'annotations',
@@ -118,15 +118,15 @@ function changesDriver(base: SourceNode, over: SourceNode): boolean {
 
 function mergeAsSwarm(key: string, base: SourceNode, over: SourceNode): SourceNode {
   if (isEmpty(over)) return base
-  if (isEmpty(base) || wholes.has(key)) return over
+  if (isEmpty(base) || replacedWholeKeys.has(key)) return over
   if (key === 'build' && base.kind !== over.kind) return mergeServices(asBuildMap(base), asBuildMap(over), 'swarm')
-  if (pairs.has(key) && base.kind !== over.kind) {
+  if (keyValueKeys.has(key) && base.kind !== over.kind) {
     const [first, second] = [asMap(base), asMap(over)]
     return first === undefined || second === undefined ? over : mergeMaps(first, second, mergeAsSwarm)
   }
   if (base.kind === 'map' && over.kind === 'map') return mergeMaps(base, over, mergeAsSwarm)
   if (base.kind !== 'list' || over.kind !== 'list') return over
-  if (pairs.has(key)) {
+  if (keyValueKeys.has(key)) {
     const [first, second] = [asMap(base), asMap(over)]
     if (first !== undefined && second !== undefined) return mergeMaps(first, second, mergeAsSwarm)
   }
@@ -138,7 +138,7 @@ function mergeAsSwarm(key: string, base: SourceNode, over: SourceNode): SourceNo
 /** @see Compose specification, "Merge and override" */
 function mergeAsCompose(key: string, base: SourceNode, over: SourceNode): SourceNode {
   if (commands.has(key)) return over
-  const [first, second] = pairs.has(key) ? [asMap(base), asMap(over)] : []
+  const [first, second] = keyValueKeys.has(key) ? [asMap(base), asMap(over)] : []
   if (first !== undefined && second !== undefined) {
     if (key === 'networks' || key === 'depends_on') return mergeMaps(first, second, (_, a, b) => mergeAsCompose('', a, b))
     // If the earlier value is a list, `!reset` on a single key has no effect.
@@ -150,7 +150,7 @@ function mergeAsCompose(key: string, base: SourceNode, over: SourceNode): Source
     )
   }
   if (isEmpty(over)) return base
-  if (wholes.has(key) || key === 'config') return over
+  if (replacedWholeKeys.has(key) || key === 'config') return over
   if (key === 'build' && base.kind !== over.kind) return mergeAsCompose(key, asBuildMap(base), asBuildMap(over))
   if (base.kind === 'map' && over.kind === 'map') return mergeMaps(base, over, mergeAsCompose)
   if (base.kind !== 'list' || over.kind !== 'list') return over
@@ -162,7 +162,7 @@ function mergeAsCompose(key: string, base: SourceNode, over: SourceNode): Source
 /** The key by which Compose detects duplicate list items. The parsers of ports and env files apply further rules of their own. */
 function identityOf(list: string, item: SourceNode): string | undefined {
   const text = textOf(item)
-  const [folder, source] = [uses.get(list), text ?? textAt(item, 'source')]
+  const [folder, source] = [mountDirByList.get(list), text ?? textAt(item, 'source')]
   if (folder !== undefined && source !== undefined) return posix.resolve(folder, textAt(item, 'target') ?? source)
   if (list === 'volumes' || list === 'devices')
     return text?.split(':').findLast((part) => part.startsWith('/')) ?? textAt(item, 'target') ?? source
@@ -199,7 +199,7 @@ export function asMap(source: SourceNode): SourceMap | undefined {
 /** For Swarm, an item of a list replaces the earlier file's items that share one of these names. */
 function namesOf(list: string, item: SourceNode): readonly string[] {
   const text = textOf(item)
-  const [folder, source] = [uses.get(list), text ?? textAt(item, 'source')]
+  const [folder, source] = [mountDirByList.get(list), text ?? textAt(item, 'source')]
   if (folder !== undefined && source !== undefined) return [source, posix.resolve(folder, textAt(item, 'target') ?? source)]
   if (list === 'ports') {
     const longForm = ['host_ip', 'published', 'protocol'].map((key) => textAt(item, key))

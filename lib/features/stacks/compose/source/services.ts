@@ -31,7 +31,7 @@ interface Origin {
 /** Longer chains of `extends` are taken for a mistake. */
 const extendsMax = 32
 
-export class ServiceFiles {
+export class ExtendsResolver {
   readonly #reading: ParseContext
   /** Files named by `extends`, by absolute path. */
   readonly #others = new Map<string, Origin | undefined>()

@@ -76,11 +76,11 @@ export function parseDocuments(text: string, diagnostics: Diagnostics, linesBefo
   if (diagnostics.problems.length > before) return []
   const lineAt = (offset: number): number => linesBefore + lines.linePos(offset).line
   return documents
-    .map(({ contents }) => new Reader(lineAt, diagnostics).read(contents, '', 0, linesBefore + 1))
+    .map(({ contents }) => new SourceTreeBuilder(lineAt, diagnostics).read(contents, '', 0, linesBefore + 1))
     .filter((source) => documents.length === 1 || !isNothing(source))
 }
 
-class Reader {
+class SourceTreeBuilder {
   readonly #anchors = new Map<string, SourceNode>()
   readonly #lineAt: (offset: number) => number
   readonly #diagnostics: Diagnostics
@@ -169,7 +169,7 @@ class Reader {
 }
 
 /** True for an extension key that skein does not read. */
-export function isUsersKey(key: string): boolean {
+export function isUserExtensionKey(key: string): boolean {
   return key.startsWith('x-') && !key.startsWith('x-skein-')
 }
 
@@ -187,7 +187,7 @@ export function interpolateSource(root: SourceNode, variables: Variables, diagno
     if (source.kind === 'list') return { ...source, items: source.items.map((item, index) => visit(item, pathTo(path, index))) }
     if (source.kind === 'map') {
       const entries = source.entries.map((entry) => {
-        const skip = path === '' && isUsersKey(entry.key)
+        const skip = path === '' && isUserExtensionKey(entry.key)
         return skip ? entry : { ...entry, value: visit(entry.value, pathTo(path, entry.key)) }
       })
       return { ...source, entries }
@@ -197,7 +197,7 @@ export function interpolateSource(root: SourceNode, variables: Variables, diagno
     return text === undefined ? source : { ...source, value: text, text }
   }
   const full = visit(root, '')
-  pay(full, diagnostics)
+  chargeExpandedSize(full, diagnostics)
   return full
 }
 
@@ -205,10 +205,10 @@ export function interpolateSource(root: SourceNode, variables: Variables, diagno
  * Charges the budget for the size of each service or other definition, with aliases expanded. Top-level `x-` keys are free,
  * because nothing reads their values.
  */
-function pay(root: SourceNode, { budget }: Diagnostics): void {
+function chargeExpandedSize(root: SourceNode, { budget }: Diagnostics): void {
   if (root.kind !== 'map') return
   for (const { key, line, value } of root.entries) {
-    if (isUsersKey(key)) continue
+    if (isUserExtensionKey(key)) continue
     if (value.kind !== 'map') budget.spend(readBytesOf(value), { path: key, line })
     else
       for (const each of value.entries)

@@ -15,7 +15,7 @@ import { oneOrListOf } from '../readers.js'
 import { depthMax, totalBytesOf, valueBytes } from './budget.js'
 import { withShellValues } from './environment.js'
 import { asMap, mergeServices, mergeStacks, withoutResets } from './merge.js'
-import { ServiceFiles, textOf } from './services.js'
+import { ExtendsResolver, textOf } from './services.js'
 import { entryOf, interpolateSource, isNothing, parseDocuments, withServices, withValue } from './source.js'
 import type { SourceEntry, SourceMap, SourceNode } from './source-tree.js'
 
@@ -55,7 +55,7 @@ export function mergeDocuments(
   includedBy: readonly string[] = [],
 ): SourceMap | undefined {
   const { diagnostics, variables, dialect } = reading
-  const services = new ServiceFiles(reading)
+  const services = new ExtendsResolver(reading)
   const defined = new Map<string, SourceNode>()
   let merged: SourceMap | undefined
   for (const parsed of sources) {
@@ -65,8 +65,8 @@ export function mergeDocuments(
     const included = includedIn(source, dir, reading, includedBy)
     const complete =
       dialect === 'compose'
-        ? services.complete(overIncluded(own, included, reading), dir)
-        : overIncluded(services.complete(own, dir, included), included, reading)
+        ? services.complete(mergeOverIncluded(own, included, reading), dir)
+        : mergeOverIncluded(services.complete(own, dir, included), included, reading)
     const later = merged && entryOf(complete, 'services')
     if (later !== undefined) diagnostics.budget.spend(totalBytesOf(later.value), { path: 'services', line: later.line })
     merged =
@@ -117,7 +117,7 @@ function includedIn(root: SourceMap, dir: string, reading: ParseContext, include
     const at = { path: pathTo('include', index), line: source.line, source }
     const included = readIncluded(at, dir, reading, includedBy)
     if (included === undefined) continue
-    all = joined(all, included, at, reading, (path, first, second) => {
+    all = joinDefinitions(all, included, at, reading, (path, first, second) => {
       if (reading.dialect === 'compose' || isNothing(first.value) || isNothing(second.value))
         return { ...first, value: mergeServices(second.value, first.value, reading.dialect) }
       const reason = `${path} is defined differently there and in an earlier included file; give one of them another name`
@@ -128,9 +128,9 @@ function includedIn(root: SourceMap, dir: string, reading: ParseContext, include
 }
 
 /** The including file overrides what it includes. */
-function overIncluded(own: SourceMap, included: SourceMap | undefined, reading: ParseContext): SourceMap {
+function mergeOverIncluded(own: SourceMap, included: SourceMap | undefined, reading: ParseContext): SourceMap {
   if (included === undefined) return own
-  return joined(own, included, { path: 'include', line: included.line }, reading, (_, over, base) =>
+  return joinDefinitions(own, included, { path: 'include', line: included.line }, reading, (_, over, base) =>
     over.merge !== undefined ? over : { ...over, value: mergeServices(base.value, over.value, reading.dialect) },
   )
 }
@@ -206,7 +206,7 @@ function withOwnValues(root: SourceMap, reading: ParseContext): SourceMap {
 const joinedKeys = ['services', 'networks', 'volumes', 'secrets', 'configs']
 
 /** Adds the definitions of `included` to `root`. `settle` decides if the two define a name differently. */
-function joined(
+function joinDefinitions(
   root: SourceMap,
   included: SourceMap,
   at: Place,

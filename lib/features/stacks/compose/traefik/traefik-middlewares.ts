@@ -114,7 +114,7 @@ export class Middlewares {
     const unknown = [...settings.unread.keys()].find((key) => !kind.harmless.test(key))
     if (unknown !== undefined) return unusable(`${kindName}.${unknown} of the middleware ${name} may restrict access`)
     const options = { ...input, ...(input.basicAuth && { basicAuth: { ...input.basicAuth, ...users } }) }
-    const fault = faultOf(options)
+    const fault = routeOptionsError(options)
     if (fault !== undefined) {
       // An access rule that skein rejects may be valid for a Traefik that runs in the stack. It blocks the routes, but does not
       // fail the deploy.
@@ -153,7 +153,7 @@ export class Middlewares {
 }
 
 /** The validation error of the options, or undefined if they are valid. */
-export function faultOf(options: RouteOptions): string | undefined {
+export function routeOptionsError(options: RouteOptions): string | undefined {
   try {
     checkSchema(optionsSchema, options, '')
     return undefined

@@ -15,7 +15,7 @@ import type { FileService } from '../service/service.js'
 import { OverBudgetError } from '../source/budget.js'
 import { publicEntryPoints, withEntryGuards } from './entry-points.js'
 import { isOff, itemsOf, labelsOf, parseRule, type TraefikLabel, type TraefikLabels } from './traefik-labels.js'
-import { faultOf, type Middleware, type Middlewares, mergeRouteOptions } from './traefik-middlewares.js'
+import { type Middleware, type Middlewares, mergeRouteOptions, routeOptionsError } from './traefik-middlewares.js'
 import { middlewareKinds, stickyOf, TraefikSettings } from './traefik-options.js'
 
 const routerLabel = /^(traefik\.http\.routers\.[^.]+)\./
@@ -52,7 +52,7 @@ interface Router {
   readonly guard: { readonly location: Place; readonly options: RouteOptions; readonly matches: readonly Route[] } | undefined
 }
 
-interface Reading {
+interface RouterContext {
   readonly labels: TraefikLabels
   readonly diagnostics: Diagnostics
   readonly count: Count
@@ -85,7 +85,7 @@ export function traefikRoutes(
   for (const name of names) {
     const [uses, blocker] = [labels.get(`${name}.middlewares`), used(name).find((each) => each.blocker)?.blocker]
     if (uses === undefined || blocker === undefined) continue
-    const { all } = merged(read(emptyDiagnostics()))
+    const { all } = mergeRouters(read(emptyDiagnostics()))
     const message = `no routes are made, because ${blocker}; write \`x-skein-routes\``
     reportWithheldRoutes(uses.location, message, { keys: all.map(routeKey), routes: all }, diagnostics)
     return undefined
@@ -94,7 +94,7 @@ export function traefikRoutes(
     if (!portLabel.test(name) && !otherKnownLabel.test(name) && !isKnownMiddleware(name) && !knownScheme.test(`${name}=${value}`))
       reportNoEffect(location, 'routes do not use this Traefik label; see `x-skein-routes`', diagnostics)
   const routers = read(diagnostics)
-  const { all, conflicts } = merged(routers)
+  const { all, conflicts } = mergeRouters(routers)
   const withheld = new Set<string>()
   for (const { restriction, routes } of [...routers, ...conflicts]) {
     if (restriction === undefined) continue
@@ -129,7 +129,7 @@ function isKnownMiddleware(label: string): boolean {
   return label.startsWith('traefik.http.middlewares.') && Object.hasOwn(middlewareKinds, label.split('.')[4] ?? '')
 }
 
-function readRouter(service: FileService, name: string, reading: Reading): Router {
+function readRouter(service: FileService, name: string, reading: RouterContext): Router {
   const { labels, diagnostics, count } = reading
   const middlewares = reading.used(name)
   const options = optionsOf(reading, name)
@@ -172,7 +172,7 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
     name,
     routes: stripped ?? routes,
     restriction:
-      privacyOf(labels, name, requests, redirect) ??
+      privacyRestrictionOf(labels, name, requests, redirect) ??
       (uses && why ? { location: uses.location, why, guarded: hasGuard ? requests : [] } : undefined),
     redirect,
     priority,
@@ -219,7 +219,7 @@ function withRedirectsRestricted(routers: readonly Router[]): readonly Router[] 
   })
 }
 
-function privacyOf(
+function privacyRestrictionOf(
   labels: TraefikLabels,
   router: string,
   matches: readonly Route[],
@@ -259,7 +259,7 @@ function covers({ host = '*', path = '/' }: Route, { host: guardedHost = '*', pa
 }
 
 /** Stacks often have one router for HTTP and one for HTTPS, with the same rule. The route gets the guards of both. */
-function merged(routers: readonly Router[]): { readonly all: readonly Route[]; readonly conflicts: readonly Router[] } {
+function mergeRouters(routers: readonly Router[]): { readonly all: readonly Route[]; readonly conflicts: readonly Router[] } {
   const byKey = new Map<string, Route>()
   const conflicts: Router[] = []
   for (const router of routers)
@@ -376,7 +376,7 @@ function blockerOf(
 }
 
 /** The options of the router's middlewares, and the sticky cookie of its service. */
-function optionsOf({ labels, used, diagnostics }: Reading, router: string): RouteOptions | undefined {
+function optionsOf({ labels, used, diagnostics }: RouterContext, router: string): RouteOptions | undefined {
   const wanted = wantedService(labels, router)
   const names = [...labels.keys()].flatMap((name) => serviceLabel.exec(name)?.[1] ?? [])
   const settings = new TraefikSettings(
@@ -385,7 +385,7 @@ function optionsOf({ labels, used, diagnostics }: Reading, router: string): Rout
   )
   const [first] = settings.unread.values()
   const own = omitUndefined({ sticky: stickyOf(settings) })
-  const fault = faultOf(own)
+  const fault = routeOptionsError(own)
   if (first !== undefined && fault !== undefined) recordError(first.location, fault, diagnostics)
   return used(router).reduce<RouteOptions | undefined>((all, { options }) => all && mergeRouteOptions(all, options), own)
 }

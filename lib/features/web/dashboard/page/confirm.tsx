@@ -6,7 +6,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { DashboardAction, PlanLine, ServiceActionName, ServiceRow } from '../protocol.js'
 import { sendAction } from './connection.js'
 import { type PendingAction, useDashboard } from './dashboard-state.js'
-import { Changes, useFirst } from './parts.js'
+import { Changes, useShowMore } from './parts.js'
 import { useRead } from './use-cluster.js'
 
 const labels = {
@@ -101,14 +101,14 @@ export function Confirm({
   onClose,
   onLeave,
 }: PendingAction & { onClose: () => void; onLeave: AwaitOutcome }) {
-  const unanswered = useRef<Promise<void> | undefined>(undefined)
+  const pendingRequest = useRef<Promise<void> | undefined>(undefined)
   const dialog = useRef<HTMLDialogElement>(null)
   const count = useRef<HTMLInputElement>(null)
   const [isSending, setSending] = useState(false)
-  const [rejection, setRefusal] = useState('')
+  const [rejection, setRejection] = useState('')
   const planPath = planPathOf(action)
   const plan = useRead(action.verb === 'drain' ? 'drain' : 'stackRollback', planPath)
-  const [lines, more] = useFirst(plan.answer ?? [], 8)
+  const [lines, more] = useShowMore(plan.answer ?? [], 8)
   const lacksPlan = planPath !== undefined && plan.answer === undefined
   const [label, effect] = labels[action.verb]
   useLayoutEffect(() => {
@@ -117,24 +117,24 @@ export function Confirm({
   }, [])
   const submit = (event: Event): void => {
     event.preventDefault()
-    if (unanswered.current) return
+    if (pendingRequest.current) return
     setSending(true)
-    setRefusal('')
-    unanswered.current = sendAction(
+    setRejection('')
+    pendingRequest.current = sendAction(
       action.verb === 'scale' ? { ...action, replicas: Number(count.current?.value) } : action,
     ).finally(() => {
-      unanswered.current = undefined
+      pendingRequest.current = undefined
     })
-    unanswered.current.then(
+    pendingRequest.current.then(
       () => dialog.current?.close(),
       (error: Error) => {
-        setRefusal(error.message)
+        setRejection(error.message)
         setSending(false)
       },
     )
   }
   const closed = (): void => {
-    if (unanswered.current) onLeave(`${label} ${name}`, unanswered.current)
+    if (pendingRequest.current) onLeave(`${label} ${name}`, pendingRequest.current)
     onClose()
   }
   return (

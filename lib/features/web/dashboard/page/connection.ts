@@ -94,12 +94,12 @@ export async function readStream<T>(
   reader: Pick<Reader<T>, 'opened' | 'received'>,
   signal: AbortSignal,
 ): Promise<void> {
-  const silent = new AbortController()
-  const { body } = await request(path, { signal: AbortSignal.any([signal, silent.signal]) })
+  const unresponsive = new AbortController()
+  const { body } = await request(path, { signal: AbortSignal.any([signal, unresponsive.signal]) })
   const chunks = body!.pipeThrough(new TextDecoderStream()).getReader()
   reader.opened?.()
   for (let rest = ''; ; ) {
-    const silence = setTimeout(() => silent.abort(new Error('the connection is unresponsive')), 3 * heartbeatMs)
+    const silence = setTimeout(() => unresponsive.abort(new Error('the connection is unresponsive')), 3 * heartbeatMs)
     const { value } = await chunks.read().finally(() => clearTimeout(silence))
     signal.throwIfAborted()
     if (value === undefined) return

@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import type { DashboardMetrics, Throughput, UsageDataPoint } from '../protocol.js'
 import { timeOfDay } from './format.js'
 import type { Graph as Drawn } from './lazy/graphs.js'
-import { Fault, figureColumns, Panel } from './parts.js'
+import { ErrorNotice, metricColumns, Panel } from './parts.js'
 import { useRead } from './use-cluster.js'
 
 /** The managers add a point this often. */
@@ -11,7 +11,7 @@ const stepMs = 10_000
 /** A young service fills the width, but its graph spans at least five minutes. */
 const pointsMin = 30
 
-type Column = (typeof figureColumns)[number]
+type Column = (typeof metricColumns)[number]
 type Series = keyof DashboardMetrics | keyof Throughput
 
 interface GraphProps {
@@ -23,7 +23,7 @@ interface GraphProps {
 }
 
 /** A second line in the same graph. */
-const seconds: Partial<Record<Series, readonly [keyof DashboardMetrics, string]>> = {
+const secondarySeries: Partial<Record<Series, readonly [keyof DashboardMetrics, string]>> = {
   latencyMs: ['latencyP95Ms', 'p95'],
   cpus: ['hostCpus', 'host'],
   memoryBytes: ['hostMemoryBytes', 'host'],
@@ -32,15 +32,15 @@ const seconds: Partial<Record<Series, readonly [keyof DashboardMetrics, string]>
 export function Graphs({ of, path }: { of: 'service' | 'stack' | 'node'; path: string }) {
   const { answer = [], fault } = useRead('history', `${path}?of=${of}`, { everyMs: stepMs })
   const namesOf = ({ name }: Column) =>
-    [name, seconds[name]?.[0] ?? []].flat().filter((each) => answer.some((point) => point[each] !== undefined))
-  const measured = figureColumns.filter((column) => namesOf(column).length > 0)
-  const missing = figureColumns.filter((column) => !measured.includes(column)).map(({ label }) => label)
+    [name, secondarySeries[name]?.[0] ?? []].flat().filter((each) => answer.some((point) => point[each] !== undefined))
+  const measured = metricColumns.filter((column) => namesOf(column).length > 0)
+  const missing = metricColumns.filter((column) => !measured.includes(column)).map(({ label }) => label)
   const first = answer.findIndex((point) => Object.keys(point).length > 1)
   const points = answer.slice(Math.max(0, Math.min(first, answer.length - pointsMin)))
   if (answer.length === 0 && fault === undefined) return null
   return (
     <Panel title="Last hour" tools={missing.length > 0 && <small>No metrics for: {missing.join(', ')}</small>}>
-      <Fault text={fault} />
+      <ErrorNotice text={fault} />
       <div class="graphs">
         {measured.map((column) => (
           <Graph key={namesOf(column).join()} column={column} names={namesOf(column)} points={points} period="in the last hour" />
@@ -81,7 +81,7 @@ export function Graph({ column, names, points, period }: GraphProps) {
   }, [drawn, points.at(-1)])
   // The newest step may not be complete yet.
   const point = points[pointed ?? -1] ?? points.slice(-2).findLast((each) => names.some((name) => each[name] !== undefined))
-  const [secondName, secondLabel] = seconds[name] ?? []
+  const [secondName, secondLabel] = secondarySeries[name] ?? []
   const [value, second] = [point?.[name], secondName && point?.[secondName]]
   const highest = Math.max(...points.flatMap((each) => names.map((name) => each[name] ?? 0)))
   return (
@@ -91,7 +91,7 @@ export function Graph({ column, names, points, period }: GraphProps) {
         <small>{second !== undefined && `${secondLabel} ${text(second)}`}</small>
         <small class="end">{pointed !== undefined && point && timeOfDay(point.atMs)}</small>
       </figcaption>
-      <Fault text={fault} />
+      <ErrorNotice text={fault} />
       <div ref={box} role="img" aria-label={`${label} ${period}: at most ${text(highest)}`} />
     </figure>
   )

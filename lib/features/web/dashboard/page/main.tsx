@@ -43,7 +43,7 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
     if (lost instanceof UnauthorizedError) void start(lost.message)
   }, [lost])
   const stale = whyStale(cluster)
-  const site: DashboardState = {
+  const dashboardState: DashboardState = {
     identity,
     isOld: stale !== undefined || cluster.isPaused === true,
     leader: status?.leader,
@@ -56,7 +56,7 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
   }
   const count = problems?.filter(({ tone }) => tone !== 'off').length ?? 0
   return (
-    <DashboardContext.Provider value={site}>
+    <DashboardContext.Provider value={dashboardState}>
       <header class="row">
         <h1>
           <a href="#/">skein</a>
@@ -80,7 +80,7 @@ function Dashboard({ identity }: { identity: SessionIdentity }) {
       )}
       {outcomes}
       {cluster.nodes && cluster.services && cluster.tasks ? (
-        <main key={`${address.kind}/${address.name}`} class={site.isOld ? 'old' : ''}>
+        <main key={`${address.kind}/${address.name}`} class={dashboardState.isOld ? 'old' : ''}>
           {address.kind === '' && !identity.seesOnlyQueues ? <Overview status={status} /> : <Page {...address} />}
         </main>
       ) : (

@@ -5,10 +5,10 @@ import { hrefOf } from './address.js'
 import { ActionButton } from './confirm.js'
 import { useDashboard } from './dashboard-state.js'
 import { formatByteCount } from './format.js'
-import { Badge, Bar, colourOf, Panel, useFirst } from './parts.js'
+import { Badge, Bar, colourOf, Panel, useShowMore } from './parts.js'
 
 export function Nodes({ nodes, tasks }: { nodes: readonly NodeRow[]; tasks: readonly DashboardTaskRow[] }) {
-  const [displayed, more] = useFirst(nodes, 12)
+  const [displayed, more] = useShowMore(nodes, 12)
   const byNode = groupBy(tasks, ({ node }) => node)
   return (
     <Panel title="Nodes">
@@ -23,7 +23,7 @@ export function Nodes({ nodes, tasks }: { nodes: readonly NodeRow[]; tasks: read
 }
 
 function Card({ node, tasks }: { node: NodeRow; tasks: readonly DashboardTaskRow[] }) {
-  const [tiles, more] = useFirst(tilesOf(tasks), 24)
+  const [tiles, more] = useShowMore(tilesOf(tasks), 24)
   return (
     <article class={`node ${node.state === 'ready' ? '' : 'silent'}`} aria-label={node.name}>
       <div class="row">

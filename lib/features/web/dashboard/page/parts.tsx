@@ -51,7 +51,7 @@ export function Badge({ tone, children }: { tone: StatusTone; children: Componen
   return <span class={`badge ${tone}`}>{children}</span>
 }
 
-export function Fault({ text }: { text: string | undefined }) {
+export function ErrorNotice({ text }: { text: string | undefined }) {
   return text ? <p class="notice warn">{text}</p> : null
 }
 
@@ -92,7 +92,7 @@ export function linksOf(urls: readonly string[] = []) {
 }
 
 export function Changes({ changes }: { changes: readonly string[] }) {
-  const [displayed, more] = useFirst(changes, 8)
+  const [displayed, more] = useShowMore(changes, 8)
   return (
     <div class="changes">
       {displayed.map((text) => (
@@ -114,7 +114,7 @@ export function Bar({ total, parts }: { total: number; parts: Partial<Record<Sta
   )
 }
 
-export const figureColumns = [
+export const metricColumns = [
   { name: 'requestsPerSecond', label: 'Requests', text: formatRate },
   { name: 'errorsPerSecond', label: 'Errors', text: formatRate },
   { name: 'latencyMs', label: 'Latency', text: formatLatency },
@@ -124,7 +124,7 @@ export const figureColumns = [
 
 /** The heads and the cells of a table's metrics. A column in which nothing is measured, or only zeros, is left out. */
 export function metricCells(all: readonly (DashboardMetrics | undefined)[]) {
-  const columns = figureColumns.filter(({ name }) => all.some((row) => (name === 'cpus' ? row?.cpus !== undefined : row?.[name])))
+  const columns = metricColumns.filter(({ name }) => all.some((row) => (name === 'cpus' ? row?.cpus !== undefined : row?.[name])))
   const heads = columns.map(({ label }) => (
     <th key={label} class="figure">
       {label}
@@ -143,7 +143,7 @@ export function metricCells(all: readonly (DashboardMetrics | undefined)[]) {
 }
 
 /** Returns the first items, and a button for more. Every list is drawn this way, so the page's size is bounded. */
-export function useFirst<T>(items: readonly T[], count: number): [readonly T[], ComponentChildren] {
+export function useShowMore<T>(items: readonly T[], count: number): [readonly T[], ComponentChildren] {
   const [limit, setLimit] = useState(count)
   const more = items.length > limit && (
     <button type="button" class="more" onClick={() => setLimit(limit * 3)}>

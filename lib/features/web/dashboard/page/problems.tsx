@@ -2,7 +2,7 @@ import { splitAdvice } from '../advice.js'
 import { hrefOf } from './address.js'
 import { useDashboard } from './dashboard-state.js'
 import { LastLines } from './logs/logs.js'
-import { Age, Panel, useFirst } from './parts.js'
+import { Age, Panel, useShowMore } from './parts.js'
 
 /**
  * The dashboard's list of built-in alerts, from `cluster.problems()`.
@@ -12,7 +12,7 @@ import { Age, Panel, useFirst } from './parts.js'
 export function Problems({ about, here }: { about?: readonly string[]; here?: string }) {
   const { problems, services, nodes, queues, isOld } = useDashboard()
   const chosen = (problems ?? []).filter((problem) => about === undefined || problem.about.some((id) => about.includes(id)))
-  const [displayed, more] = useFirst(
+  const [displayed, more] = useShowMore(
     chosen.sort((a, b) => a.rank - b.rank),
     5,
   )
@@ -73,7 +73,7 @@ function LogLinks({
 }) {
   const { services } = useDashboard()
   const [crashed, slot, attempt] = crash?.split('.') ?? []
-  const [displayed, more] = useFirst(
+  const [displayed, more] = useShowMore(
     services.filter(({ id }) => id === crashed || about.includes(id)),
     4,
   )

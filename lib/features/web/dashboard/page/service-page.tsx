@@ -6,7 +6,7 @@ import { useDashboard } from './dashboard-state.js'
 import { formatTimeSpan } from './format.js'
 import { Graphs } from './graphs.js'
 import { LogPanel } from './logs/logs.js'
-import { Badge, Changes, DetailList, Fault, labelsOf, linksOf, Panel, Time, Title, useFirst } from './parts.js'
+import { Badge, Changes, DetailList, ErrorNotice, labelsOf, linksOf, Panel, Time, Title, useShowMore } from './parts.js'
 import { Problems } from './problems.js'
 import { Replicas, ServiceState } from './services.js'
 import { Tasks } from './tasks.js'
@@ -18,7 +18,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
   const { tasks, events, problems, isOld, identity } = useDashboard()
   const { id, name, stack, mode, policy, targets, rollout, runs, why, labels } = service
   const { answer, fault } = useRead('service', id, { revision: `${service.revision} ${isOld}` })
-  const [spec, moreOfSpec] = useFirst(answer?.spec ?? [], 300)
+  const [spec, moreOfSpec] = useShowMore(answer?.spec ?? [], 300)
   const isExplained = problems?.some(({ subject }) => subject === id)
   const previous = answer?.versions.find(
     ({ state, tone, changesOnRollback }) => state !== 'current' && tone !== 'bad' && changesOnRollback?.length !== 0,
@@ -51,7 +51,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
           </span>
         </Title>
         <DetailList facts={details} />
-        <Fault text={fault} />
+        <ErrorNotice text={fault} />
       </div>
       <Problems about={[id]} here={id} />
       <Graphs of="service" path={id} />

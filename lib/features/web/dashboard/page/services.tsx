@@ -4,11 +4,11 @@ import type { ServiceRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { ServiceButtons } from './confirm.js'
 import { useDashboard } from './dashboard-state.js'
-import { Badge, Bar, colourOf, metricCells, Panel, useFirst } from './parts.js'
+import { Badge, Bar, colourOf, metricCells, Panel, useShowMore } from './parts.js'
 
 export function Services(props: { services: readonly ServiceRow[]; tools?: ComponentChildren; isOfOneStack?: boolean }) {
   const { usage, identity } = useDashboard()
-  const [displayed, more] = useFirst(props.services, 20)
+  const [displayed, more] = useShowMore(props.services, 20)
   const { heads, cellsOf } = metricCells(displayed.map(({ id }) => usage.get(id)))
   return (
     <Panel title="Services" tools={props.tools}>
@@ -29,7 +29,7 @@ export function Services(props: { services: readonly ServiceRow[]; tools?: Compo
             {displayed.map((service) => (
               <tr key={service.id} style={colourOf(service.name)}>
                 <td class="name">
-                  <Opener name={service.name} />{' '}
+                  <ServiceLink name={service.name} />{' '}
                   {service.stack && !props.isOfOneStack && (
                     <a class="label" href={hrefOf('stacks', service.stack)}>
                       stack {service.stack}
@@ -63,7 +63,7 @@ export function Services(props: { services: readonly ServiceRow[]; tools?: Compo
 }
 
 /** Opens with Space as well as with Enter, and the browser can open it in a new tab. */
-function Opener({ name }: { name: string }) {
+function ServiceLink({ name }: { name: string }) {
   const href = hrefOf('services', name)
   const onKeyDown = (event: KeyboardEvent): void => {
     if (event.key !== ' ') return

@@ -4,17 +4,17 @@ import { signIn } from './connection.js'
 
 export function SignIn(props: { refusal: string | undefined; acceptsKeys: boolean; onSignedIn: () => void }) {
   const input = useRef<HTMLInputElement>(null)
-  const [rejection, setRefusal] = useState(props.refusal)
+  const [rejection, setRejection] = useState(props.refusal)
   const [isSending, setSending] = useState(false)
   const submit = (event: Event): void => {
     event.preventDefault()
     // Send only the key's secret part. The server already knows the managers' addresses.
     const [key] = /SKN-A1-[0-9a-z-]+/i.exec(input.current?.value.replace(/\s/g, '') ?? '') ?? []
-    if (key === undefined) setRefusal('An access key begins with skein://SKN-A1-. You cannot sign in with a join string.')
+    if (key === undefined) setRejection('An access key begins with skein://SKN-A1-. You cannot sign in with a join string.')
     else {
       setSending(true)
       signIn(key).then(props.onSignedIn, (error: Error) => {
-        setRefusal(error.message)
+        setRejection(error.message)
         setSending(false)
       })
     }

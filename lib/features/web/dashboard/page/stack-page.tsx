@@ -4,7 +4,7 @@ import { hrefOf } from './address.js'
 import { ActionButton } from './confirm.js'
 import { useDashboard } from './dashboard-state.js'
 import { Graphs } from './graphs.js'
-import { Badge, Changes, DetailList, Fault, linksOf, Panel, Time, Title } from './parts.js'
+import { Badge, Changes, DetailList, ErrorNotice, linksOf, Panel, Time, Title } from './parts.js'
 import { Problems } from './problems.js'
 import { Services } from './services.js'
 import { Tasks } from './tasks.js'
@@ -36,7 +36,7 @@ export function StackPage({ name, services }: { name: string; services: readonly
           {identity.mayOperate && offers('stop') && <ActionButton name={name} action={{ verb: 'stopStack', target: name }} />}
         </Title>
         <DetailList facts={{ URLs: linksOf(answer?.urls) }} />
-        <Fault text={fault} />
+        <ErrorNotice text={fault} />
       </div>
       <Problems about={[...ids]} />
       <Graphs of="stack" path={path} />

@@ -3,7 +3,7 @@ import type { DashboardTaskRow } from '../protocol.js'
 import { compareNames, compareTones } from '../summary.js'
 import { hrefOf } from './address.js'
 import { useDashboard } from './dashboard-state.js'
-import { Age, Badge, metricCells, Panel, useFirst } from './parts.js'
+import { Age, Badge, metricCells, Panel, useShowMore } from './parts.js'
 import { useRead } from './use-cluster.js'
 
 /** The polling interval for per-task usage. Each request queries the nodes. */
@@ -12,7 +12,7 @@ const usageEveryMs = 5_000
 /** @param of The service or node that has all of the tasks. Its page also shows their usage. */
 export function Tasks({ tasks, of }: { tasks: readonly DashboardTaskRow[]; of?: { kind: 'service' | 'node'; id: string } }) {
   const { nodes, services, identity, isOld } = useDashboard()
-  const [displayed, more] = useFirst(
+  const [displayed, more] = useShowMore(
     [...tasks].sort((a, b) => compareTones(a.tone, b.tone) || compareNames(a.serviceName, b.serviceName) || a.slot - b.slot),
     10,
   )

@@ -1,14 +1,14 @@
 /** The dashboard's list of cluster events, newest first. */
 import { useState } from 'preact/hooks'
 import type { EventRow } from '../protocol.js'
-import { Panel, Time, useFirst } from './parts.js'
+import { Panel, Time, useShowMore } from './parts.js'
 
 const badActions = new Set(['failed', 'rejected', 'lost', 'rolling-back', 'rolled-back'])
 
 export function Timeline({ events }: { events: readonly EventRow[] }) {
   const [isRequestedOnly, setRequestedOnly] = useState(false)
   const chosen = events.filter(({ by }) => !isRequestedOnly || by !== undefined)
-  const [displayed, more] = useFirst(
+  const [displayed, more] = useShowMore(
     chosen.sort((a, b) => Number(b.id) - Number(a.id)),
     6,
   )

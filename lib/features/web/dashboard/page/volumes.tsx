@@ -1,6 +1,6 @@
 /** The dashboard's table of volumes, with their latest snapshots and backups. */
 import type { VolumeRow } from '../protocol.js'
-import { Badge, Panel, Time, useFirst } from './parts.js'
+import { Badge, Panel, Time, useShowMore } from './parts.js'
 import { useRead } from './use-cluster.js'
 
 /** Polled rarely, because each request queries every node's Docker engine. */
@@ -8,7 +8,7 @@ const volumesEveryMs = 30_000
 
 export function Volumes({ where }: { where: (volume: VolumeRow) => boolean }) {
   const { answer = [] } = useRead('volumes', 'all', { everyMs: volumesEveryMs })
-  const [displayed, more] = useFirst(answer.filter(where), 10)
+  const [displayed, more] = useShowMore(answer.filter(where), 10)
   if (displayed.length === 0) return null
   return (
     <Panel title="Volumes">

@@ -9,7 +9,7 @@ import { collectValues, count, pairOf } from '../../flags.js'
 import type { CliSession } from '../../session.js'
 import { withStreams } from '../services/command-streams.js'
 import { copyRequestOf } from '../services/copy-rules.js'
-import { addCopyOptions, type CopyFlags, copyTaskFiles, onlyOf, runningTasksOf } from '../services/task-copy.js'
+import { addCopyOptions, type CopyFlags, copyTaskFiles, requireSingleReplica, runningTasksOf } from '../services/task-copy.js'
 import { servicesOf } from '../stacks/stack-services.js'
 import { projectName } from './project.js'
 
@@ -93,7 +93,9 @@ async function copyOfService(
   const { ref } = request
   const running = await runningIn(session, ref)
   const { id } =
-    flags.index === undefined ? onlyOf(ref, running, 'choose one with --index') : replicaOf(ref, running, flags.index)
+    flags.index === undefined
+      ? requireSingleReplica(ref, running, 'choose one with --index')
+      : replicaOf(ref, running, flags.index)
   return await copyTaskFiles(session, { ...request, ref: id }, flags)
 }
 

@@ -8,7 +8,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { CliSession } from '../../session.js'
 import { removeStacks } from '../stacks/stack-remove.js'
 import { hasEnded, readDeployed } from './deployed.js'
-import { confirmRemote, isConfirmed, unnamedContext, yesOption } from './remote.js'
+import { confirmRemote, implicitContext, isConfirmed, yesOption } from './remote.js'
 
 interface DownFlags {
   readonly volumes?: boolean
@@ -64,11 +64,11 @@ async function rm(session: CliSession, refs: readonly string[], flags: RmFlags):
   const leaving = services
     .filter((service) => named.includes(service.name) && (flags.stop || hasEnded(service)))
     .map(({ name }) => name)
-  if (leaving.length === 0) return nothing(session, `${stack} has no stopped service to remove`)
+  if (leaving.length === 0) return reportNothingRemoved(session, `${stack} has no stopped service to remove`)
   const action = `remove ${leaving.join(', ')}`
-  if (unnamedContext(session) !== undefined) await confirmRemote(session, action, flags)
+  if (implicitContext(session) !== undefined) await confirmRemote(session, action, flags)
   else if (!flags.force && !flags.yes && !(await isConfirmed(session, `This will ${action}. Continue?`)))
-    return nothing(session, 'nothing was removed; --force removes without asking')
+    return reportNothingRemoved(session, 'nothing was removed; --force removes without asking')
   return await remove(session, stack, { services: leaving, keepHistory: true })
 }
 
@@ -76,11 +76,11 @@ async function rm(session: CliSession, refs: readonly string[], flags: RmFlags):
 async function remove(session: CliSession, stack: string, o: RemoveStackOptions): Promise<ExitCode> {
   return await removeStacks(session, [stack], o).catch((error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') || error.detail.kind !== 'stack') throw error
-    return nothing(session, `the cluster has no stack ${stack}, so nothing was removed`)
+    return reportNothingRemoved(session, `the cluster has no stack ${stack}, so nothing was removed`)
   })
 }
 
-function nothing({ output }: CliSession, reason: string): ExitCode {
+function reportNothingRemoved({ output }: CliSession, reason: string): ExitCode {
   output.print(reason)
   if (output.options.format !== 'table') output.value({ removed: [], configsRemoved: [], networksRemoved: [] }, [], [])
   return exitCodes.done

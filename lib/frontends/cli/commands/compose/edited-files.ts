@@ -34,7 +34,7 @@ export async function warnOfEdits(session: CliSession, stack: string, services: 
 async function compare(session: CliSession, kind: PayloadKind, input: readonly StackConfig[], specs: readonly ServiceSpec[]) {
   if (input.length === 0) return
   const [cluster, { call, output }] = [await session.cluster(), session]
-  const holds = async (id: string, data: Uint8Array): Promise<boolean> =>
+  const hasSameData = async (id: string, data: Uint8Array): Promise<boolean> =>
     kind === 'secret'
       ? await cluster.secrets.matches(id, data, call)
       : Buffer.compare((await cluster.configs.get(id, call)).data, data) === 0
@@ -42,7 +42,7 @@ async function compare(session: CliSession, kind: PayloadKind, input: readonly S
   for (const payload of input)
     for (const { id, name } of generationsOf(payload, items)) {
       const users = specs.flatMap((spec) => (namesUsed(spec, kind).includes(name) ? spec.name : []))
-      if (users.length === 0 || (await holds(id, payload.data))) continue
+      if (users.length === 0 || (await hasSameData(id, payload.data))) continue
       const summary = `${kind} ${payload.name} was edited, but the old content stays in ${users.join(', ')}`
       output.warn(`${summary}; to apply the edit, run skein compose up -d`)
     }

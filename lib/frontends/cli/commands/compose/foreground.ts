@@ -8,7 +8,7 @@ import { CliSession } from '../../session.js'
 import { followStackLogs } from '../stacks/stack-logs.js'
 import { changeServices } from '../stacks/stack-stop.js'
 import { hasEnded } from './deployed.js'
-import { unnamedContext } from './remote.js'
+import { implicitContext } from './remote.js'
 
 const pollMs = 1_000
 
@@ -20,18 +20,20 @@ export async function inForeground(
   deploy: () => Promise<ExitCode>,
 ): Promise<ExitCode> {
   const { deps, output } = session
-  const stops = unnamedContext(session) === undefined
+  const stopsOnInterrupt = implicitContext(session) === undefined
   const since = new Date(deps.clock.wallMs())
   let endRepair: (() => void) | undefined
   // A closed pipe or terminal leaves the services running, as in Compose.
   const forget = deps.onSignal((signal) => {
-    if (stops && (signal === 'SIGINT' || signal === 'SIGTERM')) endRepair ??= session.beginRepair()
+    if (stopsOnInterrupt && (signal === 'SIGINT' || signal === 'SIGTERM')) endRepair ??= session.beginRepair()
   })
   try {
     const code = await deploy()
     if (code !== exitCodes.done || selected.length === 0) return code
     output.print(
-      stops ? 'following the logs; Ctrl-C stops the services' : 'following the logs; Ctrl-C leaves the services running',
+      stopsOnInterrupt
+        ? 'following the logs; Ctrl-C stops the services'
+        : 'following the logs; Ctrl-C leaves the services running',
     )
     const following = followStackLogs(session, stack, selected, { since })
     following.catch(() => undefined) // it fails once the connection is closed
@@ -45,7 +47,7 @@ export async function inForeground(
 async function untilEnded(session: CliSession, stack: string, names: readonly string[]): Promise<ExitCode> {
   const wait = () => pause(session.deps.clock, pollMs, session.signal).then(() => session.signal.throwIfAborted())
   const isOver = () =>
-    present(session, stack, names).then(
+    deployedServices(session, stack, names).then(
       (services) => services.every(hasEnded),
       (error: unknown) => retryClassOf(error) === undefined && Promise.reject(error),
     )
@@ -57,11 +59,11 @@ async function untilEnded(session: CliSession, stack: string, names: readonly st
 async function stop({ deps, options }: CliSession, stack: string, names: readonly string[]): Promise<void> {
   await using session = new CliSession(deps, options)
   session.output.print('stopping the services; press Ctrl-C again to stop waiting')
-  const deployed = (await present(session, stack, names)).map(({ name }) => name)
+  const deployed = (await deployedServices(session, stack, names)).map(({ name }) => name)
   if (deployed.length > 0) await changeServices(session, 'stop', stack, deployed)
 }
 
-async function present(session: CliSession, stack: string, names: readonly string[]): Promise<readonly Service[]> {
+async function deployedServices(session: CliSession, stack: string, names: readonly string[]): Promise<readonly Service[]> {
   const { items } = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
   return items.filter(({ name }) => names.includes(name))
 }

@@ -10,7 +10,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { collectValues } from '../../flags.js'
 import type { CliSession } from '../../session.js'
 import {
-  clusterSupply,
+  clusterLookups,
   dialectOptionsOf,
   type FileFlags,
   findDeployed,
@@ -57,7 +57,7 @@ export async function loadQuietly(session: CliSession, enable: readonly string[]
   const { loadProject } = await import('../../../../features/stacks/compose/load-project.js')
   const flags = fileFlagsOf(session)
   const supply = stackInputsOfFlags(session, (session.options as ProjectFlags).projectName, flags)
-  return await loadProject({ ...supply, ...clusterSupply(session), enable }, dialectOptionsOf(flags), findDeployed(session))
+  return await loadProject({ ...supply, ...clusterLookups(session), enable }, dialectOptionsOf(flags), findDeployed(session))
 }
 
 /** The name of the project's stack. With `-p` or COMPOSE_PROJECT_NAME, it needs no files. */
@@ -81,7 +81,7 @@ export async function outlineProject(
   if (name !== undefined && file === undefined) return { stack: await projectName(session) }
   const flags = fileFlagsOf(session)
   const project = new ComposeProject(
-    { ...stackInputsOfFlags(session, name, flags), ...clusterSupply(session), enable: named },
+    { ...stackInputsOfFlags(session, name, flags), ...clusterLookups(session), enable: named },
     'services',
   )
   try {

@@ -12,7 +12,7 @@ export function yesOption(): Option {
 }
 
 /** The context in use, unless the command line names it. */
-export function unnamedContext({ deps, options }: CliSession): string | undefined {
+export function implicitContext({ deps, options }: CliSession): string | undefined {
   return options.context === undefined ? chosenContext(deps, options)?.name : undefined
 }
 
@@ -23,7 +23,7 @@ export function unnamedContext({ deps, options }: CliSession): string | undefine
  */
 export async function confirmRemote(session: CliSession, action: string, { yes }: { readonly yes?: boolean }): Promise<void> {
   const { deps, output } = session
-  const context = unnamedContext(session)
+  const context = implicitContext(session)
   if (context === undefined) return
   output.print(`this will ${action} on the cluster of context ${context}`)
   if (yes || (deps.isTyped && (await isConfirmed(session, 'Continue?')))) return

@@ -51,7 +51,7 @@ async function change(
   const { items, stale } = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
   const deployed = items.map(({ name }) => name)
   // A stale list from a manager without a quorum may lack the stack, so pass the names on unchecked.
-  const requested = stale ? refs : await resolved(session, stack, refs, deployed)
+  const requested = stale ? refs : await resolveServiceNames(session, stack, refs, deployed)
   const missing = stale ? [] : requested.filter((name) => !deployed.includes(name))
   const names = requested.filter((name) => !missing.includes(name))
   const isEmpty = !stale && (refs.length > 0 ? names : deployed).length === 0
@@ -67,7 +67,7 @@ async function change(
 }
 
 /** The files are read only for a name that the cluster does not know. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-async function resolved(session: CliSession, stack: string, refs: readonly string[], deployed: readonly string[]) {
+async function resolveServiceNames(session: CliSession, stack: string, refs: readonly string[], deployed: readonly string[]) {
   if (refs.every((ref) => deployed.includes(`${stack}_${ref}`) || deployed.includes(ref)))
     return membersNamed(stack, refs, deployed)
   const { services, leftOut } = await readProject(session)

@@ -80,7 +80,7 @@ async function restore(
     : restoreBackup(resolve(session.deps.cwd, input), options))
   for (const text of restored.warnings ?? []) session.output.warn(text)
   const start = `start its first manager, ${restored.name}, which prints how to join other nodes: skein up --dir ${dir}`
-  session.output.value(restored, foundedLines(restored).toSpliced(2, 0, printable(start)), dir)
+  session.output.value(restored, restoredClusterLines(restored).toSpliced(2, 0, printable(start)), dir)
   return exitCodes.done
 }
 
@@ -94,7 +94,7 @@ export async function* stdinOf(deps: CliDeps): AsyncGenerator<Uint8Array> {
   }
 }
 
-export function foundedLines({
+export function restoredClusterLines({
   dir,
   cluster,
   backup: was,

@@ -81,7 +81,7 @@ export async function backUpTo(session: CliSession, url: string, flags: { readon
       output.print(named)
     },
   })
-  for (const line of lackLines(run)) if (!named.includes(line)) output.print(line)
+  for (const line of omissionLines(run)) if (!named.includes(line)) output.print(line)
   await warnOfContainerFiles(session)
   output.value(run, `✔ ${runText(run)}. Store the passphrase separately: you cannot restore the backup without it`, run.name)
   if (!output.options.quiet) for (const line of retentionLines(run, session.deps.clock.wallMs())) output.print(line)
@@ -191,7 +191,7 @@ async function verify(session: CliSession, url: string, flags: { readonly run?: 
     run: flags.run,
     signal,
   })
-  for (const line of lackLines(run)) output.print(line)
+  for (const line of omissionLines(run)) output.print(line)
   output.value(run, `✔ ${runText(run)}; all data verified`, run.name)
   return exitCodes.done
 }
@@ -215,7 +215,7 @@ function planLines({ pauses, leftOut, skipped = [] }: BackupPlan): readonly stri
   return [paused, ...leftOut.map(leftOutLine), ...skipped.map(skippedLine)]
 }
 
-function lackLines({ leftOut, skipped = [], warnings }: BackupRun): readonly string[] {
+function omissionLines({ leftOut, skipped = [], warnings }: BackupRun): readonly string[] {
   return [...leftOut.map(leftOutLine), ...skipped.map(skippedLine), ...warnings.map((text) => `warning: ${text}`)]
 }
 

@@ -9,12 +9,12 @@ import { escapeControls } from '../../../../base/text/escape-controls.js'
 import { invalidOption } from '../../../../model/options.js'
 import { takeUntil } from '../../../../peer/offline/restore.js'
 import type { RunRestoreHeader } from '../../../../peer/offline/restore-marker.js'
-import { foundFromRun, isFounded, restoreRun } from '../../../../peer/offline/restore-run.js'
+import { bootstrapFromOffsiteBackup, isAlreadyRestored, restoreRun } from '../../../../peer/offline/restore-run.js'
 import type { CliDeps, PeerHandle } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { lineOfStdin } from '../../passphrase.js'
 import { type CliSession, passphraseIn } from '../../session.js'
-import { foundedLines, stdinOf } from './backup.js'
+import { restoredClusterLines, stdinOf } from './backup.js'
 import { cautionOf, type RestoreFlags, rebuildPrinter } from './rebuild.js'
 
 interface Flags extends RestoreFlags {
@@ -44,11 +44,11 @@ export async function prepareRebuild(
   }
   const sourceOf = async () => ({ ...target, passphrase: passphraseIn(deps) ?? (await passphrase()) })
   const isRehearsal = rehearse === true
-  if (!(await isFounded(dir, { url: target.url, run, isRehearsal, skipCompletedJobs }))) {
+  if (!(await isAlreadyRestored(dir, { url: target.url, run, isRehearsal, skipCompletedJobs }))) {
     print(cautionOf(isRehearsal))
     const onWarning = (text: string): void => print(`warning: ${text}`)
     const restored = await restoreRun({ ...(await sourceOf()), run, dir, name, rehearse, skipCompletedJobs, onWarning, signal })
-    for (const line of restored === undefined ? [] : foundedLines(restored)) print(line)
+    for (const line of restored === undefined ? [] : restoredClusterLines(restored)) print(line)
     if (passphraseIn(deps) !== undefined) print("SKEIN_PASSPHRASE also encrypts this peer's keys, so each later start needs it")
   }
   return async (peer, ended) => {
@@ -76,7 +76,7 @@ export async function prepareRebuild(
  * The server's side of `skein server add --restore`. Bootstraps the data directory from stdin, which carries a JSON header line
  * and then the backup's cluster state.
  */
-export async function foundFromStdin(
+export async function bootstrapFromStdin(
   { deps }: CliSession,
   location: { readonly dir: string; readonly name: string },
 ): Promise<ExitCode> {
@@ -89,7 +89,8 @@ export async function foundFromStdin(
     yield* input
   }
   const founding = { dir: location.dir, name: location.name, url, facts, skipCompletedJobs, key: Buffer.from(key, 'base64') }
-  if (await isFounded(location.dir, { url, ...facts, skipCompletedJobs })) return exitCodes.done
-  for (const text of (await foundFromRun(state(), founding)).warnings ?? []) deps.stdout.write(`${escapeControls(text)}\n`)
+  if (await isAlreadyRestored(location.dir, { url, ...facts, skipCompletedJobs })) return exitCodes.done
+  for (const text of (await bootstrapFromOffsiteBackup(state(), founding)).warnings ?? [])
+    deps.stdout.write(`${escapeControls(text)}\n`)
   return exitCodes.done
 }

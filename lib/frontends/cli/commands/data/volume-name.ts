@@ -1,7 +1,7 @@
 /** Lets the volume commands take a directory by its relative path, as the Compose file has it. */
 
 import { resolve } from 'node:path'
-import { isCalled, isRelative } from '../../../../model/data/volume.js'
+import { isRelative, matchesSourceName } from '../../../../model/data/volume.js'
 import type { ExitCode } from '../../exit-codes.js'
 import type { CliSession } from '../../session.js'
 
@@ -16,6 +16,6 @@ export function withVolumeName<Name extends string | undefined, Rest extends unk
     if (name === undefined || !isRelative(name)) return await command(session, name, ...rest)
     const path = resolve(session.deps.cwd, name)
     const { items } = await (await session.cluster()).volumes.list(session.call)
-    return await command(session, items.some((each) => isCalled(each.name, path)) ? path : name, ...rest)
+    return await command(session, items.some((each) => matchesSourceName(each.name, path)) ? path : name, ...rest)
   }
 }

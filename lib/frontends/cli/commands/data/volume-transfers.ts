@@ -11,7 +11,7 @@ import { formatMemory } from '../../../../base/text/size-text.js'
 import { undoHint } from '../../../../model/data/restore.js'
 import { pauseText } from '../../../../model/data/restore-point.js'
 import { ageText } from '../../../../model/data/transfer.js'
-import { bindCommand, isCalled, isRelative } from '../../../../model/data/volume.js'
+import { bindCommand, isRelative, matchesSourceName } from '../../../../model/data/volume.js'
 import { invalidOption } from '../../../../model/options.js'
 import { withNamespaceFlag } from '../../../../model/tenants/namespace-flag.js'
 import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../../protocol/contract/data/transfers.js'
@@ -327,7 +327,7 @@ async function copies(
   ]
   const all = await (await session.cluster()).volumes.copies({ ...session.call, retired })
   const items = all.items.filter(
-    ({ volumes }) => name === undefined || volumes.some((each) => each === name || isCalled(each, name)),
+    ({ volumes }) => name === undefined || volumes.some((each) => each === name || matchesSourceName(each, name)),
   )
   session.output.list({ ...all, items }, columns, ({ id }) => id)
   return exitCodes.done

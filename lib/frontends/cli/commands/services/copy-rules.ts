@@ -19,14 +19,14 @@ interface Side {
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function copyRequestOf(source: string, destination: string, platform = process.platform): CopyRequest {
-  const [from, to] = [remoteIn(source, platform), remoteIn(destination, platform)]
+  const [from, to] = [parseRemotePath(source, platform), parseRemotePath(destination, platform)]
   if (from !== undefined && to === undefined && destination !== '') return { direction: 'out', ...from, local: destination }
   if (to !== undefined && from === undefined && source !== '') return { direction: 'in', ...to, local: source }
   const message = 'cp: expected one NAME:PATH and one local path; write a local path that has a colon as ./PATH'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'source' })
 }
 
-function remoteIn(argument: string, platform: string): Pick<CopyRequest, 'ref' | 'remote'> | undefined {
+function parseRemotePath(argument: string, platform: string): Pick<CopyRequest, 'ref' | 'remote'> | undefined {
   if (platform === 'win32' && /^[a-z]:[\\/]/i.test(argument)) return undefined
   const [, ref, path = ''] = /^([^./\\:][^/\\:]*):(.+)$/s.exec(argument) ?? []
   return ref === undefined ? undefined : { ref, remote: path.startsWith('/') ? path : `/${path}` }

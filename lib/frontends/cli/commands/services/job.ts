@@ -111,7 +111,7 @@ async function setSuspended(session: CliSession, ref: string, { suspended }: { r
   const service = await services.update(
     ref,
     ({ mode, ...spec }) => {
-      if (typeof mode !== 'object' || mode.schedule === undefined) throw lacks(spec.name, 'has no schedule')
+      if (typeof mode !== 'object' || mode.schedule === undefined) throw notApplicableError(spec.name, 'has no schedule')
       const { suspended: _was, ...schedule } = mode.schedule
       return { ...spec, mode: { ...mode, schedule: { ...schedule, ...(suspended && { suspended }) } } }
     },
@@ -123,11 +123,11 @@ async function setSuspended(session: CliSession, ref: string, { suspended }: { r
 
 async function jobOf(session: CliSession, ref: string): Promise<Service> {
   const service = await (await session.cluster()).services.get(ref, session.call)
-  if (service.job === undefined) throw lacks(service.name, 'is not a job')
+  if (service.job === undefined) throw notApplicableError(service.name, 'is not a job')
   return service
 }
 
-function lacks(name: string, message: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+function notApplicableError(name: string, message: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   return new SkeinError('ERR_SKEIN_PRECONDITION', `service ${name} ${message}; skein job ls lists the jobs`, {
     what: 'job',
     reason: 'not-applicable',

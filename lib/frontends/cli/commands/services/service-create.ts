@@ -89,13 +89,13 @@ export async function specFrom(session: CliSession, command: readonly string[], 
   const isJob = (options.schedule ?? options.maxConcurrent ?? options.jobDeadline) !== undefined
   const mode = serviceModes[options.mode ?? (isJob ? 'replicated-job' : 'replicated')]
   const bare = { name, task: command.length === 0 ? {} : { command }, ...(mode && { mode }) }
-  const spec = await checked(changeSpec(bare, changesFrom('create', options, { ...deps, fileEnv })))
+  const spec = await validateSpec(changeSpec(bare, changesFrom('create', options, { ...deps, fileEnv })))
   if (spec.autoscale !== undefined && options.replicas !== undefined) session.output.warn(ignoredReplicasText(name))
   return spec
 }
 
 /** Validates locally, so that mistakes are reported even without a cluster. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-async function checked(spec: ServiceSpec): Promise<ServiceSpec> {
+async function validateSpec(spec: ServiceSpec): Promise<ServiceSpec> {
   // Imported lazily because it loads the validation library.
   const { resolveServiceSpec } = await import('../../../../model/spec/resolve-service.js')
   resolveServiceSpec(spec)

@@ -38,9 +38,9 @@ async function runOnce(session: CliSession, ref: string, command: readonly strin
   if (!hasInput && deps.isRedirected?.()) output.print('warning: stdin is not passed to the command; add -i to pass it')
   const onWarning = output.warn
   if (hasInput || hasTerminal) {
-    const attend = async (streams: JobStreams) =>
+    const runAttached = async (streams: JobStreams) =>
       await printRun(session, await services.run(service, command, { ...session.call, ...streams, env, onWarning }))
-    return await withStreams(session, { hasInput, hasTerminal }, attend)
+    return await withStreams(session, { hasInput, hasTerminal }, runAttached)
   }
   const run = await services.run(service, command, { ...session.call, env, onWarning }).catch((error: unknown) => {
     if (session.signal.aborted || exitCodeOf(error) === exitCodes.timedOut)

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Command, type ParseOptionsResult } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
-import { ignoredReplicasText, scalesByItself } from '../../../../model/spec/autoscale.js'
+import { ignoredReplicasText, manualScaleError } from '../../../../model/spec/autoscale.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../../../model/spec/service.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../../print/plan-text.js'
@@ -78,7 +78,7 @@ async function changeSettings(
     change: (spec) => {
       // `--replicas` alone is manual scaling, which is rejected for an autoscaled service.
       if (changes.length === 1 && options.replicas !== undefined && spec.autoscale !== undefined)
-        throw scalesByItself(spec.name, spec.autoscale)
+        throw manualScaleError(spec.name, spec.autoscale)
       return changeSpec(spec, changes)
     },
     isScale:

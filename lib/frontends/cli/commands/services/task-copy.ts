@@ -29,7 +29,7 @@ export async function copyOfTask(session: CliSession, source: string, destinatio
   const hint = `name one, such as ${request.ref}.1`
   const task = request.ref.includes('.')
     ? await tasks.get(request.ref, session.call)
-    : onlyOf(request.ref, await runningTasksOf(session, request.ref), hint)
+    : requireSingleReplica(request.ref, await runningTasksOf(session, request.ref), hint)
   return await copyTaskFiles(session, { ...request, ref: task.id }, flags)
 }
 
@@ -50,7 +50,7 @@ export async function runningTasksOf(session: CliSession, service: string): Prom
   })
 }
 
-export function onlyOf(service: string, [first, ...others]: readonly [Task, ...Task[]], hint: string): Task {
+export function requireSingleReplica(service: string, [first, ...others]: readonly [Task, ...Task[]], hint: string): Task {
   if (others.every(({ slot }) => slot === first.slot)) return first
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${service} has ${others.length + 1} running tasks; ${hint}`, {
     option: 'index',
@@ -71,7 +71,7 @@ export async function copyTaskFiles(
 async function copyOut(copy: Copy): Promise<void> {
   const { session, tasks, ref, remote, local, followLink } = copy
   const { deps, signal } = session
-  const source = await remoteAt(copy, remote, followLink || namesDirectory(remote) ? 'follow' : 'keep')
+  const source = await statRemote(copy, remote, followLink || namesDirectory(remote) ? 'follow' : 'keep')
   if (local === '-') {
     if (source.type === 'missing') throw missingPathError(remote)
     for await (const chunk of tasks.readArchive(ref, remote.endsWith('/.') ? `${source.path}/.` : source.path, { signal })) {
@@ -80,10 +80,10 @@ async function copyOut(copy: Copy): Promise<void> {
     }
     return
   }
-  const destination = await localAt(resolve(deps.cwd, local), 'follow')
+  const destination = await statLocal(resolve(deps.cwd, local), 'follow')
   const location = copyModeOf({ ...source, path: remote }, { ...destination, path: local })
   const target = location === 'inside' ? join(destination.path, posix.basename(posix.resolve(remote))) : destination.path
-  if ((await localAt(dirname(target), 'follow')).type !== 'directory') throw missingPathError(dirname(target))
+  if ((await statLocal(dirname(target), 'follow')).type !== 'directory') throw missingPathError(dirname(target))
   const { unpackCopy } = await import('../../../../runtime/files/copy/index.js')
   for (const path of await unpackCopy(tasks.readArchive(ref, source.path, { signal }), posix.basename(source.path), target))
     warnOfLeftOut(session, path)
@@ -92,7 +92,7 @@ async function copyOut(copy: Copy): Promise<void> {
 async function copyIn(copy: Copy): Promise<void> {
   const { session, tasks, ref, remote, local, followLink } = copy
   const { deps, signal } = session
-  const destination = await remoteAt(copy, remote, 'follow')
+  const destination = await statRemote(copy, remote, 'follow')
   let written = destination.path
   if (local === '-') {
     const input = deps.openInput?.('plain')
@@ -100,7 +100,7 @@ async function copyIn(copy: Copy): Promise<void> {
     await tasks.writeArchive(ref, destination.path, archive, { signal }).finally(() => input?.close())
   } else {
     const input = resolve(deps.cwd, local)
-    const source = await localAt(input, followLink || namesDirectory(local) ? 'follow' : 'keep')
+    const source = await statLocal(input, followLink || namesDirectory(local) ? 'follow' : 'keep')
     const location = copyModeOf({ ...source, path: local }, { ...destination, path: remote })
     if (location === 'inside') written = posix.join(destination.path, basename(input))
     // A directory that only receives the contents of another keeps its mode and its owner.
@@ -114,14 +114,14 @@ async function copyIn(copy: Copy): Promise<void> {
     session.output.warn(`${printable(written)} is not in a volume, so a restart or a deploy loses the copy`)
 }
 
-async function remoteAt({ session: { signal }, tasks, ref }: Copy, input: string, links: 'follow' | 'keep') {
+async function statRemote({ session: { signal }, tasks, ref }: Copy, input: string, links: 'follow' | 'keep') {
   const path = posix.resolve(input)
   const { type, linkTarget } = await tasks.statPath(ref, path, { signal })
   if (links === 'keep' || linkTarget === undefined) return { path, type }
   return { path: posix.resolve('/', linkTarget), type: (await tasks.statPath(ref, linkTarget, { signal })).type }
 }
 
-async function localAt(path: string, links: 'follow' | 'keep'): Promise<{ path: string; type: PathStat['type'] }> {
+async function statLocal(path: string, links: 'follow' | 'keep'): Promise<{ path: string; type: PathStat['type'] }> {
   const found = await (links === 'follow' ? stat : lstat)(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') throw error
   })

@@ -11,7 +11,7 @@ import { hiddenValue } from '../../../../model/tenants/hidden.js'
 import type { ExportInput, ExportNote, LocalPath, PayloadOrigin } from '../../../kubernetes/index.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { readLocalFiles } from '../../local-files.js'
-import { finderOf, repeatedSecrets } from '../../repeated-secrets.js'
+import { repeatedSecrets, secretDetector } from '../../repeated-secrets.js'
 import type { CliSession } from '../../session.js'
 import { dialectOptionsOf, type FileFlags, printDiagnostics, stackInputsOfFlags } from './stack-files.js'
 import { servicesOf } from './stack-services.js'
@@ -50,7 +50,7 @@ async function fromFiles(session: CliSession, name: string | undefined, flags: F
   const paths = new Map<string, LocalPath>(
     [...sent].map((path) => [path, { displayPath: displayPath(path), files: readLocalFiles(localPath(path)) }]),
   )
-  const typed = (origins: ReadonlyMap<string, PayloadOrigin>) =>
+  const withDisplayPaths = (origins: ReadonlyMap<string, PayloadOrigin>) =>
     new Map([...origins].map(([payload, origin]) => [payload, 'file' in origin ? { file: displayPath(origin.file) } : origin]))
   const secretFiles = [...survey.origins.secret.values()].flatMap(
     (origin) => ('file' in origin && readLocalFiles(origin.file)) || [],
@@ -64,8 +64,8 @@ async function fromFiles(session: CliSession, name: string | undefined, flags: F
       stack: stack.name,
       services: stack.services,
       configs,
-      origins: { secret: typed(survey.origins.secret), config: typed(survey.origins.config) },
-      holdsSecret: finderOf([...survey.secretTexts, ...secretFiles.map(({ data }) => data)]),
+      origins: { secret: withDisplayPaths(survey.origins.secret), config: withDisplayPaths(survey.origins.config) },
+      holdsSecret: secretDetector([...survey.secretTexts, ...secretFiles.map(({ data }) => data)]),
       paths,
       exposed,
       builds,
@@ -103,7 +103,7 @@ async function fromCluster(session: CliSession, stack: string): Promise<Source> 
   const services = running.map((spec) => withGenerations(withGenerations(spec, 'config', configNames), 'secret', secretNames))
   const configs = new Map(stored.map(({ name, data }) => [configNames.get(name) ?? name, data]))
   const sought = allSecrets.filter(({ name, labels }) => usedSecrets.has(name) || labels[stackLabel] === stack)
-  const holdsSecret = finderOf(await repeatedSecrets(cluster, sought, { services, configs }, session.call))
+  const holdsSecret = secretDetector(await repeatedSecrets(cluster, sought, { services, configs }, session.call))
   return {
     input: {
       stack,

@@ -55,7 +55,7 @@ export async function readStackFiles(
   enable = flags.service,
 ): Promise<Stack> {
   const { loadProject } = await import('../../../../features/stacks/compose/load-project.js')
-  const inputs = { ...stackInputsOfFlags(session, name, flags), ...clusterSupply(session), enable }
+  const inputs = { ...stackInputsOfFlags(session, name, flags), ...clusterLookups(session), enable }
   const stack = await loadProject(inputs, dialectOptionsOf(flags), findDeployed(session))
   printDiagnostics(session, stack)
   return stack
@@ -66,8 +66,8 @@ export async function readInMode(session: CliSession, loaded: Stack, mode: Stack
   const { stackForMode } = await import('../../../../features/stacks/compose/load-project.js')
   const stack = await stackForMode(loaded, mode, findDeployed(session))
   const printed = new Set([...loaded.warnings, ...loaded.notHonoured].map(({ path, why }) => path + why))
-  const unsaid = (notes: Stack['warnings']) => notes.filter(({ path, why }) => !printed.has(path + why))
-  printDiagnostics(session, { ...stack, warnings: unsaid(stack.warnings), notHonoured: unsaid(stack.notHonoured) })
+  const notYetPrinted = (notes: Stack['warnings']) => notes.filter(({ path, why }) => !printed.has(path + why))
+  printDiagnostics(session, { ...stack, warnings: notYetPrinted(stack.warnings), notHonoured: notYetPrinted(stack.notHonoured) })
   return stack
 }
 
@@ -111,7 +111,7 @@ export function stackInputsOfFlags(session: CliSession, stack: string | undefine
 }
 
 /** Lets the stack loader list nodes and services. Connects to the cluster only when one of the functions is called. */
-export function clusterSupply(session: CliSession): Pick<StackInputs, 'nodes' | 'services'> {
+export function clusterLookups(session: CliSession): Pick<StackInputs, 'nodes' | 'services'> {
   return {
     nodes: async () => (await (await session.cluster()).nodes.list(session.call)).items,
     services: async () => (await (await session.cluster()).services.list({}, session.call)).items,

@@ -8,7 +8,7 @@ import { stackProgressOptions } from './stack-progress.js'
 export async function removeStacks(session: CliSession, named: readonly string[], o: RemoveStackOptions): Promise<ExitCode> {
   const { stacks } = await session.cluster()
   const confirm: RemoveStackOptions['confirm'] = async (doomed) => {
-    if (doomed.volumes.length > 0) await nameVolumes(session, doomed.volumes)
+    if (doomed.volumes.length > 0) await printVolumesToDelete(session, doomed.volumes)
     return (await o.confirm?.(doomed)) ?? true
   }
   const done = await stacks.remove(named, { ...stackProgressOptions(session), ...o, confirm })
@@ -31,7 +31,7 @@ export async function removeStacks(session: CliSession, named: readonly string[]
   return exitCodes.done
 }
 
-async function nameVolumes(session: CliSession, volumes: readonly string[]): Promise<void> {
+async function printVolumesToDelete(session: CliSession, volumes: readonly string[]): Promise<void> {
   const cluster = await session.cluster()
   const [{ cluster: id }, { items }] = await Promise.all([
     cluster.clusterStatus(session.call),

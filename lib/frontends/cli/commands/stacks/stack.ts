@@ -27,14 +27,14 @@ export function addStackCommands(program: Command, withSession: WithSession): vo
   const stack = program.command('stack').description('manage stacks: groups of services deployed from Compose files')
   const add = (usage: string, description: string): Command => addSharedOptions(stack.command(usage).description(description))
   const yes = ['-y, --yes', 'has no effect; only skein deploy prompts for confirmation'] as const
-  const named = add('deploy <stack>', 'deploy or update a stack, and wait until its services are running')
-  addDeployOptions(addFileOptions(named, 'required'))
+  const stackDeployCommand = add('deploy <stack>', 'deploy or update a stack, and wait until its services are running')
+  addDeployOptions(addFileOptions(stackDeployCommand, 'required'))
     .option(...yes)
     .action(withSession(deploy))
-  const found = program
+  const deployCommand = program
     .command('deploy [stack]')
     .description('deploy compose.yaml after showing the changes and asking for confirmation')
-  addDeployOptions(addFileOptions(addSharedOptions(found), 'found'))
+  addDeployOptions(addFileOptions(addSharedOptions(deployCommand), 'found'))
     .option('-y, --yes', 'do not prompt for confirmation')
     .action(
       withSession((session, name: string | undefined, flags: DeployFlags) =>

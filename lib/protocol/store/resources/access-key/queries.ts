@@ -12,9 +12,9 @@ type KeyView = Pick<StoreView, 'accessKey' | 'revokedKey'>
 export function rejectionOfKey(view: KeyView, id: string, wallMs: number): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> | undefined {
   const key = view.accessKey(id)
   if (key !== undefined)
-    return wallMs >= (key.expiresAtMs ?? Infinity) ? ended('expired', holderOf(key), key.expiresAtMs) : undefined
+    return wallMs >= (key.expiresAtMs ?? Infinity) ? invalidKeyError('expired', holderOf(key), key.expiresAtMs) : undefined
   const revoked = view.revokedKey(id)
-  return revoked === undefined ? unknownKey() : ended('revoked', revoked, revoked.revokedAtMs)
+  return revoked === undefined ? unknownKey() : invalidKeyError('revoked', revoked, revoked.revokedAtMs)
 }
 
 /** The unexpired keys that an admin's key has created, and those that these have created. */
@@ -39,7 +39,7 @@ export function unknownKey(): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> {
   return new SkeinError('ERR_SKEIN_BAD_ACCESS_KEY', message, { reason: 'unknown' })
 }
 
-function ended(reason: 'expired' | 'revoked', key: KeyHolder, atMs = 0): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> {
+function invalidKeyError(reason: 'expired' | 'revoked', key: KeyHolder, atMs = 0): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> {
   const admin = key.namespace === undefined ? "the cluster's admin" : `an admin of namespace ${key.namespace}`
   const summary = `${reason === 'revoked' ? 'was revoked' : 'expired'} at ${new Date(atMs).toISOString()}`
   const message = `access ${labelOfKey(key)} ${summary}; ${admin} can make another with skein access create`

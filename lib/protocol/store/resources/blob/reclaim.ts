@@ -22,20 +22,20 @@ const sharedHeadroom = 100
 /**
  * Which limit was reached. At the limit on image names, only tags are dropped, because releases refer to their images by digest.
  */
-type Sort = 'blobs' | 'names'
+type LimitKind = 'blobs' | 'names'
 type Groups = readonly (readonly StoredBlob[])[]
 
 const droppers = { blobs: dropBlobs, names: dropNames }
 
 /** Drops the namespace's history, oldest first, until `hasCapacity` holds. If the command is rejected, all of it is rolled back. */
-export function reclaimOwn(draft: StoreDraft, sort: Sort, namespace: string | undefined, hasCapacity: () => boolean): void {
+export function reclaimOwn(draft: StoreDraft, sort: LimitKind, namespace: string | undefined, hasCapacity: () => boolean): void {
   if (namespace === undefined || !canReclaimHistory(draft.tables)) return
   for (const reservedMs of [blobReservedMs, abandonedMs])
     if (!hasCapacity()) droppers[sort](draft, namespace, dispensableIn(draft, namespace, reservedMs), hasCapacity)
 }
 
 /** Frees capacity for one more at a cluster-wide limit, starting with the namespace that has the most history. */
-export function reclaimShared(draft: StoreDraft, sort: Sort, limit: number): void {
+export function reclaimShared(draft: StoreDraft, sort: LimitKind, limit: number): void {
   const { tables } = draft
   const count = (): number => (sort === 'blobs' ? tables.blobCount() : tables.imageTagCount())
   if (!canReclaimHistory(tables) || count() < limit) return

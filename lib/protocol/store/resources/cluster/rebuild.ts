@@ -31,12 +31,13 @@ function isPausedForRehearsal(view: StoreView, { id, spec }: Service): boolean {
 }
 
 /** Cached for each store version, because the scheduler checks every pending task, even years after the rebuild. */
-const known = new WeakMap<StoreView, { readonly version: number; readonly lost: readonly VolumeBinding[] }>()
+const lostBindingsCache = new WeakMap<StoreView, { readonly version: number; readonly lost: readonly VolumeBinding[] }>()
 
 export function lostBindings(view: StoreView): readonly VolumeBinding[] {
   const { version } = view
-  if (known.get(view)?.version !== version) known.set(view, { version, lost: [...view.volumes()].filter(isLost) })
-  return known.get(view)?.lost ?? []
+  if (lostBindingsCache.get(view)?.version !== version)
+    lostBindingsCache.set(view, { version, lost: [...view.volumes()].filter(isLost) })
+  return lostBindingsCache.get(view)?.lost ?? []
 }
 
 /** Why the task gets no node. Undefined if the rebuild does not hold it back. */

@@ -17,7 +17,7 @@ export interface StoreCounters {
   readonly fenceBase?: number
 }
 
-const first: StoreCounters = Object.freeze({ nextHandle: 1, requests: 0 })
+const initialCounters: StoreCounters = Object.freeze({ nextHandle: 1, requests: 0 })
 
 /** Runs for every command. Not a spread, which is several times slower on a frozen object. */
 export function withRequest({ nextHandle, requests: before, fenceBase }: StoreCounters): StoreCounters {
@@ -31,17 +31,20 @@ export const counters = defineResource({
       code: 0,
       key: string,
       form: openFields<StoreCounters>({ nextHandle: count, requests: count }),
-      backup: { save: (record) => (record.fenceBase === undefined ? undefined : { ...record, ...first }), restore: unchanged },
+      backup: {
+        save: (record) => (record.fenceBase === undefined ? undefined : { ...record, ...initialCounters }),
+        restore: unchanged,
+      },
       isFlat: true,
     }),
   },
   open() {
-    let record = first
+    let record = initialCounters
     return {
       tables: {
         counters: {
           get: () => record,
-          put(_key, now = first) {
+          put(_key, now = initialCounters) {
             record = now
           },
           rows: (kind) => [{ kind, key: '', record }],

@@ -29,7 +29,7 @@ export function lineageOf({ cluster }: StoreView): readonly string[] {
 export function sizesByName(view: StoreView): ReadonlyMap<string, number> {
   const all = new Map<string, number>()
   for (const { node, sizes } of view.disks())
-    for (const { name, sizeBytes } of sizes) if (counts(view, node, name)) all.set(name, (all.get(name) ?? 0) + sizeBytes)
+    for (const { name, sizeBytes } of sizes) if (isCounted(view, node, name)) all.set(name, (all.get(name) ?? 0) + sizeBytes)
   return all
 }
 
@@ -37,7 +37,7 @@ export function sizesByName(view: StoreView): ReadonlyMap<string, number> {
 export function volumeBytesIn(view: StoreView, namespace: string, disks: Iterable<NodeSizes> = view.disks()): number {
   let total = 0
   for (const { node, sizes } of disks) {
-    const own = sizes.filter(({ name }) => namespaceOfData(view, name) === namespace && counts(view, node, name))
+    const own = sizes.filter(({ name }) => namespaceOfData(view, name) === namespace && isCounted(view, node, name))
     const bySource = new Map(own.map(({ name, sizeBytes }) => [sourceOf(name), sizeBytes]))
     const paths = [...bySource.keys()].filter(isPath)
     for (const [source, sizeBytes] of bySource)
@@ -47,7 +47,7 @@ export function volumeBytesIn(view: StoreView, namespace: string, disks: Iterabl
 }
 
 /** Leaves out what a move has left behind, and unbound data on a lost node, which nobody can delete. */
-function counts(view: StoreView, node: string, name: string): boolean {
+function isCounted(view: StoreView, node: string, name: string): boolean {
   const owner = volumeOwnerOf(view, name)
   return owner === undefined ? (view.node(node)?.state ?? 'down') !== 'down' : owner.node === node
 }

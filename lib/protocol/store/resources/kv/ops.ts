@@ -48,7 +48,7 @@ export const kvOps = {
    * Follows the `kv.put` of the same key. The key is deleted after `ttlMs` or when its writer's lease ends, whichever comes
    * first.
    */
-  'kv.lifetime': operationInNamespace({ level: 3, isAnonymous: true, fields: lifetime }, limitKey),
+  'kv.lifetime': operationInNamespace({ level: 3, isAnonymous: true, fields: lifetime }, setKeyLifetime),
   /** The sum is the command's result. `ttlMs` applies only if the key is created. */
   'kv.increment': operationInNamespace(
     { level: 3, isAnonymous: true, fields: { key: string, by: integer, ttlMs: optional(natural) } },
@@ -65,7 +65,7 @@ export const kvOps = {
       const value = new TextEncoder().encode(String(sum))
       putKey(draft, { ...ref, value })
       if (was !== undefined) draft.write(keyRow(was, { ...was, value, version: draft.version }))
-      else if (ttlMs !== undefined) limitKey(draft, { ...ref, ttlMs })
+      else if (ttlMs !== undefined) setKeyLifetime(draft, { ...ref, ttlMs })
       draft.result = sum
     },
   ),
@@ -73,7 +73,7 @@ export const kvOps = {
   'kv.touch': operationInNamespace({ level: 5, isAnonymous: true, fields: { key: string, ttlMs: natural } }, (draft, op) => {
     const found = draft.tables.key(op.key, op.namespace)
     const isLive = found !== undefined && !isExpired(found, draft)
-    if (isLive) limitKey(draft, op)
+    if (isLive) setKeyLifetime(draft, op)
     draft.result = Number(isLive)
   }),
   /** Deletes at most `count` expired keys, earliest first. */
@@ -108,7 +108,7 @@ function putKey(draft: StoreDraft, op: FieldsOf<typeof put> & InNamespace): void
   draft.write(keyRow(op, namespace === undefined ? { key, value, version } : { namespace, key, value, version }))
 }
 
-function limitKey(draft: StoreDraft, { key, ttlMs, lease, namespace }: FieldsOf<typeof lifetime> & InNamespace): void {
+function setKeyLifetime(draft: StoreDraft, { key, ttlMs, lease, namespace }: FieldsOf<typeof lifetime> & InNamespace): void {
   const was = draft.tables.key(key, namespace)
   if (was === undefined) return
   if (lease !== undefined) checkLease(draft, was, lease)

@@ -67,9 +67,9 @@ export const machineOps = {
     { level: 4, fields: { name: string, data: bytes, version } },
     (draft, { name, data, version }) => {
       const machine = machineOf(draft, name)
-      if (machine.lastIndex === draft.version) throw outOfStep(name, 'a log entry holds only one of its commands')
+      if (machine.lastIndex === draft.version) throw machineNotReady(name, 'a log entry holds only one of its commands')
       if ((version ?? 0) > (machine.version ?? 0))
-        throw outOfStep(name, 'it has just returned to an older version; send a new request')
+        throw machineNotReady(name, 'it has just returned to an older version; send a new request')
       const rejection = fullTailRejection(machine, data)
       if (rejection !== undefined) throw rejection
       checkCapacityForCommand(draft.tables, name, data)
@@ -91,12 +91,12 @@ export const machineOps = {
       const machine = machineOf(draft, name)
       const { checkpoint, pending, lastIndex } = machine
       if (id === checkpoint?.id || index < (checkpoint?.index ?? machine.id) || index > lastIndex)
-        throw outOfStep(name, 'the checkpoint is outdated')
+        throw machineNotReady(name, 'the checkpoint is outdated')
       const before = number === 0 ? { id, index, pieces: 0, sizeBytes: 0 } : pending
       if (before?.id !== id || before.pieces !== number)
-        throw outOfStep(name, 'the piece does not continue the pending checkpoint')
+        throw machineNotReady(name, 'the piece does not continue the pending checkpoint')
       const sizeBytes = before.sizeBytes + data.length
-      if (sizeBytes > checkpointBytesMax) throw outOfStep(name, `the checkpoint exceeds ${checkpointBytesMax} bytes`)
+      if (sizeBytes > checkpointBytesMax) throw machineNotReady(name, `the checkpoint exceeds ${checkpointBytesMax} bytes`)
       if (number === 0) dropPieces(draft, name, pending)
       draft.write({ kind: 'piece', key: pieceKey(name, id, number), record: data })
       write(draft, { ...machine, pending: { ...before, pieces: number + 1, sizeBytes } })
@@ -108,9 +108,10 @@ export const machineOps = {
     (draft, { name, checkpoint: id, pieces, version }) => {
       const machine = machineOf(draft, name)
       const { pending } = machine
-      if (pending?.id !== id || pending.pieces !== pieces) throw outOfStep(name, 'the checkpoint is incomplete')
+      if (pending?.id !== id || pending.pieces !== pieces) throw machineNotReady(name, 'the checkpoint is incomplete')
       // The instances that apply the tail run older code, which could not restore this checkpoint.
-      if (machine.version !== undefined && (version ?? 0) > machine.version) throw outOfStep(name, 'the checkpoint is too new')
+      if (machine.version !== undefined && (version ?? 0) > machine.version)
+        throw machineNotReady(name, 'the checkpoint is too new')
       dropPieces(draft, name, machine.checkpoint)
       const checkpoint = { ...pending, ...versioned(version) }
       write(draft, { ...dropCommands(draft, machine, pending.index), checkpoint, pending: undefined })
@@ -123,8 +124,8 @@ export const machineOps = {
     (draft, { name, version }) => {
       const { version: was = 0, ...machine } = machineOf(draft, name)
       if (version === was) return
-      if (machine.tailCommands > 0) throw outOfStep(name, 'its version changes only directly after a checkpoint')
-      if (version < (machine.checkpoint?.version ?? 0)) throw outOfStep(name, 'a newer version has written its state')
+      if (machine.tailCommands > 0) throw machineNotReady(name, 'its version changes only directly after a checkpoint')
+      if (version < (machine.checkpoint?.version ?? 0)) throw machineNotReady(name, 'a newer version has written its state')
       write(draft, { ...machine, ...versioned(version) })
     },
     needOfVersion,
@@ -213,7 +214,7 @@ function bytesOf(page: CommandPage): number {
   return page.reduce((sum, { data }) => sum + data.length + commandExtraBytes, 0)
 }
 
-function outOfStep(name: string, message: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+function machineNotReady(name: string, message: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   return new SkeinError('ERR_SKEIN_PRECONDITION', `machine ${plainName(name)}: ${message}`, {
     what: 'machine',
     reason: 'machine-not-ready',

@@ -18,7 +18,7 @@ export function changeSettings(draft: StoreDraft, next: Namespace): void {
   const { tables } = draft
   const namespace = next.name
   rejectTakenGrants(tables, next)
-  rejectTakingBack(tables, next)
+  rejectWithdrawalInUse(tables, next)
   const before = usageOf(tables, namespace)
   draft.write({ kind: 'namespace', key: namespace, record: next })
   // Counted after the write, because new defaults change what tasks without reservations use.
@@ -44,7 +44,7 @@ export function changeSettings(draft: StoreDraft, next: Namespace): void {
  * Changing a namespace never stops a service. So a group of allowed settings, a host name or a port can be withdrawn only when
  * nothing uses it.
  */
-function rejectTakingBack(view: StoreView, next: Namespace): void {
+function rejectWithdrawalInUse(view: StoreView, next: Namespace): void {
   const reject = (user: string, what: string): never => {
     const message = `namespace ${next.name}: ${user} still uses ${what}; change or remove that first, and let its rollout end`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace uses it', holder: user, reason: 'in-use' })

@@ -65,7 +65,9 @@ export function contentsOf(view: StoreView, namespace: string) {
   const names = (records: Iterable<{ readonly name: string }>) => Array.from(records, ({ name }) => name)
   return {
     services: Array.from(view.servicesIn(namespace), ({ spec }) => spec.name),
-    [stillStopping]: [...view.servicesOfTasksIn(namespace)].flatMap((id) => (view.service(id) ? [] : remainsOf(view, id))),
+    [stillStopping]: [...view.servicesOfTasksIn(namespace)].flatMap((id) =>
+      view.service(id) ? [] : describeStoppingService(view, id),
+    ),
     secrets: names(view.secretsIn(namespace)),
     configs: names(view.configsIn(namespace)),
     images: names([...view.imageTagsIn(namespace)].filter(({ isBuilt }) => !isBuilt)),
@@ -88,7 +90,7 @@ export function contentsOf(view: StoreView, namespace: string) {
 }
 
 /** Describes a removed service whose tasks are still stopping, and names one of their nodes, preferably one that is down. */
-function remainsOf(view: StoreView, id: string): string {
+function describeStoppingService(view: StoreView, id: string): string {
   const tasks = [...view.tasksOfService(id)]
   const name = (tasks[0] && view.spec(id, tasks[0].specVersion)?.name) ?? id
   const nodes = tasks.flatMap(({ node, observed }) => (node === undefined || isTerminal(observed) ? [] : (view.node(node) ?? [])))

@@ -14,7 +14,7 @@ import { demandIn, labelBytes, type QuotaDemand } from './demand.js'
 import { canReclaimHistory } from './history.js'
 import { volumeCountIn } from './volume-count.js'
 
-interface QuotaRow {
+interface QuotaDefinition {
   readonly unit: QuotaUse['unit']
   /**
    * The limit if the admin sets none; unlimited if omitted. Every manager uses it when applying the log, so changing it needs a
@@ -37,7 +37,7 @@ const [oldReleases, completedJobs] = ['old releases', 'completed jobs']
 const demanded = (name: keyof QuotaDemand) => (view: StoreView, namespace: string) =>
   inUnit(name, demandIn(view, namespace)[name])
 
-export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
+export const quotas: Readonly<Record<keyof Quota, QuotaDefinition>> = {
   cpus: { unit: 'cpus', used: demanded('cpus') },
   memoryBytes: { unit: 'bytes', used: demanded('memoryBytes') },
   limitCpus: { unit: 'cpus', used: demanded('limitCpus') },

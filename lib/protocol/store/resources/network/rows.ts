@@ -34,15 +34,15 @@ export const networks = defineResource({
   open() {
     const table = new NamedTable<Network>(({ name }) => name)
     table.put(defaultNetwork.id, defaultNetwork)
-    const ofNamespaces = new Set<string>()
+    const namespaceDefaultIds = new Set<string>()
     const routed = new SortedTable<RoutedNetwork>()
     return {
       tables: {
         network: {
           get: (id) => table.get(id),
           put(id, record) {
-            if (record?.namespace !== undefined && record.name === defaultNetwork.name) ofNamespaces.add(id)
-            else ofNamespaces.delete(id)
+            if (record?.namespace !== undefined && record.name === defaultNetwork.name) namespaceDefaultIds.add(id)
+            else namespaceDefaultIds.delete(id)
             routed.put(id, record?.routedSubnet === undefined ? undefined : (record as RoutedNetwork))
             table.put(id, record)
           },
@@ -56,7 +56,7 @@ export const networks = defineResource({
         networks: () => table.values(),
         networksIn: (namespace: string) => table.valuesIn(namespace),
         /** Excludes the `default` network that is created with each namespace. */
-        networkCount: () => table.size - ofNamespaces.size,
+        networkCount: () => table.size - namespaceDefaultIds.size,
         routedNetwork: (id: string) => routed.get(id),
         routedNetworks: (): readonly RoutedNetwork[] => [...routed.values()],
         get hasRoutedNetworks() {

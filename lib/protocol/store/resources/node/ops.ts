@@ -37,7 +37,7 @@ import { withStatus } from '../../../../model/tasks/task-status.js'
 import type { StoreDraft } from '../../draft.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { operation, type StoreOperation } from '../../operation.js'
-import { idBeginningMin } from '../../queries.js'
+import { idPrefixLengthMin } from '../../queries.js'
 import type { Tables } from '../../tables.js'
 import { withdrawNode } from '../routed/ops.js'
 import { loseProjectFiles } from '../stack/ops.js'
@@ -70,10 +70,10 @@ export const nodeOps = {
     (draft, op) => {
       const { id, name, role, availability, labels, address, raftId, isEphemeral, isOwnAvailability } = op
       const { cluster } = draft.tables
-      const isGone =
+      const wasRemoved =
         cluster !== undefined &&
         (isNodeRejected(cluster, id) || (raftId !== undefined && cluster.removedRaftIds.includes(raftId)))
-      if (isGone) {
+      if (wasRemoved) {
         throw new SkeinError(
           'ERR_SKEIN_REMOVED',
           `node ${id} was removed and may not come back; start it with an empty directory`,
@@ -145,7 +145,7 @@ export const nodeOps = {
       }
       if (op.name !== undefined && op.name !== was.name) rejectAmbiguous(draft, was.id, op.name)
       const desired = {
-        name: op.name === undefined || op.name === was.name ? was.name : freeName(draft, checkNodeName(op.name)),
+        name: op.name === undefined || op.name === was.name ? was.name : requireUnusedName(draft, checkNodeName(op.name)),
         ...(op.availability !== undefined && availabilityBy(draft.by, was, op.availability)),
         labels: op.labels === undefined ? was.labels : mergeLabels(was.labels, op.labels),
       }
@@ -199,7 +199,7 @@ export const nodeOps = {
       const about = { address: address ?? was.address, description: description ?? was.description }
       draft.write({ kind: 'node', key: id, record: { ...record, ...about } })
       // A worker may send a description that exceeds the size limit. Drop it, but keep the state and the command's other reports.
-      if (was.role === 'worker' && isOvergrown(draft.tables, wasBytes))
+      if (was.role === 'worker' && grewPastLimit(draft.tables, wasBytes))
         draft.write({ kind: 'node', key: id, record: { ...record, message: legacyNodeText['description-too-large'] } })
     },
   ),
@@ -215,9 +215,9 @@ export const nodeOps = {
   /** Deletes the listed nodes that are ephemeral workers and down. Their ids are refused until their certificates expire. */
   'nodes.forget': operation({ level: 1, readsWallClock: true, fields: { nodes: array(string) } }, (draft, { nodes }) => {
     const known = Array.from(new Set(nodes), (id) => draft.tables.node(id))
-    const gone = known.filter((node) => node !== undefined).filter(isGone)
+    const gone = known.filter((node) => node !== undefined).filter(isDownEphemeralWorker)
     for (const node of gone) dropNode(draft, node, orphanText.gone(node.name))
-    keepOut(draft, gone)
+    denyNodeIds(draft, gone)
   }),
 }
 
@@ -226,7 +226,7 @@ function reclaimCapacity(draft: StoreDraft): void {
   const { tables } = draft
   const hasCapacity = (): boolean => tables.nodeCount() < nodesMax && tables.nodesBytes < nodesBytesMax - headroomBytes
   if (hasCapacity()) return
-  const gone = [...tables.nodes()].filter(isGone)
+  const gone = [...tables.nodes()].filter(isDownEphemeralWorker)
   gone.sort((a, b) => a.stateAtMs - b.stateAtMs || (a.id < b.id ? -1 : 1))
   const dropped: Node[] = []
   for (const node of gone) {
@@ -234,10 +234,10 @@ function reclaimCapacity(draft: StoreDraft): void {
     dropNode(draft, node, orphanText.gone(node.name))
     dropped.push(node)
   }
-  keepOut(draft, dropped)
+  denyNodeIds(draft, dropped)
 }
 
-function isGone(node: Node): boolean {
+function isDownEphemeralWorker(node: Node): boolean {
   return node.state === 'down' && isEphemeralWorker(node)
 }
 
@@ -249,14 +249,14 @@ function writeWithinBound(draft: StoreDraft, record: Node): void {
   const { tables } = draft
   const wasBytes = tables.nodesBytes
   draft.write({ kind: 'node', key: record.id, record })
-  if (!isOvergrown(tables, wasBytes)) return
+  if (!grewPastLimit(tables, wasBytes)) return
   const size = tables.nodesBytes
   const message = `node ${record.name}: names, addresses, labels and descriptions of all nodes would be ${size} bytes, at most ${nodesBytesMax}; remove nodes that you do not need, or labels`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'all nodes together', size, limit: nodesBytesMax })
 }
 
 /** A change that does not grow the node records is allowed even above the limit. */
-function isOvergrown({ nodesBytes }: Tables, wasBytes: number): boolean {
+function grewPastLimit({ nodesBytes }: Tables, wasBytes: number): boolean {
   return nodesBytes > nodesBytesMax && nodesBytes > wasBytes
 }
 
@@ -265,9 +265,9 @@ function isOvergrown({ nodesBytes }: Tables, wasBytes: number): boolean {
  * another node's id.
  */
 function rejectAmbiguous(draft: StoreDraft, id: string, name: string): void {
-  const beginnings = Array.from({ length: id.length - idBeginningMin + 1 }, (_, i) => id.slice(0, idBeginningMin + i))
+  const idPrefixes = Array.from({ length: id.length - idPrefixLengthMin + 1 }, (_, i) => id.slice(0, idPrefixLengthMin + i))
   const other =
-    beginnings.map((each) => draft.tables.nodeByName(each)).find((each) => each !== undefined && each.id !== id) ??
+    idPrefixes.map((each) => draft.tables.nodeByName(each)).find((each) => each !== undefined && each.id !== id) ??
     draft.tables.node(name)
   if (other === undefined || other.id === id) return
   const message = `a node ${name} (${id}) could be taken for ${other.name} (${other.id}): give it another name, or start it with an empty directory`
@@ -277,7 +277,7 @@ function rejectAmbiguous(draft: StoreDraft, id: string, name: string): void {
 /** A new node may take the name of an ephemeral worker that is down. The old record is then deleted. */
 function inheritName(draft: StoreDraft, name: string): string {
   const node = draft.tables.nodeByName(name)
-  if (node === undefined || !isEphemeralWorker(node)) return freeName(draft, name)
+  if (node === undefined || !isEphemeralWorker(node)) return requireUnusedName(draft, name)
   if (node.state !== 'down') {
     const message = `a node named ${name} (${node.id}, ${node.state}) is not known to be gone; if it is, try again in half a minute; if not, give this one another name`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, {
@@ -286,12 +286,12 @@ function inheritName(draft: StoreDraft, name: string): string {
     })
   }
   dropNode(draft, node, orphanText.replaced(name))
-  keepOut(draft, [node])
+  denyNodeIds(draft, [node])
   return name
 }
 
 /** Names must be unique. A node that is down keeps its name, because it may return. */
-function freeName(draft: StoreDraft, name: string): string {
+function requireUnusedName(draft: StoreDraft, name: string): string {
   const node = draft.tables.nodeByName(name)
   if (node === undefined) return name
   const message = `a node named ${name} exists already (${node.id}, ${node.state}): give this one another name, or remove that one first`
@@ -340,7 +340,7 @@ const formerNodesMax = 50_000
  * Rejects the nodes' ids until their certificates expire, because a key may be stolen or its node only partitioned. Takes all
  * nodes at once, because the list is expensive to copy.
  */
-function keepOut(draft: StoreDraft, gone: readonly Node[]): void {
+function denyNodeIds(draft: StoreDraft, gone: readonly Node[]): void {
   const { cluster } = draft.tables
   const former = gone.flatMap(({ id, certificate }) =>
     certificate === undefined ? [] : [{ id, untilMs: certificate.notAfterMs }],

@@ -37,8 +37,8 @@ export const roleOps = {
     (draft, { id, role, raftId }) => {
       const was = nodeOf(draft, id)
       const { removedRaftIds, demotedNodes } = clusterOf(draft)
-      const isStranger = role === 'manager' ? removedRaftIds.includes(raftId) : was.raftId !== raftId
-      if (was.becoming !== role || was.role === role || isStranger) {
+      const hasInvalidRaftId = role === 'manager' ? removedRaftIds.includes(raftId) : was.raftId !== raftId
+      if (was.becoming !== role || was.role === role || hasInvalidRaftId) {
         const message = `node ${was.name} is not to become a ${role} under raft id ${raftId} any more; look at it again`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'role', reason: 'changed' })
       }

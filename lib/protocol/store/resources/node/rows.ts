@@ -52,7 +52,7 @@ export const nodes = defineResource({
       // A restore makes placeholders from these records: see `features/backup/restored-tables`.
       backup: { save: operatorFieldsOf, restore: () => undefined },
       isWatched: true,
-      events: describeNode,
+      events: emitNodeEvents,
     }),
   },
   open() {
@@ -91,13 +91,13 @@ function operatorFieldsOf(node: Node): Node | undefined {
   // `holdLabel` caps the feature level so that managers can be downgraded, which only concerns the old cluster.
   const labels = Object.fromEntries(Object.entries(node.labels).filter(([key]) => key !== holdLabel))
   if (availability === 'active' && Object.keys(labels).length === 0) return undefined
-  const nothing = { raftId: undefined, certificate: undefined, description: undefined, becoming: undefined }
-  const unsaid = { isEphemeral: undefined, isOwnAvailability: undefined }
+  const clearedFields = { raftId: undefined, certificate: undefined, description: undefined, becoming: undefined }
+  const clearedFlags = { isEphemeral: undefined, isOwnAvailability: undefined }
   const state = { address: '', state: 'down' as const, message: '', stateAtMs }
-  return { id, name, role, availability, labels, createdAtMs, version, ...state, ...nothing, ...unsaid }
+  return { id, name, role, availability, labels, createdAtMs, version, ...state, ...clearedFields, ...clearedFlags }
 }
 
-function describeNode(was: Node | undefined, now: Node | undefined, emit: EmitEvent): void {
+function emitNodeEvents(was: Node | undefined, now: Node | undefined, emit: EmitEvent): void {
   if (was === undefined || now === undefined) {
     if (now !== undefined) emit('node', 'joined', now.name, now.role)
     if (was !== undefined) emit('node', 'removed', was.name)
@@ -118,7 +118,7 @@ function describeNode(was: Node | undefined, now: Node | undefined, emit: EmitEv
 /** The length prefix of each encoded string. It matters when a node has many short labels. */
 const lengthBytes = 3
 
-const aboutBytesMin = 200
+const descriptionBytesMin = 200
 
 /** Excludes `message`, which the leader writes and keeps short. */
 function nodeBytes(node: Node | undefined): number {
@@ -128,7 +128,7 @@ function nodeBytes(node: Node | undefined): number {
   // Reserve `descriptionBytesMin` from the start, so that a node that has joined has space for a typical description.
   return (
     Math.max(
-      aboutBytesMin,
+      descriptionBytesMin,
       bytesOf([
         address,
         hostname,

@@ -14,18 +14,18 @@ import { fitsQuota } from '../namespace/quotas.js'
 /**
  * The payloads of stacks that a later generation has replaced and that are no longer in use. The least recently used comes first.
  */
-export function dispensablePayloads(
+export function evictablePayloads(
   view: StoreView,
   namespace: string,
   kind: PayloadKind,
 ): readonly { readonly id: string; readonly name: string; readonly sizeBytes: number }[] {
   if (!canReclaimHistory(view)) return []
   const all = [...view[`${kind}sIn`](namespace)].filter(({ labels }) => labels[stackLabel] !== undefined)
-  const lineOf = ({ name, labels }: PayloadHead): string => `${labels[stackLabel]} ${labels[generationLabel] ?? name}`
-  const newest = new Map(all.sort((a, b) => generationOf(a) - generationOf(b)).map((each) => [lineOf(each), each]))
+  const lineageOf = ({ name, labels }: PayloadHead): string => `${labels[stackLabel]} ${labels[generationLabel] ?? name}`
+  const newest = new Map(all.sort((a, b) => generationOf(a) - generationOf(b)).map((each) => [lineageOf(each), each]))
   const uses = lastUsesIn(view, namespace)
   return all
-    .filter((each) => newest.get(lineOf(each)) !== each && uses.get(each.id) !== stillUsed)
+    .filter((each) => newest.get(lineageOf(each)) !== each && uses.get(each.id) !== stillUsed)
     .sort((a, b) => (uses.get(a.id) ?? 0) - (uses.get(b.id) ?? 0))
     .map((each) => ({
       id: each.id,
@@ -43,7 +43,7 @@ export function reclaimPayloads(draft: StoreDraft, namespace: string | undefined
   const hasCapacity = (): boolean =>
     fitsQuota(tables, namespace, `${kind}s`, 1) && fitsQuota(tables, namespace, `${kind}Bytes`, sizeBytes)
   if (namespace === undefined || hasCapacity()) return
-  for (const { id } of dispensablePayloads(tables, namespace, kind)) {
+  for (const { id } of evictablePayloads(tables, namespace, kind)) {
     dropHistoryOf(draft, namespace, new Set([id]))
     draft.write({ kind, key: id, record: undefined })
     if (hasCapacity()) return

@@ -21,12 +21,12 @@ export interface QueueSize {
 
 const quotaOfUnit = { jobs: 'queueJobs', bytes: 'queueBytes' } as const
 
-const inAll = (counts: NamespaceCounts): number => counts.of(undefined) + counts.ofTenants
+const clusterTotal = (counts: NamespaceCounts): number => counts.of(undefined) + counts.ofTenants
 
 /** What a namespace may still add. Negative if it holds too much. */
 function remainingCapacity(view: StoreView, namespace: string | undefined, quota: 'queueJobs' | 'queueBytes'): number {
   const [counts, clusterMax] = quota === 'queueJobs' ? [view.queues.use.jobs, jobsMax] : [view.queues.use.bytes, jobsBytesMax]
-  const inCluster = clusterMax - inAll(counts)
+  const inCluster = clusterMax - clusterTotal(counts)
   if (namespace === undefined) return inCluster
   const inQuota = (quotaOf(view, namespace, quota) ?? clusterMax) - counts.of(namespace)
   return Math.min(inCluster, inQuota, tenantsMax[quota] - counts.ofTenants)
@@ -59,11 +59,11 @@ function evictShared(draft: StoreDraft, namespace: string | undefined, unit: key
   const fits = (): boolean => more <= remainingCapacity(tables, namespace, quota)
   while (!fits()) {
     const tenant = spent.largestTenant()
-    const isOfTenants = namespace !== undefined && used.ofTenants + more > tenantsMax[quota]
-    const giver = isOfTenants || spent.of(tenant) > spent.of(undefined) ? tenant : undefined
-    const before = spent.of(giver)
-    if (giver !== undefined || !isOfTenants) dropSpent(draft, giver, fits)
-    if (spent.of(giver) === before) return
+    const exceedsTenantsLimit = namespace !== undefined && used.ofTenants + more > tenantsMax[quota]
+    const victimNamespace = exceedsTenantsLimit || spent.of(tenant) > spent.of(undefined) ? tenant : undefined
+    const before = spent.of(victimNamespace)
+    if (victimNamespace !== undefined || !exceedsTenantsLimit) dropSpent(draft, victimNamespace, fits)
+    if (spent.of(victimNamespace) === before) return
   }
 }
 
@@ -87,7 +87,7 @@ export function reclaimQueueCapacity(draft: StoreDraft, namespace: string | unde
     checkTenantCapacity(tables, namespace, 'queueJobs', tables.queues.use.jobs, { subject, more: more.jobs })
     checkTenantCapacity(tables, namespace, 'queueBytes', tables.queues.use.bytes, { subject, more: more.bytes })
   }
-  const isCount = inAll(draft.tables.queues.use.jobs) + more.jobs > jobsMax
+  const isCount = clusterTotal(draft.tables.queues.use.jobs) + more.jobs > jobsMax
   const [what, limit, most] = isCount ? ['jobs', jobsMax, `${jobsMax} jobs`] : ['bytes of jobs', jobsBytesMax, '256 MiB of jobs']
   const message = `queue ${queue}: the cluster holds at most ${most}; add workers, or remove jobs with skein queue purge`
   // Report `limit + 1`, because the real size would reveal the usage of other namespaces.

@@ -37,12 +37,12 @@ export class DroppedJobs {
       this.#youngBytes = 0
       this.#youngSinceMs = nowMs
     }
-    const ending = job.data === '' ? job : { ...job, data: '' }
+    const withoutData = job.data === '' ? job : { ...job, data: '' }
     const ofQueue = this.#young.get(job.queue) ?? new Map<string, Dropped[]>()
-    const [ofId, dropped] = [ofQueue.get(job.id), { job: ending, lastIn, isReused: false }]
+    const [ofId, dropped] = [ofQueue.get(job.id), { job: withoutData, lastIn, isReused: false }]
     if (ofId === undefined) this.#young.set(job.queue, ofQueue.set(job.id, [dropped]))
     else ofId.push(dropped)
-    this.#youngBytes += bytesPerRecord + bytesOf(ending)
+    this.#youngBytes += bytesPerRecord + bytesOf(withoutData)
   }
 
   /** Records that a job in the store uses this id again, so that `get` no longer returns the dropped job. */

@@ -110,23 +110,23 @@ export class JobIndex {
   }
 
   put(id: string, was: JobRecord | undefined, job: JobRecord | undefined): void {
-    if (was !== undefined) this.#list(was, 'delete')
+    if (was !== undefined) this.#updateIndexes(was, 'delete')
     if (job === undefined) this.#jobs.delete(id)
     else {
       this.#jobs.set(job.id, job)
-      this.#list(job, 'add')
+      this.#updateIndexes(job, 'add')
     }
   }
 
-  #list(job: JobRecord, action: 'add' | 'delete'): void {
+  #updateIndexes(job: JobRecord, action: 'add' | 'delete'): void {
     const by = action === 'add' ? 1 : -1
     const isSuspect = job.tries.losses >= suspectLosses
     const state = listedState(job)
     this.#states[state][action](job)
     if (job.tries.reservation !== undefined) this.#reserved += by
     if (isRevoked(job)) this.#revoked[action](job)
-    if (job.hold?.group) listUnder(this.#revokedByGroup, job.hold.group, job, action)
-    if (job.group !== '' && job.tries.lostTurn !== undefined) listUnder(this.#lostByGroup, job.group, job, action)
+    if (job.hold?.group) updateGroupMap(this.#revokedByGroup, job.hold.group, job, action)
+    if (job.group !== '' && job.tries.lostTurn !== undefined) updateGroupMap(this.#lostByGroup, job.group, job, action)
     if (job.state === 'waiting') (isSuspect ? this.#suspects : this.#ready)[action](job)
     if (job.group !== '' && !isFinished(job)) this.#grouped[action](job)
     const bytes = by * bytesOf(job)
@@ -139,7 +139,7 @@ export class JobIndex {
   }
 }
 
-function listUnder(jobs: Map<string, JobRecord>, group: string, job: JobRecord, action: 'add' | 'delete'): void {
+function updateGroupMap(jobs: Map<string, JobRecord>, group: string, job: JobRecord, action: 'add' | 'delete'): void {
   if (action === 'add') jobs.set(group, job)
   else if (jobs.get(group) === job) jobs.delete(group)
 }

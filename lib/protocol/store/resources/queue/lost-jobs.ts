@@ -10,7 +10,15 @@ import { isRevoked, type JobAttempts, type JobRecord, workerOf } from '../../../
 import type { StoreDraft } from '../../draft.js'
 import { withJobState, withoutReservation } from './job.js'
 import { hasJobControl } from './queries.js'
-import { endRevoked, markJobDead, putBack, type QueueTotalsDelta, settleQueue, withError, writeJob } from './transitions.js'
+import {
+  endRevoked,
+  markJobDead,
+  type QueueTotalsDelta,
+  requeueAtFront,
+  settleQueue,
+  withError,
+  writeJob,
+} from './transitions.js'
 
 /**
  * A job is dead-lettered once it has lost as many workers as its `attemptsMax`, clamped to this range. With a lower minimum,
@@ -47,7 +55,7 @@ export function freeJobsOf(
     const lostTurn = job.hold?.turn ?? ''
     // The worker had announced its shutdown before its supervisor killed it, so the loss does not count against the job.
     if (stopping.includes(workerOf(lostTurn))) {
-      handBack(draft, job, { ...job.tries, lostTurn, ...(expiry?.reservation && expiry) })
+      requeueOrReserve(draft, job, { ...job.tries, lostTurn, ...(expiry?.reservation && expiry) })
       continue
     }
     const counts = byQueue.get(job.queue) ?? {}
@@ -55,23 +63,24 @@ export function freeJobsOf(
     counts.lost = (counts.lost ?? 0) + 1
     const lost = withError(draft, job, 'lost', 'its worker died, was blocked, or lost contact with the leader')
     const tries = { ...lost, losses: lost.losses + 1, ...(hasJobControl(draft.tables) && { lostTurn }) }
-    if (tries.losses < Math.min(Math.max(job.policy[0], lossesMin), lossesMax)) handBack(draft, job, { ...tries, ...expiry })
+    if (tries.losses < Math.min(Math.max(job.policy[0], lossesMin), lossesMax))
+      requeueOrReserve(draft, job, { ...tries, ...expiry })
     else markJobDead(draft, job, tries, counts)
   }
   for (const [key, counts] of byQueue) settleQueue(draft, key, counts.dead ?? 0, counts)
 }
 
-function handBack(draft: StoreDraft, job: JobRecord, tries: JobAttempts): void {
-  if (tries.reservation === undefined) putBack(draft, job, tries)
+function requeueOrReserve(draft: StoreDraft, job: JobRecord, tries: JobAttempts): void {
+  if (tries.reservation === undefined) requeueAtFront(draft, job, tries)
   else writeJob(draft, withJobState(job, 'delayed', draft.atMs + tries.reservation.forMs, tries))
 }
 
 /** Offers a reserved job to all workers. A late success still counts until one of them takes it. */
 export function releaseReservedJob(draft: StoreDraft, job: JobRecord): void {
-  putBack(draft, withJobState(job, job.state, draft.atMs), withoutReservation(job.tries))
+  requeueAtFront(draft, withJobState(job, job.state, draft.atMs), withoutReservation(job.tries))
 }
 
-export function releaseAll(draft: StoreDraft, lease: string): void {
+export function releaseReservedJobs(draft: StoreDraft, lease: string): void {
   for (const job of inOrder(draft.tables.queues.reservedFor(lease))) releaseReservedJob(draft, job)
 }
 
@@ -83,7 +92,7 @@ export function shortenReservation(draft: StoreDraft, lease: string, forMs: numb
   for (const job of inOrder(draft.tables.queues.reservedFor(lease))) {
     const { reservation } = job.tries
     if (reservation !== undefined && forMs < reservation.forMs)
-      handBack(draft, job, { ...job.tries, reservation: { ...reservation, forMs } })
+      requeueOrReserve(draft, job, { ...job.tries, reservation: { ...reservation, forMs } })
   }
 }
 

@@ -34,7 +34,7 @@ import { operationInNamespace } from '../namespace/operation.js'
 import { admitQueue, reclaimQueueCapacity } from './capacity.js'
 import { internPolicy, noAttempts, noLease, withJobState } from './job.js'
 import { changeKeys, keyChanges } from './key-changes.js'
-import { freeJobsOf, releaseAll } from './lost-jobs.js'
+import { freeJobsOf, releaseReservedJobs } from './lost-jobs.js'
 import { hasJobHistory } from './queries.js'
 import { cancelJob, dropJob, emptyQueue, endRevoked, entryState, settleQueue, writeJob, writeQueue } from './transitions.js'
 
@@ -44,7 +44,7 @@ export const newJob: Reader<NewJob> = (value, path) => {
 }
 const naturalOrNull: Reader<number | null> = (value, path) => (value === null ? null : natural(value, path))
 /** The jobs with these ids, or else the first `count` in the state. */
-const choice = { queue: string, ids: optional(array(string)), count: natural }
+const jobSelector = { queue: string, ids: optional(array(string)), count: natural }
 
 export const queueOps = {
   /**
@@ -59,7 +59,7 @@ export const queueOps = {
     },
     (draft, { queue: name, jobs, keys, replace, namespace }) => {
       const [{ queues }, key] = [draft.tables, keyIn(namespace, name)]
-      const fresh = withoutKnown(draft, key, jobs, new Set(replace))
+      const fresh = withoutDuplicates(draft, key, jobs, new Set(replace))
       const addedIn = fresh.map(([id]) => addedInOf(draft, replace && queues.index(key).get(id)))
       if (fresh.length > 0) {
         if (keys !== undefined) changeKeys(draft, keys, namespace)
@@ -67,7 +67,7 @@ export const queueOps = {
         const running = replace === undefined ? 0 : endReplacedJobs(draft, key, fresh)
         reclaimQueueCapacity(draft, namespace, name, { jobs: fresh.length - running, bytes })
       }
-      const was = recordOf(draft, name, namespace)
+      const was = existingOrNewQueue(draft, name, namespace)
       let seq = was.nextSeq
       // Reuse the index's key string, so that all jobs of the queue share one copy in memory.
       for (const [at, job] of fresh.entries())
@@ -82,9 +82,12 @@ export const queueOps = {
     { level: jobControlLevel, fields: { queue: string, ids: array(string), force: optional(boolean) } },
     (draft, { queue, ids, force, namespace }) => {
       const key = keyIn(namespace, queue)
-      const jobs = chosen(draft, key, jobStates, { ids, count: 0 }).filter((job) => !isFinished(job) || (force && isRevoked(job)))
+      const jobs = selectJobs(draft, key, jobStates, { ids, count: 0 }).filter(
+        (job) => !isFinished(job) || (force && isRevoked(job)),
+      )
       for (const job of jobs) cancelJob(draft, job)
-      if (force) for (const job of chosen(draft, key, ['cancelled'], { ids, count: 0 }).filter(isRevoked)) endRevoked(draft, job)
+      if (force)
+        for (const job of selectJobs(draft, key, ['cancelled'], { ids, count: 0 }).filter(isRevoked)) endRevoked(draft, job)
       settleQueue(draft, key, jobs.length)
       draft.result = jobs.length
     },
@@ -93,7 +96,7 @@ export const queueOps = {
   'queue.promote': operationInNamespace(
     { level: handBackLevel, fields: { queue: string, ids: array(string) } },
     (draft, { queue, ids, namespace }) => {
-      const jobs = chosen(draft, keyIn(namespace, queue), ['delayed', 'blocked'], { ids, count: 0 }).filter(
+      const jobs = selectJobs(draft, keyIn(namespace, queue), ['delayed', 'blocked'], { ids, count: 0 }).filter(
         ({ state, atMs, tries }) => (state === 'delayed' ? tries.reservation === undefined : atMs > draft.atMs),
       )
       for (const job of jobs)
@@ -108,7 +111,7 @@ export const queueOps = {
   'queue.configure': operationInNamespace(
     { level: 5, fields: { queue: string, isPaused: optional(boolean), settings: record(naturalOrNull) } },
     (draft, { queue, isPaused, settings: change, namespace }) => {
-      const { starts, ...was } = recordOf(draft, queue, namespace)
+      const { starts, ...was } = existingOrNewQueue(draft, queue, namespace)
       const merged = settingNames.map((name) => [name, change[name] === undefined ? was.settings[name] : change[name]] as const)
       const settings = Object.fromEntries(merged.filter(([, value]) => typeof value === 'number'))
       writeQueue(draft, keyIn(namespace, queue), {
@@ -122,9 +125,9 @@ export const queueOps = {
       'rateMax' in settings || 'rateWindowMs' in settings ? { what: 'rateMax', level: jobControlLevel } : undefined,
   ),
   /** Dead jobs start afresh, at the end of their groups. They keep their errors. The result is their number. */
-  'queue.retry': operationInNamespace({ level: 5, fields: choice }, (draft, { queue, namespace, ...which }) => {
+  'queue.retry': operationInNamespace({ level: 5, fields: jobSelector }, (draft, { queue, namespace, ...which }) => {
     const key = keyIn(namespace, queue)
-    const [was, jobs] = [draft.tables.queues.record(key), chosen(draft, key, ['dead'], which)]
+    const [was, jobs] = [draft.tables.queues.record(key), selectJobs(draft, key, ['dead'], which)]
     draft.result = jobs.length
     if (was === undefined) return
     let seq = was.nextSeq
@@ -136,10 +139,10 @@ export const queueOps = {
   }),
   /** Never removes a job that a worker holds. The result is the number of removed jobs. */
   'queue.purge': operationInNamespace(
-    { level: 5, fields: { ...choice, states: array(oneOf(...jobStates)) } },
+    { level: 5, fields: { ...jobSelector, states: array(oneOf(...jobStates)) } },
     (draft, { queue, namespace, states, ...which }) => {
       const key = keyIn(namespace, queue)
-      const jobs = chosen(draft, key, states, which).filter(({ hold }) => hold === undefined)
+      const jobs = selectJobs(draft, key, states, which).filter(({ hold }) => hold === undefined)
       for (const job of jobs) dropJob(draft, job)
       settleQueue(draft, key, 0)
       draft.result = jobs.length
@@ -163,17 +166,17 @@ export const queueOps = {
   ),
   /** Stops waiting for the worker of an expired lease, and offers its reserved jobs to all workers. */
   'queue.release': operation({ level: handBackLevel, isAnonymous: true, fields: { lease: string } }, (draft, op) =>
-    releaseAll(draft, op.lease),
+    releaseReservedJobs(draft, op.lease),
   ),
 }
 
-export function recordOf(draft: StoreDraft, name: string, namespace: string | undefined) {
+export function existingOrNewQueue(draft: StoreDraft, name: string, namespace: string | undefined) {
   const found = draft.tables.queues.record(keyIn(namespace, name))
   if (found === undefined) admitQueue(draft, namespace, name)
   return found ?? emptyQueue(name, namespace)
 }
 
-function withoutKnown(
+function withoutDuplicates(
   { tables }: StoreDraft,
   key: string,
   jobs: readonly NewJob[],
@@ -199,7 +202,7 @@ export function addedInOf(draft: StoreDraft, replaced?: JobRecord): number {
 
 /** Ends the jobs that these jobs replace. Returns the number of running ones, whose records stay to pass on their holds. */
 function endReplacedJobs(draft: StoreDraft, key: string, jobs: readonly NewJob[]): number {
-  const earlier = chosen(draft, key, jobStates, { ids: jobs.map(([id]) => id), count: 0 })
+  const earlier = selectJobs(draft, key, jobStates, { ids: jobs.map(([id]) => id), count: 0 })
   for (const job of earlier) {
     if (isFinished(job)) draft.tables.queues.dropped.add(job, draft.atMs, draft.version - 1)
     if (job.hold === undefined) dropJob(draft, job)
@@ -235,7 +238,7 @@ function newRecord(
   }
 }
 
-function chosen(
+function selectJobs(
   { tables }: StoreDraft,
   key: string,
   states: readonly JobRecord['state'][],

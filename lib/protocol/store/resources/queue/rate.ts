@@ -8,7 +8,7 @@ import { defaultRateWindowMs, type QueueRecord } from '../../../../model/apps/qu
  * The window is divided into this many buckets. Starts within one bucket share an entry, with the time of the last. So the rate
  * is never exceeded, and a job waits at most one bucket too long. More buckets would enlarge the queue's record.
  */
-const parts = 50
+const bucketCount = 50
 
 const windowOf = ({ settings }: QueueRecord): number => settings.rateWindowMs ?? defaultRateWindowMs
 
@@ -31,9 +31,9 @@ export function moreStartsAtMs(record: QueueRecord | undefined, nowMs: number): 
 }
 
 export function withStarts(record: QueueRecord, nowMs: number, count: number): QueueRecord {
-  const [starts, partMs] = [recent(record, nowMs), windowOf(record) / parts]
+  const [starts, bucketMs] = [recent(record, nowMs), windowOf(record) / bucketCount]
   const last = starts.at(-1)
-  if (last === undefined || Math.floor(last[0] / partMs) < Math.floor(nowMs / partMs))
+  if (last === undefined || Math.floor(last[0] / bucketMs) < Math.floor(nowMs / bucketMs))
     return { ...record, starts: [...starts, [nowMs, count]] }
   return { ...record, starts: starts.with(-1, [Math.max(last[0], nowMs), last[1] + count]) }
 }

@@ -131,7 +131,7 @@ const scheduleForm = openFields<JobScheduleRecord>({
  * `waiting`. One that was cancelled or replaced while running keeps a `hold` without a lease; `queue.tidy` ends that hold, which
  * also unblocks the job's group.
  */
-function unheld(job: JobRecord): JobRecord {
+function withoutLease(job: JobRecord): JobRecord {
   if (job.state === 'active') return withJobState(job, 'waiting', job.atMs)
   if (job.tries.reservation !== undefined)
     return withJobState(job, 'waiting', job.atMs - job.tries.reservation.forMs, withoutLostTurn(job.tries))
@@ -146,7 +146,7 @@ export const queues = defineResource({
       key: string,
       form: jobForm,
       // `addedIn` is a Raft log index, and a restored cluster has a new log.
-      backup: { save: unheld, restore: (job) => ({ ...job, addedIn: 0 }) },
+      backup: { save: withoutLease, restore: (job) => ({ ...job, addedIn: 0 }) },
       isFlat: true,
       keepsEveryWrite: true,
     }),

@@ -70,11 +70,11 @@ export class ScheduleIndex {
   put(key: string, schedule: JobScheduleRecord | undefined): void {
     const was = this.#records.get(key)
     this.#records.put(key, schedule)
-    if (was !== undefined) this.#list(was, 'delete')
-    if (schedule !== undefined) this.#list(schedule, 'add')
+    if (was !== undefined) this.#updateIndexes(was, 'delete')
+    if (schedule !== undefined) this.#updateIndexes(schedule, 'add')
   }
 
-  #list(schedule: JobScheduleRecord, action: 'add' | 'delete'): void {
+  #updateIndexes(schedule: JobScheduleRecord, action: 'add' | 'delete'): void {
     const by = action === 'add' ? 1 : -1
     const ofQueue = this.#ofQueues.get(schedule.queue) ?? { count: 0, delayed: new Set(), skipping: new Set() }
     this.#byWake[action](schedule)

@@ -21,7 +21,7 @@ import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { evictCompletedJobs, hasQueueCapacity, reclaimQueueCapacity } from './capacity.js'
 import { internPolicy, noAttempts } from './job.js'
-import { addedInOf, newJob, recordOf } from './ops.js'
+import { addedInOf, existingOrNewQueue, newJob } from './ops.js'
 import { hasJobHistory } from './queries.js'
 import { timing } from './rows.js'
 import { bytesOfSchedule } from './schedule-index.js'
@@ -65,13 +65,13 @@ export const scheduleOps = {
       if (was === undefined) admitSchedule(draft, namespace, name)
       const bytes = bytesOfSchedule(fields) - (was === undefined ? 0 : bytesOfSchedule(was))
       if (was === undefined || bytes > 0) reclaimQueueCapacity(draft, namespace, name, { jobs: Number(was === undefined), bytes })
-      const record = recordOf(draft, name, namespace)
+      const record = existingOrNewQueue(draft, name, namespace)
       const plan = { version: draft.version, dueMs, plannedAtMs: wallMs, isAfterGap: true, delay: undefined }
       if (was === undefined || !isSameTiming(was.timing, timing))
         write(draft, { ...fields, ...plan, runs: 0, skipped: 0, used: was?.used ?? [], lastJob: was?.lastJob })
       else {
-        const goesOn = nextDueMs(was) !== undefined && nextDueMs({ ...was, runsMax }) !== undefined
-        write(draft, goesOn ? { ...was, ...fields } : { ...was, ...fields, ...plan })
+        const keepsPlan = nextDueMs(was) !== undefined && nextDueMs({ ...was, runsMax }) !== undefined
+        write(draft, keepsPlan ? { ...was, ...fields } : { ...was, ...fields, ...plan })
       }
       writeQueue(draft, queue, record)
       draft.result = Number(was === undefined)

@@ -147,22 +147,22 @@ export class QueueTables {
       this.#spent.jobs.add(namespace, index.spent - spent)
       this.#spent.bytes.add(namespace, index.spentBytes - spentBytes)
     }
-    if (was !== undefined) this.#hold(was, -1)
-    if (job !== undefined) this.#hold(job, 1)
-    if (was?.tries.reservation !== undefined) this.#reserve(was.tries.reservation, was, 'delete')
-    if (job?.tries.reservation !== undefined) this.#reserve(job.tries.reservation, job, 'add')
+    if (was !== undefined) this.#indexHold(was, -1)
+    if (job !== undefined) this.#indexHold(job, 1)
+    if (was?.tries.reservation !== undefined) this.#indexReservation(was.tries.reservation, was, 'delete')
+    if (job?.tries.reservation !== undefined) this.#indexReservation(job.tries.reservation, job, 'add')
     if (job !== undefined && job.seq !== was?.seq) this.dropped.markReused(queue, id)
     for (const observer of this.#observers) observer(queue, id, job, was)
   }
 
-  #reserve({ lease }: JobReservation, job: JobRecord, action: 'add' | 'delete'): void {
+  #indexReservation({ lease }: JobReservation, job: JobRecord, action: 'add' | 'delete'): void {
     const jobs = this.#reserved.get(lease) ?? new Set()
     jobs[action](job)
     if (jobs.size === 0) this.#reserved.delete(lease)
     else this.#reserved.set(lease, jobs)
   }
 
-  #hold(job: JobRecord, by: 1 | -1): void {
+  #indexHold(job: JobRecord, by: 1 | -1): void {
     if (job.hold === undefined) return
     const { lease, turn } = job.hold
     const held = this.#held.get(lease) ?? { count: 0, turns: new Map<string, Set<JobRecord>>() }

@@ -152,12 +152,12 @@ export function markJobDead(draft: StoreDraft, job: JobRecord, tries: JobAttempt
  */
 function backoffOf({ seq, policy: [, firstMs, maxMs] }: JobRecord, failures: number): number {
   const baseMs = firstMs * 2 ** Math.min(failures - 1, 40)
-  const share = (Math.imul(seq + failures * 40_503, 0x9e3779b1) >>> 24) / 1024
-  return Math.min(Math.floor(baseMs * (1 + share)), maxMs)
+  const jitter = (Math.imul(seq + failures * 40_503, 0x9e3779b1) >>> 24) / 1024
+  return Math.min(Math.floor(baseMs * (1 + jitter)), maxMs)
 }
 
 /** Requeues an active job ahead of the waiting jobs, where it was when it was taken. */
-export function putBack(draft: StoreDraft, job: JobRecord, tries: JobAttempts): void {
+export function requeueAtFront(draft: StoreDraft, job: JobRecord, tries: JobAttempts): void {
   const oldest = draft.tables.queues.index(job.queue).first('waiting') ?? job
   writeJob(draft, withJobState(job, 'waiting', Math.min(job.atMs, oldest.atMs), tries))
 }

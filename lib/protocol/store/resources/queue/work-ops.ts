@@ -33,8 +33,8 @@ import {
   completeJob,
   endRevoked,
   failAttempt,
-  putBack,
   type QueueTotalsDelta,
+  requeueAtFront,
   settleQueue,
   withError,
   writeJob,
@@ -50,9 +50,9 @@ const end = object({
   stack: optional(string),
   keys: optional(keyChanges),
 })
-type End = Read<typeof end>
+type AttemptReport = Read<typeof end>
 
-const nothing = { jobs: 0, bytes: 0 }
+const noGrowth = { jobs: 0, bytes: 0 }
 
 export const workOps = {
   /**
@@ -109,7 +109,7 @@ export const workOps = {
 function tidyAfter(draft: StoreDraft, key: string, ends: number, namespace: string | undefined, counts: QueueTotalsDelta): void {
   if (ends === 0) return
   settleQueue(draft, key, 2 * ends, counts)
-  evictCompletedJobs(draft, namespace, nothing)
+  evictCompletedJobs(draft, namespace, noGrowth)
 }
 
 function takeJobs(draft: StoreDraft, key: string, take: number, hold: JobHold, leaseMs: number): void {
@@ -130,11 +130,17 @@ function takeJobs(draft: StoreDraft, key: string, take: number, hold: JobHold, l
   if (taken > 0 && record?.settings.rateMax !== undefined) writeQueue(draft, key, withStarts(record, draft.atMs, taken))
 }
 
-function endAttempt(draft: StoreDraft, job: JobRecord, end: End, namespace: string | undefined, counts: QueueTotalsDelta): void {
+function endAttempt(
+  draft: StoreDraft,
+  job: JobRecord,
+  end: AttemptReport,
+  namespace: string | undefined,
+  counts: QueueTotalsDelta,
+): void {
   const { outcome } = end
   if (isRevoked(job)) endRevoked(draft, job)
-  else if (outcome === 'released') putBack(draft, job, job.tries)
-  else if (outcome === 'unstarted') putBack(draft, job, { ...job.tries, attempt: job.tries.attempt - 1 })
+  else if (outcome === 'released') requeueAtFront(draft, job, job.tries)
+  else if (outcome === 'unstarted') requeueAtFront(draft, job, { ...job.tries, attempt: job.tries.attempt - 1 })
   else if (outcome === 'final') failAttempt(draft, job, triesWithError(draft, job, namespace, 'failed', end), 'final', counts)
   else if (outcome !== 'completed') failAttempt(draft, job, triesWithError(draft, job, namespace, outcome, end), 'retry', counts)
   else {
@@ -150,7 +156,7 @@ function endAttempt(draft: StoreDraft, job: JobRecord, end: End, namespace: stri
 function endLostAttempt(
   draft: StoreDraft,
   job: JobRecord,
-  end: End,
+  end: AttemptReport,
   namespace: string | undefined,
   counts: QueueTotalsDelta,
 ): void {
@@ -166,7 +172,7 @@ function endLostAttempt(
 function tryToComplete(
   draft: StoreDraft,
   job: JobRecord,
-  end: End,
+  end: AttemptReport,
   namespace: string | undefined,
   counts: QueueTotalsDelta,
 ): string | undefined {
@@ -188,11 +194,11 @@ function triesWithError(
   job: JobRecord,
   namespace: string | undefined,
   reason: JobError['reason'],
-  { error = '', stack }: Pick<End, 'error' | 'stack'>,
+  { error = '', stack }: Pick<AttemptReport, 'error' | 'stack'>,
 ): JobAttempts {
   const { tables } = draft
   // An attempt must be able to end even when the store is full, so keep only the latest error, truncated.
-  if (!hasQueueCapacity(tables, namespace, nothing))
+  if (!hasQueueCapacity(tables, namespace, noGrowth))
     return { ...job.tries, errors: withError(draft, job, reason, error.slice(0, 60).toWellFormed()).errors.slice(-1) }
   // Dead jobs are never evicted for space, so stack traces are added only while half of the space is free, or can be freed.
   const [used, spent] = [tables.queues.use.bytes.of(namespace), tables.queues.spent.bytes.of(namespace)]

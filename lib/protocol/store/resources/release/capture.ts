@@ -28,7 +28,7 @@ export function captureRelease(draft: StoreDraft, release: Release): Release {
   const uses = new Map<string, UsedDefinition>()
   const created: ReleaseChange[] = []
   const services = servicesOfStack(tables, release).map((service): ReleasedService => {
-    const { spec, specVersion } = attemptedIn(release, service)
+    const { spec, specVersion } = attemptedSpecOf(release, service)
     const { digest, sizeBytes } = measureSpec(spec)
     if (tables.releasedSpec(release, digest) === undefined)
       draft.write({ kind: 'releasedSpec', key: releasedSpecKey(release, digest), record: spec })
@@ -52,7 +52,7 @@ export function measureSpec(spec: ServiceSpec): Pick<ReleasedService, 'digest' |
  * The spec that the deploy tried to apply. It is the service's previous spec if the update failed and was rolled back while the
  * deploy was still writing other services.
  */
-function attemptedIn({ startedAtMs }: Release, service: Service): Pick<Service, 'spec' | 'specVersion'> {
+function attemptedSpecOf({ startedAtMs }: Release, service: Service): Pick<Service, 'spec' | 'specVersion'> {
   const { rollout, previous } = service
   const isUndone = rollout?.rollback?.failure !== undefined && rollout.startedAtMs > startedAtMs
   return isUndone && previous ? { spec: previous, specVersion: rollout.rollback.from } : service

@@ -94,19 +94,19 @@ export function rejectOvertaken(view: StoreView, deploy: Deploy): void {
 /** The error for a deploy that has been overtaken. */
 export function overtakingOf(view: StoreView, deploy: Deploy): SkeinError | undefined {
   const fence = view.stackFence(deploy)
-  return fence !== undefined && fence.place > deploy.place ? overtaken('deploy', deploy.place, fence) : undefined
+  return fence !== undefined && fence.place > deploy.place ? overtakenError('deploy', deploy.place, fence) : undefined
 }
 
 /** The error for a removal whose stack was deployed again. */
 export function overtakingOfRemoval(view: StoreView, of: StackIdentity): SkeinError | undefined {
   const [fence, release] = [view.stackFence(of), view.releasesOf(of).at(-1)]
   if (fence === undefined) return undefined
-  if (fence.kind !== 'removal') return overtaken('removal', 0, fence)
+  if (fence.kind !== 'removal') return overtakenError('removal', 0, fence)
   if (release === undefined || (fence.remembers && release.number <= fence.release)) return undefined
-  return overtaken('removal', 0, { ...release, place: 0, writer: 0, release: release.number })
+  return overtakenError('removal', 0, { ...release, place: 0, writer: 0, release: release.number })
 }
 
-function overtaken(loser: 'deploy' | 'removal', expected: number, fence: StackFence): SkeinError {
+function overtakenError(loser: 'deploy' | 'removal', expected: number, fence: StackFence): SkeinError {
   const [{ stack, place, writer, version, release, kind = 'skein' }, by] = [fence, fence.by || 'another caller']
   const what = {
     removal: 'was removed',

@@ -49,10 +49,10 @@ const verdict = object({
   code: optional(string),
   isRestorable: optional(boolean),
 })
-const needOfPlace = ({ place }: { readonly place?: number }) =>
+const levelForPlace = ({ place }: { readonly place?: number }) =>
   place === undefined ? undefined : { what: "a deploy's place in line", level: fencesLevel }
 
-const needOfVerdict = (input: Read<typeof verdict> | undefined) =>
+const levelForVerdict = (input: Read<typeof verdict> | undefined) =>
   (input?.code ?? input?.isRestorable) === undefined
     ? undefined
     : { what: 'the verdict on a release', level: releaseResultsLevel }
@@ -95,7 +95,7 @@ export const releaseOps = {
       }
       const was = tables.releasesOf(head)
       const newest = was.at(-1)
-      if (newest !== undefined && newest.version > since) throw changedMeanwhile(newest, since)
+      if (newest !== undefined && newest.version > since) throw concurrentDeployError(newest, since)
       const found: Release = { ...captureRelease(draft, { ...blank, stage: 'writing', outcome: 'under-way' }), changes: [] }
       const closed: readonly Release[] = newest
         ? [...was.slice(0, -1), { ...asReplaced(stoppedWriting(draft, newest)), ...replaced }]
@@ -118,8 +118,8 @@ export const releaseOps = {
     },
     (op) =>
       (op.partial && { what: 'a deploy of selected services', level: retainedServicesLevel }) ??
-      needOfVerdict(op.replaced) ??
-      (op.request === undefined ? needOfPlace(op) : { what: 'the request id of a rollback', level: submissionLevel }),
+      levelForVerdict(op.replaced) ??
+      (op.request === undefined ? levelForPlace(op) : { what: 'the request id of a rollback', level: submissionLevel }),
   ),
   /**
    * Records the stage and outcome that a deploy reports. An overtaken deploy may still report its outcome, but may not write
@@ -151,7 +151,7 @@ export const releaseOps = {
         retained.map((each) => (each.id === id ? { ...each, services: [], uses: [], changes: [] } : each)),
       )
     },
-    (op) => needOfVerdict(op.verdict) ?? needOfPlace(op),
+    (op) => levelForVerdict(op.verdict) ?? levelForPlace(op),
   ),
   'release.forget': operation(
     { level: 5, fields: { ...ofStack, by: optional(string) } },
@@ -264,7 +264,7 @@ function stoppedWriting(draft: StoreDraft, release: Release): Release {
   return release.stage === 'writing' ? { ...captureRelease(draft, release), stage: 'partial' } : release
 }
 
-export function changedMeanwhile({ stack, number, by, version }: Release, expected: number): SkeinError {
+export function concurrentDeployError({ stack, number, by, version }: Release, expected: number): SkeinError {
   const message = `stack ${stack} is being changed by ${by || 'another deploy'} (release ${number}); try again; nothing was changed`
   return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current: { id: stack, version } })
 }

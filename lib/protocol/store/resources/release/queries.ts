@@ -57,7 +57,7 @@ export function releaseBytesIn(view: StoreView, namespace: string): number {
 }
 
 /** The current state of a service, in the form that the release planner takes. */
-export function foundIn(view: StoreView, name: string, namespace: string | undefined): FoundService | undefined {
+export function findServiceForPlanner(view: StoreView, name: string, namespace: string | undefined): FoundService | undefined {
   const service = view.serviceByName(name, namespace)
   if (service === undefined) return undefined
   const { id, version, specVersion, spec, rollout, served: { waiting = [], yielded = [] } = {} } = service

@@ -24,15 +24,15 @@ type Ref = StackIdentity & { readonly id: string }
 const ref = { stack: string, namespace: optional(string), id: string }
 const error = object({ code: string, message: string, detail: anything })
 /** The leader builds these values itself. None is taken from a caller. */
-const planned = <T>() => record(anything) as Reader<T>
+const trustedRecord = <T>() => record(anything) as Reader<T>
 
 export const releaseRunOps = {
   /** Stores final specs. A large release needs several commands. */
   'release.stage': operation({ level: 7, fields: { ...ref, specs: array(userSpec.unpack) } }, (draft, op) =>
-    writeWithinQuota(draft, withStaged(draft, unsubmitted(draft, op), op.specs)),
+    writeWithinQuota(draft, withStaged(draft, requireUnsubmitted(draft, op), op.specs)),
   ),
   /** Hands the release to the leader, and keeps the specs that restoring may need. */
-  'release.submit': operation({ level: 7, fields: { ...ref, run: planned<ReleaseRun>() } }, (draft, { run, ...op }) => {
+  'release.submit': operation({ level: 7, fields: { ...ref, run: trustedRecord<ReleaseRun>() } }, (draft, { run, ...op }) => {
     const { tables } = draft
     const { services, inherited } = run.intent
     const specOf = (digest: string, id = ''): ServiceSpec => {
@@ -44,13 +44,13 @@ export const releaseRunOps = {
       ...services.flatMap(({ found }) => (found ? specOf(found.spec, found.id) : [])),
       ...inherited.map(({ undo }) => specOf(undo)),
     ]
-    writeWithinQuota(draft, { ...withStaged(draft, unsubmitted(draft, op), retained), run })
+    writeWithinQuota(draft, { ...withStaged(draft, requireUnsubmitted(draft, op), retained), run })
   }),
   /** Finishes a step. It follows the step's write in one command, so that no leader repeats or skips the step. */
   'release.step': operation(
     { level: 7, fields: { ...ref, at: natural, service: optional(string), error: optional(error), warning: optional(string) } },
     (draft, { at, service: id, error, warning, ...op }) => {
-      const release = atStep(draft, op, at)
+      const release = requireAtStep(draft, op, at)
       if (id !== undefined) rejectAfterStop(release.run)
       const service = id !== undefined && { service: { id, specVersion: draft.tables.service(id)?.specVersion ?? 0 } }
       const run = {
@@ -69,17 +69,17 @@ export const releaseRunOps = {
       fields: {
         ...ref,
         failure: object({ at: natural, error, verdicts: array(object({ name: string, error: optional(error) })) }),
-        restoring: array(planned<ReleaseStep>()),
+        restoring: array(trustedRecord<ReleaseStep>()),
       },
     },
     (draft, { failure, restoring, ...op }) => {
-      const release = atStep(draft, op, failure.at)
+      const release = requireAtStep(draft, op, failure.at)
       replaceRelease(draft, { ...release, run: withFailure(release.run, failure, restoring) })
     },
   ),
   /** Replaces the warnings that the deploy's client has given. */
   'release.warn': operation(
-    { level: 8, fields: { ...ref, warnings: array(planned<Note>()), omitted: natural } },
+    { level: 8, fields: { ...ref, warnings: array(trustedRecord<Note>()), omitted: natural } },
     (draft, { warnings, omitted, ...op }) => {
       const release = find(draft, op)
       if (release !== undefined) replaceRelease(draft, { ...release, warnings, warningsOmitted: omitted })
@@ -95,14 +95,14 @@ function find({ tables }: StoreDraft, ref: Ref): Release | undefined {
   return tables.releasesOf(ref).find(({ id }) => id === ref.id)
 }
 
-function unsubmitted({ tables }: StoreDraft, ref: Ref): Release {
+function requireUnsubmitted({ tables }: StoreDraft, ref: Ref): Release {
   const newest = tables.releasesOf(ref).at(-1)
   if (newest?.id !== ref.id || newest.run !== undefined || newest.outcome !== 'under-way')
     throw supersededDeployError(tables, ref)
   return newest
 }
 
-function atStep(draft: StoreDraft, ref: Ref, at: number): Release & { readonly run: ReleaseRun } {
+function requireAtStep(draft: StoreDraft, ref: Ref, at: number): Release & { readonly run: ReleaseRun } {
   const release = find(draft, ref)
   if (release?.run?.results.length === at) return { ...release, run: release.run }
   const message = `the release of stack ${ref.stack} is no longer at step ${at}`

@@ -3,7 +3,7 @@
  * user's spec, so changing it starts no rollout and conflicts with no update. Pure.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { type AutoscaleRecord, leastAwake } from '../../../../model/spec/autoscale.js'
+import { type AutoscaleRecord, minReplicasAwake } from '../../../../model/spec/autoscale.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
 import type { StoreView } from '../../view.js'
 
@@ -24,7 +24,7 @@ export function countAfterWrite(
   if (spec.autoscale === undefined) return undefined
   const { min, max } = spec.autoscale
   const present = was && view.spec(was.id, was.specVersion)?.mode.replicas
-  const least = present === 0 && min === 0 && !isNewVersion ? 0 : leastAwake(spec)
+  const least = present === 0 && min === 0 && !isNewVersion ? 0 : minReplicasAwake(spec)
   const replicas = Math.min(max, Math.max(least, present ?? 0))
   if (was?.autoscaled?.replicas === replicas) {
     const { obstacle: _outdated, ...count } = was.autoscaled
@@ -48,5 +48,5 @@ export function withCount({ autoscaled: _outdated, ...record }: Service, autosca
  */
 export function keepingCount({ autoscaled }: Service, spec: ServiceSpec): ServiceSpec {
   if (autoscaled === undefined || spec.autoscale !== undefined || spec.mode !== undefined) return spec
-  return { ...spec, mode: { replicas: Math.max(autoscaled.replicas, leastAwake(spec)) } }
+  return { ...spec, mode: { replicas: Math.max(autoscaled.replicas, minReplicasAwake(spec)) } }
 }

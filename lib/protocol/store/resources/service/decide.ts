@@ -13,7 +13,7 @@ import type { Op } from '../../command.js'
 import type { StoreView } from '../../view.js'
 import { keepingCount } from './autoscale.js'
 import { packSpec } from './forms.js'
-import { cannotRenameError, changedSince, resolveIn } from './ops.js'
+import { cannotRenameError, resolveIn, serviceVersionConflictError } from './ops.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
@@ -43,15 +43,16 @@ function decideUpdate(view: StoreView, op: OpOf<'service.update'>): readonly Op[
   const { id, spec: inputSpec, ifVersion, rollback } = op
   const was = view.service(id)
   if (was === undefined) return [op] // apply reports the missing service
-  if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
+  if (ifVersion !== undefined && ifVersion !== was.version) throw serviceVersionConflictError(was, ifVersion)
   const { spec, resolved } = resolveIn(view, was.namespace, keepingCount(was, inputSpec))
   if (spec.name !== was.spec.name) throw cannotRenameError(was, spec.name)
   if (rollback !== undefined)
     return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec: true, rollback }]
-  const wantsBack = op.handover !== undefined && was.served?.yielded !== undefined
-  if (isDeepStrictEqual(spec, was.spec) && !wantsBack) return []
+  const reclaimsAddresses = op.handover !== undefined && was.served?.yielded !== undefined
+  if (isDeepStrictEqual(spec, was.spec) && !reclaimsAddresses) return []
   // Compare the variables first. They can be very many, and a difference makes the other comparisons unnecessary.
-  const isNewSpec = !isDeepStrictEqual(spec.task.env ?? {}, was.spec.task.env ?? {}) || !makesSameTasksToday(view, was, resolved)
+  const isNewSpec =
+    !isDeepStrictEqual(spec.task.env ?? {}, was.spec.task.env ?? {}) || !isSameUnderCurrentRules(view, was, resolved)
   const next = isNewSpec || was.namespace === undefined ? { resolved, isNewSpec } : withDefaultsOf(view, was, resolved)
   return [{ op: 'service.write', id, spec, resolved: packSpec(next.resolved), was: was.version, isNewSpec: next.isNewSpec }]
 }
@@ -67,8 +68,8 @@ function withDefaultsOf(view: StoreView, { id, specVersion }: Service, resolved:
 }
 
 /** Ignores the variables, which the caller has already compared. */
-function makesSameTasksToday(view: StoreView, was: Service, resolved: ResolvedServiceSpec): boolean {
-  const old = resolvedToday(view, was)
+function isSameUnderCurrentRules(view: StoreView, was: Service, resolved: ResolvedServiceSpec): boolean {
+  const old = resolveWithCurrentRules(view, was)
   return old !== undefined && haveSameVersion(withoutEnv(old), withoutEnv(resolved))
 }
 
@@ -80,7 +81,10 @@ function withoutEnv(resolved: ResolvedServiceSpec): ResolvedServiceSpec {
  * Resolves the stored spec, without environment variables, by this skein version's rules. A changed default then does not count
  * as an update.
  */
-function resolvedToday(view: StoreView, { id, spec, specVersion, namespace }: Service): ResolvedServiceSpec | undefined {
+function resolveWithCurrentRules(
+  view: StoreView,
+  { id, spec, specVersion, namespace }: Service,
+): ResolvedServiceSpec | undefined {
   try {
     return resolveIn(view, namespace, { ...spec, task: { ...spec.task, env: {} } }).resolved
   } catch {

@@ -10,7 +10,7 @@ import { shortageText } from '../../../../model/tasks/shortage.js'
 import { changedKeys } from '../../changed-keys.js'
 import type { EmitEvent } from '../../resource.js'
 
-export function describeService(was: Service | undefined, now: Service | undefined, emit: EmitEvent): void {
+export function emitServiceEvents(was: Service | undefined, now: Service | undefined, emit: EmitEvent): void {
   if (was === undefined || now === undefined) {
     if (now !== undefined) emit('service', 'created', now.spec.name)
     if (was?.shortage !== undefined) emit('service', 'has-nodes', was.spec.name)
@@ -31,8 +31,8 @@ export function describeService(was: Service | undefined, now: Service | undefin
   else if (now.specVersion !== was.specVersion && now.restartedVersion === now.specVersion && !isScheduledRun)
     emit('service', 'restarted', name)
   if (!was.stopped !== !now.stopped) emit('service', now.stopped ? 'stopped' : 'started', name)
-  describeRuns(was, now, emit)
-  describePlacement(was, now, emit)
+  emitJobRunEvents(was, now, emit)
+  emitPlacementEvents(was, now, emit)
   const { rollout } = now
   if (rollout !== undefined && (rollout.phase !== was.rollout?.phase || rollout.specVersion !== was.rollout.specVersion))
     emit('rollout', rollout.phase, name, rolloutDetail(rollout))
@@ -47,7 +47,7 @@ function replicasOf({ autoscaled, spec }: Service): number | undefined {
   return autoscaled?.replicas ?? declaredReplicas(spec)
 }
 
-function describePlacement(was: Service, { spec: { name }, rebalance, shortage }: Service, emit: EmitEvent): void {
+function emitPlacementEvents(was: Service, { spec: { name }, rebalance, shortage }: Service, emit: EmitEvent): void {
   if (shortage !== was.shortage) {
     if (shortage === undefined) emit('service', 'has-nodes', name)
     else emit('service', 'lacks-nodes', name, shortageText(shortage), { shortage })
@@ -59,7 +59,7 @@ function describePlacement(was: Service, { spec: { name }, rebalance, shortage }
   else emit('service', 'rebalance-stopped', name, `${moved}; ${rebalance.reason}`)
 }
 
-function describeRuns(was: Service, { spec: { name }, runs = [], skipped }: Service, emit: EmitEvent): void {
+function emitJobRunEvents(was: Service, { spec: { name }, runs = [], skipped }: Service, emit: EmitEvent): void {
   const time = (ms: number): string => new Date(ms).toISOString()
   // Comparing by identity is enough, because applying a command keeps the objects that it does not change.
   const changed = runs.filter((run) => !was.runs?.includes(run))

@@ -23,13 +23,13 @@ export function withLastingChanges(
   const { id, spec, specVersion, kept } = next
   if (kept === undefined) return next
   const madeVersion = specVersion !== was.specVersion
-  const isApart =
+  const isLasting =
     !madeVersion ||
     (!cause && haveSameTemplate(was.spec, spec) && onlyAddsOrRemovesPorts(view.spec(id, was.specVersion), resolved))
   const changes = new Map(lasting.map((change) => [keyOf(change.path), change]))
   for (const path of changedSettings(was.spec, spec)) {
     const key = keyOf(path)
-    if (isApart) changes.set(key, { path, specVersion, ...(madeVersion && { madeVersion }) })
+    if (isLasting) changes.set(key, { path, specVersion, ...(madeVersion && { madeVersion }) })
     // A port that this rollback takes back must not return with the next rollback.
     else if (cause && changes.get(key)?.madeVersion) changes.delete(key)
   }

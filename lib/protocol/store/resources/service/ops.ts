@@ -50,7 +50,7 @@ import { unpackSpec } from './forms.js'
 import { slotKey, specKey } from './keys.js'
 import { claimPorts } from './published-ports.js'
 import { withRollout } from './rollout-ops.js'
-import { settleServed, writingServed } from './served-ops.js'
+import { settleServed, writeAndUpdateServed } from './served-ops.js'
 
 // Apply validates the spec, with better error messages than the decoder could give.
 const spec = anything as Reader<ServiceSpec>
@@ -73,14 +73,14 @@ export const serviceOps = {
       const { spec, resolved } = resolveIn(draft.tables, namespace, inputSpec)
       addService(draft, id, spec, resolved)
     },
-    (op) => needOfHandover(op) ?? needOfNamespace(op) ?? needOfSpec(op.spec),
+    (op) => levelForHandover(op) ?? needOfNamespace(op) ?? levelForSpec(op.spec),
   ),
   /** Only a changed task, placement or restart policy is a new spec version; scaling and labels are not. */
   'service.update': operation(
     { level: 1, fields: { id: string, spec, ifVersion: optional(natural), rollback, handover } },
     (draft, { id, spec: inputSpec, ifVersion, rollback }) => {
       const was = serviceOf(draft, id)
-      if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
+      if (ifVersion !== undefined && ifVersion !== was.version) throw serviceVersionConflictError(was, ifVersion)
       const { spec, resolved } = resolveIn(draft.tables, was.namespace, inputSpec)
       if (spec.name !== was.spec.name) throw cannotRenameError(was, spec.name)
       if (rollback === undefined && isDeepStrictEqual(spec, was.spec)) return
@@ -88,12 +88,12 @@ export const serviceOps = {
       const isSame = rollback === undefined && old !== undefined && haveSameVersion(old, resolved)
       replaceSpec(draft, was, spec, resolved, isSame ? was.specVersion : was.specVersion + 1, rollback)
     },
-    (op) => needOfHandover(op) ?? needOfSpec(op.spec),
+    (op) => levelForHandover(op) ?? levelForSpec(op.spec),
   ),
   /**
    * Starts a new spec version with an unchanged spec. This resets restart attempts, which are counted per spec version.
    * - `failed`: slots that are exhausted or in a restart delay start again at once. Running tasks stay. Deploy, update and scale
-   *   request this by adding `newTry(view, id)` (lib/control/orchestrator) after `service.update` in the same command.
+   *   request this by adding `retryFailedOps(view, id)` (lib/control/orchestrator) after `service.update` in the same command.
    * - `all`: a rolling update replaces every task, including completed tasks. `services.restart` requests this.
    */
   'service.restart': operation({ level: 2, fields: { id: string, tasks: oneOf('failed', 'all') } }, (draft, { id, tasks }) => {
@@ -151,14 +151,14 @@ export const serviceOps = {
       const resolved = claimPorts(draft.tables, id, wanted, handover ? 'handover' : rollback && 'rollback')
       rejectMissing(draft, resolved)
       useBlobs(draft, blobsOfTask(resolved.task), resolved.task.namespace)
-      writingServed(draft, { id, resolved, handover, isRollback: rollback !== undefined }, () => {
+      writeAndUpdateServed(draft, { id, resolved, handover, isRollback: rollback !== undefined }, () => {
         if (version === undefined) return addService(draft, id, spec, resolved, count)
         const was = serviceOf(draft, id)
-        if (version !== was.version) throw changedSince(was, version)
+        if (version !== was.version) throw serviceVersionConflictError(was, version)
         replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion, rollback, count)
       })
     },
-    (op) => needOfHandover(op) ?? needOfSpec(op.spec),
+    (op) => levelForHandover(op) ?? levelForSpec(op.spec),
   ),
   /**
    * One of the service's routes has a new ACME certificate.
@@ -259,7 +259,7 @@ function replaceSpec(
   const { id } = was
   const same = spec.task.image === was.spec.task.image && inheritedImageVolumes(was, specVersion)
   const record: Service = {
-    ...withValidPass(draft.tables, was, spec, resolved),
+    ...resetDependencyCheckIfChanged(draft.tables, was, spec, resolved),
     ...same,
     spec,
     previous: was.spec,
@@ -273,7 +273,12 @@ function replaceSpec(
 }
 
 /** Clears `hasPassed` if the task template or `dependsOn` has changed, so that the service waits for its dependencies again. */
-function withValidPass(view: StoreView, was: Service, { dependsOn }: ServiceSpec, resolved: ResolvedServiceSpec): Service {
+function resetDependencyCheckIfChanged(
+  view: StoreView,
+  was: Service,
+  { dependsOn }: ServiceSpec,
+  resolved: ResolvedServiceSpec,
+): Service {
   const { hasPassed, ...rest } = was
   const old = hasPassed && view.spec(was.id, was.specVersion)
   return old && haveSameProgram(old, resolved) && isDeepStrictEqual(dependsOn, was.spec.dependsOn) ? was : rest
@@ -340,7 +345,10 @@ export function resolveIn(view: StoreView, namespace: string | undefined, spec: 
   return tenant === undefined ? found : { spec: found.spec, resolved: applyIsolation(tenant, found.spec, found.resolved) }
 }
 
-export function changedSince({ id, spec, version }: Service, expected: number): SkeinError<'ERR_SKEIN_VERSION_CONFLICT'> {
+export function serviceVersionConflictError(
+  { id, spec, version }: Service,
+  expected: number,
+): SkeinError<'ERR_SKEIN_VERSION_CONFLICT'> {
   const message = `service ${spec.name}: changed since version ${expected}, now at ${version}; read it again`
   return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current: { id, version } })
 }
@@ -350,11 +358,11 @@ export function cannotRenameError({ spec }: Service, name: string): SkeinError<'
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rename', reason: 'not-applicable' })
 }
 
-function needOfHandover({ handover }: { readonly handover?: unknown }): LevelRequirement | undefined {
+function levelForHandover({ handover }: { readonly handover?: unknown }): LevelRequirement | undefined {
   return handover === undefined ? undefined : { what: 'a handover of routes and ports', level: 7 }
 }
 
-function needOfSpec(spec: ServiceSpec): LevelRequirement {
+function levelForSpec(spec: ServiceSpec): LevelRequirement {
   const { path, level } = newestFieldOf(spec)
   return { what: `${path} of ${spec.name}`, level }
 }

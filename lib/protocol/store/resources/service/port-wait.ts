@@ -31,13 +31,13 @@ export function portWaitOf(view: StoreView, service: Service): PortWait | undefi
 /** The task ports that must accept a connection. */
 export function routedPortsOf(view: StoreView, service: Service): readonly TaskPort[] {
   const { id, specVersion, rollout, kept } = service
-  const ports = routedIn(view.spec(id, specVersion))
+  const ports = routeTargetPortsOf(view.spec(id, specVersion))
   if (!restoresGood(service)) return ports.length === 0 || keepsGoodTasks(view, service) ? [] : ports
   // A rollback from a version that is not good skips the check. If the replaced version is good too, its tasks keep serving until
   // the restored version listens on its former ports again.
   const to = rollout?.rollback?.to ?? 0
   const isAwaited = kept?.at(-1)?.verdict === 'good' && kept.some((each) => each.specVersion === to && each.isProbed)
-  const before = isAwaited ? routedIn(view.spec(id, to)) : []
+  const before = isAwaited ? routeTargetPortsOf(view.spec(id, to)) : []
   return ports.filter((port) => before.some(({ name, target }) => name === port.name && target === port.target))
 }
 
@@ -49,11 +49,14 @@ function keepsGoodTasks(view: StoreView, { id, specVersion, kept, restartedVersi
   const last = kept?.at(-1)
   const [was, now] = [view.spec(id, last?.specVersion ?? 0), view.spec(id, specVersion)]
   if (last?.verdict !== 'good' || restartedVersion > last.specVersion || was === undefined || now === undefined) return false
-  return haveSameProgram(was, now) && isDeepStrictEqual([was.placement, routedIn(was)], [now.placement, routedIn(now)])
+  return (
+    haveSameProgram(was, now) &&
+    isDeepStrictEqual([was.placement, routeTargetPortsOf(was)], [now.placement, routeTargetPortsOf(now)])
+  )
 }
 
 /** The task ports that the spec's routes lead to. Empty for a job, whose exit code decides whether it works. */
-export function routedIn(spec: ResolvedServiceSpec | undefined): readonly TaskPort[] {
+export function routeTargetPortsOf(spec: ResolvedServiceSpec | undefined): readonly TaskPort[] {
   if (spec === undefined || spec.mode.job !== undefined) return []
   return routedIndexesOf(spec).flatMap((index) => spec.task.ports?.[index] ?? [])
 }

@@ -183,9 +183,9 @@ function withNewVersion(
   const good = tables.spec(was.id, lastGood(kept)?.specVersion ?? 0)
   const program = resolved ?? replaced
   // A canary needs a good version to be compared with, and a restart or a return to that version needs none.
-  const isTried =
+  const startsWithCanary =
     cause === undefined && next.spec.update?.canary !== undefined && good && program && !haveSameProgram(good, program)
-  const canary = canaryAfter(was, isTried ? specVersion : undefined)
+  const canary = canaryAfter(was, startsWithCanary ? specVersion : undefined)
   const formerCanaries = levelOf(tables.cluster) >= 8 ? formerCanariesOf(tables, was, canary?.fromVersion) : []
   const rollout: Rollout = {
     ...{ specVersion, phase: 'updating', startedAtMs: atMs, phaseAtMs: atMs, ...counts, reason: '' },

@@ -11,7 +11,7 @@ import { type BackupRuleContext, type RestoreRuleContext, withRaisedVersion } fr
 import { NamedTable } from '../../collections/named-table.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { defineResource, kindOfRow } from '../../resource.js'
-import { describeService } from './events.js'
+import { emitServiceEvents } from './events.js'
 import { serviceForm, specForm } from './forms.js'
 import { specKey } from './keys.js'
 
@@ -23,7 +23,7 @@ export const services = defineResource({
       form: serviceForm,
       backup: { save: saveService, restore: restoreService },
       isWatched: true,
-      events: describeService,
+      events: emitServiceEvents,
     }),
     /** Key: `specKey(service, specVersion)`. */
     spec: kindOfRow({

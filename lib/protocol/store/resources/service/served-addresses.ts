@@ -65,7 +65,7 @@ export function ownedAddresses(view: Pick<StoreView, 'spec'>, service: Service):
   ]
 }
 
-export function addressesBesides(view: Services, id: string): readonly OwnedAddress[] {
+export function addressesOfOtherServices(view: Services, id: string): readonly OwnedAddress[] {
   return [...view.services()].flatMap((service) => (service.id === id ? [] : ownedAddresses(view, service)))
 }
 
@@ -125,7 +125,7 @@ export function displacedBy<Entry extends ResolvedRoute>(
 /** The addresses that the service waits for. */
 export function pendingSwitches(view: Services, service: Service): readonly PendingSwitch[] {
   if (service.served?.waiting === undefined) return []
-  const [own, others] = [ownedAddresses(view, service), addressesBesides(view, service.id).filter(isServed)]
+  const [own, others] = [ownedAddresses(view, service), addressesOfOtherServices(view, service.id).filter(isServed)]
   return service.served.waiting.flatMap(({ address, from }) => {
     const wanted = own.find(({ key }) => key === address)
     const rivals = others.filter((other) => wanted !== undefined && addressesClash(wanted, other))

@@ -19,9 +19,9 @@ import { operation } from '../../operation.js'
 import type { StoreView } from '../../view.js'
 import type { OwnedRoute } from './http-routes.js'
 import {
-  addressesBesides,
   addressesClash,
   addressesOf,
+  addressesOfOtherServices,
   displacedBy,
   isServed,
   type OwnedAddress,
@@ -39,7 +39,7 @@ export const servedOps = {
     (draft, { id, addresses }) => {
       const service = draft.tables.service(id)
       if (service?.served?.waiting === undefined) return
-      const bound = addressesBesides(draft.tables, id).filter(({ proxied }) => proxied === undefined)
+      const bound = addressesOfOtherServices(draft.tables, id).filter(({ proxied }) => proxied === undefined)
       const taken = ownedAddresses(draft.tables, service).filter(
         (each) => each.state === 'waiting' && (addresses?.includes(each.key) ?? true) && !clashesWith(bound, each),
       )
@@ -54,7 +54,7 @@ export const servedOps = {
   'routes.release': operation({ level: 7, fields: { id: string } }, (draft, { id }) => {
     const service = draft.tables.service(id)
     if (service?.served?.held === undefined) return
-    const wanted = addressesBesides(draft.tables, id).filter(({ state }) => state === 'waiting')
+    const wanted = addressesOfOtherServices(draft.tables, id).filter(({ state }) => state === 'waiting')
     const held = ownedAddresses(draft.tables, service).filter((each) => each.state === 'held' && clashesWith(wanted, each))
     writeServed(draft, id, { held: held.flatMap(({ proxied }) => proxied ?? []) })
     settleServed(draft)
@@ -74,7 +74,7 @@ interface ServiceWrite {
 }
 
 /** Runs `write`, which stores the spec, and records which of its addresses the service serves from now on. */
-export function writingServed(draft: StoreDraft, change: ServiceWrite, write: () => void): void {
+export function writeAndUpdateServed(draft: StoreDraft, change: ServiceWrite, write: () => void): void {
   const [{ tables }, { id, resolved }] = [draft, change]
   const was = tables.service(id)
   const hasAddresses = (resolved.ports ?? was?.served ?? tables.spec(id, was?.specVersion ?? 0)?.ports) !== undefined
@@ -103,7 +103,7 @@ export function settleServed(draft: StoreDraft): void {
   }
   for (const service of [...tables.services()]) {
     if (service.served?.yielded === undefined) continue
-    const served = addressesBesides(tables, service.id).filter(isServed)
+    const served = addressesOfOtherServices(tables, service.id).filter(isServed)
     const yielded = ownedAddresses(tables, service).filter((each) => each.state === 'yielded' && clashesWith(served, each))
     writeServed(draft, service.id, { yielded: yielded.map(({ key }) => key) })
   }
@@ -183,7 +183,9 @@ function interimCertificate(
 
 function takeFromOthers(draft: StoreDraft, id: string, taken: readonly ServiceAddress[]): void {
   if (taken.length === 0) return
-  for (const { service, state, key, proxied } of addressesBesides(draft.tables, id).filter((each) => clashesWith(taken, each))) {
+  for (const { service, state, key, proxied } of addressesOfOtherServices(draft.tables, id).filter((each) =>
+    clashesWith(taken, each),
+  )) {
     const { held = [], yielded = [] } = draft.tables.service(service.id)?.served ?? {}
     if (state === 'held') writeServed(draft, service.id, { held: held.filter((each) => each !== proxied) })
     if (state === 'serving') writeServed(draft, service.id, { yielded: [...yielded, key] })

@@ -12,7 +12,7 @@ import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { rulesOf, rulesOfBoth, withHeldRules } from '../../../../model/traffic/held-rules.js'
 import { hostPatterns, isBelow, type ResolvedRoute, RouteIndex, routeKey } from '../../../../model/traffic/http-route.js'
 import type { ResolvedPort } from '../../../../model/traffic/port.js'
-import { guardingSpellings } from '../../../../model/traffic/route-guards.js'
+import { guardPlaceholderRoute } from '../../../../model/traffic/route-guards.js'
 import { hasLogin, isGuarded } from '../../../../model/traffic/route-options.js'
 import type { StoreView } from '../../view.js'
 import { earlierVersions } from './earlier-versions.js'
@@ -80,7 +80,7 @@ export function servedRoutes(view: StoreView, services: readonly Service[] = [..
   for (const { service, routes } of own)
     for (const route of protectedRoutes(view, service, routes)) {
       // If another service has the path, alternative spellings of it still reach this service, and need the access rule.
-      const placed = owners.find(route.host, route.path)?.service === service ? route : guardingSpellings(route, service.id)
+      const placed = owners.find(route.host, route.path)?.service === service ? route : guardPlaceholderRoute(route, service.id)
       table.set(routeKey(placed), { ...placed, service })
     }
 
@@ -97,8 +97,11 @@ export function servedRoutes(view: StoreView, services: readonly Service[] = [..
     }
   // A host's only route with `tls` may be pending, and its certificate serves the other routes too.
   const certified = new Set([...table.values()].flatMap(({ host, tls }) => (tls ? host : [])))
-  const borrows = ({ host }: ServedRoute) => !certified.has(host) && pending.some((each) => each.host === host && each.tls)
-  const secured = [...table.values()].map((route) => (hasLogin(route) || borrows(route) ? withHttps(route, desired) : route))
+  const usesPendingCertificate = ({ host }: ServedRoute) =>
+    !certified.has(host) && pending.some((each) => each.host === host && each.tls)
+  const secured = [...table.values()].map((route) =>
+    hasLogin(route) || usesPendingCertificate(route) ? withHttps(route, desired) : route,
+  )
   return withInterimCertificates(secured, changing)
 }
 

@@ -6,7 +6,7 @@
 
 import { boolean, natural, string } from '../../../../base/wire/decode.js'
 import { levelOf } from '../../../../model/level.js'
-import { leastAwake } from '../../../../model/spec/autoscale.js'
+import { minReplicasAwake } from '../../../../model/spec/autoscale.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { nextStep } from '../../../../model/stacks/release-run.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
@@ -150,7 +150,7 @@ function frozenRollout({ tables, atMs }: StoreDraft, was: Service): Partial<Serv
 function wokenCount(draft: StoreDraft, { id, spec, specVersion, autoscaled }: Service): Partial<Service> {
   const resolved = draft.tables.spec(id, specVersion)
   if (autoscaled === undefined || resolved === undefined) return {}
-  const replicas = autoscaled.replicas || leastAwake(spec)
+  const replicas = autoscaled.replicas || minReplicasAwake(spec)
   draft.write({ kind: 'spec', key: specKey(id, specVersion), record: withReplicas(resolved, replicas) })
   return { autoscaled: { replicas, atMs: draft.atMs, reason: 'the service was started' } }
 }

@@ -41,13 +41,13 @@ export function verdictOnReplaced(view: StoreView, service: Service, atMs: numbe
   )
   // A version in a crash loop runs much of the time, so after a failure only a task that has lasted counts. The same holds if
   // an earlier version was good, because a rollback would prefer this version to it.
-  const mustLast = hasFailed || lastGood(service.kept) !== undefined
-  const latestMs = mustLast ? atMs - provingMs(view, service) : Number.POSITIVE_INFINITY
+  const needsFullMonitorPeriod = hasFailed || lastGood(service.kept) !== undefined
+  const latestMs = needsFullMonitorPeriod ? atMs - requiredUptimeMs(view, service) : Number.POSITIVE_INFINITY
   const port = portWaitOf(view, service)
   if (port !== undefined) return hasFailed || port.hasFailed ? 'failed' : 'unproven'
   // Only the leader knows whether a node has reported on the whole monitor period. It counts such slots as done.
   const isUnreported =
-    (levelOf(view.cluster) >= 7 && mustLast && isUnderWay(rollout) && rollout?.done === 0) ||
+    (levelOf(view.cluster) >= 7 && needsFullMonitorPeriod && isUnderWay(rollout) && rollout?.done === 0) ||
     (wasUnobserved(service) && !rollout?.done)
   if (!isUnreported && trialFromMs(service, latestMs) === latestMs && runsHealthy(view, id, first, latestMs)) return 'good'
   if (hasFailed) return 'failed'
@@ -58,7 +58,7 @@ export function verdictOnReplaced(view: StoreView, service: Service, atMs: numbe
  * How long a task must have run. During a pause the leader counts no slot as done, and an unresponsive node may hide a crash. So
  * the time for which a node can be unresponsive without being marked down is added.
  */
-function provingMs({ cluster }: StoreView, { spec, rollout }: Service): number {
+function requiredUptimeMs({ cluster }: StoreView, { spec, rollout }: Service): number {
   const isUncounted = levelOf(cluster) >= 8 && rollout?.phase === 'paused' && rollout.done === 0
   return (spec.update?.monitorMs ?? defaultMonitorMs) + (isUncounted ? (cluster?.settings.pauseToleranceMs ?? 0) : 0)
 }

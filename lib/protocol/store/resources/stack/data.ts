@@ -21,7 +21,7 @@ export function bindingsOfStack(view: StoreView, of: StackRef): readonly string[
 }
 
 /** The bindings that have to leave the stack's node with the stack. */
-export function movingWith(view: StoreView, stack: StackNode): readonly string[] {
+export function bindingsMovingWithStack(view: StoreView, stack: StackNode): readonly string[] {
   const node = view.nodeByName(stack.node)?.id
   if (node === undefined) return []
   const here = bindingsOfStack(view, stack).filter((name) => volumeOwnerOf(view, name)?.node === node)
@@ -31,5 +31,5 @@ export function movingWith(view: StoreView, stack: StackNode): readonly string[]
 /** A binding that the stack has gained since its move began, and that the move would leave behind. */
 export function leftBehindWithStack(view: StoreView, { stack, names }: Transfer): string | undefined {
   const record = stack && stackNodeOf(view, stack)
-  return record && movingWith(view, record).find((name) => !names.includes(name))
+  return record && bindingsMovingWithStack(view, record).find((name) => !names.includes(name))
 }

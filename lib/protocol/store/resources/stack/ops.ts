@@ -17,7 +17,7 @@ import type { StoreDraft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import type { Tables } from '../../tables.js'
 import { specKey } from '../service/keys.js'
-import { bindingsOfStack, movingWith } from './data.js'
+import { bindingsMovingWithStack, bindingsOfStack } from './data.js'
 import {
   composeStacks,
   hasLostItsNode,
@@ -39,7 +39,7 @@ export const stackOps = {
     (draft, op) => {
       const { tables } = draft
       const was = stackNodeOf(tables, op)
-      if (was?.node === op.from && tables.nodeByName(op.to) !== undefined && movingWith(tables, was).length === 0)
+      if (was?.node === op.from && tables.nodeByName(op.to) !== undefined && bindingsMovingWithStack(tables, was).length === 0)
         return relocate(draft, was, op.to, op.has)
       const message = `stack ${op.stack} has changed meanwhile; try again`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stack', reason: 'changed' })
@@ -119,7 +119,7 @@ export function followTransfer(draft: StoreDraft, { kind, names, to, stack: move
     if (moved !== undefined && stackKey(moved) === stackKey(stack)) relocate(draft, stack, to.nodeName, moved.has)
     else if (!bindingsOfStack(tables, stack).some((name) => names.includes(name))) continue
     else if (hasLostItsNode(tables, stack)) relocate(draft, stack, to.nodeName)
-    else if (kind === 'return' && movingWith(tables, stack).length === 0) relocate(draft, stack, to.nodeName)
+    else if (kind === 'return' && bindingsMovingWithStack(tables, stack).length === 0) relocate(draft, stack, to.nodeName)
   }
 }
 

@@ -128,11 +128,11 @@ export function projectPathsOf(view: StoreView, of: StackRef): readonly ProjectP
 
 /** Why the task may not be scheduled yet. Undefined unless it waits for a rebuild, or for its stack's node or project files. */
 export function placementHold(view: StoreView, task: SlotRef): string | undefined {
-  return rebuildHold(view, task) ?? stackHold(view, task)
+  return rebuildHold(view, task) ?? stackWaitReason(view, task)
 }
 
 /** Without its project files, a container would be rejected, or would start with empty directories. */
-function stackHold(view: StoreView, { service, specVersion }: SlotRef): string | undefined {
+function stackWaitReason(view: StoreView, { service, specVersion }: SlotRef): string | undefined {
   const spec = view.spec(service, specVersion)
   const of = spec && stackOfSpec(spec)
   const record = of && view.stackNode(of)

@@ -110,7 +110,7 @@ export const taskOps = {
       const [owner] = volumeOwnersOfTask(draft.tables, task)
       if (!canClaimAddresses(draft, task, node.id) || !claimVolumes(draft, task, node)) continue
       const message = legacyTaskText({ code: 'placed', node: node.name, ...(owner && { data: describeData(owner.volume) }) })
-      observed(draft, claimAddresses(draft, task, node.id), { state: 'assigned', message }, node.id)
+      writeObservedState(draft, claimAddresses(draft, task, node.id), { state: 'assigned', message }, node.id)
     }
   }),
   /** Desired states only advance. A task already in a later state is skipped. */
@@ -120,7 +120,7 @@ export const taskOps = {
       if (task === undefined || taskStateRank(desired) <= taskStateRank(task.desired)) continue
       const record: Task = { ...task, desired, version: draft.version }
       // On Node 20, a spread with a further key would give every record a hidden class of its own.
-      const isTimed = desired === 'shutdown' && isBeingRelieved(draft, task)
+      const isTimed = desired === 'shutdown' && isBeingReplaced(draft, task)
       draft.write({ kind: 'task', key: handle, record: isTimed ? Object.assign({}, record, { stopAtMs: draft.atMs }) : record })
     }
   }),
@@ -134,7 +134,7 @@ export const taskOps = {
     },
     (draft, { updates }) => {
       for (const reported of updates) {
-        const update = atLevel(draft, reported)
+        const update = forFeatureLevel(draft, reported)
         if (update.state === 'remove') throw badOption('state', 'remove can be desired, never observed', update.state)
         const task = draft.tables.task(update.task)
         if (task !== undefined && changesHealth(task, update)) {
@@ -148,7 +148,7 @@ export const taskOps = {
         if (task === undefined || !canAdvance(task.observed, update.state)) continue
         // A task without a node can only move to a terminal state.
         if (task.node === undefined && !isTerminal(update.state)) continue
-        observed(draft, task, update)
+        writeObservedState(draft, task, update)
       }
     },
   ),
@@ -168,7 +168,8 @@ export const taskOps = {
   'tasks.progress': operation({ level: 3, fields: { tasks: handles, ...status } }, (draft, { tasks, ...progress }) => {
     for (const handle of tasks) {
       const task = draft.tables.task(handle)
-      if (task?.observed === 'preparing') observed(draft, task, { state: 'preparing', ...atLevel(draft, progress) })
+      if (task?.observed === 'preparing')
+        writeObservedState(draft, task, { state: 'preparing', ...forFeatureLevel(draft, progress) })
     }
   }),
 }
@@ -177,7 +178,7 @@ export const taskOps = {
  * Older managers drop `reason` when they decode an entry. While the cluster may have such a manager, all managers keep only the
  * message.
  */
-function atLevel<T extends TaskStatus>({ tables }: StoreDraft, update: T): T {
+function forFeatureLevel<T extends TaskStatus>({ tables }: StoreDraft, update: T): T {
   return levelOf(tables.cluster) >= reasonLevel ? update : withStatus(update, { message: update.message })
 }
 
@@ -185,12 +186,12 @@ function atLevel<T extends TaskStatus>({ tables }: StoreDraft, update: T): T {
  * True if another unfinished task in the slot waits for this one to end. That wait must count from this task's stop, not from the
  * other's creation.
  */
-function isBeingRelieved({ tables }: StoreDraft, task: Task): boolean {
+function isBeingReplaced({ tables }: StoreDraft, task: Task): boolean {
   if (levelOf(tables.cluster) < 3 || isTerminal(task.observed)) return false
   return [...tables.tasksOfSlot(task.service, task.slot)].some((other) => other !== task && !isTerminal(other.observed))
 }
 
-function observed(draft: StoreDraft, task: Task, update: Omit<TaskObservation, 'task'>, node = task.node): void {
+function writeObservedState(draft: StoreDraft, task: Task, update: Omit<TaskObservation, 'task'>, node = task.node): void {
   const record = withStatus(task, update, {
     node,
     observed: update.state,

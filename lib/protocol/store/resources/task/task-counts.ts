@@ -88,14 +88,14 @@ class SlotSet implements SlotNumbers {
   }
 }
 
-interface OpenShare extends NodeVersionTasks {
+interface MutableShare extends NodeVersionTasks {
   holding: number
   meantToRun: number
   readonly steady: SlotSet
 }
 
-interface OpenCohort extends VersionTasks {
-  readonly shares: Map<string, OpenShare>
+interface MutableCohort extends VersionTasks {
+  readonly shares: Map<string, MutableShare>
   readonly steadySince: Map<number, number>
 }
 
@@ -108,7 +108,7 @@ export class TaskCounter implements TaskCounts {
   readonly eventful = new SlotSet()
   readonly newByVersion = new Map<number, number>()
   readonly pending = new SlotSet()
-  readonly cohorts = new Map<number, OpenCohort>()
+  readonly cohorts = new Map<number, MutableCohort>()
   readonly histories = new Map<number, SlotSet>()
   readonly failures = new Set<Task>()
   readonly #byNode: Map<string, Set<NodeVersionTasks>>
@@ -170,7 +170,7 @@ export class TaskCounter implements TaskCounts {
     else this.histories.set(ended, slots)
   }
 
-  #cohortOf(specVersion: number): OpenCohort {
+  #cohortOf(specVersion: number): MutableCohort {
     let cohort = this.cohorts.get(specVersion)
     if (cohort === undefined) {
       cohort = { shares: new Map(), steadySince: new Map() }
@@ -179,7 +179,7 @@ export class TaskCounter implements TaskCounts {
     return cohort
   }
 
-  #shareOf({ service, specVersion }: Task, node: string): OpenShare {
+  #shareOf({ service, specVersion }: Task, node: string): MutableShare {
     const { shares } = this.#cohortOf(specVersion)
     let share = shares.get(node)
     if (share === undefined) {

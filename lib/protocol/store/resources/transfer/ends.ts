@@ -7,8 +7,8 @@
  */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { isRunCopy } from '../../../../model/data/copy-volume.js'
-import { type DataCopy, isActive, liesApart, type Transfer } from '../../../../model/data/transfer.js'
+import { isBackupCopy } from '../../../../model/data/copy-volume.js'
+import { type DataCopy, isActive, isStoredSeparately, type Transfer } from '../../../../model/data/transfer.js'
 import { describeData, shellName, sourceOf } from '../../../../model/data/volume.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreDraft } from '../../draft.js'
@@ -56,7 +56,7 @@ export function transferBusyError({ kind, names: [name = ''], to }: Transfer): S
  * its tasks to become healthy.
  * @throws {SkeinError} as `rejectBusy`
  */
-export function makeWay(draft: StoreDraft, names: readonly string[]): void {
+export function cancelDependentTransfers(draft: StoreDraft, names: readonly string[]): void {
   for (const transfer of [...draft.tables.transfers()]) {
     if (!transfer.names.some((name) => names.includes(name))) continue
     if (transfer.phase === 'starting')
@@ -78,7 +78,7 @@ export function keepSources(draft: StoreDraft, names: readonly string[]): void {
 
 /** Called before an operator binds the name to a node, or forgets it. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export function beforeRebinding(draft: StoreDraft, name: string, node?: string): void {
-  makeWay(draft, [name])
+  cancelDependentTransfers(draft, [name])
   keepSources(draft, [name])
   // An upload that is being written under the volume's own name on another node must not become the bound data later.
   for (const copy of [...draft.tables.dataCopies()])
@@ -90,7 +90,7 @@ export function beforeRebinding(draft: StoreDraft, name: string, node?: string):
     const message = `the ${describeData(name)} on ${occupant.nodeName} is half restored; repeat the restore, or delete that with \`skein volume discard ${occupant.id}\``
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is being transferred', reason: 'data-unavailable' })
   }
-  if (occupant.isDropped && !liesApart(occupant)) {
+  if (occupant.isDropped && !isStoredSeparately(occupant)) {
     const message = `the ${describeData(name)} on ${occupant.nodeName} is incomplete or outdated, and is being deleted; choose another copy`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is being deleted', reason: 'data-unavailable' })
   }
@@ -100,6 +100,6 @@ export function beforeRebinding(draft: StoreDraft, name: string, node?: string):
 /** A later namespace of the same name must not see these copies. */
 export function dropUndoCopiesIn(draft: StoreDraft, namespace: string): void {
   for (const copy of [...draft.tables.dataCopies()])
-    if ((copy.isUndo || copy.retired || isRunCopy(copy)) && copy.namespace === namespace)
+    if ((copy.isUndo || copy.retired || isBackupCopy(copy)) && copy.namespace === namespace)
       writeDataCopy(draft, { ...copy, isDropped: true })
 }

@@ -32,7 +32,7 @@ export function endLeg(draft: StoreDraft, was: Transfer, sizeBytes: number): voi
 }
 
 /** Continues without an undo copy, because the disk has no space for one. */
-export function forgoUndo(draft: StoreDraft, was: Transfer, warning: string): void {
+export function skipUndoCopy(draft: StoreDraft, was: Transfer, warning: string): void {
   if (was.safeguards === undefined || was.leg !== 'save') return
   dropCopy(draft, was, 'save')
   const [safeguards, warnings] = [{ ...was.safeguards, saved: [] }, [...(was.warnings ?? []), warning]]

@@ -8,7 +8,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
-import { isRunCopy } from '../../../../model/data/copy-volume.js'
+import { isBackupCopy } from '../../../../model/data/copy-volume.js'
 import { isLost } from '../../../../model/data/rebuild.js'
 import { firstLegOf, safeguardsLevel } from '../../../../model/data/restore.js'
 import { slotVolumesLevel } from '../../../../model/data/slot-volume.js'
@@ -30,12 +30,12 @@ import { checkNamespace } from '../namespace/queries.js'
 import { rejectOverQuota } from '../namespace/quotas.js'
 import { namespaceOfData, volumeOwnerOf } from '../volume/queries.js'
 import { holdForTransfer } from '../volume/slot-ops.js'
-import { abandonTransfer, enterPhase, makeWay, transferBusyError, writeDataCopy, writeTransfer } from './ends.js'
-import { abandonRestore, endLeg, forgoUndo, markOverwritten } from './legs.js'
+import { abandonTransfer, cancelDependentTransfers, enterPhase, transferBusyError, writeDataCopy, writeTransfer } from './ends.js'
+import { abandonRestore, endLeg, markOverwritten, skipUndoCopy } from './legs.js'
 import { pinCopy } from './pins.js'
-import { activeTransferOf, copiesDisplacedBy, isInUse, nodeOfCopy, occupantOf, standsFor } from './queries.js'
+import { activeTransferOf, copiesDisplacedBy, countsAsAttemptFor, isInUse, nodeOfCopy, occupantOf } from './queries.js'
 import { transferKind, transferParts, transferPhase } from './rows.js'
-import { keepCopy, switchBindings } from './switch.js'
+import { recordFinishedSnapshot, switchBindings } from './switch.js'
 
 const nodeRef = object({ node: string, nodeName: string })
 /** An interrupted import resumes if it is repeated within this time. */
@@ -76,13 +76,13 @@ export const transferOps = {
       }
       const plan = { id, kind, names, parts, from, to, ...more }
       if (failure === undefined) checkPlan(tables, plan)
-      if (kind !== 'copy') makeWay(draft, names)
+      if (kind !== 'copy') cancelDependentTransfers(draft, names)
       if (kind !== 'copy') holdForTransfer(draft, names)
       for (const old of [...tables.transfers()]) {
         const isAlike = old.kind === kind && (old.scheduledAtMs === undefined) === (scheduledAtMs === undefined)
-        if (isRunCopy(old) || isRunCopy(plan)) continue
+        if (isBackupCopy(old) || isBackupCopy(plan)) continue
         // A transfer that this command has just cancelled stays, so that its client learns why.
-        if (isAlike && standsFor(tables, plan, old) && !isActive(old) && old.phaseAtMs < atMs)
+        if (isAlike && countsAsAttemptFor(tables, plan, old) && !isActive(old) && old.phaseAtMs < atMs)
           draft.write({ kind: 'transfer', key: old.id, record: undefined })
       }
       const state = {
@@ -124,7 +124,7 @@ export const transferOps = {
   ),
   /** Claims the next pass number. If an old and a new leader both try, only one succeeds. */
   'transfer.pass': operation({ level: 5, fields: { id: string, pass: natural } }, (draft, { id, pass }) => {
-    writeTransfer(draft, { ...atPass(draft.tables, id, pass), pass: pass + 1 })
+    writeTransfer(draft, { ...requireAtPass(draft.tables, id, pass), pass: pass + 1 })
   }),
   'transfer.report': operation(
     {
@@ -159,22 +159,22 @@ export const transferOps = {
   'transfer.shortage': operation(
     { level: 7, fields: { id: string, pass: natural, deleted: natural, lackingBytes: natural } },
     (draft, { id, pass, deleted, lackingBytes }) => {
-      const was = atPass(draft.tables, id, pass)
+      const was = requireAtPass(draft.tables, id, pass)
       writeTransfer(draft, { ...was, shortage: { deleted: deleted + (was.shortage?.deleted ?? 0), lackingBytes } })
     },
   ),
   /** A step (`leg`) of a restore, other than `write`, is complete. */
   'transfer.endLeg': operation({ level: 6, fields: { id: string, pass: natural, sizeBytes: natural } }, (draft, op) => {
-    endLeg(draft, atPass(draft.tables, op.id, op.pass), op.sizeBytes)
+    endLeg(draft, requireAtPass(draft.tables, op.id, op.pass), op.sizeBytes)
   }),
   'transfer.forgoUndo': operation({ level: 6, fields: { id: string, pass: natural, warning: string } }, (draft, op) => {
-    forgoUndo(draft, atPass(draft.tables, op.id, op.pass), op.warning)
+    skipUndoCopy(draft, requireAtPass(draft.tables, op.id, op.pass), op.warning)
   }),
   /** The last pass is on the target's disk. */
   'transfer.finish': operation({ level: 5, fields: { id: string, pass: natural, marks: record(string) } }, (draft, op) => {
-    const transfer = atPass(draft.tables, op.id, op.pass)
-    if (transfer.phase !== 'syncing' || (transfer.leg ?? 'write') !== 'write') throw superseded(op.id)
-    if (transfer.kind === 'copy') keepCopy(draft, transfer)
+    const transfer = requireAtPass(draft.tables, op.id, op.pass)
+    if (transfer.phase !== 'syncing' || (transfer.leg ?? 'write') !== 'write') throw staleTransferError(op.id)
+    if (transfer.kind === 'copy') recordFinishedSnapshot(draft, transfer)
     else switchBindings(draft, transfer, op.marks)
   }),
   /** Fails or cancels the transfer. Skipped once the bindings have switched. */
@@ -197,7 +197,7 @@ export const transferOps = {
       const { tables, atMs } = draft
       const was = tables.dataCopy(id)
       checkNamespace(tables, namespace)
-      if (was === undefined ? sizeBytes !== undefined : was.isDropped || isInUse(tables, was)) throw superseded(id)
+      if (was === undefined ? sizeBytes !== undefined : was.isDropped || isInUse(tables, was)) throw staleTransferError(id)
       const isInPlace = was === undefined ? isLost(tables.volume(name)) : was.isInPlace
       if (was === undefined && isInPlace) rejectTaken(tables, to, sourceOf(name))
       else if (was === undefined) rejectOverQuota(tables, namespace, 'volumeCopies', { subject: describeData(name), more: 1 })
@@ -267,8 +267,8 @@ export function checkPlan(view: StoreView, plan: TransferPlan): void {
     plan.spare === undefined
       ? names.every((each) => volumeOwnerOf(view, each)?.node === from.node)
       : copy !== undefined && !copy.isDropped && !copy.isOpen
-  if (!isThere || view.transfer(id) !== undefined || view.node(to.node) === undefined) throw superseded(id)
-  if (kind === 'copy' && !isRunCopy(plan)) {
+  if (!isThere || view.transfer(id) !== undefined || view.node(to.node) === undefined) throw staleTransferError(id)
+  if (kind === 'copy' && !isBackupCopy(plan)) {
     const namespace = namespaceOfData(view, name)
     const more = 1 - copiesDisplacedBy(view, plan).length
     rejectOverQuota(view, inNamespace(namespace)?.namespace, 'volumeCopies', {
@@ -306,13 +306,13 @@ function boundOn(view: StoreView, node: string, source: string, besides: readonl
   )
 }
 
-function atPass(view: StoreView, id: string, pass: number): Transfer {
+function requireAtPass(view: StoreView, id: string, pass: number): Transfer {
   const transfer = view.transfer(id)
-  if (transfer?.pass !== pass || !isActive(transfer)) throw superseded(id)
+  if (transfer?.pass !== pass || !isActive(transfer)) throw staleTransferError(id)
   return transfer
 }
 
-function superseded(id: string): SkeinError {
+function staleTransferError(id: string): SkeinError {
   return new SkeinError('ERR_SKEIN_PRECONDITION', `transfer ${id}: the data has changed meanwhile; try again`, {
     what: 'transfer',
     reason: 'changed',

@@ -6,15 +6,15 @@
  * uses; one of kind `copy` is a snapshot.
  */
 
-import { isRunCopy } from '../../../../model/data/copy-volume.js'
+import { isBackupCopy } from '../../../../model/data/copy-volume.js'
 import { legIdOf } from '../../../../model/data/restore.js'
 import {
+  blocksTaskStarts,
   coversNames,
   type DataCopy,
   isActive,
-  isHolding,
+  isStoredSeparately,
   isWithin,
-  liesApart,
   outermostOf,
   sharesName,
   sourcesOverlap,
@@ -139,7 +139,7 @@ export function isReleasable(view: StoreView, name: string): boolean {
 /** The transfer that currently keeps this task from being scheduled. */
 export function transferHolding(view: StoreView, task: SlotRef): Transfer | undefined {
   if (dataOfTask(view, task).length === 0) return undefined
-  for (const transfer of view.transfers()) if (isHolding(transfer) && usesData(view, task, transfer.names)) return transfer
+  for (const transfer of view.transfers()) if (blocksTaskStarts(transfer) && usesData(view, task, transfer.names)) return transfer
   return undefined
 }
 
@@ -148,13 +148,13 @@ export function occupantOf(view: StoreView, node: string, source: string): Trans
   for (const transfer of view.transfers()) {
     const { kind, from, to, parts } = transfer
     if (!isActive(transfer) || kind === 'copy') continue
-    const isHeld = isHolding(transfer)
+    const isHeld = blocksTaskStarts(transfer)
     const isHere = (overwrites = false) =>
       node === to.node ? isHeld || !overwrites : isHeld && kind === 'move' && node === from.node
     if (parts.some((part) => sourcesOverlap(part.source, source) && isHere(part.overwrites))) return transfer
   }
   return [...view.dataCopies()].find(
-    (copy) => copy.node === node && !liesApart(copy) && copy.sources.some((each) => sourcesOverlap(each, source)),
+    (copy) => copy.node === node && !isStoredSeparately(copy) && copy.sources.some((each) => sourcesOverlap(each, source)),
   )
 }
 
@@ -177,15 +177,15 @@ export function isRetainedSnapshot({ kind, isDropped, expiresAtMs }: DataCopy): 
 
 /** `newestGoodCopyOf` for all bindings, in one pass. */
 export function newestGoodCopies(view: StoreView): ReadonlyMap<string, DataCopy> {
-  const good = [...view.dataCopies()].filter((copy) => isRetainedSnapshot(copy) && isWithinReach(view, copy))
+  const good = [...view.dataCopies()].filter((copy) => isRetainedSnapshot(copy) && isOnLiveNode(view, copy))
   return new Map(good.sort((a, b) => a.atMs - b.atMs).flatMap((copy) => copy.names.map((name) => [name, copy])))
 }
 
 export function newestGoodCopyOf(view: StoreView, name: string): DataCopy | undefined {
-  return copiesOf(view, name).find((copy) => isWithinReach(view, copy))
+  return copiesOf(view, name).find((copy) => isOnLiveNode(view, copy))
 }
 
-function isWithinReach(view: StoreView, copy: DataCopy): boolean {
+function isOnLiveNode(view: StoreView, copy: DataCopy): boolean {
   return (nodeOfCopy(view, copy)?.state ?? 'down') !== 'down'
 }
 
@@ -202,14 +202,14 @@ export function copiesDisplacedBy(view: StoreView, newest: Pick<Transfer, 'names
   if (!knowsDisks(view)) return all.filter((copy) => coversNames({ names }, copy)).slice(keep - 1)
   return all.filter((copy, index) => {
     // Workers are not trusted, so a copy that a node has only reported never displaces one that the cluster took.
-    const newer = all.slice(0, index).filter((each) => isWithinReach(view, each) && (copy.isFound || !each.isFound))
+    const newer = all.slice(0, index).filter((each) => isOnLiveNode(view, each) && (copy.isFound || !each.isFound))
     const isSurplus = (name: string): boolean => newer.filter((each) => each.names.includes(name)).length >= keep - 1
     return coversNames({ names }, copy) && copy.names.every(isSurplus)
   })
 }
 
 /** True if the transfer counts as the last attempt for this data. A scheduled snapshot of only some of the bindings does not. */
-export function standsFor(
+export function countsAsAttemptFor(
   view: StoreView,
   transfer: Pick<Transfer, 'names' | 'scheduledAtMs'>,
   data: Pick<Transfer, 'names'>,
@@ -220,7 +220,7 @@ export function standsFor(
 /** What counts towards a namespace's quotas. */
 export function copiesInNamespace(view: StoreView, namespace: string | undefined): readonly DataCopy[] {
   return [...view.dataCopies()].filter(
-    (copy) => copy.namespace === namespace && !copy.isDropped && !copy.isUndo && !copy.retired && !isRunCopy(copy),
+    (copy) => copy.namespace === namespace && !copy.isDropped && !copy.isUndo && !copy.retired && !isBackupCopy(copy),
   )
 }
 

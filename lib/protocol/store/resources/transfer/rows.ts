@@ -9,7 +9,7 @@ import { pauseText } from '../../../../model/data/restore-point.js'
 import {
   type DataCopy,
   isActive,
-  liesApart,
+  isStoredSeparately,
   type NodeRef,
   type Transfer,
   type TransferPart,
@@ -73,7 +73,7 @@ export const transfers = defineResource({
         atMs: plain(number),
       }),
       backup: {
-        save: (copy) => ((liesApart(copy) || copy.retired) && !copy.isDropped ? copy : undefined),
+        save: (copy) => ((isStoredSeparately(copy) || copy.retired) && !copy.isDropped ? copy : undefined),
         restore: unchanged,
       },
     }),

@@ -25,7 +25,7 @@ import { awaitedTasks, copiesDisplacedBy, leftBehindBy } from './queries.js'
 /** The temporary snapshot of an export expires, because an interrupted export cannot discard it. */
 const exportRetentionMs = 3_600_000
 
-export function keepCopy(draft: StoreDraft, transfer: Transfer): void {
+export function recordFinishedSnapshot(draft: StoreDraft, transfer: Transfer): void {
   const { id, names, parts, to, keep, namespace, totalBytes: sizeBytes, pausedMs, shortage, isPinned } = transfer
   const { atMs } = draft
   const displaced = copiesDisplacedBy(draft.tables, transfer)

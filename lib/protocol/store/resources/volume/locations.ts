@@ -7,7 +7,7 @@ import { type StorageLocation, storageLocationsOf } from '../../../../model/data
 import { sourceOf, type VolumeBinding } from '../../../../model/data/volume.js'
 import type { Service } from '../../../../model/spec/service.js'
 import type { StoreView } from '../../view.js'
-import { holdsItsSlot, ownVolumesOfTask, pathOf, type SlotRef } from './slot-queries.js'
+import { ownVolumesOfTask, pathOf, pinsSlotToNode, type SlotRef } from './slot-queries.js'
 
 /** @param declared The image's VOLUME paths. The paths of the slot's recorded volumes count too. */
 export function locationsOfSlot(
@@ -40,13 +40,13 @@ export function declaredPathsOf(service: Service | undefined): readonly string[]
 /** Of a slot's volumes at one path, the one that pins the slot to its node, or else the one that a task was given last. */
 export function currentAmong(bindings: readonly VolumeBinding[]): VolumeBinding | undefined {
   const usedAtMs = ({ automatic }: VolumeBinding): number => automatic?.usedAtMs ?? 0
-  return bindings.find(holdsItsSlot) ?? bindings.toSorted((a, b) => usedAtMs(b) - usedAtMs(a))[0]
+  return bindings.find(pinsSlotToNode) ?? bindings.toSorted((a, b) => usedAtMs(b) - usedAtMs(a))[0]
 }
 
 function withBinding(location: StorageLocation, binding: VolumeBinding): StorageLocation {
   const { name, node, automatic } = binding
   if (location.data !== undefined) return node === undefined ? { ...location, kind: 'network' } : location
-  const data = { name, source: sourceOf(name), isWritten: true, binds: holdsItsSlot(binding) }
+  const data = { name, source: sourceOf(name), isWritten: true, binds: pinsSlotToNode(binding) }
   return {
     ...location,
     data,

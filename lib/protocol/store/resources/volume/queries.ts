@@ -11,7 +11,7 @@ import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../model/tasks/task.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import type { StoreView } from '../../view.js'
-import { hasHoldingSlotVolume, holdsItsSlot, ownVolumesOfTask, type SlotRef } from './slot-queries.js'
+import { hasHoldingSlotVolume, ownVolumesOfTask, pinsSlotToNode, type SlotRef } from './slot-queries.js'
 
 /** The node that has a volume's data. The node may have left the cluster. */
 export interface VolumeOwner {
@@ -48,7 +48,7 @@ export function dataOfTask(view: StoreView, task: SlotRef): readonly SlotData[] 
   if (own.length === 0) return named
   return [
     ...named,
-    ...own.map((each) => ({ name: each.name, source: sourceOf(each.name), isWritten: true, binds: holdsItsSlot(each) })),
+    ...own.map((each) => ({ name: each.name, source: sourceOf(each.name), isWritten: true, binds: pinsSlotToNode(each) })),
   ]
 }
 

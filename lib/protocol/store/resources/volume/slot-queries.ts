@@ -27,7 +27,7 @@ export function scopedServiceOf({ task, name }: ResolvedServiceSpec): string {
 }
 
 /** True if the binding keeps the slot's tasks on the volume's node. */
-export function holdsItsSlot({ automatic }: VolumeBinding): boolean {
+export function pinsSlotToNode({ automatic }: VolumeBinding): boolean {
   return automatic?.hold !== 'none'
 }
 

@@ -103,7 +103,7 @@ class Build {
   async #run(deps: BuildDeps, input: StartBuildParams): Promise<void> {
     const [{ engine, ledger }, { signal }] = [deps, this.#cancelled]
     try {
-      const order = await withHelpedLogins(deps, input, signal)
+      const order = await withHelperCredentials(deps, input, signal)
       const { id, ...end } = await ledger.withOwnTag(engine, async (tag) => {
         const image = scopedImage(order, order.settings.image)
         await ledger.bring(engine, image, undeployedMs, signal, () => this.#build(deps, order, tag), tag)
@@ -202,7 +202,11 @@ class Build {
   }
 }
 
-async function withHelpedLogins({ helpers }: BuildDeps, order: StartBuildParams, signal: AbortSignal): Promise<StartBuildParams> {
+async function withHelperCredentials(
+  { helpers }: BuildDeps,
+  order: StartBuildParams,
+  signal: AbortSignal,
+): Promise<StartBuildParams> {
   const logins = { ...order.logins }
   for (const registry of new Set(order.helped)) {
     const credentials = await queryCredentialHelper(helpers, registry, signal)

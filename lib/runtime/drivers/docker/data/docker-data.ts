@@ -81,7 +81,7 @@ export class DockerData {
    */
   async peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly DirectorySummary[]> {
     const locations = volumes.map((source) => ({ source }))
-    return JSON.parse(String(await this.#once('peek', locations, signal))) as readonly DirectorySummary[]
+    return JSON.parse(String(await this.#runInHelper('peek', locations, signal))) as readonly DirectorySummary[]
   }
 
   #session<Kind extends TransferSession>(key: string, make: () => Kind): Kind {
@@ -99,7 +99,7 @@ export class DockerData {
       locations.map(async ({ source }) => isPath(source) || findVolume(this.#deps.engine, source)),
     )
     const opened = locations.filter(({ source, folder }, index) => isThere[index] && (isPath(source) || folder !== undefined))
-    const response = opened.length === 0 ? undefined : await this.#once('look', opened, signal)
+    const response = opened.length === 0 ? undefined : await this.#runInHelper('look', opened, signal)
     const inspections = JSON.parse(response?.toString() ?? '[]') as readonly RootLook[]
     return locations.map(
       (location, index) => inspections[opened.indexOf(location)] ?? { state: isThere[index] ? 'data' : 'missing', identity: '' },
@@ -109,7 +109,7 @@ export class DockerData {
   async #survey(locations: readonly DataPlace[], signal: AbortSignal): Promise<DataSurvey> {
     const { engine, node } = this.#deps
     await requireVolumes(engine, locations)
-    const found = JSON.parse(String(await this.#once('survey', locations, signal))) as DataSurvey
+    const found = JSON.parse(String(await this.#runInHelper('survey', locations, signal))) as DataSurvey
     const stranger = (await containersAt(engine, locations, 'any')).find(({ Labels }) => Labels?.[dockerLabels.node] !== node)
     // The engine's volumes may have a disk of their own.
     const engineDisk = found.places[locations.findIndex(({ source }) => volumeAt(source))]?.disk ?? found.engineDisk
@@ -120,7 +120,7 @@ export class DockerData {
   async #check(locations: readonly DataPlace[], signal: AbortSignal): Promise<string | null> {
     try {
       await requireVolumes(this.#deps.engine, locations)
-      await this.#once('check', locations, signal)
+      await this.#runInHelper('check', locations, signal)
       return null
     } catch (error) {
       if (error instanceof PermanentMirrorError) return error.message
@@ -137,7 +137,7 @@ export class DockerData {
     const paths = places.filter(({ source }) => volumeAt(source) === undefined)
     // Delete a snapshot's metadata first, so that a half-deleted snapshot cannot be mistaken for a complete one.
     if (places.some(({ source }) => source === copyVolumeOf(id))) await removeVolume(engine, metadataVolumeOf(id), signal)
-    if (paths.length > 0) await this.#once('clear', paths, signal)
+    if (paths.length > 0) await this.#runInHelper('clear', paths, signal)
     for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? []))) {
       if (onlyOwn && (await findVolume(engine, name))?.Labels?.[volumeLabel.id] !== id) continue
       await this.#deps.retained?.freeVolume(name)
@@ -146,7 +146,7 @@ export class DockerData {
     return null
   }
 
-  async #once(
+  async #runInHelper(
     type: 'look' | 'peek' | 'survey' | 'check' | 'clear',
     locations: readonly DataPlace[],
     signal: AbortSignal,

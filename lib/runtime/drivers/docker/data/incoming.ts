@@ -18,7 +18,7 @@ export class IncomingTransfer extends TransferSession {
   #queueTail: Promise<void> = Promise.resolve()
   #current: PassReport = { doneBytes: 0, totalBytes: 0 }
   /** The ticket of the sending session that has received this side's file list. */
-  #taught: string | undefined
+  #listSentTo: string | undefined
 
   constructor(deps: DataSessionDeps, id: string, locations: readonly DataPlace[]) {
     super(deps, locations, 'write', () => createVolumes(deps.engine, deps.cluster, id, locations))
@@ -58,10 +58,10 @@ export class IncomingTransfer extends TransferSession {
         `the container ${nameOf(user)} uses the data's place on ${this.deps.nodeName()}; stop it first`,
       )
     await this.mover()
-    if (this.#taught !== from.ticket) {
+    if (this.#listSentTo !== from.ticket) {
       const rejection = await host.write(from, null, this.run({ type: 'list' }), this.ended)
       if (typeof rejection === 'string') throw new PermanentMirrorError(rejection)
-      this.#taught = from.ticket
+      this.#listSentTo = from.ticket
     }
     const outcome: { changedBytes: number; warning?: string } = { changedBytes: 0 }
     for await (const change of changesIn(

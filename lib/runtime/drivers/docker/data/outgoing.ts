@@ -25,7 +25,7 @@ export class OutgoingTransfer extends TransferSession {
     super(deps, locations, 'read', () => requireVolumes(deps.engine, locations))
     this.offer = this.offered({
       read: (params, signal) => this.#read(params, signal),
-      write: (_params, inventory, signal) => this.#learn(inventory, signal),
+      write: (_params, inventory, signal) => this.#receiveInventory(inventory, signal),
     })
   }
 
@@ -41,7 +41,7 @@ export class OutgoingTransfer extends TransferSession {
   }
 
   /** Passes the receiver's file list to the mover. Resolves with the reason of a rejection, or with null. */
-  async #learn(inventory: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<string | null> {
+  async #receiveInventory(inventory: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<string | null> {
     try {
       for await (const _ of changesIn(this.run({ type: 'learn' }, signal, inventory)));
       return null
@@ -78,7 +78,7 @@ export class OutgoingTransfer extends TransferSession {
         paused.push(Id)
         await this.deps.setPaused(Id, true).catch(ignoreStatuses(404, 409))
       }
-      await this.#checkStill(stillness)
+      await this.#rejectActiveWriters(stillness)
       // Only the locations of a snapshot have a `part`, and nothing writes those.
       const isLive = isExport && stillness === 'running' && this.places.some(({ part }) => part === undefined)
       const frames = this.run(
@@ -91,10 +91,10 @@ export class OutgoingTransfer extends TransferSession {
         },
         signal,
       )
-      yield* isExport ? framesOf(tarOf(this.#stillToTheEnd(frames, stillness), have)) : frames
+      yield* isExport ? framesOf(tarOf(this.#withFinalWriterCheck(frames, stillness), have)) : frames
       if (isOverdue)
         throw new PermanentMirrorError(`the last pass took longer than the ${pausedMaxMs / 1000} s for which a task is paused`)
-      if (!isExport) await this.#checkStill(stillness)
+      if (!isExport) await this.#rejectActiveWriters(stillness)
     } catch (error) {
       if (!(error instanceof PermanentMirrorError)) throw this.broken(error)
       yield frameOf({ type: 'refusal', why: `${this.deps.nodeName()}: ${messageOf(error)}` })
@@ -106,9 +106,9 @@ export class OutgoingTransfer extends TransferSession {
   }
 
   /** An export fails before its checksum is written, because a pipe's reader may keep the archive despite the failure. */
-  async *#stillToTheEnd(frames: AsyncIterable<Uint8Array>, stillness: Stillness): AsyncGenerator<MirrorChange> {
+  async *#withFinalWriterCheck(frames: AsyncIterable<Uint8Array>, stillness: Stillness): AsyncGenerator<MirrorChange> {
     yield* changesIn(frames)
-    await this.#checkStill(stillness)
+    await this.#rejectActiveWriters(stillness)
   }
 
   async #ownWriters() {
@@ -120,7 +120,7 @@ export class OutgoingTransfer extends TransferSession {
    * Throws if a container could write the data during this pass. It asks the engine, because the cluster state may not list every
    * container.
    */
-  async #checkStill(stillness: Stillness): Promise<void> {
+  async #rejectActiveWriters(stillness: Stillness): Promise<void> {
     if (stillness === 'paused' && (await this.#ownWriters()).length > 0)
       throw new Error('a task has started during the last pass')
     const [writer] = stillness === 'stopped' ? await containersAt(this.deps.engine, this.places, 'write') : []

@@ -34,7 +34,7 @@ export class EngineDisk {
   readonly #closing = new AbortController()
   readonly #meter: DiskMeter
   readonly #guards: readonly DiskGuard[]
-  readonly #bystanders = new WriterDetector()
+  readonly #idleWriters = new WriterDetector()
   readonly #reserve: DiskReserve | undefined
   /** By task. */
   readonly #writers = new Map<string, DiskWriter>()
@@ -49,12 +49,12 @@ export class EngineDisk {
       for (const sharers of writers.values()) if (sharers.length > 1) for (const each of sharers) each.writtenBytes()
       const written = [...writers.keys()].filter((source) => ownerOf(source).namespace !== undefined)
       const sizes = await this.#meter.read({ ...question, sources: [...new Set([...question.sources, ...written])].sort() })
-      this.#bystanders.update(new Map(Array.from(sizes, ([source, bytes = 0]) => [source, bytes])), [...this.#writers.values()])
+      this.#idleWriters.update(new Map(Array.from(sizes, ([source, bytes = 0]) => [source, bytes])), [...this.#writers.values()])
       const data = Array.from(sizes, ([source, sizeBytes]) => ({
         source,
         ...(sizeBytes !== undefined && { sizeBytes }),
         writers: [...new Set(writers.get(source)?.map(({ task }) => task.service))],
-        idleTasks: writers.get(source)?.flatMap((each) => (this.#bystanders.has(source, each) ? each.task.id : [])) ?? [],
+        idleTasks: writers.get(source)?.flatMap((each) => (this.#idleWriters.has(source, each) ? each.task.id : [])) ?? [],
       }))
       return { data, fillers: this.#guards.flatMap(({ fillers }) => fillers) }
     },
@@ -101,7 +101,7 @@ export class EngineDisk {
     if (writer === undefined) return
     writer.hasEnded = true
     this.#writers.delete(task)
-    this.#bystanders.ended(writer)
+    this.#idleWriters.ended(writer)
     // The task may have cleaned up, and others may wait for the new size.
     this.#meter.expire(writer.trees.map(({ source }) => source))
   }

@@ -39,10 +39,10 @@ export class DiskGuard {
    */
   readonly #writers = new Set<DiskWriter>()
   /** By service id: what the killed task ran, and the free space at which such a task may start again. */
-  readonly #holds = new Map<string, { readonly program: string; resumeBytes: number }>()
+  readonly #blockedServices = new Map<string, { readonly program: string; resumeBytes: number }>()
   #last: (DiskSample & { readonly sizes: Map<string, number> }) | undefined
-  readonly #bystanders = new WriterDetector()
-  #taken: DataSizes = new Map()
+  readonly #idleWriters = new WriterDetector()
+  #blamedBytes: DataSizes = new Map()
   #loop: Promise<void> | undefined
 
   constructor(deps: GuardDeps) {
@@ -50,7 +50,7 @@ export class DiskGuard {
   }
 
   get fillers(): readonly string[] {
-    return [...this.#holds.keys()]
+    return [...this.#blockedServices.keys()]
   }
 
   /** Resolves after `closing` has aborted. */
@@ -64,9 +64,9 @@ export class DiskGuard {
    */
   async awaitFreeSpace(task: DiskWriter['task'], signal: AbortSignal): Promise<void> {
     const unwanted = anySignal([signal, this.#deps.closing])
-    while (this.#holds.get(task.service)?.program === programOf(task))
+    while (this.#blockedServices.get(task.service)?.program === programOf(task))
       await sleep(checkIntervalMs.low, undefined, { signal: unwanted })
-    this.#holds.delete(task.service)
+    this.#blockedServices.delete(task.service)
   }
 
   /** Starts watching a container. For a new one, waits briefly for the baseline sizes against which its growth is measured. */
@@ -98,10 +98,11 @@ export class DiskGuard {
       const ended = [...this.#writers].filter(({ hasEnded }) => hasEnded)
       const space = signal.aborted ? undefined : await this.#diskSpace()
       if (space !== undefined)
-        for (const [service, { resumeBytes }] of this.#holds) if (space.freeBytes >= resumeBytes) this.#holds.delete(service)
+        for (const [service, { resumeBytes }] of this.#blockedServices)
+          if (space.freeBytes >= resumeBytes) this.#blockedServices.delete(service)
       if (space === undefined || hasAmpleSpace(space)) {
         this.#last = undefined
-        this.#taken = new Map()
+        this.#blamedBytes = new Map()
       } else if (this.#last === undefined || isSampleDue(this.#last, space)) await this.#evaluate(space)
       for (const writer of ended) this.#forget(writer)
     }
@@ -120,26 +121,26 @@ export class DiskGuard {
     await reserve?.releaseIfNeeded()
     const after = (await this.#diskSpace()) ?? now
     for (const { task } of fillers)
-      this.#holds.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(after) })
+      this.#blockedServices.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(after) })
     // What was written during the walks may be missing from `sizes`, so the next sample must count it as lost too.
     this.#remember({ ...now, freeBytes: Math.max(before.freeBytes, after.freeBytes) })
     await reserve?.take()
   }
 
   #fillersAmong(writers: readonly DiskWriter[], now: DiskSample): readonly DiskWriter[] {
-    this.#bystanders.update(now.sizes, writers)
+    this.#idleWriters.update(now.sizes, writers)
     const active = writers.map((each) => ({
       ...each,
-      sources: each.sources.filter((source) => !this.#bystanders.has(source, each)),
+      sources: each.sources.filter((source) => !this.#idleWriters.has(source, each)),
     }))
-    const { fillers, taken } = blameAmong(active, this.#last ?? now, now, this.#taken)
-    this.#taken = taken
+    const { fillers, taken } = blameAmong(active, this.#last ?? now, now, this.#blamedBytes)
+    this.#blamedBytes = taken
     return fillers
   }
 
   async #stop({ task, kill }: DiskWriter, space: DiskSpace): Promise<void> {
     const fields = { task: task.id, namespace: task.spec.namespace, freeBytes: space.freeBytes }
-    this.#holds.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(space) })
+    this.#blockedServices.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(space) })
     await kill().catch(() => undefined) // the next sample finds it again
     this.#deps.logger.warn(fields, 'killed a task that was filling the disk')
   }
@@ -155,7 +156,7 @@ export class DiskGuard {
 
   #forget(writer: DiskWriter): void {
     this.#writers.delete(writer)
-    this.#bystanders.ended(writer)
+    this.#idleWriters.ended(writer)
     this.#last?.sizes.delete(writer.container)
   }
 

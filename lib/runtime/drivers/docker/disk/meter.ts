@@ -3,7 +3,7 @@
  * expensive, so it responds from cached measurements and refreshes those that are due.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { holdsCopy } from '../../../../model/data/copy-volume.js'
+import { isCopyVolume } from '../../../../model/data/copy-volume.js'
 import { isOnNodeDisk, isPath } from '../../../../model/data/volume.js'
 import type { DiskCalls } from '../../engine-disk.js'
 import type { Engine } from '../engine.js'
@@ -12,7 +12,7 @@ import { readVolumes } from '../volume-mounts.js'
 import { pausesAfter } from './rules.js'
 import { canWalk, type DataSizes, type DataTree, sizeOfTree, sizesByEngine } from './sizes.js'
 
-type Question = DiskCalls['measureData'][0]
+type SizeRequest = DiskCalls['measureData'][0]
 
 interface Job {
   readonly measure: () => Promise<DataSizes>
@@ -50,7 +50,7 @@ export class DiskMeter {
   }
 
   /** By source. A size is undefined until it has been measured. Rejects if the engine does not list its volumes. */
-  async read(question: Question): Promise<ReadonlyMap<string, number | undefined>> {
+  async read(question: SizeRequest): Promise<ReadonlyMap<string, number | undefined>> {
     this.#isAwaited = question.isAwaited
     if (JSON.stringify(question) !== this.#listed.question || performance.now() >= this.#listed.untilMs)
       await this.#list(question)
@@ -67,7 +67,7 @@ export class DiskMeter {
     }
   }
 
-  async #list(question: Question): Promise<void> {
+  async #list(question: SizeRequest): Promise<void> {
     const startMs = performance.now()
     const trees = await treesOf(this.#engine, question, this.#closing)
     const untilMs = startMs + Math.min(listing.pauseMaxMs, listing.factor * (performance.now() - startMs))
@@ -101,12 +101,12 @@ export class DiskMeter {
 }
 
 /** The volumes and paths to measure. Snapshots and read-only uploaded files are left out, because they have their own quotas. */
-async function treesOf(engine: Engine, { sources, clusters }: Question, signal: AbortSignal): Promise<readonly DataTree[]> {
+async function treesOf(engine: Engine, { sources, clusters }: SizeRequest, signal: AbortSignal): Promise<readonly DataTree[]> {
   const named = new Set(sources)
   const volumes = (await readVolumes(engine, [], signal)).filter(({ Name, Labels, Driver, Options }) => {
     // No command removes the volume of an earlier cluster's slot, so it counts only while a task names it.
     const owners = Labels?.[volumeLabel.slot] === undefined ? clusters : clusters.slice(0, 1)
-    const isOurs = owners.includes(Labels?.[volumeLabel.cluster] ?? '') && !holdsCopy(Name) && !Labels[volumeLabel.files]
+    const isOurs = owners.includes(Labels?.[volumeLabel.cluster] ?? '') && !isCopyVolume(Name) && !Labels[volumeLabel.files]
     return (isOurs || named.has(Name)) && isOnNodeDisk({ driver: Driver, driverOptions: Options ?? {} })
   })
   return [

@@ -81,7 +81,7 @@ export async function deletedBytesOf(pids: readonly string[], dir: string): Prom
   for (const pid of pids)
     for (const fd of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
       const path = `/proc/${pid}/fd/${fd}`
-      if (!/^\/(?!memfd:).* \(deleted\)$/s.test(await readlink(path).catch(() => '')) || (await liesElsewhere(path, dir)))
+      if (!/^\/(?!memfd:).* \(deleted\)$/s.test(await readlink(path).catch(() => '')) || (await isOnOtherDisk(path, dir)))
         continue
       const file = await stat(path).catch(() => undefined)
       if (file !== undefined) byFile.set(`${file.dev} ${file.ino}`, file.blocks * 512)
@@ -93,7 +93,7 @@ export async function deletedBytesOf(pids: readonly string[], dir: string): Prom
  * True if `path` is on another disk than `dir`; false if the peer cannot tell. It compares size and free space, because overlays,
  * subvolumes and datasets on one disk have different device numbers.
  */
-export async function liesElsewhere(path: string, dir: string): Promise<boolean> {
+export async function isOnOtherDisk(path: string, dir: string): Promise<boolean> {
   const [a, b] = await Promise.all([path, dir].map((each) => statfs(each).catch(() => undefined)))
   return a !== undefined && b !== undefined && a.blocks !== b.blocks && Math.abs(a.bavail - b.bavail) > b.bavail / 100
 }

@@ -13,7 +13,7 @@ export interface DiskCheckDeps {
   peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly DirectorySummary[]>
 }
 
-interface Remembered {
+interface CachedInspection {
   readonly firstAtMs: number
   readonly atMs: number
   readonly peek: DirectorySummary | undefined
@@ -25,7 +25,7 @@ const volumesPerContainer = 50
 
 export class VolumeInspector {
   readonly #deps: DiskCheckDeps
-  readonly #remembered = new Map<string, Remembered>()
+  readonly #remembered = new Map<string, CachedInspection>()
 
   constructor(deps: DiskCheckDeps) {
     this.#deps = deps
@@ -33,16 +33,16 @@ export class VolumeInspector {
 
   async at({ names, depth }: SlotCalls['lookAtVolumes'][0], signal: AbortSignal): Promise<readonly VolumeLook[]> {
     const { engine } = this.#deps
-    const [trees, closed, peeks] = [[] as DataTree[], [] as string[], new Map<string, DirectorySummary | undefined>()]
+    const [trees, unreadable, peeks] = [[] as DataTree[], [] as string[], new Map<string, DirectorySummary | undefined>()]
     for (const source of names) {
       const path = (await findVolume(engine, source, signal))?.Mountpoint
       if (path === undefined) continue
       trees.push({ source, path })
       if (await canWalk({ source, path })) peeks.set(source, await peekAt(path, databaseMarkers).catch(() => undefined))
-      else closed.push(source)
+      else unreadable.push(source)
     }
-    await this.#peekInContainers(depth === 'routine' ? closed.filter((name) => this.#isDue(name)) : closed, signal)
-    for (const name of closed) peeks.set(name, this.#remembered.get(name)?.peek)
+    await this.#peekInContainers(depth === 'routine' ? unreadable.filter((name) => this.#isDue(name)) : unreadable, signal)
+    for (const name of unreadable) peeks.set(name, this.#remembered.get(name)?.peek)
     const filled = depth === 'full' ? trees.filter(({ source }) => peeks.get(source)?.isEmpty !== true) : []
     const sizes = await byteGauge(engine, signal).measure(filled, [])
     return names.map((name) => {

@@ -9,7 +9,7 @@ import { legacyTaskText } from '../../../../model/legacy-text/tasks.js'
 import type { Assigned } from '../../driver.js'
 import { processesOf, writtenBytesOf } from '../container-usage.js'
 import type { Engine } from '../engine.js'
-import { type DataTree, liesElsewhere } from './sizes.js'
+import { type DataTree, isOnOtherDisk } from './sizes.js'
 
 export interface WatchedUnit {
   /** Undefined until the container has started. */
@@ -58,7 +58,7 @@ export async function writerOf(
       return RW && (volume || isCreated(Destination)) ? [{ source: volume || path, path: top }] : []
     },
   )
-  const elsewhere = await Promise.all(trees.map(({ path }) => liesElsewhere(path, root)))
+  const elsewhere = await Promise.all(trees.map(({ path }) => isOnOtherDisk(path, root)))
   return {
     task: { id, service, spec },
     container,

@@ -8,7 +8,7 @@ import { resolveDockerOptions } from '../options.js'
 import { PayloadFiles } from '../payload-files.js'
 import { RecordFile } from '../reuse/records.js'
 
-type Left = Dockerode.ContainerInfo & { readonly isRetained: boolean }
+type LeftoverContainer = Dockerode.ContainerInfo & { readonly isRetained: boolean }
 
 /**
  * Stops and removes the containers that a node's peer has left, with their secrets and networks. Volumes stay, and the containers
@@ -45,7 +45,7 @@ export async function listLeftoverContainers(node: string, socket: string, dir: 
   return removedNames(await containersOf(engine, node, dir).finally(() => engine.close()))
 }
 
-async function containersOf(engine: Engine, node: string, dir: string): Promise<readonly Left[]> {
+async function containersOf(engine: Engine, node: string, dir: string): Promise<readonly LeftoverContainer[]> {
   const records = await new RecordFile(driverDirOf(dir, 'docker')).read()
   const isRetained = (container: Dockerode.ContainerInfo): boolean =>
     records?.some(({ name, key, isDiscarded }) => name === nameOf(container) && key !== undefined && !isDiscarded) ??
@@ -53,7 +53,7 @@ async function containersOf(engine: Engine, node: string, dir: string): Promise<
   return (await ownContainers(engine, node)).map((container) => ({ ...container, isRetained: isRetained(container) }))
 }
 
-function removedNames(containers: readonly Left[]): readonly string[] {
+function removedNames(containers: readonly LeftoverContainer[]): readonly string[] {
   return containers.filter(({ isRetained }) => !isRetained).map(nameOf)
 }
 

@@ -69,11 +69,11 @@ export async function probeContainerNetwork(
   for await (const _ of eventsOf(engine, '/images/create', { query: { fromSrc: '-', repo: image }, file: emptyArchive, signal }));
   const command = [process.execPath, '-e', script, probeName, ...(queriesOutside ? [outsideName] : [])]
   const paths = await pathsOfNode()
-  const ends = await Promise.allSettled(
+  const outcomes = await Promise.allSettled(
     networks.map((network) => run(deps, taskOf(node, network, image, command, paths), signal)),
   )
   await engine.call('DELETE', `/images/${image}`, { query: { force: true } })
-  const codes = ends.map((end) => {
+  const codes = outcomes.map((end) => {
     if (end.status === 'rejected') throw end.reason
     return end.value
   })

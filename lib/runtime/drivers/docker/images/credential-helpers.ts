@@ -4,7 +4,7 @@ import { type Credentials, parseRegistry } from '../../../../model/data/image.js
 import { serverOf } from './image-requests.js'
 
 /** The timeout. A helper calls its cloud provider, which usually takes a second or two. */
-const helperMs = 20_000
+const helperTimeoutMs = 20_000
 
 /** By registry, a helper's name without `docker-credential-`. */
 export type CredentialHelpers = Readonly<Record<string, string>>
@@ -24,7 +24,7 @@ export async function queryCredentialHelper(
   const failed = (reason: string): Error =>
     new Error(`the credential helper ${program} ${reason}; the node's operator can fix that, or leave out --credential-helper`)
   const { error, stdout, stderr } = await new Promise<{ error: Error | null; stdout: string; stderr: string }>((resolve) => {
-    const options = { signal, timeout: helperMs, killSignal: 'SIGKILL', maxBuffer: 64 * 1024 } as const
+    const options = { signal, timeout: helperTimeoutMs, killSignal: 'SIGKILL', maxBuffer: 64 * 1024 } as const
     const child = execFile(program, ['get'], options, (error, stdout, stderr) => resolve({ error, stdout, stderr }))
     // A helper that exits without reading is evaluated by its exit code.
     child.stdin?.on('error', () => undefined).end(serverOf(registry))
@@ -34,7 +34,7 @@ export async function queryCredentialHelper(
   if (stdout.includes('credentials not found')) return undefined
   const { code, killed } = error as { readonly code?: unknown; readonly killed?: boolean }
   if (code === 'ENOENT') throw failed("is not on the peer's PATH")
-  if (killed) throw failed(`did not respond within ${helperMs / 1000} s`)
+  if (killed) throw failed(`did not respond within ${helperTimeoutMs / 1000} s`)
   const output = (stderr.trim() || (stdout.includes('Secret') ? '' : stdout.trim())).split('\n')[0]?.slice(0, 200)
   throw failed(`failed (${output || String(code)})`)
 }

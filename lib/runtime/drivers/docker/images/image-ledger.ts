@@ -20,7 +20,7 @@ import {
 } from './image-marks.js'
 import { inspectImage, tagImage } from './image-requests.js'
 
-type Wanted = Parameters<EngineStore['calls']['pruneImages']>[0]
+type PruneRequest = Parameters<EngineStore['calls']['pruneImages']>[0]
 
 /** Marks the images that this cluster brings to an engine, and removes them when the leader no longer lists them. */
 export class ImageLedger {
@@ -83,13 +83,13 @@ export class ImageLedger {
   }
 
   /** Resolves with false if an unneeded image has to stay for now. */
-  prune(engine: Engine, wanted: Wanted, signal: AbortSignal): Promise<boolean> {
+  prune(engine: Engine, wanted: PruneRequest, signal: AbortSignal): Promise<boolean> {
     const work = this.#pruning.then(() => this.#prune(engine, wanted, signal))
     this.#pruning = work.catch(() => undefined) // the caller gets the error
     return work
   }
 
-  async #prune(engine: Engine, wanted: Wanted, signal: AbortSignal): Promise<boolean> {
+  async #prune(engine: Engine, wanted: PruneRequest, signal: AbortSignal): Promise<boolean> {
     const [keep, namespaces] = [new KeepList(wanted.keep), wanted.namespaces && new Set(wanted.namespaces)]
     const { restoredFrom = [] } = wanted
     for (const [id, untilMs] of this.#heldUntilMs) if (untilMs <= performance.now()) this.#heldUntilMs.delete(id)

@@ -74,7 +74,7 @@ async function load(job: LoadJob, config: Buffer, layers: readonly Layer[], loca
   let [doneBytes, isFetched, fetchFailure] = [0, false, undefined as unknown]
   async function* archive(): AsyncGenerator<Uint8Array> {
     const header = (path: string, sizeBytes: number) => headerOf({ path, type: 'file', mode: 0o644, sizeBytes, modifiedMs: 0 })
-    for (const [path, bytes] of describingFiles(job.name, config, layers))
+    for (const [path, bytes] of metadataFiles(job.name, config, layers))
       yield Buffer.concat([header(path, bytes.length), bytes, paddingOf(bytes.length)])
     for (const { digest, size } of sent) {
       yield header(pathOf(digest), size)
@@ -111,7 +111,7 @@ async function load(job: LoadJob, config: Buffer, layers: readonly Layer[], loca
 }
 
 /** The classic store reads `manifest.json`, and containerd's store reads the OCI layout. Pure. */
-function describingFiles(name: string, config: Buffer, layers: readonly Layer[]): readonly (readonly [string, Buffer])[] {
+function metadataFiles(name: string, config: Buffer, layers: readonly Layer[]): readonly (readonly [string, Buffer])[] {
   const json = (value: object): Buffer => Buffer.from(JSON.stringify(value))
   const typeOf = (kind: string): string => `application/vnd.oci.image.${kind}`
   const describe = (kind: string, bytes: Buffer) => ({

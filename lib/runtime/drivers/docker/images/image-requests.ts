@@ -95,7 +95,7 @@ function encoded(value: object): string {
   return Buffer.from(JSON.stringify(value)).toString('base64').replaceAll('+', '-').replaceAll('/', '_')
 }
 
-const failureForms = [
+const failurePatterns = [
   ['platform', /no match(?:ing manifest)? for|cannot be used on this platform|does not match the specified platform/i],
   ['disk', /no space left on device/i],
   [
@@ -113,10 +113,10 @@ const failureForms = [
 export function failureOf(
   error: unknown,
   login?: Credentials,
-): { readonly type: (typeof failureForms)[number][0] | 'other'; readonly why: string } {
+): { readonly type: (typeof failurePatterns)[number][0] | 'other'; readonly why: string } {
   const reason = messageOf(error).replace(/\s+/g, ' ').trim()
   return {
-    type: failureForms.find(([, form]) => form.test(reason))?.[0] ?? 'other',
+    type: failurePatterns.find(([, form]) => form.test(reason))?.[0] ?? 'other',
     why: login ? withoutLogin(reason, login) : reason,
   }
 }

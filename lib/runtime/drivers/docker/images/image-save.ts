@@ -102,7 +102,7 @@ export async function unpackImage(
 
 /** Writes one archive entry to `path`, decompressed, and computes its digest. */
 async function spool(content: AsyncIterable<Buffer>, path: string): Promise<SavedBlob> {
-  const rest = gathered(content)
+  const rest = coalesceChunks(content)
   const { value: head = Buffer.alloc(0) } = await rest.next()
   async function* allChunks(): AsyncGenerator<Buffer> {
     yield head
@@ -122,7 +122,7 @@ async function spool(content: AsyncIterable<Buffer>, path: string): Promise<Save
 }
 
 /** An engine writes 32 KiB at a time, and each chunk costs a trip to the thread pool for unpacking and another for writing. */
-async function* gathered(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, undefined> {
+async function* coalesceChunks(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, undefined> {
   const buffered: Buffer[] = []
   let bufferedBytes = 0
   for await (const chunk of chunks) {

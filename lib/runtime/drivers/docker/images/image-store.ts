@@ -251,16 +251,16 @@ export class DockerStore implements EngineStore {
     engine: Engine,
     image: string,
     platform: string | undefined,
-    own: string,
+    enginePlatform: string,
     signal: AbortSignal,
   ): Promise<ReadyImage> {
     const requester = { image, namespace: owner.namespace }
-    if (owner.namespace === undefined) return await this.#fetch(requester, engine, image, platform, own, signal)
+    if (owner.namespace === undefined) return await this.#fetch(requester, engine, image, platform, enginePlatform, signal)
     const lent = await findPulled(engine, scopedImage(owner, image), signal)
-    const present = lent && (await forPlatform(engine, lent, platform ?? own, signal))
-    if (present !== undefined && fitOf(present.info, platform ?? own) !== 'none') return present
+    const present = lent && (await forPlatform(engine, lent, platform ?? enginePlatform, signal))
+    if (present !== undefined && fitOf(present.info, platform ?? enginePlatform) !== 'none') return present
     const pinned = await pinForTenant(engine, image, await this.#host.credentials(image, signal, owner.namespace), signal)
-    const ready = await this.#fetch(requester, engine, pinned, platform, own, signal)
+    const ready = await this.#fetch(requester, engine, pinned, platform, enginePlatform, signal)
     this.#ledger.hold(ready.info.Id, untilCreatedMs)
     await lendImage({ engine, cluster: this.#host.cluster }, owner, { id: ready.info.Id, name: image }, signal)
     return ready
@@ -271,10 +271,10 @@ export class DockerStore implements EngineStore {
     engine: Engine,
     name: string,
     platform: string | undefined,
-    own: string,
+    enginePlatform: string,
     signal: AbortSignal,
   ): Promise<ReadyImage> {
-    const wanted = platform ?? own
+    const wanted = platform ?? enginePlatform
     const findReady = async (): Promise<ReadyImage | undefined> => {
       const found = await findPulled(engine, name, signal)
       return found && (await forPlatform(engine, found, wanted, signal))
@@ -285,7 +285,7 @@ export class DockerStore implements EngineStore {
     if (present !== undefined && platform === undefined && !name.includes('@')) return present
     // The classic store holds one image per digest, so the images for the engine's platform and for another must not replace each
     // other.
-    const isSecond = present !== undefined || wanted !== own
+    const isSecond = present !== undefined || wanted !== enginePlatform
     const variant = isSecond ? await this.#fetchVariant(requester, engine, name, wanted, signal) : undefined
     if (variant !== undefined) return variant
     try {
@@ -329,7 +329,7 @@ export class DockerStore implements EngineStore {
 
   /** The tasks of a namespace that need the same image share one pull. It is cancelled when the last of them stops waiting. */
   async #sharePull(
-    { image: ofTask, namespace }: Requester,
+    { image: taskImage, namespace }: Requester,
     engine: Engine,
     image: string,
     platform: string | undefined,
@@ -340,8 +340,8 @@ export class DockerStore implements EngineStore {
     if (shared === undefined) {
       const abandoned = new AbortController()
       const host = {
-        credentials: () => this.#host.credentials(ofTask, abandoned.signal, namespace),
-        progress: (_image: string, message: string) => this.#host.progress(ofTask, message, namespace),
+        credentials: () => this.#host.credentials(taskImage, abandoned.signal, namespace),
+        progress: (_image: string, message: string) => this.#host.progress(taskImage, message, namespace),
       }
       const work = () => pullImage(engine, host, image, platform, abandoned.signal)
       shared = { abandoned, waiting: 0, done: this.#ledger.bring(engine, image, untilCreatedMs, abandoned.signal, work) }

@@ -23,12 +23,12 @@ import { type ContainerRecord, RecordFile } from './records.js'
 import {
   type ContainerEndReason,
   type ContainerRun,
+  decideReuse,
   historyAfter,
   isFailedRun,
   mayGetKey,
   noRuns,
   recreateAdvice,
-  startOf,
 } from './rules.js'
 import { ensureStopped, type InspectedContainer, logEndOf, runOf } from './stopped-container.js'
 
@@ -220,7 +220,7 @@ export class RetainedContainers {
     await copyLog(record.task)
     const earlier = (reason: string) =>
       ledger.all.find((each) => each.service === service && each.slot === slot && each.setAside?.reason === reason)
-    const start = startOf(record, {
+    const start = decideReuse(record, {
       volumes: found?.Mounts.flatMap(({ Name }) => Name ?? []),
       wantedVolumes: mounts.flatMap(({ Type, Source }) => (Type === 'volume' && Source ? Source : [])),
       wantedIds: task.genericIds,

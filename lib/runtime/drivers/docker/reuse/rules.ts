@@ -108,7 +108,10 @@ export interface ContainerStartInfo {
  * Decides whether a task may start the retained container. With any result but `reuse`, the task gets a new container, and the
  * old one is discarded or set aside for the reason returned.
  */
-export function startOf(record: ContainerRecord, info: ContainerStartInfo): 'reuse' | 'discard' | SetAsideContainer['reason'] {
+export function decideReuse(
+  record: ContainerRecord,
+  info: ContainerStartInfo,
+): 'reuse' | 'discard' | SetAsideContainer['reason'] {
   const { volumes, wantedVolumes, wantedIds, failuresMax = Number.POSITIVE_INFINITY, hasSetAside } = info
   const { history = noRuns, genericIds = wantedIds } = record
   if (volumes === undefined) return 'missing'

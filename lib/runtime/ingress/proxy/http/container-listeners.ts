@@ -37,7 +37,7 @@ export function parseListeners(table: string): readonly ListeningPort[] {
 }
 
 /** Explains a refused connection to the port with this number. */
-export function describeDeafPort(port: TaskPort, number: number, listening: readonly ListeningPort[]): string {
+export function describeRefusedPort(port: TaskPort, number: number, listening: readonly ListeningPort[]): string {
   if (listening.some((each) => each.port === number && each.isLoopback))
     return `the app is bound to localhost (127.0.0.1:${number}) inside its container; make it listen on 0.0.0.0`
   const message = `nobody listens on port ${number}`

@@ -74,8 +74,8 @@ const refusals = { ofTask: 3, inAll: 5, avoidMs: 100 }
 export class HttpExchange implements ResponseReceiver {
   readonly #deps: ExchangeDeps
   readonly #request: RequestContext
-  readonly #forwarded: ExchangeRoute
-  readonly #passage: ProxiedConnection
+  readonly #route: ExchangeRoute
+  readonly #proxiedConnection: ProxiedConnection
   /** The request headers after the route's options were applied. */
   readonly #headers: string[]
   /** The version of the chosen task, and its settings. */
@@ -89,7 +89,7 @@ export class HttpExchange implements ResponseReceiver {
   /** Undefined once the pool or a splice owns the connection. */
   #connected: DialedTask | undefined
   /** The pool key for connections with this HTTP client and port. */
-  #kind = ''
+  #poolKey = ''
   #sending: UpstreamRequest | undefined
   /** The body sent so far, for a retry. It is kept only for HTTP/2, which alone can refuse a request unread. */
   #copy: BodyCopy | undefined
@@ -105,24 +105,24 @@ export class HttpExchange implements ResponseReceiver {
   /** The task's response has ended or failed, or the client has gone. */
   #isOver = false
 
-  constructor(deps: ExchangeDeps, request: RequestContext, forwarded: ExchangeRoute, passage?: ProxiedConnection) {
+  constructor(deps: ExchangeDeps, request: RequestContext, route: ExchangeRoute, passage?: ProxiedConnection) {
     this.#deps = deps
     this.#request = request
-    this.#forwarded = forwarded
+    this.#route = route
     this.#headers = request.headers
-    this.#passage = passage ?? {
+    this.#proxiedConnection = passage ?? {
       socket: request.downstream.carrier,
       carries: 'http',
-      service: deps.catalog.service(forwarded.to.service),
+      service: deps.catalog.service(route.to.service),
     }
   }
 
   start(): void {
     const { downstream, silenceMs } = this.#request
     const { head, sink } = downstream
-    const { bodyBytesMax = Number.POSITIVE_INFINITY } = this.#forwarded
+    const { bodyBytesMax = Number.POSITIVE_INFINITY } = this.#route
     if (downstream.carrier.destroyed) return
-    this.#deps.passages.add(sink, this.#passage)
+    this.#deps.passages.add(sink, this.#proxiedConnection)
     if (silenceMs !== undefined) downstream.limitSilence(silenceMs)
     sink
       .on('timeout', () => (this.#retry ?? this).#fail(504, 'no byte passed for too long'))
@@ -145,14 +145,14 @@ export class HttpExchange implements ResponseReceiver {
     const request = this.#request
     this.#endWait()
     this.#copy?.drop()
-    if (this.#isOver || (status === 404 && this.#retriesAsset())) return
+    if (this.#isOver || (status === 404 && this.#retryAssetOnOtherVersion())) return
     // The proxy offered no other transfer coding. Without its header, the client would take the coded bytes for the content.
     if (!/^(?:chunked|identity)?$/i.test(headerOf(headers, 'transfer-encoding') ?? '')) {
       this.#fail(502, 'the response has an unknown transfer coding')
       return
     }
     if (request.isGrpc || isEventStream(headers)) this.#markAsStream()
-    if (this.#passage.stream !== undefined && !request.isGrpc) this.#countEarly(status)
+    if (this.#proxiedConnection.stream !== undefined && !request.isGrpc) this.#countEarly(status)
     try {
       request.begin({ status, headers: endToEndHeaders(headers), task: request.task }, message)
     } catch (error) {
@@ -199,7 +199,7 @@ export class HttpExchange implements ResponseReceiver {
   }
 
   onIdle(): void {
-    if (this.#connected !== undefined) this.#deps.pool.keep(this.#connected, this.#kind)
+    if (this.#connected !== undefined) this.#deps.pool.keep(this.#connected, this.#poolKey)
     this.#connected = undefined
     this.#sending = undefined
   }
@@ -244,11 +244,11 @@ export class HttpExchange implements ResponseReceiver {
    * After a 404 for an asset, retries on a task of another version, and returns whether it did. During a rollout, a page from one
    * version may refer to files that the other lacks.
    */
-  #retriesAsset(): boolean {
-    const [request, { service }] = [this.#request, this.#forwarded.to]
+  #retryAssetOnOtherVersion(): boolean {
+    const [request, { service }] = [this.#request, this.#route.to]
     const { method, target, downstream } = request
     const isRead = (method === 'GET' || method === 'HEAD') && downstream.body === undefined && !wantsUpgrade(downstream.head)
-    if (!isRead || request.isOnOtherVersion || !isAsset(this.#forwarded, target)) return false
+    if (!isRead || request.isOnOtherVersion || !isAsset(this.#route, target)) return false
     if ((this.#version ?? this.#deps.catalog.service(service)?.versions) === undefined) return false
     // The file may exist in a moment, so no cache may remember that it is missing.
     request.onResponse(({ status, headers }) => status === 404 && setHeader(headers, 'Cache-Control', 'no-store'))
@@ -259,26 +259,26 @@ export class HttpExchange implements ResponseReceiver {
     request.preferredTask = other
     request.headers = this.#headers
     // The first task's response is still arriving, so the retry needs a receiver of its own.
-    this.#retry = new HttpExchange(this.#deps, request, this.#forwarded, this.#passage)
+    this.#retry = new HttpExchange(this.#deps, request, this.#route, this.#proxiedConnection)
     void this.#retry.#attempt('pooled')
     return true
   }
 
   /** Gives the request the path and the headers that the chosen task expects. */
-  #shape({ prefix, requestHeaders }: Upstream): void {
-    const [request, rawPrefix] = [this.#request, this.#forwarded.upstream.prefix]
+  #rewriteForTask({ prefix, requestHeaders }: Upstream): void {
+    const [request, rawPrefix] = [this.#request, this.#route.upstream.prefix]
     request.path = withoutPrefix(request.target.path, prefix) + request.target.query
     request.headers = prefix === rawPrefix && requestHeaders === undefined ? this.#headers : [...this.#headers]
     if (prefix !== rawPrefix) {
       const all = headerOf(request.headers, 'x-forwarded-prefix') ?? ''
       setHeader(request.headers, 'X-Forwarded-Prefix', all.slice(0, all.length - rawPrefix.length) + prefix || undefined)
     }
-    if (requestHeaders !== undefined) setRequestHeaders(request.headers, requestHeaders, this.#forwarded)
+    if (requestHeaders !== undefined) setRequestHeaders(request.headers, requestHeaders, this.#route)
   }
 
   async #attempt(connection: 'pooled' | 'new'): Promise<void> {
     const { dialer, pool, catalog, copies } = this.#deps
-    const { service, port } = this.#forwarded.to
+    const { service, port } = this.#route.to
     const request = this.#request
     const { head, body, carrier } = request.downstream
     // undici would drop the `Content-Length: 0` of a DELETE.
@@ -289,15 +289,15 @@ export class HttpExchange implements ResponseReceiver {
     this.#isReused = false
     const reuse = (task: string): Duplex | undefined => {
       this.#version = catalog.task(task)?.version
-      this.#upstream = this.#forwarded.upstreamFor(request.target, this.#version)
-      this.#kind = `${sender()} ${chosenPort().name}/${chosenPort().target}`
-      const stream = connection === 'pooled' ? pool.take(task, this.#kind) : undefined
+      this.#upstream = this.#route.upstreamFor(request.target, this.#version)
+      this.#poolKey = `${sender()} ${chosenPort().name}/${chosenPort().target}`
+      const stream = connection === 'pooled' ? pool.take(task, this.#poolKey) : undefined
       request.task = task
       this.#isReused = stream !== undefined
       return stream
     }
     try {
-      const { client, preferredTask, prefersLocal, balance = this.#forwarded.to.balance } = request
+      const { client, preferredTask, prefersLocal, balance = this.#route.to.balance } = request
       const [source, prefer, isRepeat] = [client.address, this.#refusedBy.at(-1) ?? preferredTask, request.isDialled]
       request.isDialled = true
       this.#connected = await dialer.dial(
@@ -312,7 +312,7 @@ export class HttpExchange implements ResponseReceiver {
       return this.#fail(502, 'the task refused the request, whose body is too large to send again')
     if (this.#upstream === undefined) return this.#fail(503, 'the route has gained an access rule while the request waited')
     if (this.#upstream.h2c) this.#copy ??= new BodyCopy(copies)
-    this.#shape(this.#upstream)
+    this.#rewriteForTask(this.#upstream)
     request.isRefused = false
     try {
       this.#sending = senders[sender()](this.#connected.stream, request, this)
@@ -335,7 +335,7 @@ export class HttpExchange implements ResponseReceiver {
   }
 
   #watchBody(body: Readable): void {
-    const { bodyBytesMax = Number.POSITIVE_INFINITY } = this.#forwarded
+    const { bodyBytesMax = Number.POSITIVE_INFINITY } = this.#route
     let sizeBytes = 0
     body.on('end', () => this.#endBody())
     body.on('data', (chunk: Buffer) => {
@@ -363,7 +363,7 @@ export class HttpExchange implements ResponseReceiver {
    */
   #countEarly(status: number): void {
     this.#request.isCounted = true
-    if (status < 500) this.#deps.dialer.traffic.served(this.#forwarded.to.service)
+    if (status < 500) this.#deps.dialer.traffic.served(this.#route.to.service)
     this.#deps.dialer.canaries.countResponse(this.#connected?.task ?? '', { status })
   }
 
@@ -403,7 +403,7 @@ export class HttpExchange implements ResponseReceiver {
       this.#connected?.stream.destroy()
       this.#request.breakOff(503, 'the task is stopping')
     }
-    this.#passage.stream = { task: this.#request.task ?? '', close }
+    this.#proxiedConnection.stream = { task: this.#request.task ?? '', close }
   }
 
   #fail(status: keyof typeof failures, cause: string): void {

@@ -62,7 +62,7 @@ export class HttpFrontend {
   readonly #clients = new Map<Socket, Client>()
   readonly #http2Clients = new Set<Http2Client>()
   /** Clients whose protocol is not known yet. */
-  readonly #silent = new Set<Socket>()
+  readonly #awaitingFirstBytes = new Set<Socket>()
   /** The origins from the PROXY headers of clients that go on to a TLS handshake, by `keyOf`. */
   readonly #proxied = new Map<string, RequestOrigin>()
   #isFinishing = false
@@ -91,8 +91,8 @@ export class HttpFrontend {
       return
     }
     const isHttp2 = await this.#peek(socket, (bytes) => beginsWith(bytes, preface))
-    if (isHttp2 === true) this.#speakHttp2(socket, origin)
-    else if (isHttp2 === false) this.#parse(socket, origin)
+    if (isHttp2 === true) this.#serveHttp2(socket, origin)
+    else if (isHttp2 === false) this.#serveHttp1(socket, origin)
   }
 
   /** Call when the routes have changed. */
@@ -104,7 +104,7 @@ export class HttpFrontend {
   finish(): void {
     this.#isFinishing = true
     this.retire()
-    for (const socket of this.#silent) socket.destroy()
+    for (const socket of this.#awaitingFirstBytes) socket.destroy()
     for (const [socket, { open }] of this.#clients) if (open.size === 0) socket.destroySoon()
   }
 
@@ -140,15 +140,15 @@ export class HttpFrontend {
 
   /** Evaluates a client's first bytes without consuming them. Drops the client if they give no result in time. */
   async #peek<T>(socket: Socket, evaluate: (bytes: Buffer) => T | undefined): Promise<T | undefined> {
-    this.#silent.add(socket)
+    this.#awaitingFirstBytes.add(socket)
     const result = await peek(socket, this.#limits.headMs, evaluate)
-    this.#silent.delete(socket)
+    this.#awaitingFirstBytes.delete(socket)
     if (result !== undefined) return result
     if (socket.readable) this.#reject(socket, 408)
     return void socket.destroy()
   }
 
-  #speakHttp2(socket: Socket, origin: RequestOrigin): void {
+  #serveHttp2(socket: Socket, origin: RequestOrigin): void {
     const { counters } = this.#deps
     const serve = (downstream: Downstream): void => {
       this.#deps.serve(downstream, origin)
@@ -203,7 +203,7 @@ export class HttpFrontend {
         done(context === undefined && pem !== undefined ? new Error(`no certificate for ${host}`) : null, context)
       },
     })
-    server.on('secureConnection', (socket) => this.#secured(socket.on('error', ignoreError)))
+    server.on('secureConnection', (socket) => this.#onSecureConnection(socket.on('error', ignoreError)))
     return server.on('tlsClientError', ({ code }: NodeJS.ErrnoException, socket) => {
       // A balancer's health check connects, and leaves without a handshake.
       const isCheck = code === 'ECONNRESET' && !(socket as { servername?: unknown }).servername
@@ -212,15 +212,15 @@ export class HttpFrontend {
     })
   }
 
-  #secured(socket: TLSSocket): void {
+  #onSecureConnection(socket: TLSSocket): void {
     socket.allowHalfOpen = true
     const { servername } = socket as { servername?: unknown }
     const origin = this.#proxied.get(keyOf(socket)) ?? this.#originOf(socket, 'https')
-    if (socket.alpnProtocol !== 'h2') this.#parse(socket, origin)
-    else this.#speakHttp2(socket, { ...origin, ...(typeof servername === 'string' && { serverName: servername.toLowerCase() }) })
+    if (socket.alpnProtocol !== 'h2') this.#serveHttp1(socket, origin)
+    else this.#serveHttp2(socket, { ...origin, ...(typeof servername === 'string' && { serverName: servername.toLowerCase() }) })
   }
 
-  #parse(socket: Socket, origin: RequestOrigin): void {
+  #serveHttp1(socket: Socket, origin: RequestOrigin): void {
     const client: Client = { origin, open: new Set() }
     this.#clients.set(socket, client)
     // Node calls this after the last response.

@@ -31,7 +31,7 @@ import { type Upstream, upstreamOf, upstreamOfVersion } from './versions.js'
 
 type Scheme = keyof HttpPorts
 
-interface Entry extends ResolvedRoute, ExchangeRoute {
+interface RouteEntry extends ResolvedRoute, ExchangeRoute {
   readonly service: CatalogService
   readonly pem: string | undefined
   /** The route's options, as middleware that runs in order. */
@@ -53,7 +53,7 @@ export class HttpRoutes implements ProxyPart {
   /** The latest ACME challenge of each host (RFC 8555 §8.3). */
   readonly #challenges = new Map<string, { readonly path: string; readonly answer: string }>()
   #services: readonly CatalogService[] = []
-  #index = new RouteIndex<Entry>([])
+  #index = new RouteIndex<RouteEntry>([])
   /** The hosts with a certificate that are IP addresses. */
   #addresses: readonly string[] = []
   #schemes: readonly Scheme[] = []
@@ -70,11 +70,11 @@ export class HttpRoutes implements ProxyPart {
   refresh(): void {
     const services = this.#context.catalog.services().filter(({ routes }) => routes !== undefined)
     if (services.length !== this.#services.length || services.some((each, at) => each !== this.#services[at]))
-      this.#read(services)
+      this.#rebuildIndex(services)
     const served = this.#schemes.filter((scheme) => this.closedReason(scheme) === undefined)
     this.#context.listeners.want(
       'http',
-      served.map((scheme) => this.#wanted(scheme)),
+      served.map((scheme) => this.#listenerFor(scheme)),
     )
   }
 
@@ -123,7 +123,7 @@ export class HttpRoutes implements ProxyPart {
     return reasons.length === 0 || reasons.includes(undefined) ? undefined : `the node serves no HTTP routes: ${reasons[0]}`
   }
 
-  #read(services: readonly CatalogService[]): void {
+  #rebuildIndex(services: readonly CatalogService[]): void {
     const entries = services.flatMap((service) => this.#entriesOf(service))
     this.#rateLimits.keepOnly(services)
     this.#services = services
@@ -133,12 +133,12 @@ export class HttpRoutes implements ProxyPart {
     this.#schemes = entries.length === 0 ? [] : entries.some(({ tls }) => tls) ? ['http', 'https'] : ['http']
   }
 
-  #entriesOf(service: CatalogService): readonly Entry[] {
+  #entriesOf(service: CatalogService): readonly RouteEntry[] {
     const { id, ports, routes = [], certificates = [] } = service
     const steps = stepsOf(service, this.#context, this.#rateLimits)
     return routes.map((route, index) => {
       const upstream = upstreamOf(route, ports)
-      const entry: Entry = {
+      const entry: RouteEntry = {
         ...route,
         service,
         upstream,
@@ -155,7 +155,7 @@ export class HttpRoutes implements ProxyPart {
    * The forwarding settings for a task of this version. Undefined if the route has gained an access rule while the request waited
    * for a task, for example in a rollback to a version with authentication.
    */
-  #upstreamFor(entry: Entry, target: RequestTarget, version: number | undefined): Upstream | undefined {
+  #upstreamFor(entry: RouteEntry, target: RequestTarget, version: number | undefined): Upstream | undefined {
     const service = this.#context.catalog.service(entry.service.id) ?? entry.service
     if (service === entry.service) return upstreamOfVersion(service, version, target) ?? entry.upstream
     const passed = accessRulesFor(entry.service.routes ?? [], target)
@@ -164,7 +164,7 @@ export class HttpRoutes implements ProxyPart {
     return upstreamOfVersion(service, version, target) ?? (route ? upstreamOf(route, service.ports) : entry.upstream)
   }
 
-  #wanted(scheme: Scheme): DesiredListener {
+  #listenerFor(scheme: Scheme): DesiredListener {
     this.#front ??= new HttpFrontend({
       counters: this.#context.counters,
       certificateFor: (host) => this.#certifiedEntry(plainHost(host))?.context,
@@ -203,7 +203,7 @@ export class HttpRoutes implements ProxyPart {
     return !entries.some((entry) => entry.http2 === false && entry.host === entries[0]?.host)
   }
 
-  #certifiedEntry(host: string): Entry | undefined {
+  #certifiedEntry(host: string): RouteEntry | undefined {
     const entry = this.#index.ofHost(host).find(({ pem }) => pem !== undefined)
     try {
       if (entry !== undefined) entry.context ??= createSecureContext({ cert: entry.pem, key: entry.pem })
@@ -246,11 +246,11 @@ export class HttpRoutes implements ProxyPart {
       request.headers.push('X-Request-Id', request.id)
       if (prefix !== '')
         setHeader(request.headers, 'X-Forwarded-Prefix', (headerOf(request.headers, 'x-forwarded-prefix') ?? '') + prefix)
-      void this.#pass(request, entry)
+      void this.#runStepsAndForward(request, entry)
     }
   }
 
-  async #pass(request: RequestContext, entry: Entry): Promise<void> {
+  async #runStepsAndForward(request: RequestContext, entry: RouteEntry): Promise<void> {
     try {
       for (const step of entry.steps) {
         await step(request)
@@ -287,7 +287,7 @@ export class HttpRoutes implements ProxyPart {
  * Whether an escaped `../` could take the request outside its route's path prefix. Earlier versions of the service are checked
  * too, because they may route a longer prefix.
  */
-function mayLeaveRoute({ path, service }: Entry, target: RequestTarget): boolean {
+function mayLeaveRoute({ path, service }: RouteEntry, target: RequestTarget): boolean {
   const leaves = ({ version }: CatalogVersion) => mayLeave(upstreamOfVersion(service, version, target)?.path ?? '/', target.path)
   return mayLeave(path, target.path) || service.versions?.some(leaves) === true
 }

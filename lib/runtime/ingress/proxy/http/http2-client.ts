@@ -101,9 +101,9 @@ export class Http2Client {
       if (this.#abandonedBytes > abandonedBytesMax) this.finish()
     })
     // The code that forwards the request handles the first timeout. A second one means that the client does not read.
-    let silences = 0
+    let timeouts = 0
     stream.on('timeout', () => {
-      if (silences++ > 0) downstream.breakOff()
+      if (timeouts++ > 0) downstream.breakOff()
       else if (!stream.destroyed) stream.setTimeout(limits.lingerMs)
     })
     stream.setTimeout(limits.silenceMs)

@@ -18,8 +18,8 @@ export class Http2Downstream implements Downstream {
   isBrokenOff = false
   /** The bytes that waited to be sent after the latest write. */
   queuedBytes = 0
-  #received: readonly string[] = []
-  #toSend: readonly string[] = []
+  #requestTrailers: readonly string[] = []
+  #responseTrailers: readonly string[] = []
 
   constructor(stream: ServerHttp2Stream, fields: IncomingHttpHeaders) {
     const rawHeaders = listOf(fields)
@@ -34,11 +34,11 @@ export class Http2Downstream implements Downstream {
     // The framing that this body needs in HTTP/1.1.
     if (fields['content-length'] === undefined) fields['transfer-encoding'] = 'chunked'
     if (Number(fields['content-length']) === 0) stream.resume()
-    else this.body = stream.on('trailers', (trailers) => (this.#received = listOf(trailers)))
+    else this.body = stream.on('trailers', (trailers) => (this.#requestTrailers = listOf(trailers)))
   }
 
   trailers(): readonly string[] {
-    return this.#received
+    return this.#requestTrailers
   }
 
   inform(status: number, _message: string, headers: readonly string[]): void {
@@ -69,7 +69,7 @@ export class Http2Downstream implements Downstream {
   }
 
   end(trailers: readonly string[]): void {
-    this.#toSend = trailers
+    this.#responseTrailers = trailers
     if (this.sink.writable) this.sink.end()
     else if (!this.sink.endAfterHeaders) this.#refuseRest()
   }
@@ -85,7 +85,7 @@ export class Http2Downstream implements Downstream {
 
   #sendTrailers(): void {
     try {
-      this.sink.sendTrailers(fieldsOf(this.#toSend))
+      this.sink.sendTrailers(fieldsOf(this.#responseTrailers))
     } catch {
       this.breakOff() // the client has just reset the stream, or Node refuses a name
     }

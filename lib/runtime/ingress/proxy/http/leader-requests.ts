@@ -12,7 +12,7 @@ import { findPort } from '../../../discovery/index.js'
 import type { ProxyContext } from '../context.js'
 import type { DirectConnections } from '../drains.js'
 import { idleMsOf } from '../idle.js'
-import { describeDeafPort, listenersOfContainer } from './container-listeners.js'
+import { describeRefusedPort, listenersOfContainer } from './container-listeners.js'
 import type { HttpRoutes } from './http-routes.js'
 
 type RequestOf<Type> = Extract<ProxyRequest, { type: Type }>
@@ -109,6 +109,6 @@ async function probe({ local }: ProxyContext, { task, port }: RequestOf<'probe'>
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ABORT_ERR') return { problem: `port ${number} accepts no connection within ${probeMs} ms` }
     if (code !== 'ECONNREFUSED') return { problem: messageOf(error) }
-    return { problem: describeDeafPort(port, number, ownHost === undefined ? [] : await listenersOfContainer(task, ownHost)) }
+    return { problem: describeRefusedPort(port, number, ownHost === undefined ? [] : await listenersOfContainer(task, ownHost)) }
   }
 }

@@ -44,7 +44,7 @@ export class RequestTrace {
     const { service, status, cause } = request
     if (service === undefined) return
     this.#count(service, request)
-    this.#hold(service, (this.#waiting.get(service) ?? '') + accessRecord(request, Date.now()))
+    this.#setBuffered(service, (this.#waiting.get(service) ?? '') + accessRecord(request, Date.now()))
     if (cause !== undefined && (status >= 500 || request.isBrokenOff)) this.#warn(service, request)
   }
 
@@ -58,7 +58,7 @@ export class RequestTrace {
       try {
         if (records.size > 0) await this.#store(records)
       } catch {
-        for (const [service, text] of records) this.#hold(service, text + (this.#waiting.get(service) ?? ''))
+        for (const [service, text] of records) this.#setBuffered(service, text + (this.#waiting.get(service) ?? ''))
       }
     })
     return this.#storing
@@ -106,7 +106,7 @@ export class RequestTrace {
     counts.sumSeconds += seconds
   }
 
-  #hold(service: string, text: string): void {
+  #setBuffered(service: string, text: string): void {
     const isFull = text.length > waitingCharsMax
     if (isFull) this.#context.counters.add('cut_access_logs')
     this.#waiting.set(service, isFull ? text.slice(text.indexOf('\n', text.length - waitingCharsMax / 2) + 1) : text)

@@ -71,7 +71,7 @@ export class DirectPaths {
 
   /** Call this periodically, so that a drain knows how long a container has been idle. */
   async sample(): Promise<void> {
-    for (const [id, { listeners }] of this.#watched) if (listeners.length > 0) await this.#silentMs(id)
+    for (const [id, { listeners }] of this.#watched) if (listeners.length > 0) await this.#idleMs(id)
   }
 
   /** Undefined if the task has no direct connection. Those of an earlier proxy count too. */
@@ -80,7 +80,7 @@ export class DirectPaths {
     if (running === undefined) return undefined
     const sources = bridges.map(directSourceOf)
     const isConnected = (await socketsOf(running.pid)).some(({ state, remote }) => state === 'open' && sources.includes(remote))
-    return isConnected ? { silentMs: await this.#silentMs(task), exchangeMs: 0 } : undefined
+    return isConnected ? { silentMs: await this.#idleMs(task), exchangeMs: 0 } : undefined
   }
 
   async #listenersOf(id: string, pid: number, address: string): Promise<readonly TcpSocket[]> {
@@ -105,7 +105,7 @@ export class DirectPaths {
   }
 
   /** The time since the container's TCP counters last changed. The kernel has them only for the whole container. */
-  async #silentMs(id: string): Promise<number> {
+  async #idleMs(id: string): Promise<number> {
     const [watched, pid] = [this.#watched.get(id), this.#containers.all.get(id)?.running?.pid]
     if (watched === undefined || pid === undefined) return 0
     const counters = /^Tcp: \d.*/m.exec(await read(pid, 'snmp'))?.[0] ?? ''

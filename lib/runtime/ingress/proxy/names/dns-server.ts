@@ -105,13 +105,13 @@ async function forward(query: Buffer, servers: readonly HostPort[], protocol: Pr
   const over = new AbortController()
   const answered = deferred<Buffer | undefined>()
   const deadline = setTimeout(() => answered.resolve(undefined), forwardMs)
-  let silence: NodeJS.Timeout | undefined
+  let nextServerTimer: NodeJS.Timeout | undefined
   let [queried, failed] = [0, 0]
   const queryNext = (): void => {
     const server = servers[queried++]
     if (server === undefined || over.signal.aborted) return
-    clearTimeout(silence)
-    silence = setTimeout(queryNext, Math.min(nextServerMs, forwardMs / servers.length))
+    clearTimeout(nextServerTimer)
+    nextServerTimer = setTimeout(queryNext, Math.min(nextServerMs, forwardMs / servers.length))
     void sendRequest(query, server, over.signal)
       .catch(() => undefined)
       .then((reply) => {
@@ -124,7 +124,7 @@ async function forward(query: Buffer, servers: readonly HostPort[], protocol: Pr
   queryNext()
   const reply = await answered.promise
   clearTimeout(deadline)
-  clearTimeout(silence)
+  clearTimeout(nextServerTimer)
   over.abort()
   return reply
 }

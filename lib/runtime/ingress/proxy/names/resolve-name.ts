@@ -60,7 +60,7 @@ function resolveContainerName(name: string, client: DnsClient, catalog: Catalog)
   const services = (servicesNamed(name, client, catalog) ?? slotNamed(name, client, catalog))?.services ?? []
   const isOfService = services.some(({ id, isAlwaysProxied }) => isAlwaysProxied || tasks.every(({ service }) => service !== id))
   if (isOfService || network.routed?.isServiceName(name)) return undefined
-  const addresses = foremost(tasks).flatMap((task) => addressOf(task, network, catalog) ?? [])
+  const addresses = preferredTasks(tasks).flatMap((task) => addressOf(task, network, catalog) ?? [])
   return { addresses, ttlSeconds: ttlSeconds.task }
 }
 
@@ -99,7 +99,7 @@ function resolveSlotName(name: string, client: DnsClient, catalog: Catalog): Dns
   const visible = services.flatMap(({ id }) =>
     id === client.task?.service ? catalog.tasksOf(id).filter(({ state }) => state !== 'draining') : catalog.ready(id),
   )
-  const tasks = foremost(visible.filter(({ id }) => parseTaskId(id)?.slot === slot))
+  const tasks = preferredTasks(visible.filter(({ id }) => parseTaskId(id)?.slot === slot))
   const addresses = tasks.flatMap(({ id }) => network.containerAddressOf(id) ?? network.virtualAddressOf(id) ?? [])
   return { addresses, ttlSeconds: ttlSeconds.task }
 }
@@ -122,7 +122,7 @@ function resolveReverse(name: string, { networks }: DnsClient): DnsRecords | und
 }
 
 /** Of the tasks that share a name, the ready ones win, then those that start, then those that stop, and last those that wait. */
-function foremost(tasks: readonly CatalogTask[]): readonly CatalogTask[] {
+function preferredTasks(tasks: readonly CatalogTask[]): readonly CatalogTask[] {
   const groups = [isReady, isStarting, ({ state }: CatalogTask) => state === 'draining'].map((test) => tasks.filter(test))
   return groups.find(({ length }) => length > 0) ?? tasks
 }

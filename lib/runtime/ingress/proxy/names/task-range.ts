@@ -38,21 +38,21 @@ export class TaskRange {
   readonly #bridge: NetworkBridge
   #ports: VirtualPorts | undefined
   /** An earlier proxy has left the range, and clients may still hold its addresses. */
-  #isLeft: boolean
+  #isInherited: boolean
   /** A restarted peer has a proxy before it has the catalog. */
   #hasCatalog = false
 
   constructor(deps: RangeDeps) {
     this.#deps = deps
     this.#bridge = taskRangeOf(deps.node)
-    this.#isLeft = hasDevice(this.#bridge.device)
+    this.#isInherited = hasDevice(this.#bridge.device)
     deps.context.catalog.observe(({ services }) => {
       this.#hasCatalog ||= services.length > 0
     })
   }
 
   get isInUse(): boolean {
-    return this.#ports !== undefined || (this.#isLeft && this.#hasCatalog)
+    return this.#ports !== undefined || (this.#isInherited && this.#hasCatalog)
   }
 
   /** The addresses as a subnet, while they are served. */
@@ -127,7 +127,7 @@ export class TaskRange {
   async close(): Promise<void> {
     this.stopListening()
     this.#ports = undefined
-    this.#isLeft = false
+    this.#isInherited = false
     if (!hasDevice(this.#bridge.device)) return
     await removeDevice(this.#bridge.device)
     await uninstallBridgeRules(this.#bridge)

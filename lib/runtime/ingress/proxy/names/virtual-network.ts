@@ -109,7 +109,7 @@ export class VirtualNetwork implements NetworkView {
     // A restarted peer has containers before it has the catalog.
     if (this.#services.size > 0) this.#ports.prune()
     const always = protocols.flatMap((protocol) => [{ protocol, address: dnsAddressOf(this.bridge), port: 53 }, { protocol }])
-    const direct = await this.#direct()
+    const direct = await this.#directRules()
     const matches = [...always, ...this.#declaredUdp(), ...this.#ports.used()]
     try {
       await this.redirects.set(matches, this.#book.owners, direct)
@@ -126,7 +126,7 @@ export class VirtualNetwork implements NetworkView {
    * The ports that bypass the proxy. Their virtual addresses are assigned before any DNS query, so that the first connection is
    * direct too.
    */
-  async #direct(): Promise<BridgeRules['direct']> {
+  async #directRules(): Promise<BridgeRules['direct']> {
     const { bridge } = this
     if (this.#isProxyOnly || bridge.separatesContainers) return undefined
     const ports: DirectPort[] = []

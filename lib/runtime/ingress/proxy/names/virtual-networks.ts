@@ -41,7 +41,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   /** While set, this proxy changes no iptables rules, because it is exiting or handing over to its successor. */
   #isFrozen = false
   /** The proxy is exiting, and no successor has taken over the rules. */
-  #endsLast = false
+  #exitsWithoutSuccessor = false
 
   constructor(node: string, context: ProxyContext, isolation: NetworkIsolation) {
     this.#isolation = isolation
@@ -130,7 +130,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
 
   finish(): void {
     void this.#serially(async () => {
-      this.#endsLast ||= !this.#isFrozen
+      this.#exitsWithoutSuccessor ||= !this.#isFrozen
       this.#isFrozen = true
     })
     clearInterval(this.#repairs)
@@ -144,7 +144,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
    */
   end(): Promise<void> {
     return this.#inBackground(async () => {
-      if (this.#endsLast) await this.#range.close()
+      if (this.#exitsWithoutSuccessor) await this.#range.close()
     })
   }
 

@@ -17,7 +17,7 @@ export async function dialTunnel(address: string, { id, key }: TunnelTicket): Pr
   const target = parseHostPort(address)
   if (target === undefined) throw new Error(`"${address}" is no address of a peer`)
   const socket = connect({ ...target, noDelay: true })
-  return await guarded(socket, async (signal) => {
+  return await withHandshakeTimeout(socket, async (signal) => {
     socket.write(id)
     while (socket.read(1) === null) await once(socket, 'readable', { signal })
     if (key === undefined) return socket
@@ -30,7 +30,7 @@ export async function dialTunnel(address: string, { id, key }: TunnelTicket): Pr
 }
 
 export async function acceptTunnel(socket: Socket, { key }: TunnelTicket): Promise<Socket> {
-  return await guarded(socket, async (signal) => {
+  return await withHandshakeTimeout(socket, async (signal) => {
     socket.setNoDelay(true).write(Uint8Array.of(1))
     if (key === undefined) return socket
     const server = createServer({ ...tlsOptions, pskCallback: () => key })
@@ -42,7 +42,7 @@ export async function acceptTunnel(socket: Socket, { key }: TunnelTicket): Promi
 }
 
 /** Aborts the handshake if the socket closes or takes too long. */
-async function guarded(socket: Socket, shake: (signal: AbortSignal) => Promise<Socket>): Promise<Socket> {
+async function withHandshakeTimeout(socket: Socket, shake: (signal: AbortSignal) => Promise<Socket>): Promise<Socket> {
   const over = new AbortController()
   const timer = setTimeout(() => over.abort(), handshakeMs)
   socket.on('error', ignore).once('close', () => over.abort())

@@ -1,6 +1,6 @@
 /**
  * Tests the options of HTTP routes (authentication, rate limits, headers and so on) as written in `x-skein-routes`, in CLI flags
- * (`routeIn`) and in Traefik labels. If a Traefik access rule cannot be translated in full, no route is made, so that nothing is
+ * (`parseRouteFlag`) and in Traefik labels. If a Traefik access rule cannot be translated in full, no route is made, so that nothing is
  * exposed by accident. `newestFieldOf` gives the feature level that a spec needs.
  */
 import fc from 'fast-check'
@@ -8,7 +8,7 @@ import t from 'tap'
 import { withGenerations } from '../../../../../lib/features/stacks/compose/generations.js'
 import { keysOf } from '../../../../../lib/features/stacks/compose/service/route-options.js'
 import { parseStack } from '../../../../../lib/features/stacks/compose/stack.js'
-import { routeIn, routeText } from '../../../../../lib/frontends/cli/service-spec/long-flags.js'
+import { parseRouteFlag, routeText } from '../../../../../lib/frontends/cli/service-spec/long-flags.js'
 import type { Route, ServiceSpec } from '../../../../../lib/index.js'
 import { resolveServiceSpec } from '../../../../../lib/model/spec/resolve-service.js'
 import { haveSameVersion } from '../../../../../lib/model/spec/spec-change.js'
@@ -45,7 +45,7 @@ t.test('specs, stack files and flags give the same route, and changing an option
     'forward-auth-response-header=X-B,"request-header=X-Key: a=b, c",request-header=X_Gone=,response-header=Server:',
     'sticky-cookie=pin,sticky,sticky-http-only=false,compress,compress-min-size=2k,response-timeout=30s,idle-timeout=0s',
   ]
-  t.strictSame(routeIn(flag.join()), all)
+  t.strictSame(parseRouteFlag(flag.join()), all)
   t.notMatch(routeText(all), 'a=b, c', 'a plan shows no value of a request header')
   const short = read({ 'x-skein-routes': [{ sticky: true, allow: '::1', basic_auth: 'users', forward_auth: 'http://auth' }] })
   t.same(withGenerations(short.spec, 'secret', new Map([['users', 'users-2']])).routes, [
@@ -70,15 +70,18 @@ t.test('a rate limit has the same spellings in flags and stack files, and needs 
     ['10/day', 864e5],
   ]) {
     const route = { rateLimit: { requests: 10, ...(periodMs && { periodMs }) } }
-    t.strictSame([routeIn(`rate-limit=${text}`), inFile(text).routes], [route, [route]])
+    t.strictSame([parseRouteFlag(`rate-limit=${text}`), inFile(text).routes], [route, [route]])
   }
   for (const text of ['', '0', '-1', '1.5', '10/', '10/0s', '10/60', '10/week']) {
-    t.throws(() => routeIn(`rate-limit=${text}`), /as 10, 10\/s/)
+    t.throws(() => parseRouteFlag(`rate-limit=${text}`), /as 10, 10\/s/)
     t.match(inFile(text).findings.problems, [{ why: /as 10, 10\/s/ }])
   }
   t.match(inFile(null).findings.problems, [{ why: /has no value/ }])
   const full = { rateLimit: { requests: 5, periodMs: 60_000, burst: 2 } }
-  t.strictSame([routeIn('rate-limit-burst=2,rate-limit=5/m'), read({ 'x-skein-routes': [keysOf(full)] }).routes], [full, [full]])
+  t.strictSame(
+    [parseRouteFlag('rate-limit-burst=2,rate-limit=5/m'), read({ 'x-skein-routes': [keysOf(full)] }).routes],
+    [full, [full]],
+  )
   t.same(newestFieldOf(specOf(full)), { path: 'routes.rateLimit', level: 6 })
 })
 
@@ -282,7 +285,7 @@ t.test('arbitrary label values give either errors or valid routes', async (t) =>
 t.test('prefer_local and http2 are keys and flags of level 8', async (t) => {
   const route = { host: 'a.test', preferLocal: true, http2: false }
   t.strictSame(read({ 'x-skein-routes': [{ host: 'a.test', prefer_local: true, http2: false }] }).routes, [route])
-  t.strictSame(routeIn('host=a.test,prefer-local,http2=false'), route)
+  t.strictSame(parseRouteFlag('host=a.test,prefer-local,http2=false'), route)
   for (const option of [{ preferLocal: true }, { http2: false }])
     t.match(newestFieldOf(specOf({ host: 'a.test', ...option }) as ServiceSpec), { level: 8 })
 })

@@ -12,9 +12,9 @@ import type { ContainerRecord } from '../../../../../lib/runtime/drivers/docker/
 import {
   type ContainerRun,
   decideRemoval,
+  decideReuse,
   historyAfter,
   noRuns,
-  startOf,
 } from '../../../../../lib/runtime/drivers/docker/reuse/rules.js'
 
 const service = 'aaaaaaaaaaaa'
@@ -108,5 +108,5 @@ t.test('a container that may hold data is never discarded at a start', async (t)
     [failed(3, true), { failuresMax: 3, hasSetAside: true }, 'failing'],
     [failed(3, false), { failuresMax: 3, hasSetAside: true }, 'discard'],
   ] as const)
-    t.equal(startOf({ ...record, ...own }, { ...info, ...input }), start, JSON.stringify([own, input]))
+    t.equal(decideReuse({ ...record, ...own }, { ...info, ...input }), start, JSON.stringify([own, input]))
 })

@@ -4,14 +4,14 @@
  */
 import { useMemo, useState } from 'preact/hooks'
 import { isInline, type JsonLine, jsonLine, type LogField, levelText } from '../../../../../model/tasks/log-text.js'
-import { markOf, toneOfLevel } from '../../log-view.js'
+import { lineHashOf, toneOfLevel } from '../../log-view.js'
 import type { LogRow } from '../../protocol.js'
 import { hueOfTask } from '../../summary.js'
 import { formatDay, timeOfDay } from '../format.js'
 import type { LogSearch } from './reader.js'
 
 /** What all rows of one search share. */
-export interface LineLook {
+export interface LineContext {
   readonly search: LogSearch
   readonly hrefOf: (search: LogSearch) => string
   readonly nameOf: (task: string) => string
@@ -20,18 +20,18 @@ export interface LineLook {
 /** The layout of a megabyte takes a browser most of a second, so a row shows this much until it is opened. */
 const displayedMax = { chars: 1_000, traceChars: 8_000, fields: 12, marks: 20 }
 
-export function Line(props: { row: LogRow; check: LineLook; isTrace: boolean; isTarget: boolean }) {
-  const { row, check, isTrace, isTarget } = props
+export function Line(props: { row: LogRow; context: LineContext; isTrace: boolean; isTarget: boolean }) {
+  const { row, context, isTrace, isTarget } = props
   return useMemo(() => {
     const { atMs, task, node, stream, text } = row
-    const [name, at, json] = [check.nameOf(task), new Date(atMs).toISOString(), jsonLine(text)]
+    const [name, at, json] = [context.nameOf(task), new Date(atMs).toISOString(), jsonLine(text)]
     const tone = json?.level && toneOfLevel(levelText(json.level))
     return (
       <div class={`line from-${stream} ${tone ?? ''} ${isTrace ? 'trace' : ''}`} aria-current={isTarget || undefined}>
         {!isTrace && (
           <span class="origin">
             <a
-              href={check.hrefOf({ task: check.search.task ?? '', at, line: markOf(row) })}
+              href={context.hrefOf({ task: context.search.task ?? '', at, line: lineHashOf(row) })}
               title="Show the lines around this one"
             >
               {formatDay(atMs) !== formatDay() && `${formatDay(atMs)} `}
@@ -43,19 +43,19 @@ export function Line(props: { row: LogRow; check: LineLook; isTrace: boolean; is
           </span>
         )}
         <span class="text">
-          {json ? <Json json={json} text={text} check={check} /> : <Text text={text} grep={check.search.grep} />}
+          {json ? <Json json={json} text={text} context={context} /> : <Text text={text} grep={context.search.grep} />}
           {row.isOpen && <small> (incomplete line)</small>}
         </span>
       </div>
     )
-  }, [row, check, isTrace, isTarget])
+  }, [row, context, isTrace, isTarget])
 }
 
-function Json({ json: { level, message, fields }, text, check }: { json: JsonLine; text: string; check: LineLook }) {
+function Json({ json: { level, message, fields }, text, context }: { json: JsonLine; text: string; context: LineContext }) {
   const [isRaw, setRaw] = useState(false)
-  const { grep } = check.search
+  const { grep } = context.search
   const searchFor = (field: LogField): string =>
-    check.hrefOf({ ...check.search, at: '', line: '', grep: field.join('=').slice(0, 256) })
+    context.hrefOf({ ...context.search, at: '', line: '', grep: field.join('=').slice(0, 256) })
   const traces = fields.filter(([, value]) => value.includes('\n')).slice(0, displayedMax.fields)
   const short = fields.filter(isInline)
   return (
@@ -70,7 +70,7 @@ function Json({ json: { level, message, fields }, text, check }: { json: JsonLin
         <span key={field[0]} class="field">
           {' '}
           <a href={searchFor(field)} title="Search for this value">
-            {marked(field.join('=').slice(0, 200), grep)}
+            {highlightMatches(field.join('=').slice(0, 200), grep)}
             {field.join('=').length > 200 && '…'}
           </a>
         </span>
@@ -83,27 +83,27 @@ function Json({ json: { level, message, fields }, text, check }: { json: JsonLin
           <Text text={field.join('=')} grep={grep} charsMax={displayedMax.traceChars} />
         </div>
       ))}
-      {isRaw && <div class="block">{marked(text, grep)}</div>}
+      {isRaw && <div class="block">{highlightMatches(text, grep)}</div>}
     </>
   )
 }
 
 /** Shows a long text truncated around its first match, with a button to expand it. */
 function Text({ text, grep, charsMax = displayedMax.chars }: { text: string; grep: string | undefined; charsMax?: number }) {
-  const [isComplete, setWhole] = useState(false)
-  if (text.length <= charsMax) return <>{marked(text, grep)}</>
+  const [isComplete, setComplete] = useState(false)
+  if (text.length <= charsMax) return <>{highlightMatches(text, grep)}</>
   const from = grep ? Math.max(0, text.search(patternOf(grep)) - charsMax / 2) : 0
   return (
     <>
-      {marked(isComplete ? text : `${from > 0 ? '…' : ''}${text.slice(from, from + charsMax)}…`, grep)}{' '}
-      <button type="button" onClick={() => setWhole(!isComplete)}>
+      {highlightMatches(isComplete ? text : `${from > 0 ? '…' : ''}${text.slice(from, from + charsMax)}…`, grep)}{' '}
+      <button type="button" onClick={() => setComplete(!isComplete)}>
         {isComplete ? 'Show less' : `Show all ${text.length.toLocaleString('en')} characters`}
       </button>
     </>
   )
 }
 
-function marked(text: string, grep: string | undefined) {
+function highlightMatches(text: string, grep: string | undefined) {
   if (!grep) return text
   const parts = text.split(patternOf(grep), 2 * displayedMax.marks)
   return [...parts.map((part, at) => (at % 2 ? <mark key={at}>{part}</mark> : part)), text.slice(parts.join('').length)]

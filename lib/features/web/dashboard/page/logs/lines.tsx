@@ -6,17 +6,17 @@ import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { entriesOf, indexOf } from '../../log-view.js'
 import type { LogRow } from '../../protocol.js'
-import { Line, type LineLook } from './line.js'
+import { Line, type LineContext } from './line.js'
 import type { LogReader } from './reader.js'
 
 /** Enough for several screens. More rows would slow down rendering when logs arrive quickly. */
 const drawnRows = 500
 
-export function Lines(props: { reader: LogReader; check: LineLook; redraw: () => void; children?: ComponentChildren }) {
-  const { reader, check, redraw, children } = props
+export function Lines(props: { reader: LogReader; context: LineContext; redraw: () => void; children?: ComponentChildren }) {
+  const { reader, context, redraw, children } = props
   const box = useRef<HTMLDivElement>(null)
   /** The row being read, its offset in the viewport, and the last scroll position that was handled. */
-  const location = useRef<{ row?: LogRow | undefined; offset: number; top: number }>({ offset: 0, top: 0 })
+  const scrollAnchor = useRef<{ row?: LogRow | undefined; offset: number; top: number }>({ offset: 0, top: 0 })
   const { rows, earlierMs, laterMs } = reader.logWindow
   const elements = () => [...box.current!.querySelectorAll<HTMLElement>('.line')]
   const at = indexOf(rows, reader.reading)
@@ -26,37 +26,37 @@ export function Lines(props: { reader: LogReader; check: LineLook; redraw: () =>
   const drawn = entries.flat()
 
   /** Records the row at the top of the box. */
-  const hold = (): void => {
+  const anchorTopRow = (): void => {
     const [{ scrollTop: top }, all] = [box.current!, elements()]
     const index = all.findIndex(({ offsetTop, offsetHeight }) => offsetTop + offsetHeight > top)
     reader.reading = drawn[index]
-    location.current = { row: reader.reading, offset: (all[index]?.offsetTop ?? 0) - top, top }
+    scrollAnchor.current = { row: reader.reading, offset: (all[index]?.offsetTop ?? 0) - top, top }
     redraw()
   }
   const noteScroll = (): void => {
     if (box.current === null) return // the report came after the page was left
     const { scrollTop, scrollHeight, clientHeight } = box.current
-    if (Math.abs(scrollTop - location.current.top) < 1) return
-    hold()
+    if (Math.abs(scrollTop - scrollAnchor.current.top) < 1) return
+    anchorTopRow()
     const below = scrollHeight - scrollTop - clientHeight
     if (hasFirst && scrollTop < 2 * clientHeight) reader.load('earlier')
     if (hasLast && below < 2 * clientHeight) reader.load('later')
     if (hasLast && below < 4 && laterMs === undefined) reader.reading = undefined
   }
   // The browser reports a scroll only with its next frame. New lines must not undo the scroll meanwhile.
-  const unreported = box.current ? box.current.scrollTop - location.current.top : 0
+  const unreported = box.current ? box.current.scrollTop - scrollAnchor.current.top : 0
   useLayoutEffect(() => {
     const view = box.current!
     const element = reader.reading && elements()[drawn.indexOf(rows[at] as LogRow)]
-    const offset = location.current.row === reader.reading ? location.current.offset : view.clientHeight / 3
+    const offset = scrollAnchor.current.row === reader.reading ? scrollAnchor.current.offset : view.clientHeight / 3
     const top = Math.max(0, Math.min(view.scrollHeight - view.clientHeight, element ? element.offsetTop - offset : Infinity))
     // Setting the position would end a smooth scroll.
     if (Math.abs(view.scrollTop - top - unreported) >= 1) view.scrollTop = top + unreported
-    location.current.top = view.scrollTop - unreported
+    scrollAnchor.current.top = view.scrollTop - unreported
   })
 
   const edge = (side: 'earlier' | 'later') => (
-    <button type="button" class="more" onClick={() => [hold(), reader.load(side)]}>
+    <button type="button" class="more" onClick={() => [anchorTopRow(), reader.load(side)]}>
       {reader.loading.has(side) ? 'Loading logs…' : `Show ${side} lines`}
     </button>
   )
@@ -68,21 +68,21 @@ export function Lines(props: { reader: LogReader; check: LineLook; redraw: () =>
         {hasFirst && earlierMs !== undefined && edge('earlier')}
         {entries.flatMap((entry) =>
           entry.map((row) => (
-            <Line key={row} row={row} check={check} isTrace={row !== entry[0]} isTarget={row === reader.target} />
+            <Line key={row} row={row} context={context} isTrace={row !== entry[0]} isTarget={row === reader.target} />
           )),
         )}
         {hasLast && reader.isReady && laterMs !== undefined && edge('later')}
-        {rows.length === 0 && <p class="muted">{whyEmpty(reader, check)}</p>}
+        {rows.length === 0 && <p class="muted">{whyEmpty(reader, context)}</p>}
       </div>
       <div class="row">
         <small class="coverage">
           {rows.length > 0 &&
-            `${coverageOf(reader)} ${check.search.grep ? 'Click a timestamp to see the surrounding lines.' : ''}`}
+            `${coverageOf(reader)} ${context.search.grep ? 'Click a timestamp to see the surrounding lines.' : ''}`}
         </small>
         {children}
         {(reader.isLive || !isAtEnd) && rows.length > 0 && (
-          <button type="button" class="small" onClick={isAtEnd ? hold : () => reader.toEnd()}>
-            {isAtEnd ? 'Pause' : check.search.until ? 'Jump to end' : 'Follow'}
+          <button type="button" class="small" onClick={isAtEnd ? anchorTopRow : () => reader.toEnd()}>
+            {isAtEnd ? 'Pause' : context.search.until ? 'Jump to end' : 'Follow'}
           </button>
         )}
       </div>
@@ -97,7 +97,7 @@ function coverageOf({ logWindow: { rows, earlierMs, laterMs }, notices }: LogRea
   return notices.length > 0 ? `${count}. Some may be missing: see above.` : `${count} in all.`
 }
 
-function whyEmpty({ isReady, fault, notices }: LogReader, { search }: LineLook): string {
+function whyEmpty({ isReady, fault, notices }: LogReader, { search }: LineContext): string {
   if (!isReady) return fault ? 'The lines could not be read.' : 'Loading logs…'
   const which = notices.length > 0 ? 'No line that could be read' : 'No line'
   if (search.grep) return `${which} matches “${search.grep}”.`

@@ -7,10 +7,10 @@ import { lastLinesOf } from '../../log-view.js'
 import type { LogRow, ServiceRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'
 import { useDashboard } from '../dashboard-state.js'
-import { Fault, Panel, Title } from '../parts.js'
-import type { LineLook } from './line.js'
+import { ErrorNotice, Panel, Title } from '../parts.js'
+import type { LineContext } from './line.js'
 import { Lines } from './lines.js'
-import { LogReader, type LogSearch, readPage, timeFaults } from './reader.js'
+import { invalidTimeWarnings, LogReader, type LogSearch, readPage } from './reader.js'
 import { Search } from './search.js'
 
 interface Subject {
@@ -22,7 +22,7 @@ interface Subject {
 export function LogPage({ query, ...subject }: Subject & { query: string }) {
   const { kind, name, services } = subject
   const log = useLog(subject, query)
-  const { search } = log.check
+  const { search } = log.context
   const ofService = useDashboard().tasks.filter(({ service }) => kind === 'logs' && service === services[0]?.id)
   const slots = ofService.map(({ slot }) => String(slot)).slice(0, 200)
   const tasks = new Set([...slots, ...(search.task ? [search.task.replace(/\..*/, ''), search.task] : [])])
@@ -38,7 +38,7 @@ export function LogPage({ query, ...subject }: Subject & { query: string }) {
       <Search
         search={search}
         tasks={Array.from(tasks, (task) => [task, `Task ${task.replace('.', ', attempt ')}`])}
-        onSearch={(next) => location.replace(log.check.hrefOf(next))}
+        onSearch={(next) => location.replace(log.context.hrefOf(next))}
       />
       <Log {...log} />
     </div>
@@ -49,9 +49,9 @@ export function LogPanel({ service }: { service: ServiceRow }) {
   const [query, setQuery] = useState('')
   const log = useLog({ kind: 'logs', name: service.name, services: [service] }, query)
   return (
-    <Panel title="Logs" tools={<a href={log.check.hrefOf(log.check.search)}>Fill the window</a>}>
+    <Panel title="Logs" tools={<a href={log.context.hrefOf(log.context.search)}>Fill the window</a>}>
       <div class="logs">
-        <Search search={log.check.search} tasks={[]} onSearch={(next) => setQuery(queryOf({ ...next }))} />
+        <Search search={log.context.search} tasks={[]} onSearch={(next) => setQuery(queryOf({ ...next }))} />
         <Log {...log} />
       </div>
     </Panel>
@@ -65,10 +65,10 @@ function useLog({ kind, name, services }: Subject, query: string) {
     const search: LogSearch = Object.fromEntries(new URLSearchParams(query))
     const names = new Map(services.map((service) => [service.id, service.name.replace(`${service.stack}_`, '')]))
     const nameOf = (task: string): string => task.replace(/^(\w+)(\.\d+).*/, (_, id, slot) => `${names.get(id)}${slot}`)
-    const check: LineLook = { search, nameOf, hrefOf: (next) => hrefOf(kind, name, { ...next }) }
+    const context: LineContext = { search, nameOf, hrefOf: (next) => hrefOf(kind, name, { ...next }) }
     const redraw = (): void => setDrawn({})
     const nameChars = Math.min(24, 2 + Math.max(...Array.from(names.values(), ({ length }) => length)))
-    return { reader: new LogReader(ids, search, redraw), check, redraw, name, nameChars }
+    return { reader: new LogReader(ids, search, redraw), context, redraw, name, nameChars }
   }, [ids.join(), query])
   useEffect(() => log.reader.start(), [log])
   return log
@@ -78,8 +78,8 @@ function Log({ nameChars, ...log }: ReturnType<typeof useLog>) {
   return (
     <div class="logs" style={{ '--name': `${nameChars}ch` }}>
       <div class="gaps">
-        {[...timeFaults(log.check.search), log.reader.fault, ...log.reader.notices].map((text) => (
-          <Fault key={text} text={text} />
+        {[...invalidTimeWarnings(log.context.search), log.reader.fault, ...log.reader.notices].map((text) => (
+          <ErrorNotice key={text} text={text} />
         ))}
       </div>
       <Lines key={log.reader} {...log}>
@@ -89,10 +89,10 @@ function Log({ nameChars, ...log }: ReturnType<typeof useLog>) {
   )
 }
 
-function Download({ reader, check, name }: { reader: LogReader; check: LineLook; name: string }) {
+function Download({ reader, context, name }: { reader: LogReader; context: LineContext; name: string }) {
   const [{ lines, fault }, setState] = useState<{ lines?: number; fault?: string }>({})
   const textOf = ({ atMs, task, node, text }: LogRow) =>
-    `${new Date(atMs).toISOString()} ${check.nameOf(task)}@${node} | ${text}\n`
+    `${new Date(atMs).toISOString()} ${context.nameOf(task)}@${node} | ${text}\n`
   const download = async (): Promise<void> => {
     setState({ lines: 0 })
     try {
@@ -109,7 +109,7 @@ function Download({ reader, check, name }: { reader: LogReader; check: LineLook;
       <button type="button" class="small" disabled={lines !== undefined} onClick={() => void download()}>
         {lines === undefined ? 'Download' : `${lines.toLocaleString('en')} lines…`}
       </button>
-      <Fault text={fault} />
+      <ErrorNotice text={fault} />
     </>
   )
 }

@@ -2,7 +2,7 @@
  * The state of the dashboard's log viewer. It loads the pages of one search as the user scrolls, and streams new lines at the
  * end.
  */
-import { type LogWindow, markOf, trimLogWindow, withNewRows } from '../../log-view.js'
+import { type LogWindow, lineHashOf, trimLogWindow, withNewRows } from '../../log-view.js'
 import type { LogBatch, LogRow } from '../../protocol.js'
 import { queryOf } from '../address.js'
 import { readStream, UnauthorizedError } from '../connection.js'
@@ -40,7 +40,7 @@ const downloadBytesMax = 256 * 1024 * 1024
 const msOf = (time = ''): number | undefined => Date.parse(time) || undefined
 
 /** Returns a warning for each invalid time parameter in the URL. */
-export function timeFaults({ last, since, until, at }: LogSearch): string[] {
+export function invalidTimeWarnings({ last, since, until, at }: LogSearch): string[] {
   const faults = Object.entries({ since, until, at })
     .filter(([, time]) => time && Number.isNaN(Date.parse(time)))
     .map(([name]) => `“${name}” in the address is ignored: expected a time such as 2026-01-31T12:00Z`)
@@ -139,7 +139,7 @@ export class LogReader {
     if (atMs === undefined || this.isReady) return void this.toEnd()
     void this.#request('earlier', { until: atMs }, (rows, earlierMs) => {
       this.logWindow = { rows, earlierMs, laterMs: atMs + 1 }
-      this.target = rows.find((row) => row.atMs === atMs && markOf(row) === this.#search.line)
+      this.target = rows.find((row) => row.atMs === atMs && lineHashOf(row) === this.#search.line)
       // If there is no earlier line, anchor the view to a placeholder row with that time.
       this.reading = this.target ?? rows.at(-1) ?? { atMs, task: '', node: '', stream: 'stdout', text: '' }
       this.load('later')

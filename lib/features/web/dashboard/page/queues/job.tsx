@@ -4,7 +4,7 @@ import type { JobDetails, JobRow } from '../../protocol.js'
 import { queryOf } from '../address.js'
 import { ActionButton } from '../confirm.js'
 import { useDashboard } from '../dashboard-state.js'
-import { Badge, Bar, DetailList, Fault, Panel, Time } from '../parts.js'
+import { Badge, Bar, DetailList, ErrorNotice, Panel, Time } from '../parts.js'
 import { useRead } from '../use-cluster.js'
 import { jobStateStyles } from './states.js'
 
@@ -48,7 +48,7 @@ export function Job({ queue, id, backHref }: { queue: string; id: string; backHr
           {job && <Badge tone={jobStateStyles[job.state].tone}>{job.state}</Badge>}
           <span class="end">{job && <JobButtons queue={queue} job={job} />}</span>
         </div>
-        <Fault text={fault} />
+        <ErrorNotice text={fault} />
         {job && <Details {...job} />}
         {answer && !job && <p class="muted">This queue has no job with this id. Finished jobs are removed after a while.</p>}
       </div>

@@ -7,7 +7,7 @@ import type { JobState, QueueRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'
 import { ActionButton } from '../confirm.js'
 import { useDashboard } from '../dashboard-state.js'
-import { Fault, Panel, Time } from '../parts.js'
+import { ErrorNotice, Panel, Time } from '../parts.js'
 import { useRead } from '../use-cluster.js'
 import { JobButtons, Progress } from './job.js'
 import { Pager } from './pager.js'
@@ -38,7 +38,7 @@ export function Jobs({ queue, state, chosen }: { queue: QueueRow; state: JobStat
   )
   return (
     <Panel title={`${state} jobs`} tools={tools}>
-      <Fault text={fault} />
+      <ErrorNotice text={fault} />
       {rows.length > 0 ? (
         <table class="jobs">
           <thead>

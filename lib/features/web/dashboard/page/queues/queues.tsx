@@ -1,7 +1,7 @@
 import type { QueueRow } from '../../protocol.js'
 import { hrefOf } from '../address.js'
 import { formatNumber, formatRate, formatTimeSpan } from '../format.js'
-import { Badge, colourOf, Panel, useFirst } from '../parts.js'
+import { Badge, colourOf, Panel, useShowMore } from '../parts.js'
 
 const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined | false>> = {
   Waiting: ({ counts }) => formatNumber(counts.waiting),
@@ -17,7 +17,7 @@ const columns: Readonly<Record<string, (queue: QueueRow) => string | undefined |
 /** The dashboard's table of job queues. Those with a warning or with dead-letter jobs come first. */
 export function Queues({ queues }: { queues: readonly QueueRow[] }) {
   const troubleOf = ({ tone, counts }: QueueRow): number => Number(tone === 'warn' || counts.dead > 0)
-  const [displayed, more] = useFirst(
+  const [displayed, more] = useShowMore(
     [...queues].sort((a, b) => troubleOf(b) - troubleOf(a) || a.name.localeCompare(b.name)),
     10,
   )

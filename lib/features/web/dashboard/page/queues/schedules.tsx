@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import type { QueueRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'
 import { useDashboard } from '../dashboard-state.js'
-import { Badge, Fault, Panel, Time } from '../parts.js'
+import { Badge, ErrorNotice, Panel, Time } from '../parts.js'
 import { useRead } from '../use-cluster.js'
 import { Pager } from './pager.js'
 
@@ -16,7 +16,7 @@ export function Schedules({ queue }: { queue: QueueRow }) {
   const { answer, fault } = useRead('schedules', encodeURIComponent(queue.id) + queryOf({ after }), { everyMs, revision })
   return (
     <Panel title="Schedules">
-      <Fault text={fault} />
+      <ErrorNotice text={fault} />
       <table class="schedules">
         <thead>
           <tr>

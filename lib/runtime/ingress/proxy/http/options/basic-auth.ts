@@ -16,14 +16,14 @@ const credentialsForm = /^basic +([+/a-z\d]{1,1024}={0,2})$/i
 /** Accepted credentials that a route remembers, so that only a client's first request pays for a slow hash. */
 const rememberedMax = 1_024
 /** Caches the parsed user lists, because many routes may use the same long one. */
-const read = new WeakMap<object, Pick<HtpasswdUsers, 'hashes'>>()
+const parsedUsers = new WeakMap<object, Pick<HtpasswdUsers, 'hashes'>>()
 
 export function basicAuth({ basicAuth: options }: RouteOptions, service: CatalogService): RouteStep | undefined {
   if (options === undefined) return undefined
   const { secret, realm = 'restricted', userHeader, removeHeader } = options
   const users = service.users?.find((each) => each.secret === secret) ?? { text: '' }
-  const { hashes } = read.get(users) ?? readUsers(users.text)
-  read.set(users, { hashes })
+  const { hashes } = parsedUsers.get(users) ?? readUsers(users.text)
+  parsedUsers.set(users, { hashes })
   // An unknown user's password is checked too, so that the time of the response does not tell which users exist.
   const [decoy] = hashes.values()
   if (decoy === undefined) return (request) => unavailable(request, `secret ${secret} has no user`)

@@ -11,7 +11,7 @@ import { readStreamAtMost } from '../../../../../base/async/read-stream.js'
 import { messageOf } from '../../../../../base/errors.js'
 import type { CatalogService } from '../../../../../model/traffic/catalog.js'
 import { framingHeader } from '../../../../../model/traffic/route-option-fields.js'
-import { type ForwardAuth, isOutside, type RouteOptions } from '../../../../../model/traffic/route-options.js'
+import { type ForwardAuth, isOutsideCluster, type RouteOptions } from '../../../../../model/traffic/route-options.js'
 import { type Catalog, namesOn, portByNumber } from '../../../../discovery/index.js'
 import { destinationAt } from '../../../destination.js'
 import type { ProxyContext } from '../../context.js'
@@ -37,7 +37,7 @@ const marker = 'x-skein-forward-auth'
  * URL authorised.
  */
 const misleading = /^x[-_](?:original|rewrite)[-_]/i
-const ofProxy = /^(?:x-forwarded-(?:for|proto|host|port|prefix)|x-real-ip|x-request-id|forwarded)$/i
+const setByProxy = /^(?:x-forwarded-(?:for|proto|host|port|prefix)|x-real-ip|x-request-id|forwarded)$/i
 
 let trusted: ReturnType<typeof extraTrust> | undefined
 
@@ -49,14 +49,17 @@ export function forwardAuth({ forwardAuth: settings }: RouteOptions, service: Ca
       request.respond(503, { cause: `forward auth failed: ${reason}`, body: 'the request cannot be authorized now\n' })
     if (request.header(marker) !== undefined) return fail(`${url.host} leads to a route with forward auth; name the service`)
     for (const name of settings.responseHeaders ?? [])
-      if (!ofProxy.test(name)) replaceHeader(request.headers, name, ownValues(request, name))
+      if (!setByProxy.test(name)) replaceHeader(request.headers, name, ownValues(request, name))
     const overdue = new AbortController()
     const abort = (): void => overdue.abort()
     const timer = setTimeout(abort, responseTimeoutMs)
     request.downstream.sink.on('close', abort)
     try {
-      const options = { headers: questionOf(request, settings, url) as unknown as OutgoingHttpHeaders, signal: overdue.signal }
-      const { status, headers, body } = isOutside(url)
+      const options = {
+        headers: authRequestHeaders(request, settings, url) as unknown as OutgoingHttpHeaders,
+        signal: overdue.signal,
+      }
+      const { status, headers, body } = isOutsideCluster(url)
         ? await queryExternal(url, options, service)
         : await queryService(url, options, service, deps)
       if (status < 200 || status > 299)
@@ -84,13 +87,17 @@ function ownValues({ headers }: RequestContext, name: string): readonly string[]
   return /^(?:authorization|cookie)$/i.test(name) ? valuesOf(headers, name.toLowerCase()) : []
 }
 
-function questionOf({ headers, method, target }: RequestContext, { requestHeaders }: ForwardAuth, url: URL): readonly string[] {
+function authRequestHeaders(
+  { headers, method, target }: RequestContext,
+  { requestHeaders }: ForwardAuth,
+  url: URL,
+): readonly string[] {
   const wanted = requestHeaders?.map((name) => name.toLowerCase())
   const question = headersExcept(headers, {
     test: (name) =>
       framingHeader.test(name) ||
       misleading.test(name) ||
-      (wanted?.includes(name.toLowerCase()) === false && !ofProxy.test(name)),
+      (wanted?.includes(name.toLowerCase()) === false && !setByProxy.test(name)),
   })
   // The host and the path are those that chose the route, whatever a proxy in front has passed on.
   const forwarded = {

@@ -12,9 +12,9 @@ export function setRequestHeaders(
   { basicAuth, forwardAuth }: RouteOptions,
 ): void {
   // Authentication has already set these headers for the user that it identified, so they are not overwritten.
-  const ofGuards = [basicAuth?.userHeader ?? [], forwardAuth?.responseHeaders ?? []].flat().map(plainName)
+  const authHeaders = [basicAuth?.userHeader ?? [], forwardAuth?.responseHeaders ?? []].flat().map(plainName)
   for (const [name, value] of Object.entries(options ?? {}))
-    if (!ofGuards.includes(plainName(name))) replaceHeader(headers, name, value === '' ? [] : [value])
+    if (!authHeaders.includes(plainName(name))) replaceHeader(headers, name, value === '' ? [] : [value])
 }
 
 export function responseHeaders({ responseHeaders: options }: RouteOptions): RouteStep | undefined {

@@ -24,7 +24,7 @@ import { timeouts } from './timeouts.js'
  * Caches the steps, and with them the passwords that they have checked. A service's catalog object is replaced whenever the
  * service changes.
  */
-const made = new WeakMap<CatalogService, readonly (readonly RouteStep[])[]>()
+const stepsByService = new WeakMap<CatalogService, readonly (readonly RouteStep[])[]>()
 
 /** One list of steps for each of the service's routes, in the same order. */
 export function stepsOf(
@@ -32,7 +32,7 @@ export function stepsOf(
   context: Pick<ProxyContext, 'catalog' | 'dialer'>,
   rateLimits: RateLimits,
 ): readonly (readonly RouteStep[])[] {
-  const known = made.get(service)
+  const known = stepsByService.get(service)
   if (known !== undefined) return known
   const guarded = (service.routes ?? []).map((route: ResolvedRoute) => {
     const addresses = addressLists(route)
@@ -56,6 +56,6 @@ export function stepsOf(
       timeouts(route),
     ].filter((step) => step !== undefined),
   )
-  made.set(service, steps)
+  stepsByService.set(service, steps)
   return steps
 }

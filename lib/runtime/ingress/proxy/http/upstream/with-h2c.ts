@@ -24,8 +24,8 @@ export const sendWithH2c: UpstreamSender = (connection, { method, path, headers,
   if (/\btrailers\b/i.test(String(head.headers.te))) fields.te = 'trailers'
   if (expectsContinue(head)) fields.expect = '100-continue'
   const stream = session.request(fields, { endStream: body === undefined, waitForTrailers: body !== undefined })
-  let toSend: OutgoingHttpHeaders = {}
-  let received: readonly string[] = []
+  let requestTrailerFields: OutgoingHttpHeaders = {}
+  let responseTrailers: readonly string[] = []
   let bytesLeft: number | undefined
   let isComplete = false
   /**
@@ -56,16 +56,16 @@ export const sendWithH2c: UpstreamSender = (connection, { method, path, headers,
       if (!receiver.onData(chunk)) stream.pause()
     })
   })
-  stream.on('trailers', (trailers) => (received = listOf(trailers)))
+  stream.on('trailers', (trailers) => (responseTrailers = listOf(trailers)))
   stream.on('wantTrailers', () => {
     isSent = !stream.closed && !stream.destroyed
-    if (isSent) stream.sendTrailers(toSend)
+    if (isSent) stream.sendTrailers(requestTrailerFields)
   })
   // Node also ends the body of a stream that was reset, or has lost its connection.
   stream.on('end', () => {
     if (bytesLeft === undefined || bytesLeft > 0 || (stream.rstCode ?? 0) !== constants.NGHTTP2_NO_ERROR) return
     isComplete = true
-    receiver.onEnd(received)
+    receiver.onEnd(responseTrailers)
   })
   stream.on('error', fail).on('close', () => {
     connection.off('end', hangUp).on('end', destroyStream)
@@ -75,7 +75,7 @@ export const sendWithH2c: UpstreamSender = (connection, { method, path, headers,
   return {
     body: stream,
     endBody: (trailers) => {
-      toSend = fieldsOf(trailers)
+      requestTrailerFields = fieldsOf(trailers)
       stream.end()
     },
     resume: () => stream.resume(),
