@@ -113,8 +113,8 @@ t.test('imports only point to lower layers, and keep the rule of their folder', 
     imports.some(({ from, to }) => from.endsWith('.tsx') && to.endsWith('.tsx')),
     'the pages were read too',
   )
-  const climbs = imports.filter((each) => !allowed(each)).map(({ from, to, line }) => `lib/${from}:${line} imports lib/${to}`)
-  t.strictSame(climbs, [], 'no climb')
+  const violations = imports.filter((each) => !allowed(each)).map(({ from, to, line }) => `lib/${from}:${line} imports lib/${to}`)
+  t.strictSame(violations, [], 'no climb')
 })
 
 t.test('no folder holds many more than 30 files', async (t) => {
@@ -193,9 +193,9 @@ t.test('a peer that the command line starts loads nothing of the servers except 
 
 t.test('the command line and the dashboard reach a running cluster only through the public client', async (t) => {
   // The demo's peer process is exempt, because it breaks its own links as part of the demo.
-  const isDoor = (file: string): boolean =>
+  const isCliOrDashboard = (file: string): boolean =>
     /^(frontends\/cli|features\/web\/dashboard)\//.test(file) && file !== 'frontends/cli/demo/peer-process.ts'
-  const cannotCall = [
+  const allowedParts = [
     'base',
     'model',
     'compose',
@@ -231,10 +231,12 @@ t.test('the command line and the dashboard reach a running cluster only through 
     // `cp` packs and unpacks local files.
     'runtime/files/copy/index.ts',
   ]
-  const inner = imports.filter(({ from, to }) => isDoor(from) && !isAmong(cannotCall, to) && !alsoAllowed.includes(to))
+  const inner = imports.filter(
+    ({ from, to }) => isCliOrDashboard(from) && !isAmong(allowedParts, to) && !alsoAllowed.includes(to),
+  )
   t.strictSame(inner, [], 'no import of the inside of the client, a peer or a manager')
   const publicNames = new Set([...(readFileSync(join(lib, 'index.ts'), 'utf8').match(/\w+/g) ?? []), 'deadlineMsMax'])
-  for (const file of files.filter(isDoor)) {
+  for (const file of files.filter(isCliOrDashboard)) {
     const text = read(file)
     const lists = [...text.matchAll(/\{([^{}]*)\} from '[./]*\/\w+\/(?:contract|client|backup)\//g)]
     const names = lists.flatMap(([, list = '']) => list.match(/\w+/g) ?? []).filter((name) => !publicNames.has(name))

@@ -12,10 +12,10 @@ const root = fileURLToPath(new URL('../../', import.meta.url))
 /**
  * Types that are exempt because they are not options: records that skein creates and takes back, and what it passes to a driver.
  */
-const records =
+const exemptTypes =
   /^(Service|Progress|Remark|BackupEvent|LeftOut|Stack|DesiredStack|RuntimeDriver|Assigned|LocalImage|Message|ConfChange|WalBatch|WalFiles|CredentialsState|Operation)$/
 /** Files that are exempt, such as those of specs, whose types also describe what the cluster stores and returns. */
-const files = /\/lib\/(model\/(?!dashboard-options)|raft\/core\/messages|protocol\/security\/credentials)/
+const exemptFiles = /\/lib\/(model\/(?!dashboard-options)|raft\/core\/messages|protocol\/security\/credentials)/
 
 t.test('every optional member of a public parameter accepts undefined under exactOptionalPropertyTypes', async (t) => {
   const { exports }: { exports: Record<string, { require?: { types: string } }> } = JSON.parse(
@@ -24,7 +24,7 @@ t.test('every optional member of a public parameter accepts undefined under exac
   const entries = Object.values(exports).flatMap(
     (target) => target.require?.types.replace('./dist/npm/types/', `${root}dist/lib/`) ?? [],
   )
-  const exact = exactMembers(entries, records, files)
+  const exact = exactMembers(entries, exemptTypes, exemptFiles)
   t.same(
     exact.map((member) => `${relative(root, member.getSourceFile().fileName)}: ${member.getText().split('\n')[0]}`),
     [],

@@ -43,11 +43,11 @@ t.test('cli.md lists exactly the existing commands and exit codes', async (t) =>
     const runs = own.length === 0 || before === 'skein lab'
     return [...(runs ? [before] : []), ...own.flatMap((each) => names(each, `${before} ${each.name()}`))]
   }
-  const there = names(await buildProgram(fakeDeps(), () => undefined), 'skein')
+  const existing = names(await buildProgram(fakeDeps(), () => undefined), 'skein')
   const documented = [...page('reference/cli').matchAll(/^\| `(skein(?: [a-z][a-z-]*)+)/gm)].map(
     ([, command]) => command as string,
   )
-  t.strictSame(documented.sort(), there.sort())
+  t.strictSame(documented.sort(), existing.sort())
   const codes = [...page('reference/cli').matchAll(/^\| (\d+) \|/gm)].map(([, code]) => Number(code))
   t.strictSame(codes, Object.values(exitCodes))
 })

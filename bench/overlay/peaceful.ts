@@ -1,7 +1,7 @@
 /** Targets T8 to T13: false deaths and steady-state cost, with the same seed counts as the other targets. */
 import { resolveSwimOptions, suspicionBounds } from '../../lib/overlay/swim/index.js'
-import type { Peace, ScenarioOptions } from '../../test/lab/sim/overlay/index.js'
-import { keepPeace, type OverlaySim, pauseRepeatedly, stallAtRandom } from '../../test/lab/sim/overlay/index.js'
+import type { ScenarioOptions, SteadyStateStats } from '../../test/lab/sim/overlay/index.js'
+import { measureSteadyState, type OverlaySim, pauseRepeatedly, stallAtRandom } from '../../test/lab/sim/overlay/index.js'
 import { atMost, median, type Row } from '../report.js'
 import { type Cell, fullSeeds, type RecordResult, round, sizes } from './cells.js'
 
@@ -23,7 +23,7 @@ export interface Kind {
   /** Seeds of the short form. */
   readonly short: number
   /** `of` describes the runs for the report. */
-  rows(runs: readonly Peace[], of: string): Row[]
+  rows(runs: readonly SteadyStateStats[], of: string): Row[]
 }
 
 export function peacefulCells(): Cell[] {
@@ -46,7 +46,7 @@ function cellOf({ targets, members, lastingMs, conditions, disturb, short, rows 
     seeds: { short, full: fullSeeds(members) },
     rows(seeds, record: RecordResult) {
       const runs = seeds.map((seed) => {
-        const peace = keepPeace({ members, seed, ...(conditions && { conditions }) }, lastingMs, disturb)
+        const peace = measureSteadyState({ members, seed, ...(conditions && { conditions }) }, lastingMs, disturb)
         record(`${targets.join(', ')}, N=${members}, seed ${seed}${conditions ? `, loss ${conditions.lossRate}` : ''}`, peace)
         return peace
       })
@@ -55,10 +55,10 @@ function cellOf({ targets, members, lastingMs, conditions, disturb, short, rows 
   }
 }
 
-const deathsOf = (runs: readonly Peace[]): number => sumOf(runs, ({ falseDead }) => falseDead)
-const hoursOf = (runs: readonly Peace[]): number => sumOf(runs, ({ nodeHours }) => nodeHours)
+const deathsOf = (runs: readonly SteadyStateStats[]): number => sumOf(runs, ({ falseDead }) => falseDead)
+const hoursOf = (runs: readonly SteadyStateStats[]): number => sumOf(runs, ({ nodeHours }) => nodeHours)
 
-function sumOf(runs: readonly Peace[], of: (run: Peace) => number): number {
+function sumOf(runs: readonly SteadyStateStats[], of: (run: SteadyStateStats) => number): number {
   return runs.reduce((sum, run) => sum + of(run), 0)
 }
 
@@ -147,7 +147,7 @@ function costKinds(): Kind[] {
       lastingMs: watchedMs(members),
       short,
       rows: (runs, of) => {
-        const middle = (metric: (run: Peace) => number): number => median(runs.map(metric))
+        const middle = (metric: (run: SteadyStateStats) => number): number => median(runs.map(metric))
         const percent = round(middle(({ cpuMsPerSecond }) => cpuMsPerSecond) / 10, 3)
         const bytes = Math.round(middle(({ bytesPerSecond }) => bytesPerSecond))
         const packets = middle(({ packetsPerSecond }) => packetsPerSecond)

@@ -35,7 +35,7 @@ export class Deploy {
     sim.saveMs = sim.oneOf(5, 5, 50, 500, 3_500)
     const cluster = this.#install(hasFaults && sim.oneOf(true, false) ? { level: resignLevel - 1 } : {})
     sim.saveMs = 5
-    const calmAtMs = hasFaults ? this.#planFaults() : 0
+    const faultsEndAtMs = hasFaults ? this.#planFaults() : 0
     this.#pattern.run(this)
     // A rollback is a second deploy.
     if (
@@ -47,13 +47,14 @@ export class Deploy {
       this.#pattern.run(this)
     sim.until(
       60_000,
-      () => sim.now >= calmAtMs && sim.instances.every((each) => !each.isUp || !['draining', 'departing'].includes(each.phase)),
+      () =>
+        sim.now >= faultsEndAtMs && sim.instances.every((each) => !each.isUp || !['draining', 'departing'].includes(each.phase)),
     )
     for (const each of sim.instances) each.network = 1
     sim.until(40_000, () => this.wanted.every(({ isUp, phase }) => !isUp || phase !== 'joining'))
-    const strangers = this.wanted.filter(({ replica }) => replica !== undefined && replica.cluster !== cluster)
-    assert(keepsExpect || strangers.length === 0, 'instances without expect bootstrapped a cluster')
-    return strangers.length > 0 ? this.#removeDuplicate(strangers, cluster) : this.#operate(cluster)
+    const inOtherCluster = this.wanted.filter(({ replica }) => replica !== undefined && replica.cluster !== cluster)
+    assert(keepsExpect || inOtherCluster.length === 0, 'instances without expect bootstrapped a cluster')
+    return inOtherCluster.length > 0 ? this.#removeDuplicate(inOtherCluster, cluster) : this.#operate(cluster)
   }
 
   /** Starts a new instance for each old one, without stopping the old ones. */
@@ -127,13 +128,13 @@ export class Deploy {
   }
 
   /** Handles new instances that bootstrapped a second cluster. Any surviving old instances must report it. */
-  #removeDuplicate(strangers: readonly Instance[], cluster: Cluster): Outcome {
+  #removeDuplicate(inOtherCluster: readonly Instance[], cluster: Cluster): Outcome {
     const old = this.wanted.filter(({ replica }) => replica?.cluster === cluster)
     if (old.length === 0) return 'empty'
     const isReported = (): boolean =>
-      old.some(({ duplicates }) => duplicates.found.length > 0) && strangers.every(({ isReady }) => !isReady)
+      old.some(({ duplicates }) => duplicates.found.length > 0) && inOtherCluster.every(({ isReady }) => !isReady)
     assert(this.sim.until(60_000, isReported), 'the second cluster was not reported')
-    this.stop(strangers)
+    this.stop(inOtherCluster)
     assert(
       this.sim.until(60_000, () => old.every(({ duplicates }) => !duplicates.failsReadiness)),
       'readiness still fails',

@@ -46,7 +46,7 @@ export class Instance {
   replica: Replica | undefined
   readonly #isClient: boolean
   #phaseAtMs: number
-  #ledAtMs: number
+  #leaderSeenAtMs: number
   #probeAtMs = 0
   #writeAtMs = 0
   #promotedAt: number | undefined
@@ -58,7 +58,7 @@ export class Instance {
     this.level = level
     this.network = network
     this.#isClient = isClient
-    this.#phaseAtMs = this.#ledAtMs = sim.now
+    this.#phaseAtMs = this.#leaderSeenAtMs = sim.now
     sim.instances.push(this)
     if (sim.hosts.get(disk.id)?.isUp) this.#fail('locked')
     else if (!isClient) sim.hosts.set(disk.id, this)
@@ -175,8 +175,8 @@ export class Instance {
   #manage(replica: Replica): void {
     replica.tick()
     const [{ leader }, { now }, { isStopping }] = [replica, this.sim, this]
-    if (leader !== undefined) this.#ledAtMs = now
-    if (now - this.#ledAtMs >= reportLossEveryMs) this.#reportLoss(replica)
+    if (leader !== undefined) this.#leaderSeenAtMs = now
+    if (now - this.#leaderSeenAtMs >= reportLossEveryMs) this.#reportLoss(replica)
     if ((replica.records.get(this.id)?.isStopping === true) !== isStopping)
       leader?.edit(this.id, ({ isStopping: _, ...was }) => (isStopping ? { ...was, isStopping } : was))
     leader?.mark(this.id, this.phase === 'departing' ? 'stopped' : 'ready')
@@ -198,7 +198,7 @@ export class Instance {
       isReachable: this.sim.reach(this, id) !== undefined,
     }))
     this.loss = describeQuorumLoss(voters, !this.disk.isEphemeral)
-    this.#ledAtMs = this.sim.now
+    this.#leaderSeenAtMs = this.sim.now
   }
 
   #settle({ leader, conf, floor, applied, records }: Replica): void {

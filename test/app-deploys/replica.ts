@@ -129,7 +129,7 @@ export class Replica {
   tick(): void {
     this.#contacts.tick()
     this.#drive(() => this.#node.tick())
-    this.#keepMembers()
+    this.#reconcileMembers()
   }
 
   receive(message: Message): void {
@@ -180,7 +180,7 @@ export class Replica {
     this.#stepIndex = this.#node.lastIndex()
   }
 
-  #keepMembers(): void {
+  #reconcileMembers(): void {
     const host = this.#host
     if (!this.isLeading || host.phase === 'departing') return
     this.#controller ??= this.#newController()
@@ -238,7 +238,7 @@ export class Replica {
     this.#node.advance()
     this.#isSyncing = false
     if (softState !== undefined || committedEntries.some(isConfChange)) checkInvariants(this.#node)
-    if (committedEntries.length > 0 && this.isLeading) this.#host.after(0, () => this.#keepMembers())
+    if (committedEntries.length > 0 && this.isLeading) this.#host.after(0, () => this.#reconcileMembers())
   }
 
   #apply(entry: Entry): void {

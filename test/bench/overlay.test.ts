@@ -15,10 +15,17 @@ import { cellsToRun, simulatorRows } from '../../bench/overlay/simulator.js'
 import { rowsOf } from '../../bench/overlay/timed.js'
 import { rowsOrFault } from '../../bench/report.js'
 import { resolveSwimOptions, suspicionBounds } from '../../lib/overlay/swim/index.js'
-import type { Peace } from '../lab/sim/overlay/index.js'
+import type { SteadyStateStats } from '../lab/sim/overlay/index.js'
 
 const short: Wanted = { form: 'short', targets: new Set(), sizes: new Set(), seeds: undefined }
-const steady: Peace = { falseDead: 0, suspicions: 0, nodeHours: 1, packetsPerSecond: 2, bytesPerSecond: 200, cpuMsPerSecond: 0.1 }
+const steady: SteadyStateStats = {
+  falseDead: 0,
+  suspicions: 0,
+  nodeHours: 1,
+  packetsPerSecond: 2,
+  bytesPerSecond: 200,
+  cpuMsPerSecond: 0.1,
+}
 
 const kindsOf = (target: string): Kind[] => peacefulKinds().filter(({ targets }) => targets.includes(target))
 
@@ -65,7 +72,7 @@ t.test('false deaths are summed over seeds, and a single one in a thousand hours
 })
 
 t.test('packets, bytes and CPU time are the median over the seeds', async (t) => {
-  const runs = [2, 2.5, 40].map((factor): Peace => {
+  const runs = [2, 2.5, 40].map((factor): SteadyStateStats => {
     return { ...steady, packetsPerSecond: factor, bytesPerSecond: 100 * factor, cpuMsPerSecond: factor }
   })
   for (const kind of kindsOf('T12'))

@@ -27,10 +27,10 @@ export interface Fault {
    * and no writes get tested.
    */
   readonly restMs: number
-  draw(random: Random): Drawn
+  draw(random: Random): PlannedFault
 }
 
-export interface Drawn {
+export interface PlannedFault {
   /** Plain data: what is done, to whom, for how long. */
   readonly plan: unknown
   /** Injects the fault once and undoes it, early if the signal aborts. Resolves to whether anything was injected. */
@@ -59,13 +59,13 @@ export function defineFault<Plan>({ needs, restMs = 2_500, plan, make }: Definit
 export const machinesCount = 5
 
 /** Selects victims: the first `count` running machines in `order`, with the leader first if `isLeader`. */
-export interface Who {
+export interface VictimSelector {
   readonly count: number
   readonly isLeader: boolean
   readonly order: readonly number[]
 }
 
-export function planWho(random: Random, count = 1): Who {
+export function planVictims(random: Random, count = 1): VictimSelector {
   const order = shuffle(
     random,
     Array.from({ length: machinesCount }, (_, number) => number),
@@ -73,7 +73,10 @@ export function planWho(random: Random, count = 1): Who {
   return { count, isLeader: random() < 0.5, order }
 }
 
-export async function find({ count, isLeader, order }: Who, { machines, leader }: FaultDeps): Promise<readonly Machine[]> {
+export async function findVictims(
+  { count, isLeader, order }: VictimSelector,
+  { machines, leader }: FaultDeps,
+): Promise<readonly Machine[]> {
   const first = isLeader ? await leader() : undefined
   // Another fault may have hit a machine during the leader lookup.
   const running = order.flatMap((number) => machines.all.filter((each) => each.number === number && each.state === 'on'))

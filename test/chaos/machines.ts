@@ -13,13 +13,13 @@ import type { PeerOptions } from '../../lib/index.js'
 import type { Disk, Disks } from './disk.js'
 import type { Network } from './network.js'
 import type { LogLimits, OwnTables } from './own-tables.js'
-import type { Order, PeerProcessMessage, Ready } from './peer-process.js'
+import type { PeerProcessCommand, PeerProcessMessage, Ready } from './peer-process.js'
 import type { ClockJump } from './shiftable-clock.js'
 
 const peerFile = fileURLToPath(new URL('./peer-process.bundle.js', import.meta.url))
 const janitorFile = fileURLToPath(new URL('./janitor.js', import.meta.url))
 const firstReadyMs = 60_000
-const fullRestartMs = 1_000
+const restartAfterFullDiskMs = 1_000
 
 /** A machine of the cluster: its directory outlives its process. */
 export interface Machine {
@@ -59,7 +59,7 @@ export class Machines {
   readonly #janitor: ReturnType<typeof spawnJanitor>
   readonly #options: MachinesOptions
   /** Pending requests for a machine's table contents. */
-  readonly #completers = new Map<Machine, (tables: OwnTables | undefined) => void>()
+  readonly #tableRequests = new Map<Machine, (tables: OwnTables | undefined) => void>()
   #closing = false
 
   private constructor(
@@ -136,14 +136,15 @@ export class Machines {
       machine.state = 'off'
       await closed // the last lines can arrive after the exit
       // A full disk is the only fault that makes a peer exit. Keep restarting the peer, as a service manager would.
-      if (last.some((line) => /No space left|ENOSPC/.test(line))) setTimeout(() => void this.start(machine), fullRestartMs)
+      if (last.some((line) => /No space left|ENOSPC/.test(line)))
+        setTimeout(() => void this.start(machine), restartAfterFullDiskMs)
       else if (!this.#closing) this.crashes.push(`${name} ended by itself (${signal ?? `code ${code}`}):\n${last.join('\n')}`)
     })
     await new Promise<void>((resolve) => {
       createInterface({ input: child.stdout }).on('line', (line) => {
         const message = JSON.parse(line) as PeerProcessMessage
         if ('restored' in message) this.restored++
-        else if ('tables' in message) this.#completers.get(machine)?.(message.tables ?? undefined)
+        else if ('tables' in message) this.#tableRequests.get(machine)?.(message.tables ?? undefined)
         else {
           machine.ready = message
           machine.joinString = undefined
@@ -151,7 +152,7 @@ export class Machines {
         }
       })
       child.once('exit', () => {
-        this.#completers.get(machine)?.(undefined)
+        this.#tableRequests.get(machine)?.(undefined)
         resolve()
       })
     })
@@ -161,8 +162,8 @@ export class Machines {
   async tables(machine: Machine): Promise<OwnTables | undefined> {
     if (machine.process === undefined) return undefined
     return await new Promise((resolve) => {
-      this.#completers.set(machine, resolve)
-      this.#order(machine, { request: 'tables' })
+      this.#tableRequests.set(machine, resolve)
+      this.#send(machine, { request: 'tables' })
     })
   }
 
@@ -197,7 +198,7 @@ export class Machines {
   }
 
   jumpClock(machine: Machine, jump: ClockJump): void {
-    this.#order(machine, jump)
+    this.#send(machine, jump)
   }
 
   /** Wipes the machine, as if it were replaced. Its process must have exited. */
@@ -206,8 +207,8 @@ export class Machines {
     else await machine.disk.format()
   }
 
-  #order(machine: Machine, order: Order): void {
-    machine.process?.stdin?.write(`${JSON.stringify(order)}\n`)
+  #send(machine: Machine, send: PeerProcessCommand): void {
+    machine.process?.stdin?.write(`${JSON.stringify(send)}\n`)
   }
 
   /** Kills every process, and removes the network and the directory. Idempotent. */

@@ -54,7 +54,7 @@ export function namespaceSkipReason(): string | undefined {
  * when this process exits.
  */
 export async function openNamespaces(peers: number): Promise<Network> {
-  const net = freeNet()
+  const net = unusedSubnet()
   const all = Array.from({ length: peers }, (_, peer) => peer)
   const address = (peer: number): string => `${net}.${peer + 1}`
   const hub = await Namespace.open()
@@ -108,7 +108,7 @@ export async function resendAfter(network: Network, peer: number, ms: number): P
 }
 
 /** Finds a 10.x.y subnet that no interface of this host uses. */
-function freeNet(): string {
+function unusedSubnet(): string {
   const { stdout } = spawnSync('ip', ['-4', '-o', 'addr'], { encoding: 'utf8' })
   for (let attempt = 0; ; attempt++) {
     const subnet = (process.pid + attempt) % 32_768

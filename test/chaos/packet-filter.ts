@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import type { Network } from './network.js'
 
 /** Filter rules for the packets that arrive at a peer's namespace. */
-export interface Filtered {
+export interface PacketFilterRules {
   /** Part of all packets that is dropped at random: 0 to 1. */
   readonly lossRate?: number
   /** Whether datagrams (UDP) are dropped. */
@@ -21,7 +21,7 @@ export function packetFilterSkipReason(): string | undefined {
 export async function filterPackets(
   network: Network,
   peer: number,
-  { lossRate = 0, datagrams = 'pass' }: Filtered,
+  { lossRate = 0, datagrams = 'pass' }: PacketFilterRules,
 ): Promise<void> {
   const rules = [
     ...(datagrams === 'drop' ? ['meta l4proto udp drop'] : []),

@@ -14,7 +14,7 @@ export interface Ready {
 }
 
 /** Lines on standard input. */
-export type Order = ClockJump | { readonly request: 'tables' }
+export type PeerProcessCommand = ClockJump | { readonly request: 'tables' }
 /** Lines on standard output. */
 export type PeerProcessMessage = Ready | { readonly restored: true } | { readonly tables: OwnTables | null }
 
@@ -23,7 +23,7 @@ const [, , options = '', limits] = process.argv
 
 const jump = shiftClocks()
 createInterface({ input: process.stdin }).on('line', async (line) => {
-  const order = JSON.parse(line) as Order
+  const order = JSON.parse(line) as PeerProcessCommand
   if ('clock' in order) jump(order)
   else send({ tables: (await readOwnTables()) ?? null })
 })

@@ -65,7 +65,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     return reason === undefined ? [] : [{ fault, why: reason }]
   })
   for (const { fault, why } of skipped) print(`no ${fault}: ${why}`)
-  const made = only.filter((name) => skipped.every(({ fault }) => fault !== name))
+  const enabledFaults = only.filter((name) => skipped.every(({ fault }) => fault !== name))
   const file = createWriteStream(historyFile)
   await once(file, 'open')
   const machines = await Machines.open(
@@ -79,12 +79,12 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   )
   const clients: (Cluster & AsyncDisposable)[] = []
   try {
-    const invite = await found(machines, print)
+    const invite = await bootstrapCluster(machines, print)
     for (const { ready } of machines.all) {
       for (let at = 0; at < clientsPerMachine; at++) clients.push(await connect(invite.replace(/@.*$/, `@${ready?.address}`)))
     }
     const run = new Run({ machines, clusters: clients, invite, file, seed, print })
-    const availability = await run.play(made, planRounds(durationMs))
+    const availability = await run.play(enabledFaults, planRounds(durationMs))
     const { history } = run
     print(`judging ${history.length} operations`)
     return {
@@ -264,7 +264,7 @@ class Run {
 }
 
 /** Bootstraps the cluster on the first machine, and joins the others as managers. Resolves to the join string. */
-async function found(machines: Machines, print: (message: string) => void): Promise<string> {
+async function bootstrapCluster(machines: Machines, print: (message: string) => void): Promise<string> {
   const [first, ...others] = machines.all as [Machine, ...Machine[]]
   const { invite } = await machines.startFirst(first)
   if (invite === undefined) throw new Error(`${first.name} gave no join string`)

@@ -20,9 +20,9 @@ export interface WorkloadDeps {
 /** The timeout of one operation. After it, the outcome is unknown. */
 const deadlineMs = 2_000
 /** Maximum think time between a client's operations. */
-const thoughtMs = 25
+const thinkTimeMaxMs = 25
 /** These errors guarantee that the operation had no effect. After any other error the outcome is unknown. */
-const definite: ReadonlySet<string> = new Set([
+const noEffectCodes: ReadonlySet<string> = new Set([
   'ERR_SKEIN_NO_QUORUM',
   'ERR_SKEIN_NOT_LEADER',
   'ERR_SKEIN_BUSY',
@@ -58,7 +58,7 @@ export class Client {
       if (chance < 0.4) await this.get(key)
       else if (chance < 0.7) await this.put(key)
       else await this.#cas(key)
-      await sleep(randomBelow(random, thoughtMs))
+      await sleep(randomBelow(random, thinkTimeMaxMs))
     }
   }
 
@@ -111,7 +111,7 @@ export class Client {
       const code = codeOf(error)
       const returnUs = this.#deps.nowUs()
       if (code === 'ERR_SKEIN_VERSION_CONFLICT' && head.op === 'cas') this.#record({ ...head, ok: false, returnUs })
-      else if (definite.has(code)) this.#record({ ...head, ok: false, refused: code, returnUs })
+      else if (noEffectCodes.has(code)) this.#record({ ...head, ok: false, refused: code, returnUs })
       else this.#record({ ...head, ok: null, returnUs: null })
       return false
     }

@@ -3,7 +3,7 @@ import { isSkeinError, type PeerOptions } from '../../lib/index.js'
 import { createPeer, eventually, freshDir } from './support.js'
 
 /** Counts the open ports and timers that keep this process alive. */
-function held(): number {
+function countOpenHandles(): number {
   return process.getActiveResourcesInfo().filter((kind) => /^(TCPServerWrap|UDPWrap|Timeout)$/.test(kind)).length
 }
 
@@ -14,7 +14,7 @@ t.test('a start aborted at any moment rejects and leaves no port or timer behind
   await worker.stop()
   await manager.stop()
   const starts: readonly PeerOptions[] = [{ dir }, { name: 'alone' }, { name: 'alone', dir: freshDir(t) }]
-  const isAllGone = async (): Promise<boolean> => held() <= 1 // the wait of `eventually` itself
+  const isAllGone = async (): Promise<boolean> => countOpenHandles() <= 1 // the wait of `eventually` itself
   await eventually('the first two are gone', isAllGone)
   let aborted = 0
   for (const options of starts) {

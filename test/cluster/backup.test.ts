@@ -11,9 +11,9 @@ import { eventually, freshDir, startPeer } from './support.js'
 const passphrase = 'correct horse'
 
 /** Prints its secret and keeps running. */
-const tellsSecret = ['sh', '-c', 'cat "$SKEIN_SECRETS/password"; echo; exec sleep 1000']
+const printSecretCommand = ['sh', '-c', 'cat "$SKEIN_SECRETS/password"; echo; exec sleep 1000']
 
-async function running(peer: Peer, service: string): Promise<readonly string[]> {
+async function nodesRunning(peer: Peer, service: string): Promise<readonly string[]> {
   const { items } = await peer.tasks.list({ service })
   return items.filter(({ observed }) => observed === 'running').map(({ nodeName }) => nodeName ?? '')
 }
@@ -38,10 +38,10 @@ t.test(
     await m1.secrets.create({ name: 'password', data: 'hunter2' })
     await m1.configs.create({ name: 'motd', data: 'welcome' })
     await m1.networks.create({ name: 'front' })
-    const task = { command: tellsSecret, secrets: ['password'], configs: ['motd'], networks: ['front'] }
+    const task = { command: printSecretCommand, secrets: ['password'], configs: ['motd'], networks: ['front'] }
     const placement = { constraints: ['node.labels.zone == eu'] }
     await m1.services.create({ name: 'teller', task, placement })
-    await eventually('it runs', async () => (await running(m1, 'teller')).length === 1)
+    await eventually('it runs', async () => (await nodesRunning(m1, 'teller')).length === 1)
 
     const follower = [m2, m3].find(({ leading }) => !leading) as Peer
     const writes = new AbortController()
@@ -80,25 +80,28 @@ t.test(
       nodes: ['m2', 'w1'],
       backup: { cluster: m1.status().cluster },
     })
-    const now = await startPeer(t, { dir })
-    t.not(now.status().cluster, m1.status().cluster)
-    t.equal(now.name, 'm1')
-    const entry = await now.kv.get('count')
+    const restoredPeer = await startPeer(t, { dir })
+    t.not(restoredPeer.status().cluster, m1.status().cluster)
+    t.equal(restoredPeer.name, 'm1')
+    const entry = await restoredPeer.kv.get('count')
     t.ok(Number(Buffer.from(entry?.value ?? '').toString()) >= acknowledged, 'the backup includes earlier acknowledged writes')
     t.ok((entry?.version ?? 0) > lastVersion, 'a version that is read is above all before')
-    t.ok((await now.kv.put('count', 'new')) > (entry?.version ?? 0), 'and so is the next')
-    t.match(await now.nodes.get('w1'), { state: 'down', labels: { zone: 'eu' } })
+    t.ok((await restoredPeer.kv.put('count', 'new')) > (entry?.version ?? 0), 'and so is the next')
+    t.match(await restoredPeer.nodes.get('w1'), { state: 'down', labels: { zone: 'eu' } })
 
-    const invitation = await now.invite('worker')
+    const invitation = await restoredPeer.invite('worker')
     t.not(invitation.split('@')[0], (await m1.invite('worker')).split('@')[0])
     await startPeer(t, { name: 'w1', dir: freshDir(t), join: invitation })
-    t.match(await now.nodes.get('w1'), { labels: { zone: 'eu' }, availability: 'active' })
-    await eventually('the service runs where its label is', async () => (await running(now, 'teller')).join() === 'w1')
-    await eventually('with its secret', async () => (await firstLine(now, 'teller')) === 'hunter2')
-    await startPeer(t, { name: 'm2', join: await now.invite('manager') })
-    t.match(await now.nodes.get('m2'), { role: 'manager', labels: { rack: '7' }, availability: 'pause' })
+    t.match(await restoredPeer.nodes.get('w1'), { labels: { zone: 'eu' }, availability: 'active' })
+    await eventually(
+      'the service runs where its label is',
+      async () => (await nodesRunning(restoredPeer, 'teller')).join() === 'w1',
+    )
+    await eventually('with its secret', async () => (await firstLine(restoredPeer, 'teller')) === 'hunter2')
+    await startPeer(t, { name: 'm2', join: await restoredPeer.invite('manager') })
+    t.match(await restoredPeer.nodes.get('m2'), { role: 'manager', labels: { rack: '7' }, availability: 'pause' })
 
-    await now.stop()
+    await restoredPeer.stop()
     const again = await startPeer(t, { dir })
     t.equal(Buffer.from((await again.kv.get('count'))?.value ?? '').toString(), 'new', 'it comes back as any manager')
   },

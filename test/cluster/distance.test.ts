@@ -13,7 +13,7 @@ import { freshDir, startPeer } from './support.js'
 const oneWayMs = 50
 t.setTimeout(300_000)
 
-function passLate(from: Socket, to: Socket): void {
+function pipeWithDelay(from: Socket, to: Socket): void {
   from.setNoDelay().on('error', () => undefined) // `close` follows
   from.on('data', (chunk) => setTimeout(() => to.write(chunk), oneWayMs))
   from.on('close', () => setTimeout(() => to.destroy(), oneWayMs))
@@ -22,8 +22,8 @@ function passLate(from: Socket, to: Socket): void {
 async function distantAddress(port: number): Promise<string> {
   const relay = createServer((outer) => {
     const inner = connectTcp(port, '127.0.0.1')
-    passLate(outer, inner)
-    passLate(inner, outer)
+    pipeWithDelay(outer, inner)
+    pipeWithDelay(inner, outer)
   })
   await once(relay.listen(0, '127.0.0.1').unref(), 'listening')
   return `127.0.0.1:${(relay.address() as AddressInfo).port}`

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { createPeer } from '../../lib/index.js'
 import { freePorts } from '../support/ports.js'
-import { Laptop } from './laptop.js'
+import { ChildProcessPeer } from './laptop.js'
 import { eventually, startPeer } from './support.js'
 
 t.jobs = 2
@@ -13,7 +13,7 @@ t.test('a killed ephemeral worker is replaced at once by a new worker of the sam
   const manager = await startPeer(t, { name: 'm1', availability: 'drain' })
   const [port] = await freePorts(1)
   const worker = { name: 'w1', dir: undefined, join: await manager.invite('worker'), listen: `127.0.0.1:${port}` }
-  let latest = await Laptop.start(t, worker)
+  let latest = await ChildProcessPeer.start(t, worker)
   await manager.services.create({ name: 'web', task: { command }, mode: { replicas: 1 } })
   const running = async (): Promise<string | undefined> => {
     const { items } = await manager.tasks.list()
@@ -22,7 +22,7 @@ t.test('a killed ephemeral worker is replaced at once by a new worker of the sam
   const task = await eventually('its task runs', running)
   for (let round = 0; round < 2; round++) {
     latest.kill()
-    latest = await Laptop.start(t, worker)
+    latest = await ChildProcessPeer.start(t, worker)
   }
   t.same((await manager.nodes.list()).items.map(({ name }) => name).sort(), ['m1', 'w1'])
   await eventually('another runs', async () => {

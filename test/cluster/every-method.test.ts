@@ -83,7 +83,7 @@ async function populate(cluster: Cluster, name: string): Promise<readonly string
 for (const name of ['shop', 'rival']) await peer.namespaces.create({ name, allow: ['all'], hosts: [`${name}.test`] })
 await populate(peer.namespace('shop'), 'shop')
 const foreign = { rival: await populate(peer.namespace('rival'), 'rival'), default: await populate(peer, 'olden') }
-const marks = new RegExp(['rival', 'olden', ...Object.values(foreign).flat()].join('|'))
+const foreignNames = new RegExp(['rival', 'olden', ...Object.values(foreign).flat()].join('|'))
 
 async function keyOf(role: KeyRole, namespace: string | undefined): Promise<string> {
   return (await peer.access.create({ name: `the-${role}`, role, namespace })).key
@@ -167,7 +167,7 @@ t.test('a watch shows each role only the kinds of object that it may read, and h
     const kinds = [...new Set(changes.flatMap((each) => ('kind' in each ? each.kind : [])))].sort()
     const expected = { viewer: 'network node service task', coordinator: 'kv' }[role as string] ?? 'kv network node service task'
     t.equal(kinds.join(' '), expected, role)
-    t.notMatch(JSON.stringify(changes), marks)
+    t.notMatch(JSON.stringify(changes), foreignNames)
     t.equal(JSON.stringify(changes).includes('hush'), role === deployer || role === admin)
     if (role === viewer) await t.rejects(client.kv.watch('')[Symbol.asyncIterator]().next(), { code: 'ERR_SKEIN_FORBIDDEN' })
     if (role !== viewer) continue
@@ -180,7 +180,7 @@ t.test('a watch shows each role only the kinds of object that it may read, and h
 t.test('each role may call exactly its methods, and learns and changes nothing of another namespace', async (t) => {
   const others = [peer.namespace('rival'), peer.namespace('default')]
   const before = await Promise.all(others.map(stateOf))
-  const faults = new Set<string>()
+  const violations = new Set<string>()
   const tryMethod = async (method: AnyMethod, { role, caller }: (typeof tenants)[number]): Promise<void> => {
     const allowed = rightsOf(method)
     const may = Array.isArray(allowed) && allowed.includes(role)
@@ -188,26 +188,31 @@ t.test('each role may call exactly its methods, and learns and changes nothing o
       const { code, text } = await attempt(caller, method, sampleOf(method, ref), namespace)
       // An error may repeat what the caller has sent.
       const learned = [ref, namespace ?? ref].reduce((rest, sent) => rest.replaceAll(sent, ''), text)
-      if (marks.test(learned)) faults.add(`${method} tells of another namespace: ${text.slice(0, 300)}`)
-      if (role === viewer && text.includes('hush')) faults.add(`${method} shows a viewer a value`)
+      if (foreignNames.test(learned)) violations.add(`${method} tells of another namespace: ${text.slice(0, 300)}`)
+      if (role === viewer && text.includes('hush')) violations.add(`${method} shows a viewer a value`)
       return code
     }
-    const [own, ...abroad] = await Promise.all([request('shop'), request('rival', 'rival'), request('olden', 'default')])
-    if ((own === 'ERR_SKEIN_FORBIDDEN') === may) faults.add(`${method} as ${role}: ${own}`)
-    if (abroad.some((code) => code !== 'ERR_SKEIN_FORBIDDEN')) faults.add(`${method} as ${role} in another namespace: ${abroad}`)
+    const [own, ...inOtherNamespaces] = await Promise.all([
+      request('shop'),
+      request('rival', 'rival'),
+      request('olden', 'default'),
+    ])
+    if ((own === 'ERR_SKEIN_FORBIDDEN') === may) violations.add(`${method} as ${role}: ${own}`)
+    if (inOtherNamespaces.some((code) => code !== 'ERR_SKEIN_FORBIDDEN'))
+      violations.add(`${method} as ${role} in another namespace: ${inOtherNamespaces}`)
     if (!may) return
     await request('shop', '*')
     // Testing the least privileged role is enough, because the others reach the same handler.
     if (role !== allowed[0]) return
-    const likeNone = async (none: string, refs: readonly string[]) => {
+    const expectSameAsMissing = async (none: string, refs: readonly string[]) => {
       const [expected, ...codes] = await Promise.all([none, ...refs].map((ref) => request(ref)))
       if (codes.some((code) => code !== expected))
-        faults.add(`${method} answers ${codes} for foreign objects, and ${expected} for none`)
+        violations.add(`${method} answers ${codes} for foreign objects, and ${expected} for none`)
     }
     await Promise.all([
-      likeNone('nobody', ['rival', 'olden']),
-      likeNone('0aaaaaaaaaaa', foreign.rival.slice(0, -1)),
-      likeNone('0aaaaaaaaaaa.1.1', foreign.rival.slice(-1)),
+      expectSameAsMissing('nobody', ['rival', 'olden']),
+      expectSameAsMissing('0aaaaaaaaaaa', foreign.rival.slice(0, -1)),
+      expectSameAsMissing('0aaaaaaaaaaa.1.1', foreign.rival.slice(-1)),
     ])
   }
   // All calls at once would use up each other's deadlines on a busy machine.
@@ -220,7 +225,7 @@ t.test('each role may call exactly its methods, and learns and changes nothing o
   await tryAll(methodNames.filter((method) => !writes.includes(method)))
   await tryAll(writes.filter((method) => !creating.includes(method)))
   for (const method of creating) await tryAll([method])
-  t.same([...faults], [])
+  t.same([...violations], [])
   t.strictSame(await Promise.all(others.map(stateOf)), before)
 })
 

@@ -17,12 +17,12 @@ const spec = (name: string, command: string[], more: Partial<ServiceSpec> = {}):
   ...more,
 })
 
-async function solo(t: Parameters<typeof startPeer>[0]): Promise<Peer> {
+async function startSingleManager(t: Parameters<typeof startPeer>[0]): Promise<Peer> {
   return await startPeer(t, { name: 'm1', dir: freshDir(t) })
 }
 
 t.test('a command that does not exist: the task is rejected, and says why', { timeout: 180_000 }, async (t) => {
-  const peer = await solo(t)
+  const peer = await startSingleManager(t)
   await peer.services.create(spec('ghost', ['no-such-command-anywhere'], { restart: { when: 'none' } }))
   const task = await eventually('it is rejected', async () =>
     (await peer.tasks.list({ service: 'ghost' })).items.find(({ observed }) => observed === 'rejected'),
@@ -37,7 +37,7 @@ t.test(
   'a command that exits at once is tried as often as the policy says, and then it ends clearly',
   { timeout: 180_000 },
   async (t) => {
-    const peer = await solo(t)
+    const peer = await startSingleManager(t)
     const restart = { when: 'on-failure', delayMs: 10, attemptsMax: 2 } as const
     await peer.services.create(spec('crash', ['sh', '-c', 'exit 3'], { restart }))
     const states: string[] = []
@@ -53,7 +53,7 @@ t.test(
 )
 
 t.test('an unschedulable task stays pending, with a reason for each node', { timeout: 180_000 }, async (t) => {
-  const peer = await solo(t)
+  const peer = await startSingleManager(t)
   await peer.services.create(spec('fussy', ['true'], { placement: { constraints: ['node.labels.disk == ssd'] } }))
   const explanation = await eventually('a reason', async () => {
     const found = await peer.tasks.why('fussy.1')
@@ -66,7 +66,7 @@ t.test('an unschedulable task stays pending, with a reason for each node', { tim
 })
 
 t.test('an invalid spec is rejected with the path of the bad key, and nothing is created', async (t) => {
-  const peer = await solo(t)
+  const peer = await startSingleManager(t)
   const rejected: [string, unknown][] = [
     ['task.command', { name: 'a', task: {} }],
     ['mode.replicas', { name: 'a', task: { command: ['x'] }, mode: { replicas: -1 } }],
@@ -80,7 +80,7 @@ t.test('an invalid spec is rejected with the path of the bad key, and nothing is
 })
 
 t.test('tasks move off a drained node, which accepts new ones once it is active again', { timeout: 180_000 }, async (t) => {
-  const peer = await solo(t)
+  const peer = await startSingleManager(t)
   const worker = await startPeer(t, { name: 'w1', join: await peer.invite('worker') })
   await peer.services.create(spec('sleepers', [execPath, '-e', 'setInterval(() => 0, 1000)'], { mode: { replicas: 2 } }))
   const on = async (name: string): Promise<number> =>
@@ -96,7 +96,7 @@ t.test('tasks move off a drained node, which accepts new ones once it is active 
 })
 
 t.test('service logs include stdout and stderr from all nodes', { timeout: 180_000 }, async (t) => {
-  const peer = await solo(t)
+  const peer = await startSingleManager(t)
   await startPeer(t, { name: 'w1', join: await peer.invite('worker') })
   const talk = 'console.log("one"); console.error("two"); setInterval(() => 0, 1000)'
   await peer.services.create(spec('talk', [execPath, '-e', talk], { mode: { replicas: 2 } }))
@@ -110,7 +110,7 @@ t.test('service logs include stdout and stderr from all nodes', { timeout: 180_0
 })
 
 t.test('a failed task reports its exit code, and its logs can still be read', { timeout: 180_000 }, async (t) => {
-  const peer = await solo(t)
+  const peer = await startSingleManager(t)
   const last = 'console.error("my last words"); process.exitCode = 7'
   await peer.services.create(spec('dying', [execPath, '-e', last], { restart: { when: 'none' } }))
   const task = await eventually('it failed', async () =>
@@ -123,7 +123,7 @@ t.test('a failed task reports its exit code, and its logs can still be read', { 
 })
 
 t.test('a watch delivers every change in order, starting at the version of a list', { timeout: 180_000 }, async (t) => {
-  const peer = await solo(t)
+  const peer = await startSingleManager(t)
   const { version } = await peer.services.list()
   const stop = new AbortController()
   t.teardown(() => stop.abort())
@@ -166,7 +166,7 @@ t.test('a peer that listens on a wildcard address advertises a concrete one, als
 })
 
 t.test('an argument of the wrong type is rejected by name, even in a local call on a manager', async (t) => {
-  const peer = await solo(t)
+  const peer = await startSingleManager(t)
   const rejected: [string, () => Promise<unknown>][] = [
     ['invite', () => peer.invite('king' as 'manager')],
     ['nodes.label', () => peer.nodes.label('m1', { disk: 5 as unknown as string })],

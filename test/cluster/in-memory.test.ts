@@ -2,7 +2,7 @@
 import t from 'tap'
 import { connect, createPeer, makeFoundingToken, type Peer } from '../../lib/index.js'
 import { freePorts } from '../support/ports.js'
-import { Laptop } from './laptop.js'
+import { ChildProcessPeer } from './laptop.js'
 import { eventually } from './support.js'
 
 t.setTimeout(600_000)
@@ -58,8 +58,8 @@ t.test(
   async (t) => {
     const ports = await freePorts(3)
     const join = `skein://${makeFoundingToken()}@${ports.map((port) => `127.0.0.1:${port}`).join(',')}`
-    const up = (at: number): Promise<Laptop> =>
-      Laptop.start(t, { dir: undefined, name: `n${at}`, join, expect: 3, listen: `127.0.0.1:${ports[at]}` })
+    const up = (at: number): Promise<ChildProcessPeer> =>
+      ChildProcessPeer.start(t, { dir: undefined, name: `n${at}`, join, expect: 3, listen: `127.0.0.1:${ports[at]}` })
     const peers = await Promise.all([0, 1, 2].map(up))
     const client = await connect(`${peers[0]?.ready.invite}`)
     t.teardown(() => client.stop())

@@ -11,7 +11,7 @@ import { freshDir, type Teardown } from './support.js'
 const peerFile = fileURLToPath(new URL('../chaos/peer-process.bundle.js', import.meta.url))
 
 /** A peer in a child process, so that a test can kill it, suspend and resume it, or make its clocks jump. */
-export class Laptop {
+export class ChildProcessPeer {
   readonly ready: Ready
   /** What it logged. */
   readonly logs: string[]
@@ -24,7 +24,10 @@ export class Laptop {
   }
 
   /** @param options `dir: undefined` runs in memory. If `dir` is omitted, the peer gets a fresh directory. */
-  static async start(t: Teardown, options: Omit<PeerOptions, 'dir'> & { readonly dir?: string | undefined }): Promise<Laptop> {
+  static async start(
+    t: Teardown,
+    options: Omit<PeerOptions, 'dir'> & { readonly dir?: string | undefined },
+  ): Promise<ChildProcessPeer> {
     const child = spawn(process.execPath, [peerFile, JSON.stringify({ name: 'laptop', dir: freshDir(t), ...options })], {
       stdio: ['pipe', 'pipe', 'pipe'],
       env: { ...process.env, DEBUG: 'skein:info,skein:warn,skein:error', DEBUG_COLORS: '0' },
@@ -40,7 +43,7 @@ export class Laptop {
       once(createInterface({ input: child.stdout }), 'line'),
       once(child, 'exit').then(() => Promise.reject(new Error(`the laptop ended: ${logs.join('\n')}`))),
     ])) as [string]
-    return new Laptop(child, JSON.parse(line) as Ready, logs)
+    return new ChildProcessPeer(child, JSON.parse(line) as Ready, logs)
   }
 
   kill(): void {

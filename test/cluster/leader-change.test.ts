@@ -11,7 +11,7 @@ import { eventually, freshDir, startPeer } from './support.js'
 const workersTotal = 6
 
 /** A manager in a child process, so that it can be killed. Its first output is the two join strings. */
-const founder = `
+const firstManagerScript = `
 const { createPeer } = await import(process.argv[1])
 const peer = await createPeer({ dir: process.argv[2], availability: 'drain' })
 process.send([await peer.invite('manager'), await peer.invite('worker')])
@@ -20,7 +20,7 @@ process.once('disconnect', () => process.exit())
 
 t.test('killing the leader marks no worker down and restarts no task', { timeout: 180_000 }, async (t) => {
   const index = new URL('../../npm/index.js', import.meta.url).href
-  const args = ['--input-type=module', '-e', founder, index, freshDir(t)]
+  const args = ['--input-type=module', '-e', firstManagerScript, index, freshDir(t)]
   const first = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   t.teardown(() => first.kill('SIGKILL'))
   const [[asManager, asWorker]] = (await once(first, 'message')) as [[string, string]]
@@ -46,11 +46,11 @@ t.test('killing the leader marks no worker down and restarts no task', { timeout
   })
   await eventually('all run', async () => (await second.services.get('web')).running === 2 * workersTotal)
   const ids = new Set(workers.map(({ id }) => id))
-  const messages: string[] = []
+  const workerStates: string[] = []
   const watching = new AbortController()
   const watched = (async () => {
     for await (const change of second.watch({ kinds: ['node'], signal: watching.signal }))
-      if (change.type === 'set' && ids.has(change.object.id)) messages.push((change.object as Node).state)
+      if (change.type === 'set' && ids.has(change.object.id)) workerStates.push((change.object as Node).state)
   })().catch(() => undefined)
   const startsBefore = starts.length
   t.equal(startsBefore, 2 * workersTotal)
@@ -66,7 +66,7 @@ t.test('killing the leader marks no worker down and restarts no task', { timeout
   await eventually('all run', async () => (await leader.services.get('web')).running === 3 * workersTotal)
   t.equal(starts.length, 3 * workersTotal, 'only the new replicas started')
   t.equal(new Set(starts).size, starts.length, 'each once')
-  t.notOk(messages.includes('down'))
+  t.notOk(workerStates.includes('down'))
   watching.abort()
   await watched
 })

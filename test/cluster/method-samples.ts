@@ -27,7 +27,7 @@ const registry = createServer((socket) => socket.destroy())
 await once(registry, 'listening')
 
 /** Overrides for methods whose schema is not enough to generate usable parameters. */
-const special: { readonly [M in AnyMethod]?: (ref: string) => object } = {
+const overrides: { readonly [M in AnyMethod]?: (ref: string) => object } = {
   logs: (service) => ({ service }),
   'routes.confirm': (service) => ({ services: [service], withinMs: 0 }),
   'routes.why': (ref) => ({ url: `http://${ref}.test/`, addresses: [] }),
@@ -50,7 +50,7 @@ const special: { readonly [M in AnyMethod]?: (ref: string) => object } = {
  * @throws if the method needs an entry in `overrides`
  */
 export function sampleOf(method: AnyMethod, ref: string): unknown {
-  return readParams(method, { ...(exampleOf(traitsOf(method).params, ref, '') as object), ...special[method]?.(ref) })
+  return readParams(method, { ...(exampleOf(traitsOf(method).params, ref, '') as object), ...overrides[method]?.(ref) })
 }
 
 function exampleOf(schema: Schema, ref: string, field: string): unknown {

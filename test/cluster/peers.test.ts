@@ -218,21 +218,25 @@ t.test('bad options are refused by name', async (t) => {
   await t.resolves(peer.stop('SIGTERM' as never), 'stop can be a listener')
 })
 
-t.test('a peer restarts from its directory with the same identity and all acknowledged writes', { timeout: 180_000 }, async (t) => {
-  const dir = freshDir(t)
-  const peer = await createPeer({ dir, name: 'm1' })
-  const { id, address } = peer
-  await peer.kv.put('a', '1')
-  await peer.services.create({ name: 'idle', mode: { replicas: 0 }, task: { command: ['true'] } })
-  await peer.stop()
-  t.equal(await peer.ended, undefined)
-  const again = await startPeer(t, { dir })
-  t.equal(again.id, id)
-  t.equal(again.name, 'm1')
-  t.equal(again.address, address, 'on its last port, so that others find it')
-  t.equal(Buffer.from((await again.kv.get('a'))?.value ?? []).toString(), '1')
-  t.equal((await again.services.get('idle')).spec.name, 'idle')
-})
+t.test(
+  'a peer restarts from its directory with the same identity and all acknowledged writes',
+  { timeout: 180_000 },
+  async (t) => {
+    const dir = freshDir(t)
+    const peer = await createPeer({ dir, name: 'm1' })
+    const { id, address } = peer
+    await peer.kv.put('a', '1')
+    await peer.services.create({ name: 'idle', mode: { replicas: 0 }, task: { command: ['true'] } })
+    await peer.stop()
+    t.equal(await peer.ended, undefined)
+    const again = await startPeer(t, { dir })
+    t.equal(again.id, id)
+    t.equal(again.name, 'm1')
+    t.equal(again.address, address, 'on its last port, so that others find it')
+    t.equal(Buffer.from((await again.kv.get('a'))?.value ?? []).toString(), '1')
+    t.equal((await again.services.get('idle')).spec.name, 'idle')
+  },
+)
 
 t.test('a removed node is refused for ever', { timeout: 180_000 }, async (t) => {
   const dir = freshDir(t)
@@ -250,22 +254,26 @@ t.test('a removed node is refused for ever', { timeout: 180_000 }, async (t) => 
   t.ok(isSkeinError(error, 'ERR_SKEIN_REMOVED'), String(error))
 })
 
-t.test('a worker whose managers have all changed address finds them through an updated join string', { timeout: 180_000 }, async (t) => {
-  const [managerDir, dir] = [freshDir(t), freshDir(t)]
-  const before = await startPeer(t, { name: 'm1', dir: managerDir })
-  const string = await before.invite('worker')
-  const worker = await startPeer(t, { name: 'w1', dir, join: string })
-  const { id } = worker
-  await worker.stop()
-  await before.stop()
-  // Occupy the manager's old port.
-  const { host, port } = new URL(`http://${before.address}`)
-  const squatter = createServer().listen(Number(port), host.split(':')[0])
-  await once(squatter, 'listening')
-  t.teardown(() => squatter.close())
-  const after = await startPeer(t, { dir: managerDir, listen: '127.0.0.1:0' })
-  t.not(after.address, before.address)
-  const back = await startPeer(t, { dir, join: string.replace(before.address, after.address) })
-  t.equal(back.id, id)
-  await back.kv.put('found', 'again')
-})
+t.test(
+  'a worker whose managers have all changed address finds them through an updated join string',
+  { timeout: 180_000 },
+  async (t) => {
+    const [managerDir, dir] = [freshDir(t), freshDir(t)]
+    const before = await startPeer(t, { name: 'm1', dir: managerDir })
+    const joinString = await before.invite('worker')
+    const worker = await startPeer(t, { name: 'w1', dir, join: joinString })
+    const { id } = worker
+    await worker.stop()
+    await before.stop()
+    // Occupy the manager's old port.
+    const { host, port } = new URL(`http://${before.address}`)
+    const squatter = createServer().listen(Number(port), host.split(':')[0])
+    await once(squatter, 'listening')
+    t.teardown(() => squatter.close())
+    const after = await startPeer(t, { dir: managerDir, listen: '127.0.0.1:0' })
+    t.not(after.address, before.address)
+    const back = await startPeer(t, { dir, join: joinString.replace(before.address, after.address) })
+    t.equal(back.id, id)
+    await back.kv.put('found', 'again')
+  },
+)

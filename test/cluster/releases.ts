@@ -112,7 +112,7 @@ export interface Writer {
 const writeEveryMs = 25
 
 /** Writes keys one after another in the background, retrying each until it is acknowledged. */
-export async function writer(url: string): Promise<Writer> {
+export async function startWriter(url: string): Promise<Writer> {
   const client = await connect(url)
   const acknowledged: string[] = []
   let [isRunning, longestGapMs, lastMs] = [true, 0, performance.now()]

@@ -27,7 +27,7 @@ t.test(
     const leader = (): Promise<string> =>
       eventually('somebody leads', async () => (await cluster.nodes.list()).items.find((node) => node.leader)?.name)
     /** Kills the node's process, writes a key while it is down, and restarts it. */
-    const replace = async (name: string): Promise<void> => {
+    const killAndRestart = async (name: string): Promise<void> => {
       await fleet.kill(fleet.peer(name))
       await write(`without ${name} ${acknowledged.length}`)
       await fleet.start(fleet.peer(name))
@@ -38,17 +38,17 @@ t.test(
     }
 
     await changeRole('promote', 'w1')
-    await replace('w1') // before it had, or kept, or used its new certificate
+    await killAndRestart('w1') // before it had, or kept, or used its new certificate
     const first = await leader()
     await changeRole('demote', first)
-    await replace(first) // during its leadership transfer or its removal from Raft
+    await killAndRestart(first) // during its leadership transfer or its removal from Raft
     await changeRole('promote', 'w2')
-    await replace(await leader()) // before or after the leader issues the certificate
+    await killAndRestart(await leader()) // before or after the leader issues the certificate
     await changeRole('promote', first)
     await eventually('it is called', async () => (await cluster.nodes.get(first)).role === 'manager')
     await changeRole('demote', first)
     await eventually('its record says worker', async () => (await cluster.nodes.get(first)).role === 'worker')
-    await replace(first) // before it learns of the demotion, or while it discards its state
+    await killAndRestart(first) // before it learns of the demotion, or while it discards its state
 
     const expected = new Map(['m1', 'm2', 'm3', 'w1', 'w2'].map((name) => [name, name === first ? 'worker' : 'manager']))
     await eventually('all nodes have their desired roles', async () => {

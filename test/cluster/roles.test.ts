@@ -15,18 +15,18 @@ import { Credentials, formatJoinString, KeyStore, parseJoinString } from '../../
 import { createPeer, eventually, freshDir, startPeer, type Teardown } from './support.js'
 
 /** Three managers, with a directory each. */
-async function managers(t: Teardown): Promise<{ readonly peers: Peer[]; readonly dirs: string[] }> {
+async function startManagers(t: Teardown): Promise<{ readonly peers: Peer[]; readonly dirs: string[] }> {
   const dirs = [freshDir(t), freshDir(t), freshDir(t)]
   const first = await startPeer(t, { name: 'm1', dir: dirs[0] as string })
   const invitation = await first.invite('manager')
   const others = [1, 2].map((at) => startPeer(t, { name: `m${at + 1}`, dir: dirs[at] as string, join: invitation }))
   const peers = [first, ...(await Promise.all(others))]
-  await becomes(first, 'm1,m2,m3', ['leader', 'voter'])
+  await waitForRaftRoles(first, 'm1,m2,m3', ['leader', 'voter'])
   return { peers, dirs }
 }
 
 /** Waits until exactly the named nodes have one of these Raft roles. */
-async function becomes(queried: Peer, names: string, roles: readonly (string | undefined)[]): Promise<void> {
+async function waitForRaftRoles(queried: Peer, names: string, roles: readonly (string | undefined)[]): Promise<void> {
   await eventually(`${names} ${roles.join(' or ')}`, async () => {
     const { items } = await queried.nodes.list()
     const found = items.filter(({ raft }) => roles.includes(raft)).map(({ name }) => name)
@@ -35,7 +35,7 @@ async function becomes(queried: Peer, names: string, roles: readonly (string | u
 }
 
 /** Starts a one-process service on this node. `alive()` checks that its original process is still running. */
-async function pinned(t: Teardown, queried: Peer, node: string): Promise<{ alive(): boolean }> {
+async function startPinnedTask(t: Teardown, queried: Peer, node: string): Promise<{ alive(): boolean }> {
   const file = join(freshDir(t), 'pids')
   const command = ['sh', '-c', `echo $$ >> ${file}; exec sleep 1000`]
   const spec = { name: `on-${node}`, task: { command }, placement: { constraints: [`node.name == ${node}`] } }
@@ -63,9 +63,9 @@ t.test(
     const m2 = await startPeer(t, { name: 'm2', join: await m1.invite('manager') })
     const dir = freshDir(t)
     const worker = await startPeer(t, { name: 'w1', dir, join: await m1.invite('worker') })
-    const task = await pinned(t, m1, 'w1')
+    const task = await startPinnedTask(t, m1, 'w1')
     t.match(await m1.nodes.promote('w1'), { name: 'w1', becoming: 'manager' })
-    await becomes(m1, 'm1,m2,w1', ['leader', 'voter'])
+    await waitForRaftRoles(m1, 'm1,m2,w1', ['leader', 'voter'])
     t.match(await m1.nodes.get('w1'), { role: 'manager', becoming: undefined, state: 'ready' })
     t.equal(worker.role, 'manager')
     t.ok(task.alive(), 'its task never stopped')
@@ -78,7 +78,7 @@ t.test(
     await worker.stop()
     const back = await startPeer(t, { dir })
     t.equal(back.role, 'manager', 'the node restarts in its new role')
-    await becomes(m1, 'm1,w1', ['leader', 'voter']) // the third manager was in memory and left when it stopped
+    await waitForRaftRoles(m1, 'm1,w1', ['leader', 'voter']) // the third manager was in memory and left when it stopped
   },
 )
 
@@ -86,14 +86,14 @@ t.test(
   'the leader is demoted: another leads, its tasks go on, and it operates nothing any more',
   { timeout: 180_000 },
   async (t) => {
-    const { peers, dirs } = await managers(t)
+    const { peers, dirs } = await startManagers(t)
     const leader = peers.find((peer) => peer.leading) as Peer
     const others = peers.filter((peer) => peer !== leader) as [Peer, Peer]
-    const task = await pinned(t, leader, leader.name)
+    const task = await startPinnedTask(t, leader, leader.name)
     await leader.kv.put('colour', 'blue')
     t.match(await leader.nodes.demote(leader.name), { becoming: 'worker' })
     await eventually('it is a worker', async () => leader.role === 'worker')
-    await becomes(
+    await waitForRaftRoles(
       others[0],
       others
         .map(({ name }) => name)
@@ -113,7 +113,7 @@ t.test(
 )
 
 t.test('a demotion that would cost the quorum is refused with the counts, and so is that of the last manager', async (t) => {
-  const { peers } = await managers(t)
+  const { peers } = await startManagers(t)
   const [m1, m2, m3] = peers as [Peer, Peer, Peer]
   const [stopped, stays] = m3.leading ? [m2, m3] : [m3, m2]
   await stopped.stop()
@@ -130,7 +130,7 @@ t.test('a demotion that would cost the quorum is refused with the counts, and so
 })
 
 t.test('a manager demoted while offline continues as a worker', { timeout: 180_000 }, async (t) => {
-  const { peers, dirs } = await managers(t)
+  const { peers, dirs } = await startManagers(t)
   const at = peers.findLastIndex((peer) => !peer.leading)
   const [away, dir] = [peers[at] as Peer, dirs[at] as string]
   const queried = peers.find((peer) => peer.leading) as Peer
@@ -147,10 +147,10 @@ t.test('a manager demoted while offline continues as a worker', { timeout: 180_0
 })
 
 t.test('a node repeatedly demoted and promoted at once ends as a voter, and nothing is lost', { timeout: 180_000 }, async (t) => {
-  const { peers } = await managers(t)
+  const { peers } = await startManagers(t)
   const queried = peers.find((peer) => peer.leading) as Peer
   const moved = peers.find((peer) => !peer.leading) as Peer
-  const task = await pinned(t, queried, moved.name)
+  const task = await startPinnedTask(t, queried, moved.name)
   for (let round = 0; round < 5; round++) {
     await queried.kv.put('round', String(round))
     await eventually('demoted', () => queried.nodes.demote(moved.id))
@@ -158,7 +158,7 @@ t.test('a node repeatedly demoted and promoted at once ends as a voter, and noth
     for (let attempt = 0; attempt < round * 3; attempt++) await queried.nodes.get(moved.id)
     await queried.nodes.promote(moved.id)
   }
-  await becomes(queried, 'm1,m2,m3', ['leader', 'voter'])
+  await waitForRaftRoles(queried, 'm1,m2,m3', ['leader', 'voter'])
   await eventually('it knows', async () => moved.role === 'manager')
   const value = await eventually('it reads', async () => await moved.kv.get('round'))
   t.equal(Buffer.from(value.value).toString(), '4')
@@ -166,7 +166,7 @@ t.test('a node repeatedly demoted and promoted at once ends as a voter, and noth
 })
 
 t.test('managers and workers reject calls made with the old certificate of a demoted manager', async (t) => {
-  const { peers, dirs } = await managers(t)
+  const { peers, dirs } = await startManagers(t)
   const at = peers.findLastIndex((peer) => !peer.leading)
   const [demoted, queried] = [peers[at] as Peer, peers.find((peer) => peer.leading) as Peer]
   const worker = await startPeer(t, { name: 'w1', join: await queried.invite('worker') })
@@ -247,7 +247,7 @@ t.test('a manager stopped in the middle of its demotion leaves no timer behind',
   const clock = new CountingClock()
   const m2 = await createPeerOver({ clock }, { name: 'm2', join: await m1.invite('manager') })
   t.teardown(() => m2.stop())
-  await becomes(m1, 'm1,m2', ['leader', 'voter'])
+  await waitForRaftRoles(m1, 'm1,m2', ['leader', 'voter'])
   t.ok(clock.pending > 0)
   await m1.nodes.demote('m2')
   // Stop immediately, while the manager state is still being discarded.
@@ -257,7 +257,7 @@ t.test('a manager stopped in the middle of its demotion leaves no timer behind',
 })
 
 t.test('a watch continues without a gap when its manager is demoted', async (t) => {
-  const { peers } = await managers(t)
+  const { peers } = await startManagers(t)
   const moved = peers.find((peer) => !peer.leading) as Peer
   const queried = peers.find((peer) => peer.leading) as Peer
   const seen: string[] = []
@@ -282,7 +282,7 @@ t.test('a watch continues without a gap when its manager is demoted', async (t) 
 })
 
 t.test('an operator whose only manager is demoted goes on with another one', async (t) => {
-  const { peers } = await managers(t)
+  const { peers } = await startManagers(t)
   const queried = peers.find((peer) => peer.leading) as Peer
   const moved = peers.find((peer) => !peer.leading) as Peer
   const { token } = parseJoinString(await queried.invite('manager'))
@@ -301,7 +301,7 @@ t.test('an operator whose only manager is demoted goes on with another one', asy
 })
 
 t.test('clients connect through a peer at every moment of its demotion and promotion', async (t) => {
-  const [first, , moved] = (await managers(t)).peers as [Peer, Peer, Peer]
+  const [first, , moved] = (await startManagers(t)).peers as [Peer, Peer, Peer]
   const through = (url: string, ...others: string[]): string => url.replace(/@.*/, `@${[moved.address, ...others].join()}`)
   const operator = through(await first.invite('manager'))
   const app = through(await first.invite('worker'))
@@ -325,7 +325,7 @@ t.test('clients connect through a peer at every moment of its demotion and promo
       await first.nodes.demote(moved.id)
       await eventually('it is a worker', async () => moved.role === 'worker')
       await first.nodes.promote(moved.id)
-      await becomes(first, 'm1,m2,m3', ['leader', 'voter'])
+      await waitForRaftRoles(first, 'm1,m2,m3', ['leader', 'voter'])
     }
   } finally {
     isMoving = false
@@ -334,20 +334,23 @@ t.test('clients connect through a peer at every moment of its demotion and promo
   t.same(failures, [])
 })
 
-t.test('an operator client that connected to a worker during a manager outage works again once the manager is back', async (t) => {
-  const dir = freshDir(t)
-  const manager = await startPeer(t, { dir })
-  const { address } = manager
-  const worker = await startPeer(t, { join: await manager.invite('worker') })
-  const client = await connect((await manager.invite('manager')).replace(address, `${address},${worker.address}`))
-  t.teardown(() => client.stop())
-  await client.configs.create({ name: 'before', data: '1' })
-  await manager.stop()
-  const result = await client.services.list({}, { deadlineMs: 1_000 }).catch((error: unknown) => error)
-  t.type(result, Error, 'only the worker is there')
-  await startPeer(t, { dir, listen: address })
-  await client.configs.create({ name: 'after', data: '2' })
-})
+t.test(
+  'an operator client that connected to a worker during a manager outage works again once the manager is back',
+  async (t) => {
+    const dir = freshDir(t)
+    const manager = await startPeer(t, { dir })
+    const { address } = manager
+    const worker = await startPeer(t, { join: await manager.invite('worker') })
+    const client = await connect((await manager.invite('manager')).replace(address, `${address},${worker.address}`))
+    t.teardown(() => client.stop())
+    await client.configs.create({ name: 'before', data: '1' })
+    await manager.stop()
+    const result = await client.services.list({}, { deadlineMs: 1_000 }).catch((error: unknown) => error)
+    t.type(result, Error, 'only the worker is there')
+    await startPeer(t, { dir, listen: address })
+    await client.configs.create({ name: 'after', data: '2' })
+  },
+)
 
 t.test('a worker reconnects through its only known manager, even if that manager was demoted', async (t) => {
   const m1 = await startPeer(t, { name: 'm1' })
@@ -355,7 +358,7 @@ t.test('a worker reconnects through its only known manager, even if that manager
   const worker = await startPeer(t, { name: 'w1', dir, join: await m1.invite('worker') })
   await worker.stop()
   const m2 = await startPeer(t, { name: 'm2', join: await m1.invite('manager') })
-  await becomes(m2, 'm1,m2', ['leader', 'voter'])
+  await waitForRaftRoles(m2, 'm1,m2', ['leader', 'voter'])
   await m2.nodes.demote(m1.id)
   await eventually('it is a worker', async () => m1.role === 'worker')
   const back = await startPeer(t, { dir })
@@ -380,7 +383,7 @@ t.test('the endpoints of a worker stay visible throughout its promotion and demo
       for (const { next } of changes) seen.add(next === undefined ? 'gone' : 'there')
   })()
   await m1.nodes.promote('w1')
-  await becomes(m1, 'm1,w1', ['leader', 'voter'])
+  await waitForRaftRoles(m1, 'm1,w1', ['leader', 'voter'])
   for (const peer of [m1, worker]) await eventually('still one', async () => states(peer) === 'web.1 ready')
   await m1.nodes.demote('w1')
   await eventually('it is a worker again', async () => worker.role === 'worker')
@@ -390,16 +393,20 @@ t.test('the endpoints of a worker stay visible throughout its promotion and demo
   await watching
 })
 
-t.test('all followers can be force-removed while running, and the leader keeps accepting writes', { timeout: 180_000 }, async (t) => {
-  const { peers } = await managers(t)
-  const leader = peers.find(({ leading }) => leading) as Peer
-  const others = peers.filter((peer) => peer !== leader)
-  await Promise.all(others.map(({ id }) => leader.nodes.remove(id, { force: true, deadlineMs: 60_000 })))
-  await leader.kv.put('after', 'all')
-  const { items } = await leader.nodes.list()
-  t.same(
-    items.map(({ id, raft }) => [id, raft]),
-    [[leader.id, 'leader']],
-  )
-  for (const removed of others) t.match(await removed.ended, { code: 'ERR_SKEIN_REMOVED' })
-})
+t.test(
+  'all followers can be force-removed while running, and the leader keeps accepting writes',
+  { timeout: 180_000 },
+  async (t) => {
+    const { peers } = await startManagers(t)
+    const leader = peers.find(({ leading }) => leading) as Peer
+    const others = peers.filter((peer) => peer !== leader)
+    await Promise.all(others.map(({ id }) => leader.nodes.remove(id, { force: true, deadlineMs: 60_000 })))
+    await leader.kv.put('after', 'all')
+    const { items } = await leader.nodes.list()
+    t.same(
+      items.map(({ id, raft }) => [id, raft]),
+      [[leader.id, 'leader']],
+    )
+    for (const removed of others) t.match(await removed.ended, { code: 'ERR_SKEIN_REMOVED' })
+  },
+)

@@ -7,17 +7,17 @@ import { connect, processDriver } from '../../lib/index.js'
 import { lacksRelease } from '../support/earlier-releases.js'
 import { freePorts } from '../support/ports.js'
 import { get, webTask } from '../support/web.js'
-import { type ReleasePeer, ReleaseYard, writer } from './releases.js'
+import { type ReleasePeer, ReleaseYard, startWriter } from './releases.js'
 import { eventually, startPeer } from './support.js'
 
 const withoutRelease = lacksRelease('0.4.0')
 
 t.setTimeout(600_000)
-const needs = { skip: withoutRelease, timeout: 240_000 }
+const testOptions = { skip: withoutRelease, timeout: 240_000 }
 
 t.test(
   'a cluster of 0.4.0 upgrades peer by peer, and refuses a new field by name until the last manager is done',
-  needs,
+  testOptions,
   async (t) => {
     const yard = new ReleaseYard('0.4.0')
     t.teardown(() => yard.close())
@@ -40,7 +40,7 @@ t.test(
       update: { monitorMs: 100 },
     }
     await client.services.create(spec, { wait: true, deadlineMs: 60_000 })
-    const load = await writer(manager)
+    const load = await startWriter(manager)
     await using lock = await client.locks.acquire('held', { leaseMs: 30_000 })
     for (const name of ['m1', 'm2']) await upgrade(name)
     const newer = { ...spec, ports: [{ name: 'http' }], drainMs: 1_000 }
@@ -66,7 +66,7 @@ t.test(
   },
 )
 
-t.test("a worker of 0.4.0 gets no tenant's task, and takes no tenant's service for one of default", needs, async (t) => {
+t.test("a worker of 0.4.0 gets no tenant's task, and takes no tenant's service for one of default", testOptions, async (t) => {
   const yard = new ReleaseYard('0.4.0')
   t.teardown(() => yard.close())
   const peer = await startPeer(t, { name: 'new', drivers: [processDriver()], publishAddress: '127.0.0.1' })
@@ -114,29 +114,33 @@ t.test("a worker of 0.4.0 gets no tenant's task, and takes no tenant's service f
   t.strictSame([peer.endpoints.list().filter(({ service }) => service === id), peer.endpoints.pick(id)], [[], undefined])
 })
 
-t.test('a worker of 0.4.0 does not serve a route with an access rule, even under another spelling of its path', needs, async (t) => {
-  const yard = new ReleaseYard('0.4.0')
-  t.teardown(() => yard.close())
-  const [httpPort = 0] = await freePorts(1)
-  const peer = await startPeer(t, { name: 'new', drivers: [processDriver()], publishAddress: '127.0.0.1', httpPort })
-  const flags = ['--no-docker', '--publish-address', '127.0.0.2', '--http-port', String(httpPort)]
-  await yard.start('0.4.0', 'old', '--join', await peer.invite('worker'), ...flags)
-  const routes = [{}, { host: 'a.test' }, { host: 'a.test', path: '/admin', allow: ['::1'] }]
-  const spec = { task: webTask, update: { monitorMs: 100 } }
-  await peer.services.create({ ...spec, name: 'wide', routes: routes.slice(0, 1) }, { wait: true })
-  await peer.services.create(
-    { ...spec, name: 'web', routes: [...routes.slice(1), { host: 'b.test', sticky: true, path: '/b', stripPath: true }] },
-    { wait: true },
-  )
-  const request = (node: string, target: string) =>
-    get(node, `http://${target.replace('/', `:${httpPort}/`)}`).catch(() => undefined)
-  for (const node of ['127.0.0.1', '127.0.0.2'])
-    await eventually(`${node} serves the open host`, async () => (await request(node, 'b.test/b/x'))?.seen.url === '/x')
-  const responses = ['127.0.0.1', '127.0.0.2'].flatMap((node) =>
-    ['a.test/admin', 'a.test/ADMIN'].map((target) => request(node, target)),
-  )
-  t.same(
-    (await Promise.all(responses)).map((response) => response?.status),
-    [403, 403, 503, 503],
-  )
-})
+t.test(
+  'a worker of 0.4.0 does not serve a route with an access rule, even under another spelling of its path',
+  testOptions,
+  async (t) => {
+    const yard = new ReleaseYard('0.4.0')
+    t.teardown(() => yard.close())
+    const [httpPort = 0] = await freePorts(1)
+    const peer = await startPeer(t, { name: 'new', drivers: [processDriver()], publishAddress: '127.0.0.1', httpPort })
+    const flags = ['--no-docker', '--publish-address', '127.0.0.2', '--http-port', String(httpPort)]
+    await yard.start('0.4.0', 'old', '--join', await peer.invite('worker'), ...flags)
+    const routes = [{}, { host: 'a.test' }, { host: 'a.test', path: '/admin', allow: ['::1'] }]
+    const spec = { task: webTask, update: { monitorMs: 100 } }
+    await peer.services.create({ ...spec, name: 'wide', routes: routes.slice(0, 1) }, { wait: true })
+    await peer.services.create(
+      { ...spec, name: 'web', routes: [...routes.slice(1), { host: 'b.test', sticky: true, path: '/b', stripPath: true }] },
+      { wait: true },
+    )
+    const request = (node: string, target: string) =>
+      get(node, `http://${target.replace('/', `:${httpPort}/`)}`).catch(() => undefined)
+    for (const node of ['127.0.0.1', '127.0.0.2'])
+      await eventually(`${node} serves the open host`, async () => (await request(node, 'b.test/b/x'))?.seen.url === '/x')
+    const responses = ['127.0.0.1', '127.0.0.2'].flatMap((node) =>
+      ['a.test/admin', 'a.test/ADMIN'].map((target) => request(node, target)),
+    )
+    t.same(
+      (await Promise.all(responses)).map((response) => response?.status),
+      [403, 403, 503, 503],
+    )
+  },
+)

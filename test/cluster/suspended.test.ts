@@ -8,7 +8,7 @@ import { connect, type Peer, type PeerOptions, type ServiceSpec } from '../../li
 import { LinkFaults } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
 import { formatJoinString, parseJoinString } from '../../lib/protocol/security/index.js'
-import { Laptop } from './laptop.js'
+import { ChildProcessPeer } from './laptop.js'
 import { eventually, type Teardown } from './support.js'
 import { realNetwork, withFaults } from './test-nodes.js'
 
@@ -17,7 +17,7 @@ t.setTimeout(240_000)
 const hourMs = 3_600_000
 
 /** The peers that run in this process, with a way to cut them all off from the suspended host. */
-class Town {
+class LocalPeers {
   readonly #t: Teardown
   readonly #faults: LinkFaults[] = []
 
@@ -77,16 +77,17 @@ function watchStates(t: Teardown, peer: Peer): { readonly of: (isMeant: (name: s
   return { of: (isMeant) => seen.flatMap(([name, state]) => (isMeant(name) ? [`${name} ${state}`] : [])) }
 }
 
-const isAway = (messages: readonly string[]): boolean => messages.some((message) => message.includes('this host slept'))
+const hasLoggedSuspension = (messages: readonly string[]): boolean =>
+  messages.some((message) => message.includes('this host slept'))
 const stateOf = async (peer: Peer, name: string): Promise<string> => (await peer.nodes.get(name)).state
 
 t.test('a worker suspended until declared down detects the suspension, accuses no peer and keeps unreplaced tasks', async (t) => {
-  const town = new Town(t)
-  const first = await town.add({ name: 'm1', availability: 'drain' })
+  const localPeers = new LocalPeers(t)
+  const first = await localPeers.add({ name: 'm1', availability: 'drain' })
   const join = await first.invite('worker')
-  await town.add({ name: 'w1', join })
-  await town.add({ name: 'w2', join })
-  const laptop = await Laptop.start(t, { join, labels: { place: 'laptop' } })
+  await localPeers.add({ name: 'w1', join })
+  await localPeers.add({ name: 'w2', join })
+  const laptop = await ChildProcessPeer.start(t, { join, labels: { place: 'laptop' } })
   const { id } = await first.nodes.get('laptop')
   await first.services.create(sleeper('pinned', onLaptop))
   await first.services.create(sleeper('spread', { mode: { replicas: 3 } }))
@@ -100,7 +101,7 @@ t.test('a worker suspended until declared down detects the suspension, accuses n
   const states = watchStates(t, first)
 
   const names = [id, laptop.ready.address]
-  town.lose(names)
+  localPeers.lose(names)
   laptop.stop()
   await eventually('it is missed', async () => (await stateOf(first, 'laptop')) === 'down')
   await eventually('its share runs elsewhere', async () => {
@@ -109,10 +110,10 @@ t.test('a worker suspended until declared down detects the suspension, accuses n
   })
   const replaced = await running(first, 'spread')
   laptop.jump({ clock: 'wall', byMs: hourMs })
-  town.heal(names)
+  localPeers.heal(names)
   laptop.goOn()
 
-  await eventually('it finds out that it slept', async () => isAway(laptop.logs))
+  await eventually('it finds out that it slept', async () => hasLoggedSuspension(laptop.logs))
   await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
   await eventually('what was kept for it runs there', async () => (await running(first, 'pinned')).length === 1)
   t.same(await running(first, 'pinned'), pinned, 'the same task, never restarted')
@@ -129,11 +130,11 @@ t.test('a worker suspended until declared down detects the suspension, accuses n
 })
 
 t.test('a resumed leader serves no stale read, follows the new leader, and keeps its task', async (t) => {
-  const laptop = await Laptop.start(t, { labels: { place: 'laptop' } })
+  const laptop = await ChildProcessPeer.start(t, { labels: { place: 'laptop' } })
   const join = laptop.ready.invite as string
-  const town = new Town(t)
-  const first = await town.add({ name: 'm1', join })
-  await town.add({ name: 'm2', join })
+  const localPeers = new LocalPeers(t)
+  const first = await localPeers.add({ name: 'm1', join })
+  await localPeers.add({ name: 'm2', join })
   await eventually('three voters', async () => first.status().quorum.voters === 3)
   const { id } = await first.nodes.get('laptop')
   t.equal(first.status().leader, id)
@@ -146,7 +147,7 @@ t.test('a resumed leader serves no stale read, follows the new leader, and keeps
   t.equal(Buffer.from((await client.kv.get('k'))?.value ?? []).toString(), 'old')
 
   const names = [id, laptop.ready.address]
-  town.lose(names)
+  localPeers.lose(names)
   laptop.stop()
   await eventually('somebody else leads', async () => ![undefined, id].includes(first.status().leader))
   await first.kv.put('k', 'new')
@@ -160,8 +161,8 @@ t.test('a resumed leader serves no stale read, follows the new leader, and keeps
   )
   laptop.jump({ clock: 'wall', byMs: hourMs })
   laptop.goOn()
-  await eventually('it finds out that it slept', async () => isAway(laptop.logs))
-  town.heal(names)
+  await eventually('it finds out that it slept', async () => hasLoggedSuspension(laptop.logs))
+  localPeers.heal(names)
   const read = await reading
   t.not(read, 'old', 'no read from its past')
   await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
@@ -178,11 +179,11 @@ t.test('a resumed leader serves no stale read, follows the new leader, and keeps
 })
 
 t.test('no task is lost when a worker’s clocks jump an hour ahead and back', async (t) => {
-  const town = new Town(t)
-  const first = await town.add({ name: 'm1', availability: 'drain' })
+  const localPeers = new LocalPeers(t)
+  const first = await localPeers.add({ name: 'm1', availability: 'drain' })
   const join = await first.invite('worker')
-  await town.add({ name: 'w1', join })
-  const laptop = await Laptop.start(t, { join, labels: { place: 'laptop' } })
+  await localPeers.add({ name: 'w1', join })
+  const laptop = await ChildProcessPeer.start(t, { join, labels: { place: 'laptop' } })
   await first.services.create(sleeper('pinned', onLaptop))
   await eventually('it runs', async () => (await running(first, 'pinned')).length === 1)
   const pinned = await running(first, 'pinned')
@@ -198,8 +199,8 @@ t.test('no task is lost when a worker’s clocks jump an hour ahead and back', a
     await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
     t.same(await running(first, 'pinned'), pinned, `${jump.clock} by ${jump.byMs}`)
   }
-  await eventually('its log reports the jump', async () => isAway(laptop.logs))
-  t.ok(isAway(laptop.logs), 'it noticed')
+  await eventually('its log reports the jump', async () => hasLoggedSuspension(laptop.logs))
+  t.ok(hasLoggedSuspension(laptop.logs), 'it noticed')
   t.notOk(
     states.of(() => true).some((state) => state.endsWith(' down')),
     states.of(() => true).join(', '),

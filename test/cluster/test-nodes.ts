@@ -80,14 +80,19 @@ export class TestNode {
   }
 }
 
-export interface Town {
+export interface TestCluster {
   readonly managers: readonly TestNode[]
   readonly workers: readonly TestNode[]
   readonly nodes: readonly TestNode[]
 }
 
 /** Starts managers m1, m2, ... and workers w1, w2, ... Resolves when all are ready and every manager is a voter. */
-export async function found(t: Teardown, managerCount: number, workerCount: number, nodeOptions: TestNodeOptions): Promise<Town> {
+export async function bootstrapCluster(
+  t: Teardown,
+  managerCount: number,
+  workerCount: number,
+  nodeOptions: TestNodeOptions,
+): Promise<TestCluster> {
   const nodesOf = (kind: string, count: number): TestNode[] =>
     Array.from({ length: count }, (_each, at) => new TestNode(`${kind}${at + 1}`, freshDir(t), nodeOptions))
   const [managers, workers] = [nodesOf('m', managerCount), nodesOf('w', workerCount)]
@@ -136,7 +141,7 @@ export async function deployWeb({ peer, network }: TestNode, replicas: number): 
   await eventuallyBy(network.clock)('all run', async () => (await attempts(peer)).running.length === replicas)
 }
 
-export const leaderOf = ({ managers }: Pick<Town, 'managers'>): Promise<TestNode> =>
+export const leaderOf = ({ managers }: Pick<TestCluster, 'managers'>): Promise<TestNode> =>
   eventuallyBy((managers[0] as TestNode).network.clock)('a leader', async () => managers.find(({ peer }) => peer.leading))
 
 export const membersOf = ({ peer }: TestNode): unknown => peer.metrics().skein_members

@@ -66,13 +66,13 @@ export class Recorder {
 
   over(transport: Transport): Transport {
     return {
-      dial: async (address, credentials, signal) => this.#hear(await transport.dial(address, credentials, signal)),
+      dial: async (address, credentials, signal) => this.#record(await transport.dial(address, credentials, signal)),
       listen: (address, credentials, accept) =>
-        transport.listen(address, credentials, (connection) => accept(this.#hear(connection))),
+        transport.listen(address, credentials, (connection) => accept(this.#record(connection))),
     }
   }
 
-  #hear(connection: Connection): Connection {
+  #record(connection: Connection): Connection {
     const record = (message: Uint8Array): void => void this.#output.push(Buffer.from(message))
     const own: Pick<Connection, 'open' | 'send'> = {
       open: (user: ConnectionUser) =>

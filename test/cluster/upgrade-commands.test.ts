@@ -8,13 +8,13 @@ import { lacksRelease } from '../support/earlier-releases.js'
 import { ReleaseYard } from './releases.js'
 
 t.setTimeout(600_000)
-const needs = { skip: lacksRelease('0.7.0'), timeout: 240_000 }
+const testOptions = { skip: lacksRelease('0.7.0'), timeout: 240_000 }
 const placement = { constraints: ['node.name==old'] }
 const attached = async ({ jobs }: Cluster) =>
   await (await jobs.run({ task: { command: ['cat'] }, placement }, { onOutput() {} })).wait()
 const sleeper = { name: 'web', task: { command: ['sleep', '1000'] }, placement, update: { monitorMs: 0 } }
 
-t.test('the errors name the old worker that must be upgraded', needs, async (t) => {
+t.test('the errors name the old worker that must be upgraded', testOptions, async (t) => {
   const yard = new ReleaseYard('0.7.0')
   t.teardown(() => yard.close())
   const { manager = '', worker = '' } = (await yard.start('this', 'new', '--invite', '--no-docker')).ready.invite ?? {}
@@ -27,7 +27,7 @@ t.test('the errors name the old worker that must be upgraded', needs, async (t) 
   t.equal(await client.tasks.exec('web', ['true']), 0)
 })
 
-t.test('an old manager rejects both calls, naming what it does not support', needs, async (t) => {
+t.test('an old manager rejects both calls, naming what it does not support', testOptions, async (t) => {
   const yard = new ReleaseYard('0.7.0')
   t.teardown(() => yard.close())
   await using client = await connect((await yard.start('0.7.0', 'old', '--invite', '--no-docker')).ready.invite?.manager ?? '')

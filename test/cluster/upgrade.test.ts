@@ -6,7 +6,7 @@ import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
 import { connect } from '../../lib/index.js'
 import { lacksRelease } from '../support/earlier-releases.js'
-import { type ReleasePeer, ReleaseYard, writer } from './releases.js'
+import { type ReleasePeer, ReleaseYard, startWriter } from './releases.js'
 import { eventually } from './support.js'
 
 const withoutRelease = lacksRelease('0.1.0')
@@ -37,7 +37,7 @@ for (const order of ['leader first', 'leader last'] as const) {
         placement: { constraints: ['node.role==worker'] },
       })
       for await (const _ of client.services.converge('web'));
-      const load = await writer(invite.manager)
+      const load = await startWriter(invite.manager)
       const { leaderName } = await client.clusterStatus()
       const managers = ['m1', 'm2', 'm3'].sort((a, b) => Number(b === leaderName) - Number(a === leaderName))
       if (order === 'leader last') managers.reverse()
@@ -64,30 +64,34 @@ for (const order of ['leader first', 'leader last'] as const) {
   )
 }
 
-t.test('a mixed cluster loses no write when managers of either release are killed', { skip: withoutRelease, timeout: 400_000 }, async (t) => {
-  const yard = new ReleaseYard('0.1.0')
-  t.teardown(() => yard.close())
-  const old = await yard.start('0.1.0', 'm1', '--invite')
-  const join = old.ready.invite?.manager ?? ''
-  const peers = new Map<string, ReleasePeer>([['m1', old]])
-  for (const [name, release] of [
-    ['m2', '0.1.0'],
-    ['m3', 'this'],
-    ['m4', 'this'],
-    ['m5', 'this'],
-  ] as const)
-    peers.set(name, await yard.start(release, name, '--join', join))
-  const client = await connect(join)
-  t.teardown(() => client.stop())
-  await eventually('five voters', async () => (await client.clusterStatus()).quorum.voters === 5)
-  const load = await writer(join)
-  for (const name of ['m1', 'm3', 'm2', 'm4']) {
-    const peer = peers.get(name)
-    await peer?.end('SIGKILL')
-    peers.set(name, await yard.start(peer?.release ?? 'this', name))
-  }
-  await eventually('enough writes are acknowledged', async () => load.acknowledged.length > 20)
-  await load.stop()
-  t.strictSame(await load.missing(), [], 'every acknowledged write is there')
-  t.ok(load.acknowledged.length > 20)
-})
+t.test(
+  'a mixed cluster loses no write when managers of either release are killed',
+  { skip: withoutRelease, timeout: 400_000 },
+  async (t) => {
+    const yard = new ReleaseYard('0.1.0')
+    t.teardown(() => yard.close())
+    const old = await yard.start('0.1.0', 'm1', '--invite')
+    const join = old.ready.invite?.manager ?? ''
+    const peers = new Map<string, ReleasePeer>([['m1', old]])
+    for (const [name, release] of [
+      ['m2', '0.1.0'],
+      ['m3', 'this'],
+      ['m4', 'this'],
+      ['m5', 'this'],
+    ] as const)
+      peers.set(name, await yard.start(release, name, '--join', join))
+    const client = await connect(join)
+    t.teardown(() => client.stop())
+    await eventually('five voters', async () => (await client.clusterStatus()).quorum.voters === 5)
+    const load = await startWriter(join)
+    for (const name of ['m1', 'm3', 'm2', 'm4']) {
+      const peer = peers.get(name)
+      await peer?.end('SIGKILL')
+      peers.set(name, await yard.start(peer?.release ?? 'this', name))
+    }
+    await eventually('enough writes are acknowledged', async () => load.acknowledged.length > 20)
+    await load.stop()
+    t.strictSame(await load.missing(), [], 'every acknowledged write is there')
+    t.ok(load.acknowledged.length > 20)
+  },
+)

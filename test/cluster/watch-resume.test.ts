@@ -10,7 +10,7 @@ import { formatJoinString, parseJoinString } from '../../lib/protocol/security/i
 import { eventually, startPeer, type Teardown } from './support.js'
 
 /** A TCP proxy. `cutAfter(n)` closes the connection after n more bytes to the client. Later connections are unaffected. */
-async function cuttable(t: Teardown, address: string) {
+async function startCuttableProxy(t: Teardown, address: string) {
   const [host, port] = address.split(':')
   let left = Number.POSITIVE_INFINITY
   let cuts = 0
@@ -45,7 +45,7 @@ async function cuttable(t: Teardown, address: string) {
 t.test('a watch neither loses nor repeats changes when its link breaks in the middle of a command', async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
   const { token, addresses } = parseJoinString(await peer.invite('manager'))
-  const between = await cuttable(t, addresses[0] as string)
+  const between = await startCuttableProxy(t, addresses[0] as string)
   const client = await connect(formatJoinString({ token, addresses: [between.address] }))
   t.teardown(() => client.stop())
   const replicas = 1_000

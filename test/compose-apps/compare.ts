@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type Dockerode from 'dockerode'
 import type { Machine } from '../support/engine.js'
 import { labAddress } from '../support/lab.js'
-import { type ComposeService, firstTcpPort, oneTimeWords, probePort } from './stand-in.js'
+import { type ComposeService, firstTcpPort, oneShotCommandWords, probePort } from './stand-in.js'
 
 type Container = Dockerode.ContainerInspectInfo
 
@@ -38,7 +38,7 @@ const neededNames = ['nextcloud-aio-mastercontainer']
 
 export async function* differencesOf({ file, theirs, ours }: Compared, around: CompareContext): AsyncGenerator<Difference> {
   if (theirs === undefined) throw new Error(`Compose has created no container of ${file.image}`)
-  if (oneTimeWords.some((word) => theirs.Args.join().includes(word))) return
+  if (oneShotCommandWords.some((word) => theirs.Args.join().includes(word))) return
   if (!ours?.State.Running) return yield { text: 'does not run' }
   const [expected, got] = [settingsOf(theirs, file), settingsOf(ours, file)]
   for (const key of Object.keys(expected))
@@ -51,11 +51,11 @@ export async function* differencesOf({ file, theirs, ours }: Compared, around: C
   const addresses = Object.values(ours.NetworkSettings.Networks).map(({ IPAddress }) => IPAddress)
   if (Object.values(file.networks ?? {}).some((each) => each?.ipv4_address && !addresses.includes(each.ipv4_address)))
     yield { text: 'lacks its fixed address', key: 'ipv4_address' }
-  yield* ofTraffic(file, ours, around)
-  yield* ofData(file, ours, around)
+  yield* networkDifferences(file, ours, around)
+  yield* volumeDifferences(file, ours, around)
 }
 
-async function* ofTraffic(file: ComposeService, ours: Container, { project, all, host, outsider }: CompareContext) {
+async function* networkDifferences(file: ComposeService, ours: Container, { project, all, host, outsider }: CompareContext) {
   const request = (address: string) => `/bin/busybox timeout 20 /bin/busybox wget -qO- http://${address}/cgi-bin/who`
   for (const other of all) {
     if (!other.ours?.State.Running || !Object.keys(other.file.networks ?? {}).some((name) => name in (file.networks ?? {})))
@@ -72,7 +72,7 @@ async function* ofTraffic(file: ComposeService, ours: Container, { project, all,
   else if (!isLocal && !seen.endsWith(` ${outsider.address}`)) yield { text: "does not see the client's address" }
 }
 
-async function* ofData(file: ComposeService, ours: Container, { all, host }: CompareContext) {
+async function* volumeDifferences(file: ComposeService, ours: Container, { all, host }: CompareContext) {
   for (const { type, source, target, read_only: isReadOnly } of file.volumes ?? []) {
     if (isReadOnly || source === undefined || (await shell(host, `echo >${target}/${ours.Id} && echo written`, ours)) === '')
       continue

@@ -21,14 +21,14 @@ export interface ComposeService {
 export const probePort = 7777
 
 /** In the real images, commands that contain one of these words exit with 0. */
-export const oneTimeWords = ['seeder', 'migrator.sh']
+export const oneShotCommandWords = ['seeder', 'migrator.sh']
 
 export async function importStandIn(engine: TestEngine, services: readonly ComposeService[]): Promise<void> {
   const ports = new Set([probePort, ...services.flatMap((each) => firstTcpPort(each)?.target ?? [])])
   // Any process but the main one is a health check, and passes. On the host's network, it must not take other services' ports.
   const program = `#!/bin/busybox sh
 [ $$ = 1 ] || [ $PPID = 1 ] || exit 0
-case "$*" in ${oneTimeWords.map((word) => `*${word}*`).join('|')}) /bin/busybox sleep 3; exit 0;; esac
+case "$*" in ${oneShotCommandWords.map((word) => `*${word}*`).join('|')}) /bin/busybox sleep 3; exit 0;; esac
 [ -e /sys/class/net/docker0 ] || for port in ${[...ports].join(' ')}; do /bin/busybox httpd -p 0.0.0.0:$port -h /www; done
 trap 'exit 0' TERM INT; /bin/busybox sleep 9999 & wait
 `

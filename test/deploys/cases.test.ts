@@ -16,11 +16,11 @@ import { type DeploySite, fileOf, onSite } from './site.js'
 const prune = { prune: true }
 
 /** Starts a deploy that prunes, and resolves when it is about to make the call. The returned function lets it finish. */
-function heldAt(site: DeploySite, at: UnaryMethod, file: ReturnType<typeof fileOf>, level?: number) {
-  return held(site, at, (stacks) => stacks.deploy(file, prune), level)
+function deployPausedAt(site: DeploySite, at: UnaryMethod, file: ReturnType<typeof fileOf>, level?: number) {
+  return pausedAt(site, at, (stacks) => stacks.deploy(file, prune), level)
 }
 
-async function held<T>(site: DeploySite, at: UnaryMethod, run: (stacks: Stacks) => Promise<T>, level?: number) {
+async function pausedAt<T>(site: DeploySite, at: UnaryMethod, run: (stacks: Stacks) => Promise<T>, level?: number) {
   const [reached, go] = [deferred(), deferred()]
   const { stacks } = site.client(async (method) => {
     if (method !== at) return
@@ -49,7 +49,7 @@ t.test('a deploy that is still building is overtaken by a later deploy (even an 
       [() => stacks.remove('app'), /overtaken by \w.* was removed/, []],
     ] as const
     for (const [later, message, running] of cases) {
-      const finish = await heldAt(site, 'builds.read', fileOf({ built: 'v0' }))
+      const finish = await deployPausedAt(site, 'builds.read', fileOf({ built: 'v0' }))
       await later()
       await rejects(finish(), { code: 'ERR_SKEIN_VERSION_CONFLICT', message })
       t.strictSame(site.running(), running)
@@ -71,7 +71,7 @@ t.test('a later deploy that fails before its first write overtakes nobody', (t) 
 t.test('concurrent identical deploys all succeed', (t) =>
   onSite(3, async (site) => {
     const file = fileOf({ web: 'v1', db: 'v1' })
-    const finish = await heldAt(site, 'releases.begin', file)
+    const finish = await deployPausedAt(site, 'releases.begin', file)
     await Promise.all([1, 2].map(() => site.client().stacks.deploy(file, prune)))
     await finish()
     t.strictSame(site.running(), ['app_db:v1', 'app_web:v1'])
@@ -83,7 +83,7 @@ t.test('an overtaken deploy with equal files fails with the later deploy', (t) =
     const { stacks } = site.client()
     await stacks.deploy(fileOf({ web: 'v0' }))
     for (const afterMs of [0, 300, 700, 5_000]) {
-      const finish = await heldAt(site, 'services.list', fileOf({ web: 'bad' }))
+      const finish = await deployPausedAt(site, 'services.list', fileOf({ web: 'bad' }))
       await stacks.deploy(fileOf({ web: 'bad' }), { wait: false })
       await site.sleep(afterMs)
       await t.rejects(finish(), { code: /ROLLED_BACK|VERSION_CONFLICT/ })
@@ -97,16 +97,16 @@ t.test('a removal deletes what an earlier deploy has just written, and nothing o
     const remove = (own: Stacks) => own.remove('app')
     await stacks.deploy(fileOf({ web: 'v0' }))
     for (const web of ['v0', 'v1']) {
-      const finish = await held(site, 'services.remove', remove)
+      const finish = await pausedAt(site, 'services.remove', remove)
       await stacks.deploy(fileOf({ web }), prune)
       await rejects(finish(), /this removal was overtaken by \w/)
       t.strictSame(site.running(), [`app_web:${web}`])
     }
-    const removal = await held(site, 'services.remove', remove)
-    const later = await heldAt(site, 'releases.leave', fileOf({ web: 'v1' }))
+    const removal = await pausedAt(site, 'services.remove', remove)
+    const later = await deployPausedAt(site, 'releases.leave', fileOf({ web: 'v1' }))
     await removal()
     t.match(await later(), { created: ['app_web'] })
-    const last = await held(site, 'releases.forget', remove)
+    const last = await pausedAt(site, 'releases.forget', remove)
     await stacks.deploy(fileOf({ web: 'v1', mailer: 'v1' }))
     await last()
     t.strictSame(site.running(), [])
@@ -125,10 +125,10 @@ t.test('a renamed service’s capacity is reserved for its successor and for a r
     t.strictSame(own(), ['app_db1:v1'])
     await rejects(stacks.deploy(large({ db2: 'bad' }), prune))
     await site.until(() => own().join() === 'app_db1:v1')
-    await heldAt(site, 'services.create', large({ db3: 'v3' }), 6)
+    await deployPausedAt(site, 'services.create', large({ db3: 'v3' }), 6)
     await stacks.deploy(large({ db1: 'v1' }), prune)
     t.strictSame(own(), ['app_db1:v1'], 'the next deploy starts what a dead client has stopped')
-    await heldAt(site, 'services.create', large({ db3: 'v3' }), 6)
+    await deployPausedAt(site, 'services.create', large({ db3: 'v3' }), 6)
     await site.until(() => site.running().length === 3, 330_000)
     t.strictSame(own(), [])
   }),
@@ -153,8 +153,8 @@ t.test('a purge deletes data, and goes on under the next leader', (t) =>
 
 t.test('a confirmed prune removes no service that its plan did not show', (t) =>
   onSite(8, async (site) => {
-    const earlier = await heldAt(site, 'releases.begin', fileOf({ mailer: 'v1' }))
-    const confirmed = await held(site, 'builds.read', (stacks) =>
+    const earlier = await deployPausedAt(site, 'releases.begin', fileOf({ mailer: 'v1' }))
+    const confirmed = await pausedAt(site, 'builds.read', (stacks) =>
       stacks.deploy(fileOf({ built: 'v1' }), { ...prune, confirm: () => true }),
     )
     await earlier()
@@ -170,8 +170,8 @@ t.test('the last deploy also wins if its claim on the stack expires before its f
       [6, 'services.replace'],
       [7, 'releases.submit'],
     ] as const) {
-      const earlier = await heldAt(site, 'services.list', fileOf({ web: 'earlier' }), level)
-      const last = await heldAt(site, write, fileOf({ web: `v${level}` }), level)
+      const earlier = await deployPausedAt(site, 'services.list', fileOf({ web: 'earlier' }), level)
+      const last = await deployPausedAt(site, write, fileOf({ web: `v${level}` }), level)
       await earlier()
       await last()
       t.strictSame(site.running(), [`app_web:v${level}`])

@@ -3,14 +3,14 @@
  * changes. Below feature level 7 the client executes the release instead. In a "takeover", a renamed service replaces the old one
  * and gets its volume.
  *
- * `onSite(seed, test)` runs three simulated hosts, and `clusterUnrest` returns undefined once their cluster is healthy. `fileOf`
+ * `onSite(seed, test)` runs three simulated hosts, and `whyClusterUnsettled` returns undefined once their cluster is healthy. `fileOf`
  * makes the stack `app` from each service's image tag: `bad` crashes, and the `db` services share a volume.
  */
 import { deepStrictEqual, ok, rejects } from 'node:assert'
 import t from 'tap'
 import { nextStep } from '../../lib/model/stacks/release-run.js'
 import type { StackEvent } from '../../lib/protocol/contract/stacks.js'
-import { clusterUnrest } from '../drill/simulated/check-rest.js'
+import { whyClusterUnsettled } from '../drill/simulated/check-rest.js'
 import { fakeDeps, run as runCli } from '../frontends/cli/fake-deps.js'
 import { type DeploySite, fileOf, forever, onSite } from './site.js'
 
@@ -63,7 +63,10 @@ t.test('without its client, a rename is completed or undone although the leader 
       // The response to the submission may be lost with the leader.
       await submit(site, versions).catch((error: unknown) => t.match(error, { code: 'ERR_SKEIN_OUTCOME_UNKNOWN' }))
       const isOver = () => !nextStep(site.leader?.peer?.manager.store.view().releasesOf(app).at(-1)?.run)
-      await site.until(() => clusterUnrest(site) === undefined && isOver() && site.running().join() === 'app_db1:v1', 600_000)
+      await site.until(
+        () => whyClusterUnsettled(site) === undefined && isOver() && site.running().join() === 'app_db1:v1',
+        600_000,
+      )
     }
     t.strictSame([...phases], ['stopping', 'applying', 'pruning', 'done', 'restoring'])
     t.match(await stacks.follow('app', { release: 2 }), { created: ['app_db1'], removed: ['app_db'], converged: true })
@@ -131,7 +134,7 @@ t.test('a client finishes its own release when the feature level rises meanwhile
         const allowPeer = await host.stopPeer('keep-tasks')
         host.release = 'present'
         allowPeer()
-        await site.until(() => clusterUnrest(site) === undefined)
+        await site.until(() => whyClusterUnsettled(site) === undefined)
       }
       await site.until(async () => ((await admin.clusterStatus()).level ?? 0) >= 7)
       t.equal((await admin.services.list()).items.length, 2, 'the deploy is still under way')

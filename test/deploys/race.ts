@@ -15,7 +15,7 @@ import { type DeploySite, fileOf, forever, onSite } from './site.js'
 type Versions = Readonly<Record<string, string>>
 type Ending = 'succeeded' | 'overtaken' | 'failed' | 'killed'
 
-interface Manner {
+interface DeployOptions {
   readonly isLast: boolean
   readonly confirms: boolean
 }
@@ -32,7 +32,7 @@ export async function race(seed: number): Promise<readonly Ending[]> {
     await site.client().stacks.deploy(fileOf(initial))
     let versions = initial
     for (let left = 2 + randomBelow(random, 2); left > 0; left--) {
-      versions = random() < 0.2 ? initial : changed(site, versions)
+      versions = random() < 0.2 ? initial : randomlyEdited(site, versions)
       const { begun, ended } = start(site, `deploy ${endings.length + 1}`, versions, {
         isLast: left === 1,
         confirms: seed % 2 === 0,
@@ -53,7 +53,7 @@ export async function race(seed: number): Promise<readonly Ending[]> {
   return await Promise.all(endings)
 }
 
-function changed({ time: { random } }: DeploySite, was: Versions): Versions {
+function randomlyEdited({ time: { random } }: DeploySite, was: Versions): Versions {
   const db = random() < 0.4 ? `db${randomBelow(random, 2)}` : (Object.keys(was).find((name) => name.startsWith('db')) as string)
   const names = ['web', db, ...(random() < 0.5 ? ['mailer'] : []), ...(random() < 0.35 ? ['built'] : [])]
   const versionOf = (name: string): string => {
@@ -64,7 +64,7 @@ function changed({ time: { random } }: DeploySite, was: Versions): Versions {
 }
 
 /** The last deploy prunes and is not killed. Any client may stall for longer than its claim lasts, or execute its release itself. */
-function start(site: DeploySite, name: string, versions: Versions, { isLast, confirms }: Manner) {
+function start(site: DeploySite, name: string, versions: Versions, { isLast, confirms }: DeployOptions) {
   const { random } = site.time
   const [begun, killed] = [deferred(), deferred<Ending>()]
   const o = { prune: isLast || random() < 0.7, wait: isLast || random() < 0.85 }

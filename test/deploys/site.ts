@@ -11,12 +11,12 @@ import { seededRandom } from '../../lib/base/random.js'
 import { callerIn } from '../../lib/control/client/namespaces.js'
 import type { ControlCaller, UnaryMethod } from '../../lib/protocol/contract/control.js'
 import type { Assigned } from '../../lib/runtime/drivers/driver.js'
-import { clusterUnrest } from '../drill/simulated/check-rest.js'
+import { whyClusterUnsettled } from '../drill/simulated/check-rest.js'
 import { isRunning } from '../drill/simulated/engine.js'
-import { clusterKeys, found } from '../drill/simulated/founding.js'
+import { bootstrapCluster, clusterKeys } from '../drill/simulated/founding.js'
 import { type Behaviour, type Program, tagOf } from '../drill/simulated/programs.js'
 import { withCollectableSignals } from '../drill/simulated/signals.js'
-import { Site, type SiteProxy, type Witness } from '../drill/simulated/site.js'
+import { Site, type SiteObserver, type SiteProxy } from '../drill/simulated/site.js'
 import { Terminal } from '../drill/simulated/terminal.js'
 import { clusterOver } from '../support/cluster-over.js'
 
@@ -28,7 +28,7 @@ export class DeploySite extends Site {
   /** The digest that the next fake build reports. */
   builtDigest = `sha256:${createHash('sha256').digest('hex')}`
   readonly escaped = deferred<unknown>()
-  readonly checker: Witness = { mounted: () => undefined, check: () => undefined, escaped: this.escaped.resolve }
+  readonly checker: SiteObserver = { mounted: () => undefined, check: () => undefined, escaped: this.escaped.resolve }
 
   programOf({ serviceName = '', spec }: Assigned): Program {
     return { name: serviceName, role: 'app', version: tagOf(spec.image), settings: '' }
@@ -96,10 +96,10 @@ export async function onSite(
 ): Promise<void> {
   const site = new DeploySite(seed, { engines: 0.25, tickMs: 1_500 })
   for (const host of site.hosts) host.release = release
-  for (const keys of await clusterKeys(1)) found(site, keys, seededRandom(1))
+  for (const keys of await clusterKeys(1)) bootstrapCluster(site, keys, seededRandom(1))
   const run = async (): Promise<void> => {
     for (const host of site.hosts) host.startPeer()
-    await site.until(() => clusterUnrest(site) === undefined)
+    await site.until(() => whyClusterUnsettled(site) === undefined)
     if (release === 'present') await site.admin.namespaces.create({ name: 'team' })
     await Promise.race([play(site), site.escaped.promise.then((error) => Promise.reject(error))])
   }

@@ -40,8 +40,8 @@ const options = { seed: text, seeds: text, minutes: text, steps: text, out: text
 export function readArguments(args: readonly string[], cwd: string, drawnSeed: number): DrillArguments {
   const { values } = parseArgs({ args: [...args], options: { ...options, 'as-root': flag, pushed: flag, simulated: flag } })
   const { simulated: isSimulated, 'as-root': asRoot } = values
-  const foreign = isSimulated ? (['minutes', 'out', 'release', 'engine', 'as-root', 'pushed'] as const) : (['seeds'] as const)
-  const misplaced = foreign.find((name) => values[name])
+  const disallowed = isSimulated ? (['minutes', 'out', 'release', 'engine', 'as-root', 'pushed'] as const) : (['seeds'] as const)
+  const misplaced = disallowed.find((name) => values[name])
   if (misplaced !== undefined) throw new Error(`--${misplaced} ${isSimulated ? 'cannot be used with' : 'needs'} --simulated`)
   if (values.steps !== undefined && values.minutes !== undefined) throw new Error('give --minutes or --steps, not both')
   const number = (name: 'seed' | 'seeds' | 'minutes', fallback: number, form: RegExp, expected: string): number => {

@@ -9,13 +9,13 @@ import t from 'tap'
 import { namesCause } from './checkers/candour.js'
 import { checkExit, findOverdue } from './checkers/commands.js'
 import { Journal } from './checkers/journal.js'
-import { alertOf, explains, findFalseAlarm, type Listed } from './checkers/problems.js'
+import { alertOf, explains, findFalseAlarm, type ListedProblem } from './checkers/problems.js'
 import { RequestChecker } from './checkers/requests.js'
 import { commandsIn } from './operator/remedies.js'
 import { projectDir } from './site/software.js'
 
 const names = new Map(Object.entries({ n1: 'h1', n2: 'h2', s1: 'shop_db', s2: 'shop_cache' }))
-const listed = (fields: Partial<Listed>) =>
+const listed = (fields: Partial<ListedProblem>) =>
   alertOf({ id: '', kind: '', severity: 'warning', title: 'node h1, shop_db, quorum', detail: '', ...fields }, names)
 
 t.test('an alert explains an outage by its kind and its ids, not by the names in its text', async (t) => {

@@ -20,7 +20,7 @@ const lost = (host: HostName, fault: Fault['kind'] = 'power-cut') => [during('ho
 type Case = (disturbances: readonly Disturbance[], action?: 'deploy') => string | undefined
 
 /** The database is on h1, the cache on h2, and the app on both. The app's deploy and the database's move failed at second 100. */
-function found<Type extends keyof Anomalies>(type: Type, second: number, anomaly: Anomalies[Type]): Case {
+function anomalyAt<Type extends keyof Anomalies>(type: Type, second: number, anomaly: Anomalies[Type]): Case {
   return (disturbances, action) => {
     const journal = new Journal(() => second * 1_000)
     for (const role of ['db', 'app']) journal.recordHost(role, 'h1')
@@ -34,18 +34,18 @@ function found<Type extends keyof Anomalies>(type: Type, second: number, anomaly
 }
 
 const outage = (role: string, second: number, more: Partial<Anomalies['outage']> = {}) =>
-  found('outage', second, { needs: [role], startMs: second * 1_000, gapStartMs: 101_000, ...more })
+  anomalyAt('outage', second, { needs: [role], startMs: second * 1_000, gapStartMs: 101_000, ...more })
 const command = (commandLine: string, code: string, second = 110, more: Partial<Anomalies['command']> = {}) =>
-  found('command', second, { command: commandLine, code, startMs: second * 1_000, ...more })
+  anomalyAt('command', second, { command: commandLine, code, startMs: second * 1_000, ...more })
 const blank = { kind: 'host', severity: 'warning', affects: [], isUnknown: false, isYearOver: false, text: '' }
 const alert = (id: string, second: number, more: Partial<Anomalies['alert']> = {}) =>
-  found('alert', second, { ...blank, id, ...more })
+  anomalyAt('alert', second, { ...blank, id, ...more })
 const damage = (
   type: 'wrong containers' | 'replaced task' | 'closed socket' | 'lost data' | 'lost log',
   host: HostName,
   second = 90,
-) => found(type, second, { hosts: [host], startMs: second * 1_000 })
-const unexplained = (second: number, isStarting = false) => found('unexplained outage', second, { isStarting, door: 'h1' })
+) => anomalyAt(type, second, { hosts: [host], startMs: second * 1_000 })
+const unexplained = (second: number, isStarting = false) => anomalyAt('unexplained outage', second, { isStarting, door: 'h1' })
 /** Runs a case with these disturbances instead of those of its row. */
 const under =
   (disturbances: readonly Disturbance[], each: Case): Case =>
@@ -90,8 +90,8 @@ const table: readonly [name: RegExp, disturbances: readonly Disturbance[], insid
     [
       /from its backup/,
       [during('cluster')],
-      [outage('app', 165), unexplained(120), damage('lost log', 'h1'), found('lost job', 200, { startMs: 120_000 })],
-      [outage('app', 166), unexplained(121), damage('lost data', 'h1'), found('lost job', 200, { startMs: 121_000 })],
+      [outage('app', 165), unexplained(120), damage('lost log', 'h1'), anomalyAt('lost job', 200, { startMs: 120_000 })],
+      [outage('app', 166), unexplained(121), damage('lost data', 'h1'), anomalyAt('lost job', 200, { startMs: 121_000 })],
     ],
     [
       /several replicas/,

@@ -43,7 +43,7 @@ export const failover: DrillException = {
   why: 'A failure takes time to detect, and a proxy cannot repeat a request that may have arrived.',
   covers: {
     outage({ needs, startMs, spent }, at) {
-      const { length } = faultsOf(needs, at).filter((each) => startMs <= each.startMs + limitOf(each))
+      const { length } = faultsOf(needs, at).filter((each) => startMs <= each.startMs + recoveryLimitOf(each))
       return spent !== undefined && spent.requests < length * failoverMax.requests && spent.ms < length * failoverMax.ms
     },
   },
@@ -53,7 +53,7 @@ const outages: readonly DrillException[] = [
   {
     name: "the client's own host is down",
     why: 'The client uses one address, and nothing listens there.',
-    covers: { outage: (outage, at) => faults(at).some((each) => each.host === outage.door && isBefore(outage, each)) },
+    covers: { outage: (outage, at) => faults(at).some((each) => each.host === outage.door && isOutageAllowed(outage, each)) },
   },
   {
     name: 'the host with the data is down or drained',
@@ -61,7 +61,8 @@ const outages: readonly DrillException[] = [
     covers: {
       outage: (outage, at) =>
         at.disturbances.some(
-          (each) => each.kind !== 'crash' && hasRun(outage.needs.filter(isStore), each, at) && isBefore(outage, each),
+          (each) =>
+            each.kind !== 'crash' && ranOnDisturbedHost(outage.needs.filter(isStore), each, at) && isOutageAllowed(outage, each),
         ),
     },
   },
@@ -69,17 +70,17 @@ const outages: readonly DrillException[] = [
     name: 'the database or the cache is updated, moved or restored',
     why: 'Its data allows one writer, so the old task stops before the new one starts.',
     covers: {
-      outage: (outage, at) => at.disturbances.some((each) => outage.needs.includes(each.kind) && isBefore(outage, each)),
+      outage: (outage, at) => at.disturbances.some((each) => outage.needs.includes(each.kind) && isOutageAllowed(outage, each)),
     },
   },
   {
     name: 'the cluster is restored from its backup',
     why: 'The operator has stopped every peer, and the backup has nothing that came after it.',
     covers: {
-      outage: ({ startMs }, at) => ofKind('cluster', at.disturbances, startMs - recoveryMs),
-      'unexplained outage': (_, at) => ofKind('cluster', at.disturbances, at.nowMs),
-      'lost log': ({ startMs }, at) => ofKind('cluster', at.history, startMs),
-      'lost job': ({ startMs }, at) => ofKind('cluster', at.history, startMs),
+      outage: ({ startMs }, at) => wasActiveSince('cluster', at.disturbances, startMs - recoveryMs),
+      'unexplained outage': (_, at) => wasActiveSince('cluster', at.disturbances, at.nowMs),
+      'lost log': ({ startMs }, at) => wasActiveSince('cluster', at.history, startMs),
+      'lost job': ({ startMs }, at) => wasActiveSince('cluster', at.history, startMs),
     },
   },
   {
@@ -108,7 +109,9 @@ const outages: readonly DrillException[] = [
       outage: ({ needs, startMs, gapStartMs }, at) =>
         needs.includes('app') &&
         appUpdates.some((kind) => kind === at.action) &&
-        faultsOf(['app'], at).some((each) => gapStartMs <= each.startMs + detectionMs && startMs <= each.startMs + limitOf(each)),
+        faultsOf(['app'], at).some(
+          (each) => gapStartMs <= each.startMs + detectionMs && startMs <= each.startMs + recoveryLimitOf(each),
+        ),
     },
   },
   failover,
@@ -117,7 +120,7 @@ const outages: readonly DrillException[] = [
     why: 'The host is no part of the cluster until it has joined again.',
     covers: {
       'unexplained outage': ({ door }, at) =>
-        at.disturbances.some((each) => each.kind === 'removal' && each.host === door && isFelt(each, at.nowMs)),
+        at.disturbances.some((each) => each.kind === 'removal' && each.host === door && isWithinRecovery(each, at.nowMs)),
     },
   },
   {
@@ -149,7 +152,7 @@ const commands: readonly DrillException[] = [
       command: ({ command, code, startMs }, at) =>
         command === 'stack deploy' &&
         ['PRECONDITION/image-unavailable', 'ROLLED_BACK/pre-deploy-image'].includes(code) &&
-        ofKind('registry', at.disturbances, startMs),
+        wasActiveSince('registry', at.disturbances, startMs),
     },
   },
   {
@@ -160,7 +163,7 @@ const commands: readonly DrillException[] = [
         ((deploys.includes(command) && code.startsWith('ROLLED_BACK/pre-deploy')) ||
           (command === 'job run' && code === 'TASKS_EXHAUSTED') ||
           (command === 'task exec' && ['EXIT', 'PRECONDITION', 'LINK_LOST', 'UNREACHABLE'].includes(code))) &&
-        faultsOf(['db'], at).some((each) => isFelt(each, startMs)),
+        faultsOf(['db'], at).some((each) => isWithinRecovery(each, startMs)),
     },
   },
   {
@@ -172,7 +175,7 @@ const commands: readonly DrillException[] = [
         (['transfer-failed', 'engine-failed', 'backup-incomplete'].some((reason) => code === `PRECONDITION/${reason}`) ||
           (command === 'volume move' && code === 'PRECONDITION/transfer-refused')) &&
         // skein chooses the target of a snapshot, and a backup reads from every host.
-        (command === 'volume move' ? faultsOf([store ?? ''], at) : faults(at)).some((each) => isFelt(each, startMs)),
+        (command === 'volume move' ? faultsOf([store ?? ''], at) : faults(at)).some((each) => isWithinRecovery(each, startMs)),
     },
   },
   {
@@ -190,7 +193,7 @@ const commands: readonly DrillException[] = [
       command: ({ command, code, startMs }, at) =>
         command === 'service rebalance' &&
         code === 'PRECONDITION/not-applicable' &&
-        faultsOf(['app'], at).some((each) => isFelt(each, startMs)),
+        faultsOf(['app'], at).some((each) => isWithinRecovery(each, startMs)),
     },
   },
   {
@@ -220,34 +223,37 @@ const damages: readonly DrillException[] = [
   {
     name: 'a host fails while a command changes its containers',
     why: 'A container can die before the report of it arrives, and nobody can start or stop one on a host that is down.',
-    covers: { 'wrong containers': (damage, at) => on(damage, faults(at)).some((each) => isFelt(each, damage.startMs)) },
+    covers: {
+      'wrong containers': (damage, at) =>
+        onDamagedHosts(damage, faults(at)).some((each) => isWithinRecovery(each, damage.startMs)),
+    },
   },
   {
     name: 'the tasks of a crashed peer are replaced',
     why: 'A crash leaves no word on whether the peer returns, so the cluster waits only 5 s.',
-    covers: { 'replaced task': (damage, at) => since(damage, at).some(({ kind }) => kind === 'crash') },
+    covers: { 'replaced task': (damage, at) => disturbancesSince(damage, at).some(({ kind }) => kind === 'crash') },
   },
   {
     name: 'a WebSocket closes with a host on its path',
     why: 'A TCP connection cannot move to another host.',
     covers: {
       'closed socket': (damage, at) =>
-        on(damage, faults(at)).some((each) => isFelt(each, damage.startMs)) ||
-        ofKind('cluster', at.disturbances, damage.startMs - recoveryMs),
+        onDamagedHosts(damage, faults(at)).some((each) => isWithinRecovery(each, damage.startMs)) ||
+        wasActiveSince('cluster', at.disturbances, damage.startMs - recoveryMs),
     },
   },
   {
     name: 'a destroyed disk takes its data and its logs',
     why: 'They were on no other disk. The orders of the last dump are still owed.',
     covers: {
-      'lost data': (damage, at) => since(damage, at).some(({ fault }) => fault === 'reinstall'),
-      'lost log': (damage, at) => since(damage, at).some(({ fault }) => fault === 'reinstall'),
+      'lost data': (damage, at) => disturbancesSince(damage, at).some(({ fault }) => fault === 'reinstall'),
+      'lost log': (damage, at) => disturbancesSince(damage, at).some(({ fault }) => fault === 'reinstall'),
     },
   },
   {
     name: 'a full disk loses its logs',
     why: "Logs are all that a node may delete to make space for its tasks' data.",
-    covers: { 'lost log': (damage, at) => since(damage, at).some(({ fault }) => fault === 'fill-disk') },
+    covers: { 'lost log': (damage, at) => disturbancesSince(damage, at).some(({ fault }) => fault === 'fill-disk') },
   },
 ]
 
@@ -287,7 +293,7 @@ const alerts: readonly DrillException[] = [
   {
     name: 'mixed releases are listed during an upgrade',
     why: 'The peers are replaced one at a time, so the alert is true.',
-    covers: { alert: ({ id }, at) => id === 'releases' && ofKind('upgrade', at.history, at.nowMs) },
+    covers: { alert: ({ id }, at) => id === 'releases' && wasActiveSince('upgrade', at.history, at.nowMs) },
   },
   {
     name: 'frequent elections are listed for an hour',
@@ -319,37 +325,39 @@ function faults({ disturbances }: Circumstances): readonly Disturbance[] {
 }
 
 function faultsOf(roles: readonly string[], at: Circumstances): readonly Disturbance[] {
-  return faults(at).filter((each) => hasRun(roles, each, at))
+  return faults(at).filter((each) => ranOnDisturbedHost(roles, each, at))
 }
 
-function hasRun(roles: readonly string[], { host }: Disturbance, { hosts }: Circumstances): boolean {
+function ranOnDisturbedHost(roles: readonly string[], { host }: Disturbance, { hosts }: Circumstances): boolean {
   return host !== undefined && roles.some((role) => hosts.get(role)?.has(host))
 }
 
 /** Whether a task that the request needs was stopped. The loss of the quorum or of the registry alone stops none. */
 function isInterrupted({ needs }: Outage, at: Circumstances): boolean {
-  return at.disturbances.some((each) => hasRun(needs, each, at) || needs.includes(each.kind))
+  return at.disturbances.some((each) => ranOnDisturbedHost(needs, each, at) || needs.includes(each.kind))
 }
 
 /** How many replicas a needed service had, if a recent fault took all of them. Otherwise 0. */
 function lastReplicasLost({ needs, startMs }: Outage, at: Circumstances): number {
-  const recent = faults(at).filter((each) => startMs <= each.startMs + limitOf(each))
+  const recent = faults(at).filter((each) => startMs <= each.startMs + recoveryLimitOf(each))
   const lost = recent.flatMap(({ soleHostOf = [] }) => soleHostOf).filter((role) => !isStore(role))
   return Math.max(...needs.map((role) => lost.filter((each) => each === role).length))
 }
 
-function limitOf({ kind }: Disturbance): number {
+function recoveryLimitOf({ kind }: Disturbance): number {
   return kind === 'host' ? recoveryMs : restartMs
 }
 
-function isFelt(disturbance: Disturbance, atMs: number): boolean {
-  return atMs <= disturbance.repairedMs + limitOf(disturbance)
+function isWithinRecovery(disturbance: Disturbance, atMs: number): boolean {
+  return atMs <= disturbance.repairedMs + recoveryLimitOf(disturbance)
 }
 
 /** Whether the request came before the disturbance had to be over. A restart's time counts from the first failed request. */
-function isBefore({ startMs, gapStartMs }: Outage, disturbance: Disturbance): boolean {
+function isOutageAllowed({ startMs, gapStartMs }: Outage, disturbance: Disturbance): boolean {
   const waitsForRepair = disturbance.kind === 'host' || disturbance.kind === 'drain'
-  return isFelt(disturbance, startMs) && (waitsForRepair || startMs <= Math.max(gapStartMs, disturbance.startMs) + restartMs)
+  return (
+    isWithinRecovery(disturbance, startMs) && (waitsForRepair || startMs <= Math.max(gapStartMs, disturbance.startMs) + restartMs)
+  )
 }
 
 /** When the last overlap of faults on two hosts was repaired. A repaired host still has to start its peer. */
@@ -363,16 +371,16 @@ function quorumAtMs(at: Circumstances): number {
   return Math.max(...ends)
 }
 
-function ofKind(kind: Disturbance['kind'], all: readonly Disturbance[], sinceMs: number): boolean {
+function wasActiveSince(kind: Disturbance['kind'], all: readonly Disturbance[], sinceMs: number): boolean {
   return all.some((each) => each.kind === kind && each.repairedMs >= sinceMs)
 }
 
-function on({ hosts }: Damage, all: readonly Disturbance[]): readonly Disturbance[] {
+function onDamagedHosts({ hosts }: Damage, all: readonly Disturbance[]): readonly Disturbance[] {
   return all.filter(({ host }) => host !== undefined && hosts.includes(host))
 }
 
-function since(damage: Damage, { history }: Circumstances): readonly Disturbance[] {
-  return on(damage, history).filter(({ repairedMs }) => repairedMs >= damage.startMs)
+function disturbancesSince(damage: Damage, { history }: Circumstances): readonly Disturbance[] {
+  return onDamagedHosts(damage, history).filter(({ repairedMs }) => repairedMs >= damage.startMs)
 }
 
 function hasEndedWithin(ms: number, all: readonly Disturbance[], { nowMs }: Circumstances): boolean {

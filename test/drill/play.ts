@@ -13,7 +13,7 @@ import { deployGood, type FollowUp, playChange, type Scene } from './operator/ch
 import { playFault } from './operator/faults.js'
 import { recordLine } from './operator/logs.js'
 import { Operator } from './operator/operator.js'
-import { found, restore, upgrade } from './operator/renewals.js'
+import { bootstrapCluster, restore, upgrade } from './operator/renewals.js'
 import { upgradeBuild } from './operator/restarts.js'
 import type { Site } from './site/site.js'
 import { type Action, formatStep, type HostName, hostAfter, isFault, isRenewal, type Step, secondsBeforeRejoin } from './steps.js'
@@ -48,7 +48,7 @@ export class Year {
       for (const untilMs = performance.now() + forMs; !next.done && performance.now() < untilMs; next = steps.next())
         await this.#playStep(operator, next.value)
       await this.#awaitSchedule(operator)
-      await this.#awaitEmptyList(operator, 'at the end')
+      await this.#awaitNoProblems(operator, 'at the end')
       this.checker.close()
     }
     await Promise.all([this.checker.watch(), playAll()])
@@ -64,12 +64,12 @@ export class Year {
     const operator = new Operator({ site, transcript, images, checker: this.checker }, pushed)
     for (const host of site.hosts) host.release = isOnPreviousRelease ? 'previous' : 'current'
     for (const host of site.hosts) host.keepsTasks = host.name === 'h2' || first === 'upgrade-build'
-    await found(operator)
-    await deployGood(operator, operator.shop, this.#calmScene(operator))
+    await bootstrapCluster(operator)
+    await deployGood(operator, operator.shop, this.#faultFreeScene(operator))
     return operator
   }
 
-  #calmScene(operator: Operator): Scene {
+  #faultFreeScene(operator: Operator): Scene {
     return { hasFault: false, losesDisk: false, quietHosts: this.#site.hosts, hostOf: () => operator.desk }
   }
 
@@ -89,7 +89,7 @@ export class Year {
     await followUp?.()
     // Two destroyed disks may have held both replicas of an image. The operator builds one image to run, and one to roll back to.
     for (let left = operator.builds && operator.rejoinAfterMs > 0 ? 2 : 0; left > 0; left--)
-      await playChange(operator, { kind: 'deploy', version: 'good' }, this.#calmScene(operator))
+      await playChange(operator, { kind: 'deploy', version: 'good' }, this.#faultFreeScene(operator))
     if (scene.hasFault || action.kind === 'drain' || isRenewal(action)) this.#reportsAfterFaults = undefined
     await this.#settle(operator)
     await findLine()
@@ -122,12 +122,12 @@ export class Year {
       async () => checker.findUnserved() ?? (await findDifference(operator.shop, this.#site.hosts)) ?? checker.findUnserved(),
     )
     checker.journal.declareCalm()
-    await this.#awaitEmptyList(operator, 'after a step')
+    await this.#awaitNoProblems(operator, 'after a step')
     await checker.data.audit()
     this.#reportsAfterFaults ??= await checker.data.countReports()
   }
 
-  async #awaitEmptyList(operator: Operator, when: Moment): Promise<void> {
+  async #awaitNoProblems(operator: Operator, when: Moment): Promise<void> {
     await operator.waitUntil('the list of problems is empty', async () => {
       const alerts = await this.checker.alerts.read(operator.desk)
       return alerts === 'no response'

@@ -71,7 +71,7 @@ function flagsOf({ release, asRoot, isPushed }: DrillArguments): string {
 }
 
 /** What each host shows of the cluster and of its containers. */
-const inquiry = `for words in 'node ls' 'service ls' 'task ls' 'volume ls' 'volume transfers' 'image ls' events; do echo "$ skein $words"; skein $words --wide --timeout 5s; done
+const diagnosticsScript = `for words in 'node ls' 'service ls' 'task ls' 'volume ls' 'volume transfers' 'image ls' events; do echo "$ skein $words"; skein $words --wide --timeout 5s; done
 for id in $(timeout 5 docker ps -aq); do docker inspect -f '== {{.Name}} {{.State.Status}}' $id; docker logs -t --tail 60 $id; done`
 
 async function keepLogs({ hosts }: Site, transcript: Transcript, out: string): Promise<void> {
@@ -79,7 +79,7 @@ async function keepLogs({ hosts }: Site, transcript: Transcript, out: string): P
   writeFileSync(join(out, 'story.txt'), `${transcript.lines.join('\n')}\n`)
   await Promise.all(
     hosts.map(async (host) => {
-      const { stdout, stderr } = await host.run(['sh', '-c', `exec 2>&1; ${inquiry}`])
+      const { stdout, stderr } = await host.run(['sh', '-c', `exec 2>&1; ${diagnosticsScript}`])
       writeFileSync(join(out, `${host.name}-state.txt`), stdout + stderr)
     }),
   )

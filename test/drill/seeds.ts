@@ -22,10 +22,10 @@ export async function playSeeds({ seed: first, seeds, steps }: DrillArguments): 
       console.log(
         `seed ${seed} breaks the promise of ${played.broken.promise}; shrinking ${played.steps.map(formatStep).join('; ')}`,
       )
-      const least = await shrink(seed, played.steps)
-      const { story, broken = played.broken } = await simulate({ seed, steps: least })
+      const minimalSteps = await shrink(seed, played.steps)
+      const { story, broken = played.broken } = await simulate({ seed, steps: minimalSteps })
       console.log(`${story.join('\n')}\nBROKEN PROMISE, ${broken.promise}: ${broken.text}`)
-      console.log(`\nreplay: npm run drill -- --simulated --seed ${seed} --steps '${least.map(formatStep).join('; ')}'`)
+      console.log(`\nreplay: npm run drill -- --simulated --seed ${seed} --steps '${minimalSteps.map(formatStep).join('; ')}'`)
       return false
     }
     for (const [exception, times] of played.uses) uses.set(exception, (uses.get(exception) ?? 0) + times)

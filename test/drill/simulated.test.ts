@@ -24,7 +24,7 @@ function textOf(steps: readonly Step[]): string {
 }
 
 /** Patches the leader to alter its response to one RPC method. */
-function falsify<Reply>(t: Test, method: string, change: (response: Reply) => Reply): void {
+function patchResponse<Reply>(t: Test, method: string, change: (response: Reply) => Reply): void {
   const { carryOut } = ControlServer.prototype
   t.teardown(() => Object.assign(ControlServer.prototype, { carryOut }))
   ControlServer.prototype.carryOut = async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
@@ -33,14 +33,14 @@ function falsify<Reply>(t: Test, method: string, change: (response: Reply) => Re
   } as typeof carryOut
 }
 
-function falsifyList(t: Test, items: () => readonly Problem[]): void {
+function patchProblemList(t: Test, items: () => readonly Problem[]): void {
   const { list } = ProblemCollector.prototype
   t.teardown(() => Object.assign(ProblemCollector.prototype, { list }))
   ProblemCollector.prototype.list = () => ({ items: items(), omitted: 0, stale: false })
 }
 
 /** Patches the leader to store an altered spec when the app is updated. */
-function falsifyUpdate(t: Test, change: (spec: ServiceSpec) => ServiceSpec): void {
+function patchAppUpdate(t: Test, change: (spec: ServiceSpec) => ServiceSpec): void {
   const { submit } = Store.prototype
   t.teardown(() => Object.assign(Store.prototype, { submit }))
   Store.prototype.submit = function (this: Store, ops, o) {
@@ -91,7 +91,7 @@ t.test('binding a volume to a node starts the waiting task, although nothing els
 })
 
 t.test('a leader that skips the volume check breaks the promise of data, and the steps shrink to the cause', async (t) => {
-  falsify<Admission>(t, 'volumes.admit', () => ({ type: 'go', existing: [], isGlobal: false }))
+  patchResponse<Admission>(t, 'volumes.admit', () => ({ type: 'go', existing: [], isGlobal: false }))
   const year = 'run-job; restart-engine h1 + 2s reinstall db; scale 3'
   t.equal(await promiseBrokenBy(year), 'data')
   // In some seeds the operator gives the data up before the database starts.
@@ -112,7 +112,7 @@ t.test('a leader that skips the last pass of a move breaks the promise of data',
 })
 
 t.test('a leader that hides tasks from a drain breaks the promise of truth', async (t) => {
-  falsify<{ items: { desired: string }[] }>(t, 'tasks.list', (list) => ({
+  patchResponse<{ items: { desired: string }[] }>(t, 'tasks.list', (list) => ({
     ...list,
     items: list.items.filter(({ desired }) => desired !== 'shutdown'),
   }))
@@ -122,18 +122,18 @@ t.test('a leader that hides tasks from a drain breaks the promise of truth', asy
 const alarm = { kind: 'host', severity: 'warning', title: 'a node', detail: 'shop_db', remedy: '', since: new Date(0) } as const
 
 t.test('an alert with the right text about the wrong node breaks the promise of candour', async (t) => {
-  falsifyList(t, () => [{ ...alarm, id: 'node/x', kind: 'node', node: 'x' }])
+  patchProblemList(t, () => [{ ...alarm, id: 'node/x', kind: 'node', node: 'x' }])
   t.equal(await promiseBrokenBy('power-cut db 30s'), 'candour')
 })
 
 t.test('an alert that never clears breaks the promise of rest', async (t) => {
-  falsifyList(t, () => [{ ...alarm, id: 'elections' }])
+  patchProblemList(t, () => [{ ...alarm, id: 'elections' }])
   const { broken } = await simulate({ seed: 1, steps: parseSteps('power-cut leader 5s') })
   t.match(broken, { promise: 'rest', text: /all is well, but .*\(elections\)/ })
 })
 
 t.test('a good version that is rolled back breaks the promise of progress, also during a fault', async (t) => {
-  falsifyUpdate(t, (spec) =>
+  patchAppUpdate(t, (spec) =>
     spec.task.image?.includes('-good') ? { ...spec, task: { ...spec.task, image: 'registry.test/shop:v9-crashing' } } : spec,
   )
   const { broken, story } = await simulate({ seed: 1, steps: parseSteps('deploy good + 1s restart-engine cache') })
@@ -146,13 +146,13 @@ t.test('a good version that is rolled back breaks the promise of progress, also 
 })
 
 t.test('a deploy that never ends breaks the promise of progress', async (t) => {
-  falsifyUpdate(t, (spec) => ({ ...spec, update: { ...spec.update, delayMs: 3_600_000 } }))
+  patchAppUpdate(t, (spec) => ({ ...spec, update: { ...spec.update, delayMs: 3_600_000 } }))
   const { broken } = await simulate({ seed: 1, steps: parseSteps('deploy good') })
   t.match(broken, { promise: 'progress', text: /stack deploy has not ended/ })
 })
 
 t.test('a refusal with a new reason breaks the promise of progress, also during a fault', async (t) => {
-  falsify(t, 'nodes.get', () => {
+  patchResponse(t, 'nodes.get', () => {
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'a node is down', { what: 'drain', reason: 'in-use' })
   })
   const { broken } = await simulate({ seed: 1, steps: parseSteps('drain h1 2s + 0s restart-engine h2') })
@@ -160,23 +160,26 @@ t.test('a refusal with a new reason breaks the promise of progress, also during 
 })
 
 t.test('a leader that replaces all slots at once breaks the promise of service', async (t) => {
-  falsifyUpdate(t, (spec) => ({ ...spec, update: { parallelism: 0, order: 'stop-first' } }))
+  patchAppUpdate(t, (spec) => ({ ...spec, update: { parallelism: 0, order: 'stop-first' } }))
   // In some seeds one replica is so slow to stop that the other's successor is healthy by then.
   t.ok(await holdsForASeed(async (seed) => (await promiseBrokenBy('deploy good', seed)) === 'service', 1))
 })
 
 t.test('an error that escapes from a method breaks the promise of rest', async (t) => {
-  falsify(t, 'nodes.get', () => JSON.parse('{'))
+  patchResponse(t, 'nodes.get', () => JSON.parse('{'))
   t.equal(await promiseBrokenBy('drain h1 2s'), 'rest')
 })
 
-t.test('a canary that fails a third of its requests is rolled back and the counts are reported, even by a new leader', async (t) => {
-  for (const year of ['deploy faulty', 'deploy faulty + 6s power-cut leader 20s']) {
-    const { story, broken } = await simulate({ seed: 1, steps: parseSteps(year) })
-    t.equal(broken, undefined)
-    t.match(story.join('\n'), /the canary failed \d+ of \d+ requests/, year)
-  }
-})
+t.test(
+  'a canary that fails a third of its requests is rolled back and the counts are reported, even by a new leader',
+  async (t) => {
+    for (const year of ['deploy faulty', 'deploy faulty + 6s power-cut leader 20s']) {
+      const { story, broken } = await simulate({ seed: 1, steps: parseSteps(year) })
+      t.equal(broken, undefined)
+      t.match(story.join('\n'), /the canary failed \d+ of \d+ requests/, year)
+    }
+  },
+)
 
 t.test('a task that started early after failed pulls passes no delay on to its replacement', async (t) => {
   const steps = parseSteps('reinstall leader + 0s registry-away 30s; restart-peer cache stop-tasks')
@@ -188,7 +191,7 @@ t.test("a read is retried if the leader's log fails while it waits", async (t) =
   const restore = () => Object.assign(RaftRunner.prototype, { read })
   t.teardown(restore)
   let failures = 0
-  falsify(t, 'nodes.get', (node) => {
+  patchResponse(t, 'nodes.get', (node) => {
     if (failures > 0) return node
     RaftRunner.prototype.read = () => {
       restore()

@@ -22,7 +22,7 @@ export function* drawYear(seed: number): Generator<Step, never> {
 /** A move that loses its source, its target or the leader. */
 function moveWithFault(dice: Dice): Step {
   const service = dice.pick(['db', 'db', 'cache'])
-  const [host, seconds] = [dice.pick([service, 'receiver', 'leader']), outage(dice)]
+  const [host, seconds] = [dice.pick([service, 'receiver', 'leader']), outageSeconds(dice)]
   const kind = dice.pick(['power-cut', 'power-cut', 'cut-cable', 'reinstall'])
   const action: Fault = kind === 'reinstall' ? { kind, host } : { kind, host, seconds }
   return { action: { kind: 'move', service }, meanwhile: { afterSeconds: dice.below(9), action } }
@@ -44,11 +44,11 @@ const changes: readonly Card<Change>[] = [
   (dice) => ({ kind: dice.isOdd ? 'change-files' : 'stack-rollback' }),
   (dice) => ({ kind: 'pause', seconds: 1 + dice.below(10) }),
   (dice) => {
-    const thrown = dice.below(12)
-    if (thrown % 6 < 3) return { kind: 'scale', replicas: 2 + (thrown % 6) }
-    return thrown < 6 ? { kind: 'autoscale' } : { kind: 'rebalance', host: targets[thrown % 3] ?? 'h1' }
+    const roll = dice.below(12)
+    if (roll % 6 < 3) return { kind: 'scale', replicas: 2 + (roll % 6) }
+    return roll < 6 ? { kind: 'autoscale' } : { kind: 'rebalance', host: targets[roll % 3] ?? 'h1' }
   },
-  (dice) => ({ kind: 'drain', host: dice.pick(targets), seconds: outage(dice) }),
+  (dice) => ({ kind: 'drain', host: dice.pick(targets), seconds: outageSeconds(dice) }),
   (dice) => ({ kind: 'move', service: dice.pick(['db', 'cache']) }),
   (dice) => ({ kind: dice.isOdd ? 'restore-off-site' : 'restore-copy' }),
   () => ({ kind: 'run-job' }),
@@ -61,15 +61,15 @@ const faults: readonly Card<Fault>[] = [
   (dice) => ({ kind: 'restart-peer', host: dice.pick(targets), tasks: 'stop-tasks' }),
   (dice) => ({ kind: 'restart-engine', host: dice.pick(targets) }),
   (dice) => ({ kind: 'reboot', host: dice.pick(targets) }),
-  (dice) => ({ kind: 'power-cut', host: dice.pick(targets), seconds: outage(dice) }),
-  (dice) => ({ kind: 'cut-cable', host: dice.pick(targets), seconds: outage(dice) }),
-  (dice) => ({ kind: 'fill-disk', host: dice.pick(targets), seconds: outage(dice) }),
+  (dice) => ({ kind: 'power-cut', host: dice.pick(targets), seconds: outageSeconds(dice) }),
+  (dice) => ({ kind: 'cut-cable', host: dice.pick(targets), seconds: outageSeconds(dice) }),
+  (dice) => ({ kind: 'fill-disk', host: dice.pick(targets), seconds: outageSeconds(dice) }),
   (dice) => ({ kind: 'reinstall', host: dice.pick(targets) }),
-  (dice) => ({ kind: 'registry-away', seconds: outage(dice) }),
+  (dice) => ({ kind: 'registry-away', seconds: outageSeconds(dice) }),
 ]
 
 /** Some outages end before a node counts as down, and some outlast the 45 s that a host's loss may cost. */
-function outage(dice: Dice): number {
+function outageSeconds(dice: Dice): number {
   return dice.pick([2, 5, 10, 15, 20, 30, 50])
 }
 

@@ -226,18 +226,18 @@ function recordHandshake(): Record<'dialler' | 'acceptor', readonly Uint8Array[]
     dialler: new Handshake('dialler', handshakeSelf('dialler')),
     acceptor: new Handshake('acceptor', handshakeSelf('acceptor')),
   }
-  const heard: Record<'dialler' | 'acceptor', Uint8Array[]> = { dialler: [], acceptor: [] }
+  const received: Record<'dialler' | 'acceptor', Uint8Array[]> = { dialler: [], acceptor: [] }
   const waiting = [
     ...ends.dialler.start().send.map((message) => ({ to: 'acceptor' as const, message })),
     ...ends.acceptor.start().send.map((message) => ({ to: 'dialler' as const, message })),
   ] as { to: 'dialler' | 'acceptor'; message: Uint8Array }[]
   for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
     const { to, message } = next
-    heard[to].push(message)
+    received[to].push(message)
     const from = to === 'dialler' ? 'acceptor' : 'dialler'
     for (const response of ends[to].receive(message).send) waiting.push({ to: from, message: response })
   }
-  return heard
+  return received
 }
 
 export const walOwner = { clusterId: 'c1u2s3t4e5r6', nodeId: 4 }

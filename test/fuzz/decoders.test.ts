@@ -75,12 +75,12 @@ async function fuzz(
   t.ok(counts.rejected > times / 20, `${counts.rejected} of ${times} refused`)
 }
 
-function bytesOf(list: readonly Uint8Array[]): (random: Random) => Uint8Array {
+function byteMutator(list: readonly Uint8Array[]): (random: Random) => Uint8Array {
   return (random) => mutateBytes(pick(random, list) as Uint8Array, random, list)
 }
 
 /** Mutates half of the inputs as raw bytes, and half as msgpack values after an unchanged header of `headBytes`. */
-function packedOf(list: readonly Uint8Array[], headBytes = 0): (random: Random) => Uint8Array {
+function msgpackMutator(list: readonly Uint8Array[], headBytes = 0): (random: Random) => Uint8Array {
   return (random) => {
     const bytes = pick(random, list) as Uint8Array
     if (randomBelow(random, 2) === 0) return mutateBytes(bytes, random, list)
@@ -95,7 +95,7 @@ t.test('raft frames', (t) =>
   fuzz(t, {
     times: 45_000,
     codes: frameCodes,
-    spoil: packedOf(corpus.raftFrames, corpus.head.length),
+    spoil: msgpackMutator(corpus.raftFrames, corpus.head.length),
     use: (input) => {
       // A decoded frame must survive encoding again.
       decodeFrame(corpus.head, encodeFrame(corpus.head, decodeFrame(corpus.head, input)))
@@ -107,7 +107,7 @@ t.test('configuration changes', (t) =>
   fuzz(t, {
     times: 8_000,
     codes: [badMessage],
-    spoil: bytesOf(corpus.confChanges.map(({ data }) => data)),
+    spoil: byteMutator(corpus.confChanges.map(({ data }) => data)),
     use: (data, random) =>
       decodeConfChange({ ...(pick(random, corpus.confChanges) as (typeof corpus.confChanges)[number]), data }),
   }),
@@ -206,7 +206,7 @@ t.test('link frames, and their reassembly into messages', (t) =>
   fuzz(t, {
     times: 15_000,
     codes: [badMessage],
-    spoil: bytesOf(corpus.wireFrames.map((frame) => frame.subarray(0, 200))),
+    spoil: byteMutator(corpus.wireFrames.map((frame) => frame.subarray(0, 200))),
     use: (input, random) => {
       const assembler = new FrameAssembler()
       const frame = readFrame(input)
@@ -216,14 +216,14 @@ t.test('link frames, and their reassembly into messages', (t) =>
 )
 
 t.test('RPC messages', (t) =>
-  fuzz(t, { times: 20_000, codes: [badMessage], spoil: packedOf(corpus.rpcMessages), use: (input) => decodeRpc(input) }),
+  fuzz(t, { times: 20_000, codes: [badMessage], spoil: msgpackMutator(corpus.rpcMessages), use: (input) => decodeRpc(input) }),
 )
 
 t.test('membership packets, which can be encoded again once decoded', (t) =>
   fuzz(t, {
     times: 20_000,
     codes: [badMessage],
-    spoil: bytesOf(corpus.memberPackets),
+    spoil: byteMutator(corpus.memberPackets),
     use: (input) => {
       const packet = decodePacket(input)
       decodePacket(encodePacket(packet))
@@ -232,7 +232,12 @@ t.test('membership packets, which can be encoded again once decoded', (t) =>
 )
 
 t.test('messages of gossip', (t) =>
-  fuzz(t, { times: 20_000, codes: [badMessage], spoil: packedOf(corpus.gossipMessages), use: (input) => decodeGossip(input) }),
+  fuzz(t, {
+    times: 20_000,
+    codes: [badMessage],
+    spoil: msgpackMutator(corpus.gossipMessages),
+    use: (input) => decodeGossip(input),
+  }),
 )
 
 t.test('rows of gossip: tasks, load, endpoints and usage', (t) => {
@@ -240,7 +245,7 @@ t.test('rows of gossip: tasks, load, endpoints and usage', (t) => {
   return fuzz(t, {
     times: 6_000,
     codes: [badMessage],
-    spoil: packedOf(corpus.gossipRows),
+    spoil: msgpackMutator(corpus.gossipRows),
     use: (input, random) => read(pick(random, readers) as Reader<unknown>, decode(input, rowMaxBytes), 'row'),
   })
 })
@@ -249,16 +254,16 @@ t.test('a bad message fails the handshake without throwing', async (t) => {
   const outcomes = { failed: 0, open: 0 }
   for (const side of ['dialler', 'acceptor'] as const) {
     const random = seededRandom(seed)
-    const heard = corpus.handshake[side]
+    const received = corpus.handshake[side]
     for (let times = 0; times < 3_000; times++) {
       inputs++
       const machine = new Handshake(side, corpus.handshakeSelf(side))
       machine.start()
-      const bad = randomBelow(random, heard.length)
-      for (const [at, message] of heard.entries()) {
+      const bad = randomBelow(random, received.length)
+      for (const [at, message] of received.entries()) {
         const isPacked = at > 0 && randomBelow(random, 2) === 0
-        const spoilt = at !== bad ? message : isPacked ? mutateValue(message, random) : mutateBytes(message, random, heard)
-        const { outcome } = machine.receive(spoilt)
+        const mutated = at !== bad ? message : isPacked ? mutateValue(message, random) : mutateBytes(message, random, received)
+        const { outcome } = machine.receive(mutated)
         if (outcome === undefined) continue
         if (outcome.type === 'failed') outcomes.failed++
         break
@@ -275,7 +280,7 @@ t.test('commands of the store; those that decode are applied or refused, never a
   return fuzz(t, {
     times: 14_000,
     codes: [badMessage, 'ERR_SKEIN_INVALID_SPEC'],
-    spoil: packedOf(corpus.storeCommands),
+    spoil: msgpackMutator(corpus.storeCommands),
     use: (input) => void applyCommand(tables, decodeCommand(input), ++index),
   })
 })
@@ -304,7 +309,7 @@ t.test('join strings and tokens', (t) => {
   return fuzz(t, {
     times: 8_000,
     codes: ['ERR_SKEIN_BAD_JOIN_STRING'],
-    spoil: bytesOf(texts),
+    spoil: byteMutator(texts),
     use: (input, random) => {
       const text = Buffer.from(input).toString()
       return randomBelow(random, 4) === 0 ? parseToken(text.slice(8)) : parseJoinString(text)
@@ -327,7 +332,7 @@ t.test('log records and snapshot metadata, as if their checksum were valid', (t)
   return fuzz(t, {
     times: 8_000,
     codes: [badMessage],
-    spoil: packedOf([...bodies, ...metas]),
+    spoil: msgpackMutator([...bodies, ...metas]),
     use: (input, random) => (randomBelow(random, 3) === 0 ? decodeSnapshotMeta(input) : decodeRecordBody(input)),
   })
 })
@@ -337,7 +342,7 @@ t.test('log segments are read up to the first damage', async (t) => {
   await fuzz(t, {
     times: 8_000,
     codes: ['ERR_SKEIN_CORRUPT'],
-    spoil: bytesOf(segments),
+    spoil: byteMutator(segments),
     use: (input) => {
       const bytes = Buffer.from(input)
       const header = decodeSegmentHeader(bytes)
@@ -362,12 +367,12 @@ t.test('raft directories: opened with a prefix of what they held, or refused wit
     times: 4_000,
     codes: ['ERR_SKEIN_CORRUPT', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_DIR_UNUSABLE'],
     spoil: (random) => {
-      spoiltName = pick(random, randomBelow(random, 4) === 0 ? names : log) as string
-      return mutateBytes(files.get(spoiltName) as Uint8Array, random, intact)
+      mutatedFile = pick(random, randomBelow(random, 4) === 0 ? names : log) as string
+      return mutateBytes(files.get(mutatedFile) as Uint8Array, random, intact)
     },
     use: async (input) => {
       const disk = new MemoryFiles()
-      for (const [name, bytes] of files) await (await disk.create(name)).write(name === spoiltName ? input : bytes, 0)
+      for (const [name, bytes] of files) await (await disk.create(name)).write(name === mutatedFile ? input : bytes, 0)
       try {
         const opened = await RaftDisk.open({ dir: '/data', ...corpus.walOwner, files: disk })
         for (const { index, data } of opened.contents.entries) {
@@ -384,7 +389,7 @@ t.test('raft directories: opened with a prefix of what they held, or refused wit
   })
 })
 
-let spoiltName = ''
+let mutatedFile = ''
 
 t.test('a length prefix of four billion bytes or items allocates no memory', async (t) => {
   const claim = [0xff, 0xff, 0xff, 0xff]

@@ -3,7 +3,7 @@ import { type Random, randomBelow } from '../../lib/base/random.js'
 import { decode, encode } from '../../lib/base/wire/index.js'
 
 /** MessagePack type bytes at the boundaries of their ranges. */
-const telling = [
+const boundaryTypeBytes = [
   0x00, 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc1, 0xc2, 0xc4, 0xc6, 0xc7, 0xca, 0xcb, 0xcf, 0xd3, 0xd6, 0xd9, 0xdb,
   0xdc, 0xdd, 0xde, 0xdf, 0xe0, 0xff,
 ]
@@ -43,7 +43,7 @@ const byteMutations: readonly ((bytes: Buffer, random: Random, others: readonly 
     return bytes
   },
   function retype(bytes, random) {
-    bytes[randomBelow(random, bytes.length)] = telling[randomBelow(random, telling.length)] as number
+    bytes[randomBelow(random, bytes.length)] = boundaryTypeBytes[randomBelow(random, boundaryTypeBytes.length)] as number
     return bytes
   },
   function editLength(bytes, random) {
@@ -54,7 +54,7 @@ const byteMutations: readonly ((bytes: Buffer, random: Random, others: readonly 
     return bytes
   },
   /** A container or string that claims to be huge: a token and 4 bytes of length. */
-  function claimMuch(bytes, random) {
+  function claimHugeLength(bytes, random) {
     const token = [0xc6, 0xdb, 0xdd, 0xdf][randomBelow(random, 4)] as number
     const at = randomBelow(random, bytes.length)
     return Buffer.concat([bytes.subarray(0, at), Buffer.from([token, 0xff, 0xff, 0xff, 0xf0]), bytes.subarray(at + 1)])

@@ -7,7 +7,7 @@ import { Stepper } from './steps.js'
  * Declares a test that model-checks the orchestrator in one "scope" (a small cluster with one service). It searches the sequences
  * of up to `depth` commands and faults, and fails with a replay command for each violated property.
  */
-export function holdScope(name: string, depth: number): void {
+export function testScope(name: string, depth: number): void {
   t.setTimeout(0)
   t.test(`all properties hold in the scope ${name}, to depth ${depth}`, { timeout: 1_800_000 }, async (t) => {
     const { states, counterexamples } = search(new Stepper(scopes[name] as Scope), { depth })

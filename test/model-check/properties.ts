@@ -16,12 +16,12 @@ type Before = Pick<State, 'service' | 'tasks'>
 
 const serves = ({ observed, desired }: Task): boolean => observed === 'running' && desired === 'running'
 const slotsOf = (tasks: readonly Task[]): readonly number[] => [...new Set(tasks.map(({ slot }) => slot))]
-const isAble = (s: State, task: Task): boolean =>
+const isViable = (s: State, task: Task): boolean =>
   isMeantToRun(task) && !isTerminal(task.observed) && s.nodeOf(task)?.state !== 'down'
 const isGood = (s: State, of: Task | Service): boolean => s.environment.good.includes(s.programOf(of))
 const hasPassed = (s: State, of: Task | Service): boolean => isGood(s, of) || s.environment.passed.includes(s.programOf(of))
 /** True if some leader has seen the task serve, and has had no reason for doubt since. */
-const isSeen = (s: State, task: Task): boolean =>
+const isKnownServing = (s: State, task: Task): boolean =>
   serves(task) && s.nodeOf(task)?.state === 'ready' && s.environment.away[task.node ?? ''] === undefined
 
 export function recordPassed(s: State): void {
@@ -41,13 +41,13 @@ export function checkDecision(s: State, before: Before): void {
 
 /** No plan stops the last task that is known to work, or breaks `minRunning`, unless it was ordered to. */
 function checkStops(s: State, before: Before): void {
-  const stopped = before.tasks.filter((task) => isSeen(s, task) && s.tables.task(task.handle)?.desired !== 'running')
+  const stopped = before.tasks.filter((task) => isKnownServing(s, task) && s.tables.task(task.handle)?.desired !== 'running')
   if (stopped.length === 0) return
   const isCurrent = (task: Task): boolean => s.programOf(task) === s.programOf(s.service)
   const isCanary = openCanaryOf(s.service) !== undefined
   const isPastTrial = (task: Task): boolean =>
     hasPassed(s, task) && s.nowMs >= Math.max(task.observedAtMs, s.environment.gaps[taskId(task)]?.untilMs ?? 0) + ms.monitor
-  const left = s.tasks.filter((task) => isSeen(s, task))
+  const left = s.tasks.filter((task) => isKnownServing(s, task))
   for (const task of stopped) {
     const isRemoved = s.tables.task(task.handle)?.desired === 'remove'
     const isNeeded = isGood(s, task) || (isCurrent(task) && !isCanary && isPastTrial(task))
@@ -76,7 +76,7 @@ function canWait(s: State, { slot }: Task): boolean {
   if (update?.order === 'start-first' && task.resources === undefined) return true
   const isRebooting = (other: Task): boolean =>
     other.desired !== 'remove' && s.nowMs < (s.nodeOf(other)?.shutdownAtMs ?? 0) + 60_000
-  return s.tasks.some((other) => other.slot !== slot && ((isAble(s, other) && other.node !== undefined) || isRebooting(other)))
+  return s.tasks.some((other) => other.slot !== slot && ((isViable(s, other) && other.node !== undefined) || isRebooting(other)))
 }
 
 /** No plan lets more slots than allowed depend on an unproven version. */
@@ -84,7 +84,7 @@ function checkRisk(s: State, before: Before): void {
   const { rollout, spec } = s.service
   if (rollout === undefined || rollout.rollback !== undefined || hasPassed(s, s.service)) return
   const riskedIn = (tasks: readonly Task[]): readonly number[] => {
-    const able = tasks.filter((task) => isAble(s, task))
+    const able = tasks.filter((task) => isViable(s, task))
     return slotsOf(able).filter((slot) => able.every((task) => task.slot !== slot || task.specVersion >= rollout.specVersion))
   }
   const lastOld = (slot: number): Task | undefined =>
@@ -93,7 +93,7 @@ function checkRisk(s: State, before: Before): void {
   const risked = riskedIn(s.tasks)
   // A slot takes the risk when it gets a task of the version, or when such a task is told to start.
   const isNew = (task: Task): boolean =>
-    isAble(s, task) && !before.tasks.some(({ handle, desired }) => handle === task.handle && desired === task.desired)
+    isViable(s, task) && !before.tasks.some(({ handle, desired }) => handle === task.handle && desired === task.desired)
   const added = slotsOf(s.tasks.filter(isNew)).filter((slot) => risked.includes(slot))
   if (added.length === 0) return
   const isExcused = (slot: number): boolean => s.environment.excusedSlots.includes(`${rollout.specVersion} ${slot}`)
@@ -104,7 +104,7 @@ function checkRisk(s: State, before: Before): void {
   }
   // A slot that finds no node cannot try anything, so another slot must.
   const isWaiting = (slot: number): boolean =>
-    s.tasks.some((task) => task.slot === slot && isAble(s, task) && task.node === undefined && task.createdAtMs < s.nowMs)
+    s.tasks.some((task) => task.slot === slot && isViable(s, task) && task.node === undefined && task.createdAtMs < s.nowMs)
   s.set({
     excusedSlots: [...s.environment.excusedSlots, ...risked.filter(isWaiting).map((slot) => `${rollout.specVersion} ${slot}`)],
   })
@@ -114,7 +114,7 @@ function checkRisk(s: State, before: Before): void {
   const isWoken = (slot: number): boolean => s.service.autoscaled?.atMs === s.nowMs && lastOld(slot) === undefined
   const wasWanted = (task: Task | undefined): boolean =>
     s.service.startedAtMs === s.nowMs || before.tasks.some((each) => each.handle === task?.handle && isMeantToRun(each))
-  const down = added.filter((slot) => !s.tasks.some((task) => task.slot === slot && serves(task) && isAble(s, task)))
+  const down = added.filter((slot) => !s.tasks.some((task) => task.slot === slot && serves(task) && isViable(s, task)))
   if (down.some((slot) => isWoken(slot) || (hadGood(slot) && wasWanted(lastOld(slot)) && wasInterrupted(s, lastOld(slot)))))
     throw new Violation('restarts a start-first slot only on an unproven version')
 }
@@ -138,7 +138,7 @@ function checkFailure(s: State, { service: was }: Before): void {
   if (!program.startsWith('good') || s.environment.migrations[program] === 'cancelled') return
   if (s.environment.blamed.filter((each) => each === program).length >= 2) return
   // No slot can try the version while the nodes with all the data are down, and a rollback then stops nothing.
-  if (was.spec.task.mounts !== undefined && !s.tasks.some((task) => isAble(s, task) && task.node !== undefined)) return
+  if (was.spec.task.mounts !== undefined && !s.tasks.some((task) => isViable(s, task) && task.node !== undefined)) return
   const reason = rollout?.phase === 'paused' ? rollout.reason : rollout?.rollback?.failure
   throw new Violation(`fails a good version: ${reason?.replace(/\d+/g, 'N')}`)
 }

@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs'
 import t from 'tap'
-import { holdScope } from './hold-scope.js'
+import { testScope } from './hold-scope.js'
 import { replay } from './replay.js'
 import { type Scope, scopes } from './scopes.js'
 import { Stepper } from './steps.js'
@@ -20,7 +20,7 @@ const onceFailed = [
   ['full', 'deploy good,crash 2.1,lose n1'],
 ] as const
 
-for (const name of Object.keys(scopes)) holdScope(name, 2)
+for (const name of Object.keys(scopes)) testScope(name, 2)
 
 t.test('the histories that once failed violate no property', async (t) => {
   for (const [name, history] of onceFailed) t.equal(replay(new Stepper(scopes[name] as Scope), history), undefined, history)

@@ -20,14 +20,14 @@ t.test('the release is the one that package.json names', async (t) => {
 
 t.test('the level rises when all managers support it; otherwise the blocking managers are listed', async (t) => {
   const old = manager('old', { description })
-  const silent = manager('silent', { description: undefined })
+  const unregistered = manager('silent', { description: undefined })
   const held = manager('held', { labels: { [holdLabel]: '1' } })
   const cases: [string, Node[], object][] = [
     ['all are new', [manager('a'), manager('b')], { type: 'rise', level: releaseLevel }],
     ['one is old', [manager('a'), old], { type: 'stay', because: [{ name: 'old', why: 'older', version: '0.1.0' }] }],
     ['an old worker is no obstacle', [manager('a'), { ...old, role: 'worker' }], { type: 'rise' }],
     ['it is to be a manager', [manager('a'), { ...old, role: 'worker', becoming: 'manager' }], { type: 'stay' }],
-    ['one has not registered', [manager('a'), silent], { type: 'stay', because: [{ name: 'silent', why: 'unknown' }] }],
+    ['one has not registered', [manager('a'), unregistered], { type: 'stay', because: [{ name: 'silent', why: 'unknown' }] }],
     ['an operator holds it', [manager('a'), held], { type: 'stay', because: [{ name: 'held', why: 'held' }] }],
     ['the label holds no number', [manager('a', { labels: { [holdLabel]: 'yes' } })], { type: 'stay' }],
   ]

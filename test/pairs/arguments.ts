@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { type Case, oneOf, parseCases } from './case.js'
-import { allPairs, drawTriples, mixed } from './draw.js'
+import { allPairs, drawTriples, stableShuffle } from './draw.js'
 import { faultNames, operationNames } from './operations/index.js'
 import { shapes } from './simulation/shapes.js'
 
@@ -66,7 +66,7 @@ export function readArguments(args: readonly string[], cwd: string): PairsArgume
   if (minutes !== undefined) throw new Error('--minutes needs --seed, and no --sample')
   const texts = [...(rest.case ?? []), ...(rest.replay === undefined ? [] : [readReplay(resolve(cwd, rest.replay))])]
   const drawn = triples && Array.from({ length: positive('sample', rest.sample ?? '') }, () => triples.next().value)
-  const cases = choose(drawn ?? (texts.length > 0 ? texts.flatMap(parseCases) : mixed(allPairs())), rest)
+  const cases = filterCases(drawn ?? (texts.length > 0 ? texts.flatMap(parseCases) : stableShuffle(allPairs())), rest)
   if (cases.length === 0) throw new Error('no case matches these flags')
   if (rest.list) return { cases, output: 'list' }
   return { cases, output: story || cases.length === 1 ? 'story' : 'report' }
@@ -80,7 +80,7 @@ function readReplay(file: string): string {
   return text
 }
 
-function choose(
+function filterCases(
   cases: readonly Case[],
   flags: { readonly [Name in keyof typeof choices]?: string | undefined },
 ): readonly Case[] {

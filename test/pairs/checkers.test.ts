@@ -14,7 +14,7 @@ import { play } from './play.js'
 import { names } from './simulation/shapes.js'
 
 /** Runs a case such as `start-first: shrink`, and returns the name of the violated invariant, if any. */
-async function brokenBy(text: string): Promise<string | undefined> {
+async function violatedInvariant(text: string): Promise<string | undefined> {
   return (await play(parseCases(text)[0] as Case)).broken?.promise
 }
 
@@ -38,17 +38,17 @@ function rejectAfterwards(t: Test, method: string): void {
 
 t.test('a balancer that ignores a canary’s percentage violates the share invariant', async (t) => {
   replace(t, Catalog.prototype, 'service', () => undefined)
-  t.equal(await brokenBy('stop-first: canary-abort; canary-promote'), 'share')
+  t.equal(await violatedInvariant('stop-first: canary-abort; canary-promote'), 'share')
 })
 
 t.test('an autoscaler that does nothing violates the invariant that due work happens', async (t) => {
   replace(t, Autoscaler.prototype, 'round', () => undefined)
-  t.equal(await brokenBy('start-first: shrink'), 'due')
+  t.equal(await violatedInvariant('start-first: shrink'), 'due')
 })
 
 t.test('an unexpected refusal to create a namespace violates the progress invariant', async (t) => {
   rejectAfterwards(t, 'namespaces.create')
-  t.equal(await brokenBy('named-volume: neighbour'), 'progress')
+  t.equal(await violatedInvariant('named-volume: neighbour'), 'progress')
 })
 
 t.test('a refused command that changes the service violates the settings invariant', async (t) => {
@@ -59,7 +59,7 @@ t.test('a refused command that changes the service violates the settings invaria
       await carryOut.call(this, 'services.restart', { ref: names.service }, { ...context, requestId: 'planted' })
     return await carryOut.apply(this, call)
   } as typeof carryOut)
-  t.equal(await brokenBy('named-volume: shrink; scale-up'), 'settings')
+  t.equal(await violatedInvariant('named-volume: shrink; scale-up'), 'settings')
 })
 
 t.test("one host's fault excuses no outage on the others", async (t) => {
@@ -69,14 +69,14 @@ t.test("one host's fault excuses no outage on the others", async (t) => {
     if (tried?.size) failedAtMs ??= nowMs
     return failedAtMs !== undefined && nowMs < failedAtMs + 4_000 ? undefined : pick.call(this, wanted, nowMs, tried)
   })
-  t.equal(await brokenBy('start-first: power-cut'), 'serving')
+  t.equal(await violatedInvariant('start-first: power-cut'), 'serving')
 })
 
 t.test('a problem list that omits errors, or never clears them, violates the alerting (candour) invariant', async (t) => {
   let errors = 0
   replace(t, UsageWatch.prototype, 'lastRequests', () => undefined)
   replace(t, UsageWatch.prototype, 'lately', () => ({ requests: 10, errors }))
-  t.equal(await brokenBy('start-first: app-fails'), 'candour')
+  t.equal(await violatedInvariant('start-first: app-fails'), 'candour')
   errors = 10
-  t.equal(await brokenBy('start-first: scale-up'), 'candour')
+  t.equal(await violatedInvariant('start-first: scale-up'), 'candour')
 })

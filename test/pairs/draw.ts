@@ -21,7 +21,7 @@ export function allPairs(): readonly Case[] {
 }
 
 /** Shuffles the cases deterministically. Adding an operation does not change the relative order of the other cases. */
-export function mixed(cases: readonly Case[]): readonly Case[] {
+export function stableShuffle(cases: readonly Case[]): readonly Case[] {
   return cases
     .map((each) => ({ each, rank: mixBits(seedOf(each)) }))
     .sort((a, b) => a.rank - b.rank)

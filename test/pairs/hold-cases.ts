@@ -12,7 +12,7 @@ interface Options {
   readonly nodeFlags?: readonly string[]
 }
 
-export function holdCases(what: string, flags: readonly string[], { check, nodeFlags = [] }: Options = {}): void {
+export function testPairwiseCases(what: string, flags: readonly string[], { check, nodeFlags = [] }: Options = {}): void {
   const timeout = 1_790_000
   t.setTimeout(timeout)
   t.test(`no promise breaks in ${what}`, { timeout }, async (t) => {

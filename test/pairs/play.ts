@@ -5,7 +5,7 @@
  */
 import { seededRandom } from '../../lib/base/random.js'
 import { checkSkippedPlans } from '../control/orchestrator/rollout/skipped-plans.js'
-import { clusterKeys, found } from '../drill/simulated/founding.js'
+import { bootstrapCluster, clusterKeys } from '../drill/simulated/founding.js'
 import { withCollectableSignals } from '../drill/simulated/signals.js'
 import { type Case, seedOf } from './case.js'
 import type { Anomaly } from './checkers/anomaly.js'
@@ -19,7 +19,7 @@ import { setUp } from './simulation/set-up.js'
 import { isGood, versionOf } from './simulation/shapes.js'
 import { PairSimulation } from './simulation/simulation.js'
 
-export interface Played {
+export interface CaseResult {
   /** The event log. */
   readonly story: readonly string[]
   /** The violation that failed the case, if any. */
@@ -30,19 +30,19 @@ export interface Played {
 }
 
 /** The longest that an operation waits for the one that overlaps it, which may itself be waiting for the outer operation to end. */
-const holdMs = 20_000
+const overlapMsMax = 20_000
 /** In a case with a seed, an inner step begins up to this much later, and so meets the later phases of the outer step. */
 const seededLagMs = 4_000
 
 /** Only one case may be under way in a process. */
-export async function play(testCase: Case): Promise<Played> {
+export async function play(testCase: Case): Promise<CaseResult> {
   const names = testCase.groups.flat()
   const needs = new Set(names.flatMap((name) => steps[name].needs ?? []))
   // Without a fault there is only one election, so Raft's heartbeats can be rare.
   const tickMs = names.some((name) => faultNames.includes(name)) ? 333 : 1_500
   const sim = new PairSimulation(seedOf(testCase), { shape: testCase.shape, needs }, tickMs)
   const { checker, time, story } = sim
-  for (const keys of await clusterKeys(1)) found(sim, keys, seededRandom(1))
+  for (const keys of await clusterKeys(1)) bootstrapCluster(sim, keys, seededRandom(1))
   const escaped = (error: unknown): void => checker.escaped(error)
   using _check = checkSkippedPlans((text) => checker.finds({ promise: 'settling', text }))
   process.on('unhandledRejection', escaped)
@@ -66,13 +66,13 @@ async function playGroups(sim: PairSimulation, { groups, seed }: Case): Promise<
   void checker.watch()
   for (const group of groups) {
     ledger.hasOverlap ||= group.length > 1
-    const settled = await playToRest(sim, () => playWithin(sim, group, seed === undefined ? 0 : seededLagMs))
+    const settled = await runUntilSettled(sim, () => runOverlapping(sim, group, seed === undefined ? 0 : seededLagMs))
     if (group === groups.at(-1)) await finish(sim, settled)
   }
   await checkPrivacy(sim)
 }
 
-async function playToRest(sim: PairSimulation, work: () => Promise<unknown>): Promise<Settled> {
+async function runUntilSettled(sim: PairSimulation, work: () => Promise<unknown>): Promise<Settled> {
   const { checker, ledger, visitors } = sim
   await checkEnding(sim, work)
   const settled = await checkSettling(sim)
@@ -90,23 +90,24 @@ async function playToRest(sim: PairSimulation, work: () => Promise<unknown>): Pr
 /** Does what is left to the operator: promotes a canary, repeats a deploy that has failed, or replaces a broken version. */
 async function finish(sim: PairSimulation, { service, waitsFor }: Settled): Promise<void> {
   const { checker, operator } = sim
-  if (waitsFor === 'promotion') return await finish(sim, await playToRest(sim, () => decide(sim, 'promote', versionOf(service))))
+  if (waitsFor === 'promotion')
+    return await finish(sim, await runUntilSettled(sim, () => decide(sim, 'promote', versionOf(service))))
   if (waitsFor === undefined) await checker.candour.expectCleared(service)
   const { version = '', outcome, repeat } = checker.progress.newest ?? {}
   if (outcome !== 'failed' && !service.rollout?.rollback?.isAutomatic) return
   const again = repeat !== undefined && isGood(version) ? repeat : () => deploy(sim, operator.newVersion('good'))
   // The faults are over, so no exception covers another failure.
-  await finish(sim, await playToRest(sim, async () => await (await again()).ended))
+  await finish(sim, await runUntilSettled(sim, async () => await (await again()).ended))
 }
 
 /** Runs each step during the step before it, and sends a burst of requests during the innermost step. */
-async function playWithin(sim: PairSimulation, [name, ...inner]: readonly StepName[], lagMsMax: number): Promise<void> {
+async function runOverlapping(sim: PairSimulation, [name, ...inner]: readonly StepName[], lagMsMax: number): Promise<void> {
   if (name === undefined) return await sim.visitors.sendGroup()
   sim.record(`STEP ${name}`)
   let played = Promise.resolve()
   await steps[name].play(sim, () => {
-    played = sim.sleep(lagMsMax * sim.time.random() ** 2).then(() => playWithin(sim, inner, lagMsMax))
-    return Promise.race([played, sim.sleep(holdMs)])
+    played = sim.sleep(lagMsMax * sim.time.random() ** 2).then(() => runOverlapping(sim, inner, lagMsMax))
+    return Promise.race([played, sim.sleep(overlapMsMax)])
   })
   await played
 }

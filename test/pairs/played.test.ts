@@ -5,17 +5,17 @@
  */
 import { fileURLToPath } from 'node:url'
 import { formatCase } from './case.js'
-import { allPairs, mixed } from './draw.js'
-import { holdCases } from './hold-cases.js'
+import { allPairs, stableShuffle } from './draw.js'
+import { testPairwiseCases } from './hold-cases.js'
 
 const onceFailed = fileURLToPath(new URL('../../../test/pairs/once-failed.cases', import.meta.url))
-const sample = mixed(allPairs()).slice(0, 20).map(formatCase)
+const sample = stableShuffle(allPairs()).slice(0, 20).map(formatCase)
 const repeated = 'named-volume: busy-worker + crash-leader + deploy; move'
 const withKeys = 'start-first: rename'
 const cases = [repeated, repeated, withKeys, withKeys, ...sample].join('\n')
 
 // All cases share one process, because the first cases in a process are the slowest.
-holdCases(
+testPairwiseCases(
   'a fixed sample, and the cases that once failed, with scrambled messages',
   ['--story', '--case', cases, '--replay', onceFailed],
   {

@@ -33,18 +33,18 @@ export interface ExpectedRejection {
 
 const deploys = ['deploy', 'docker stack deploy', 'stack deploy', 'stack rollback', 'rollback', 'restart']
 /** The commands that wait for the service's rollout. */
-const followers = [...deploys, 'resume', 'promote', 'abort', 'scale', 'start']
+const waitingCommands = [...deploys, 'resume', 'promote', 'abort', 'scale', 'start']
 
 export const expectedRejections: readonly ExpectedRejection[] = [
   {
     reason: 'ROLLED_BACK',
-    commands: followers,
+    commands: waitingCommands,
     when: 'the version is broken',
     applies: ({ version }) => version !== undefined && !isGood(version),
   },
   {
     reason: 'ROLLED_BACK',
-    commands: followers,
+    commands: waitingCommands,
     when: 'the operator has aborted the rollout meanwhile',
     applies: ({ sinceMs }, { checker }) => checker.progress.requestedAfter(sinceMs).some(({ label }) => label === 'abort'),
   },
@@ -59,7 +59,7 @@ export const expectedRejections: readonly ExpectedRejection[] = [
   },
   {
     reason: 'VERSION_CONFLICT/superseded',
-    commands: followers,
+    commands: waitingCommands,
     when: 'a later command has asked for another version',
     applies: ({ sinceMs }, { checker }) => checker.progress.requestedAfter(sinceMs).length > 0,
   },
@@ -78,7 +78,7 @@ export const expectedRejections: readonly ExpectedRejection[] = [
   },
   {
     reason: 'UPDATE_PAUSED',
-    commands: followers,
+    commands: waitingCommands,
     when: 'the operator has paused the rollout',
     applies: ({ sinceMs }, { ledger }) => ledger.pausedUntilMs > sinceMs,
   },

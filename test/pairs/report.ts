@@ -4,7 +4,7 @@
  */
 import { usageLines } from '../support/exceptions.js'
 import { exceptions, type Rule } from './exceptions.js'
-import type { Played } from './play.js'
+import type { CaseResult } from './play.js'
 import { type ExpectedRejection, expectedRejections } from './rejections.js'
 
 export class Report {
@@ -19,7 +19,7 @@ export class Report {
     return this.#counts.passed + this.#counts.knownBugs + this.#counts.failed
   }
 
-  add(played: Played): void {
+  add(played: CaseResult): void {
     for (const each of new Set([...played.met, ...played.rejections])) this.#uses.set(each, this.#usesOf(each) + 1)
     if (played.broken !== undefined) this.#counts.failed++
     else if (played.met.some(({ knownIssue }) => knownIssue !== undefined)) this.#counts.knownBugs++

@@ -28,11 +28,11 @@ function leaderOf(size: number, start: PeerStart = {}): Peer {
   return new Peer(1, { voters, ...start }).becomeLeader().settle()
 }
 
-function to(messages: readonly Message[]): number[] {
+function recipientsOf(messages: readonly Message[]): number[] {
   return messages.map((m) => m.to)
 }
 
-function refuted(t: Test, role: Role): void {
+function adoptsHigherTerm(t: Test, role: Role): void {
   const peer = inRole(role, 2)
   peer.step('MsgApp', 2, 3)
   t.match({ state: peer.state, term: peer.term, lead: peer.node.raft.lead }, { state: 'StateFollower', term: 3, lead: 2 })
@@ -40,13 +40,13 @@ function refuted(t: Test, role: Role): void {
 }
 
 t.test('§3.3: a follower takes over a higher term it hears of [FollowerUpdateTermFromMessage]', (t) =>
-  refuted(t, 'StateFollower'),
+  adoptsHigherTerm(t, 'StateFollower'),
 )
 t.test('§3.3: a candidate that hears of a higher term becomes a follower at it [CandidateUpdateTermFromMessage]', (t) =>
-  refuted(t, 'StateCandidate'),
+  adoptsHigherTerm(t, 'StateCandidate'),
 )
 t.test('§3.3: a leader that hears of a higher term becomes a follower at it [LeaderUpdateTermFromMessage]', (t) =>
-  refuted(t, 'StateLeader'),
+  adoptsHigherTerm(t, 'StateLeader'),
 )
 
 t.test('§3.3: a message of a lower term changes nothing, in whatever role [RejectStaleTermMessage]', (t) => {
@@ -74,7 +74,7 @@ t.test('§3.4: a leader sends heartbeats to all others every heartbeat interval 
   t.same(leader.take(), [], 'not before the interval is over')
   leader.tick()
   const beats = leader.take()
-  t.same(to(beats), [2, 3])
+  t.same(recipientsOf(beats), [2, 3])
   t.ok(
     beats.every((m) => m.type === 'MsgHeartbeat' && m.term === 1),
     'all are heartbeats of the term',
@@ -103,7 +103,7 @@ function campaigns(t: Test, role: 'StateFollower' | 'StateCandidate'): void {
     'one term on, having voted for itself',
   )
   const messages = peer.take()
-  t.same(to(messages), [2, 3], 'it asks everyone else')
+  t.same(recipientsOf(messages), [2, 3], 'it asks everyone else')
   t.ok(messages.every((m) => m.type === 'MsgVote' && m.term === before + 1))
   t.end()
 }
@@ -256,7 +256,7 @@ t.test(
     t.equal(leader.committed, before + 1)
     t.equal(leader.applied.at(-1)?.data.toString(), 'some data')
     const announced = messages.filter((m) => m.commit === before + 1)
-    t.same([...new Set(to(announced))].sort(), [2, 3])
+    t.same([...new Set(recipientsOf(announced))].sort(), [2, 3])
     t.end()
   },
 )

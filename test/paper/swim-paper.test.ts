@@ -15,38 +15,38 @@ import {
   transmissionsOf,
 } from '../../lib/overlay/swim/index.js'
 import { OverlaySim } from '../lab/sim/overlay/index.js'
-import { alive, Lonely, nodeId, of } from '../overlay/swim/lonely.js'
+import { alive, IsolatedMember, nodeId, packetsOfType } from '../overlay/swim/lonely.js'
 
 const options = resolveSwimOptions()
 
 t.test('SWIM §3.1: a member pings one member in a period, and asks k others when it is not answered in time', async (t) => {
-  const lonely = new Lonely(10)
+  const lonely = new IsolatedMember(10)
   lonely.pass(1000)
-  const one = new Lonely(10)
+  const one = new IsolatedMember(10)
   let sent: SwimPacket[] = []
-  while (of(sent, 'ping').length === 0) sent = one.pass(1)
-  t.equal(of(sent, 'ping').length, 1)
+  while (packetsOfType(sent, 'ping').length === 0) sent = one.pass(1)
+  t.equal(packetsOfType(sent, 'ping').length, 1)
   const later = one.pass(options.pingTimeoutMaxMs)
-  const requests = of(later, 'ping-req')
+  const requests = packetsOfType(later, 'ping-req')
   t.equal(requests.length, 3)
   t.equal(new Set(requests.map(({ to }) => to)).size, 3, 'three different ones')
   t.ok(requests.every(({ message, to }) => message.target === sent[0]?.to && to !== sent[0]?.to))
 })
 
 t.test('SWIM §3.1: a timely ack ends the probe', async (t) => {
-  const one = new Lonely(10)
-  let pings: ReturnType<typeof of<'ping'>> = []
-  while (pings.length === 0) pings = of(one.pass(1), 'ping')
+  const one = new IsolatedMember(10)
+  let pings: ReturnType<typeof packetsOfType<'ping'>> = []
+  while (pings.length === 0) pings = packetsOfType(one.pass(1), 'ping')
   const [ping] = pings
   const coordinate = one.core.coordinate
   one.receive(Number(ping?.to), { type: 'ack', seq: ping?.message.seq ?? 0, digest: one.core.digest, coordinate })
-  t.strictSame(of(one.pass(900), 'ping-req'), [])
+  t.strictSame(packetsOfType(one.pass(900), 'ping-req'), [])
 })
 
 t.test('SWIM §3.1: a relay pings the target and forwards the ack', async (t) => {
-  const relay = new Lonely(5)
+  const relay = new IsolatedMember(5)
   const sent = relay.receive(2, { type: 'ping-req', seq: 77, target: nodeId(3), remainingMs: 500 })
-  const [ping] = of(sent, 'ping')
+  const [ping] = packetsOfType(sent, 'ping')
   t.equal(ping?.to, nodeId(3))
   const response = relay.receive(3, {
     type: 'ack',
@@ -54,19 +54,19 @@ t.test('SWIM §3.1: a relay pings the target and forwards the ack', async (t) =>
     digest: relay.core.digest,
     coordinate: relay.core.coordinate,
   })
-  t.match(of(response, 'heard'), [{ to: nodeId(2), message: { seq: 77 } }])
-  t.strictSame(of(relay.pass(600), 'nack'), [], 'and says no nack any more')
+  t.match(packetsOfType(response, 'heard'), [{ to: nodeId(2), message: { seq: 77 } }])
+  t.strictSame(packetsOfType(relay.pass(600), 'nack'), [], 'and says no nack any more')
 })
 
 t.test('SWIM §4.3: every member is probed within two rounds, whatever the order', async (t) => {
-  const one = new Lonely(12)
-  const response = (packets: readonly SwimPacket[]): NodeId[] =>
-    of(packets, 'ping').map(({ to, message }) => {
+  const one = new IsolatedMember(12)
+  const ackPings = (packets: readonly SwimPacket[]): NodeId[] =>
+    packetsOfType(packets, 'ping').map(({ to, message }) => {
       one.receive(Number(to), { type: 'ack', seq: message.seq, digest: one.core.digest, coordinate: one.core.coordinate })
       return to
     })
   const probed = new Set<NodeId>()
-  for (let ms = 0; ms < 2 * 12 * 1000; ms++) for (const id of response(one.pass(1))) probed.add(id)
+  for (let ms = 0; ms < 2 * 12 * 1000; ms++) for (const id of ackPings(one.pass(1))) probed.add(id)
   t.equal(probed.size, 11)
 })
 
@@ -88,7 +88,7 @@ t.test('SWIM §4.1: an update is gossiped λ·log N times, and at least six time
 })
 
 t.test('SWIM §4.2: only an alive message with a higher incarnation clears a suspicion', async (t) => {
-  const one = new Lonely(6)
+  const one = new IsolatedMember(6)
   const suspect: MemberRecord = {
     ...alive(3),
     state: 'suspect',
@@ -104,7 +104,7 @@ t.test('SWIM §4.2: only an alive message with a higher incarnation clears a sus
 })
 
 t.test('SWIM §4.2: dead is final for an incarnation, and only the member itself raises it', async (t) => {
-  const one = new Lonely(6)
+  const one = new IsolatedMember(6)
   const accusations = [2, 4].map((by) => ({ by: nodeId(by), saw: 'silent' }) as const)
   const dead: MemberRecord = { ...alive(3), state: 'dead', accusations, profile: undefined }
   one.receive(2, { type: 'gossip' }, [dead])
@@ -114,7 +114,7 @@ t.test('SWIM §4.2: dead is final for an incarnation, and only the member itself
 })
 
 t.test('SWIM §4.2: a suspected member refutes the suspicion with a higher incarnation', async (t) => {
-  const one = new Lonely(6)
+  const one = new IsolatedMember(6)
   const accusations = [{ by: nodeId(4), saw: 'silent' }] as const
   const sent = one.receive(2, { type: 'gossip' }, [{ ...alive(1), state: 'suspect', accusations, profile: undefined }])
   t.equal(one.core.record(nodeId(1))?.incarnation, 2)
@@ -126,25 +126,25 @@ t.test('SWIM §4.2: a suspected member refutes the suspicion with a higher incar
 })
 
 t.test('Lifeguard §IV-A: failed probes raise a member’s health score and slow its probing', async (t) => {
-  const one = new Lonely(10)
+  const one = new IsolatedMember(10)
   one.pass(5000)
   const score = one.core.healthScore
   t.ok(score > 0, 'nobody answered')
-  const slow = of(one.pass(10_000), 'ping').filter(({ records }) => records.length === 0).length
+  const slow = packetsOfType(one.pass(10_000), 'ping').filter(({ records }) => records.length === 0).length
   t.ok(slow < 10, `${slow} pings in ten seconds`)
 })
 
 t.test('Lifeguard §IV-A: a relay without an ack sends a nack after 80 % of the remaining time', async (t) => {
-  const relay = new Lonely(5)
+  const relay = new IsolatedMember(5)
   relay.receive(2, { type: 'ping-req', seq: 9, target: nodeId(3), remainingMs: 500 })
-  t.strictSame(of(relay.pass(399), 'nack'), [])
-  t.match(of(relay.pass(2), 'nack'), [{ to: nodeId(2), message: { seq: 9 } }])
+  t.strictSame(packetsOfType(relay.pass(399), 'nack'), [])
+  t.match(packetsOfType(relay.pass(2), 'nack'), [{ to: nodeId(2), message: { seq: 9 } }])
 })
 
 t.test('Lifeguard §IV-A: with all nacks in, a failed probe is not held against the prober', async (t) => {
-  const one = new Lonely(10)
-  let requests: ReturnType<typeof of<'ping-req'>> = []
-  while (requests.length === 0) requests = of(one.pass(1), 'ping-req')
+  const one = new IsolatedMember(10)
+  let requests: ReturnType<typeof packetsOfType<'ping-req'>> = []
+  while (requests.length === 0) requests = packetsOfType(one.pass(1), 'ping-req')
   for (const { to, message } of requests) one.receive(Number(to), { type: 'nack', seq: message.seq })
   one.pass(600)
   t.equal(one.core.healthScore, 0)
@@ -155,7 +155,7 @@ t.test('Lifeguard §IV-B: independent accusers shorten a suspicion from β·α·
   const { minMs, maxMs } = suspicionBounds(100, options)
   t.same([minMs, maxMs], [4000, 24_000])
   const tookMs = (accusers: number): number => {
-    const one = new Lonely(100, resolveSwimOptions({ lanes: 'stream' }))
+    const one = new IsolatedMember(100, resolveSwimOptions({ lanes: 'stream' }))
     const accusations = Array.from({ length: accusers }, (_, at) => ({ by: nodeId(50 + at), saw: 'silent' }) as const)
     one.receive(50, { type: 'gossip' }, [{ ...alive(20), state: 'suspect', accusations, profile: undefined }])
     for (let ms = 0; ms < 30_000; ms += 100) {
@@ -170,12 +170,12 @@ t.test('Lifeguard §IV-B: independent accusers shorten a suspicion from β·α·
 })
 
 t.test('Lifeguard §IV-C: a ping to a suspect includes the suspicion', async (t) => {
-  const one = new Lonely(3)
+  const one = new IsolatedMember(3)
   one.receive(2, { type: 'gossip' }, [
     { ...alive(3), state: 'suspect', accusations: [{ by: nodeId(2), saw: 'silent' }], profile: undefined },
   ])
-  const sent = of(one.pass(3000), 'ping').filter(({ to }) => to === nodeId(3))
+  const sent = packetsOfType(one.pass(3000), 'ping').filter(({ to }) => to === nodeId(3))
   t.ok(sent.length > 0 && sent.every(({ records }) => records.some(({ id, state }) => id === nodeId(3) && state !== 'alive')))
   const response = one.receive(3, { type: 'ping', seq: 1, digest: one.core.digest })
-  t.match(of(response, 'ack')[0]?.records[0], { id: nodeId(3) }, 'and so does who answers it')
+  t.match(packetsOfType(response, 'ack')[0]?.records[0], { id: nodeId(3) }, 'and so does who answers it')
 })

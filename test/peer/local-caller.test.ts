@@ -39,16 +39,16 @@ t.test('a watch resumes when its peer is promoted, cut off and demoted', async (
   const over = (async () => {
     for await (const { version } of caller.stream('watch', {}, undefined)) seen.push(version)
   })()
-  const then = async (change: Partial<typeof state>): Promise<void> => {
+  const changeState = async (change: Partial<typeof state>): Promise<void> => {
     await tick()
     Object.assign(state, change)
     clock.advance(1_000)
     await tick()
   }
-  await then({ isManager: true })
-  await then({ isCutOff: true })
-  await then({ isCutOff: false })
-  await then({ isManager: false })
+  await changeState({ isManager: true })
+  await changeState({ isCutOff: true })
+  await changeState({ isCutOff: false })
+  await changeState({ isManager: false })
   t.same(requests, ['others from now', 'itself from 1', 'others from 2', 'itself from 1', 'others from 2'])
   t.same(seen, [1, 2, 1, 2, 1])
   stopping.abort()
@@ -62,7 +62,7 @@ t.test('a call that the local manager fails to finish is retried or reported lik
   const rejected = new SkeinError('ERR_SKEIN_NO_QUORUM', 'made for this test', { voters: 3, reachable: 1 })
   const head = { requestId: 'r-1', deadlineMs: 1_000 }
   // Returns the result or error code, and the number of attempts.
-  const outcome = async (first: SkeinError, then: SkeinError | number, isStopping = false): Promise<unknown> => {
+  const outcome = async (localError: SkeinError, relayResponse: SkeinError | number, isStopping = false): Promise<unknown> => {
     const requests: string[] = []
     const respondingWith = (response: unknown): ControlCaller =>
       ({
@@ -74,8 +74,8 @@ t.test('a call that the local manager fails to finish is retried or reported lik
       }) as unknown as ControlCaller
     const caller = new OwnCaller({
       clock: new ManualClock(),
-      manager: () => ({ control: respondingWith(first), isCutOff: false }),
-      relay: respondingWith(then),
+      manager: () => ({ control: respondingWith(localError), isCutOff: false }),
+      relay: respondingWith(relayResponse),
       stopping: isStopping ? AbortSignal.abort() : new AbortController().signal,
     })
     const response = await caller

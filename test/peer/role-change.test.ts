@@ -90,11 +90,11 @@ class Disk {
       },
     }
     const roles = new RoleChange(deps as unknown as RoleChangeDeps)
-    const isReported = (): boolean =>
+    const needsRenewal = (): boolean =>
       presented !== this.identity.role || presented !== response.role || this.identity.raftId !== response.raftId
     try {
       await roles.begin()
-      if (isReported()) await roles.renewed({} as KeyPair, { ...response, was: presented } as unknown as RenewResponse)
+      if (needsRenewal()) await roles.renewed({} as KeyPair, { ...response, was: presented } as unknown as RenewResponse)
     } catch (error) {
       failed ??= error
     }

@@ -14,7 +14,7 @@ import { PeerMembership } from '../../lib/peer/membership/peer-membership.js'
 import { MemoryDatagrams } from '../overlay/datagram/memory-datagrams.js'
 import { authority, cluster, makeHost, stranger } from '../overlay/transport/support.js'
 
-export interface Resident {
+export interface SimulatedMember {
   readonly name: string
   readonly node: string
   readonly role: 'manager' | 'worker'
@@ -27,7 +27,7 @@ export interface Resident {
   keyring: Keyring
 }
 
-export interface ResidentOptions {
+export interface SimulatedMemberOptions {
   readonly role?: 'manager' | 'worker'
   readonly datagrams?: 'on' | 'off'
   /** The file in which the peer saves its member list. */
@@ -51,23 +51,23 @@ export const firstRing = initialKeyring([secret(1), secret(2)], 0)
 const stepMs = 10
 const ids = seededRandom(43)
 
-export class Town {
+export class MembershipSim {
   readonly clock: ManualClock
   readonly switchboard: MemoryNetwork
   readonly datagrams: MemoryDatagrams
   /** The running peers. */
-  readonly residents: Resident[] = []
+  readonly residents: SimulatedMember[] = []
   /** Hosts from and to which no datagram passes. */
   readonly filtered = new Set<string>()
-  readonly #isBeside: boolean
+  readonly #isSecondCluster: boolean
 
   /** @param beside another cluster, whose network and clock this one shares */
-  constructor(t: { teardown(action: () => Promise<void>): void }, { beside }: { readonly beside?: Town } = {}) {
+  constructor(t: { teardown(action: () => Promise<void>): void }, { beside }: { readonly beside?: MembershipSim } = {}) {
     this.clock = beside?.clock ?? new ManualClock()
     this.switchboard = beside?.switchboard ?? new MemoryNetwork(this.clock)
     this.datagrams = beside?.datagrams ?? new MemoryDatagrams()
-    this.#isBeside = beside !== undefined
-    if (!this.#isBeside)
+    this.#isSecondCluster = beside !== undefined
+    if (!this.#isSecondCluster)
       this.datagrams.delivery = (from, to, bytes) => {
         const [a, b] = [parseAddress(from).host, parseAddress(to).host]
         const isLost = this.filtered.has(a) || this.filtered.has(b) || this.switchboard.isCut(a, b)
@@ -77,24 +77,24 @@ export class Town {
   }
 
   /** Adds a peer. A worker links to the first peer, if there is one; managers link to each other. */
-  async add(overrides: ResidentOptions = {}): Promise<Resident> {
+  async add(overrides: SimulatedMemberOptions = {}): Promise<SimulatedMember> {
     const number = this.residents.length
     const {
       role = number === 0 ? 'manager' : 'worker',
       datagrams = 'on',
-      name = `${this.#isBeside ? 'q' : 'p'}${number}`,
+      name = `${this.#isSecondCluster ? 'q' : 'p'}${number}`,
       epoch = 1,
     } = overrides
     const node = overrides.node ?? makeId(ids)
-    const issuer = this.#isBeside ? stranger : authority
+    const issuer = this.#isSecondCluster ? stranger : authority
     const host = makeHost({ role, node, credentials: issuer.credentials(role, node) })
     const options = { clock: this.clock, random: seededRandom(1000 + number), transport: this.switchboard.host(name) }
     const pool = await LinkPool.listen(host, { ...options, listen: overrides.listen ?? `${name}:0` })
     if (overrides.lateMs !== undefined) await this.pass(overrides.lateMs)
     const warnings: string[] = []
     const logger = { ...silentLogger, warn: (_detail: object, message: string) => warnings.push(message) }
-    const knows: { keyring: Keyring } = { keyring: overrides.keyring ?? firstRing }
-    const sealing = { node, cluster: this.#isBeside ? 'otherother00' : cluster, epoch, keyring: () => knows.keyring }
+    const keyState: { keyring: Keyring } = { keyring: overrides.keyring ?? firstRing }
+    const sealing = { node, cluster: this.#isSecondCluster ? 'otherother00' : cluster, epoch, keyring: () => keyState.keyring }
     const lane = datagrams === 'on' ? new DatagramLane(this.datagrams.bind(pool.address), sealing) : undefined
     const membership = await PeerMembership.open({
       ...options,
@@ -108,7 +108,7 @@ export class Town {
       file: overrides.file,
     })
     membership.start()
-    const resident: Resident = Object.assign(knows, { name, node, role, pool, lane, membership, warnings })
+    const resident: SimulatedMember = Object.assign(keyState, { name, node, role, pool, lane, membership, warnings })
     const managers = this.residents.filter((other) => other.role === 'manager')
     for (const other of role === 'manager' ? managers : managers.slice(0, 1)) pool.keep(other.node, other.pool.address, 'session')
     this.residents.push(resident)
@@ -116,33 +116,33 @@ export class Town {
   }
 
   /** Whether all these peers see each other as alive. */
-  isOne(all: readonly Resident[] = this.residents): boolean {
+  isOne(all: readonly SimulatedMember[] = this.residents): boolean {
     return all.every(({ membership }) => all.every(({ node }) => membership.member(node)?.state === 'alive'))
   }
 
   /** Adds `count` peers, and waits until all see each other as alive. */
-  async form(count: number, overrides: ResidentOptions = {}): Promise<void> {
+  async form(count: number, overrides: SimulatedMemberOptions = {}): Promise<void> {
     for (let number = 0; number < count; number++) await this.add(overrides)
     await this.until(() => this.isOne(), 20_000)
   }
 
   /** Blocks all links and datagrams between this peer and the others. */
-  cutOff({ name }: Resident): void {
+  cutOff({ name }: SimulatedMember): void {
     for (const other of this.residents) if (other.name !== name) this.switchboard.cut(name, other.name)
   }
 
-  heal({ name }: Resident): void {
+  heal({ name }: SimulatedMember): void {
     for (const other of this.residents) if (other.name !== name) this.switchboard.heal(name, other.name)
   }
 
   /** Ends the peer's process without notice. */
-  async crash(resident: Resident): Promise<void> {
+  async crash(resident: SimulatedMember): Promise<void> {
     this.residents.splice(this.residents.indexOf(resident), 1)
     this.filtered.add(resident.name)
     this.switchboard.crash(resident.name)
     // Drop whatever the peer sends while it stops.
-    await this.#during(Promise.all([resident.pool.stop(), resident.lane?.close()]))
-    await this.#during(resident.membership.stop())
+    await this.#advanceUntilDone(Promise.all([resident.pool.stop(), resident.lane?.close()]))
+    await this.#advanceUntilDone(resident.membership.stop())
   }
 
   async pass(ms: number): Promise<void> {
@@ -150,9 +150,9 @@ export class Town {
   }
 
   /** Milliseconds until the condition held. @throws when it did not within `withinMs` */
-  async until(claim: () => boolean, withinMs: number): Promise<number> {
+  async until(condition: () => boolean, withinMs: number): Promise<number> {
     for (let passed = 0; passed <= withinMs; passed += stepMs) {
-      if (claim()) return passed
+      if (condition()) return passed
       await this.#step()
     }
     throw new Error(`not within ${withinMs} ms`)
@@ -167,7 +167,7 @@ export class Town {
     }
   }
 
-  async #during(work: Promise<unknown>): Promise<void> {
+  async #advanceUntilDone(work: Promise<unknown>): Promise<void> {
     let isOver = false
     const over = work.finally(() => {
       isOver = true
@@ -177,8 +177,8 @@ export class Town {
   }
 
   async #close(): Promise<void> {
-    await this.#during(Promise.all(this.residents.map(({ membership }) => membership.stop())))
-    await this.#during(
+    await this.#advanceUntilDone(Promise.all(this.residents.map(({ membership }) => membership.stop())))
+    await this.#advanceUntilDone(
       Promise.all(this.residents.flatMap(({ pool, lane }) => (lane === undefined ? [pool.stop()] : [pool.stop(), lane.close()]))),
     )
   }

@@ -25,7 +25,7 @@ const machine = (more: Partial<Machine> = {}): Machine => ({
 })
 
 /** Connected peers that a test can configure individually. */
-function town(t: Test) {
+function peerGroup(t: Test) {
   const peers = new Map<number, Raft<number, unknown>>()
   const cut = new Set<number>()
   t.teardown(() => Promise.all([...peers.values()].map((peer) => peer.stop())))
@@ -70,7 +70,7 @@ async function until(holds: () => boolean, withinMs = 20_000): Promise<void> {
 }
 
 t.test('the remaining one of two voters leads alone, even after a crash right after the removal', async (t) => {
-  const { peers, open, founder } = town(t)
+  const { peers, open, founder } = peerGroup(t)
   const dir = t.testdir()
   for (const id of [1, 2]) (await open(id, { bootstrap: [1, 2], dir: join(dir, String(id)) })).start()
   const first = await founder()
@@ -89,7 +89,7 @@ t.test('the remaining one of two voters leads alone, even after a crash right af
 })
 
 t.test('an election during a long, partly compacted backlog stops no peer', async (t) => {
-  const { peers, open } = town(t)
+  const { peers, open } = peerGroup(t)
   const files = new MemoryFiles()
   const before = await open(1, { bootstrap: [1], files, tickMs: 10, snapshotEveryEntries: 1e6 })
   before.start()
@@ -110,7 +110,7 @@ t.test('an election during a long, partly compacted backlog stops no peer', asyn
 })
 
 t.test('a leader whose disk hangs hands over to one whose disk does not', async (t) => {
-  const { open, founder, leader } = town(t)
+  const { open, founder, leader } = peerGroup(t)
   const hung = new Set<number>()
   const released = deferred()
   for (const id of [1, 2, 3]) {
@@ -139,7 +139,7 @@ t.test('a leader whose disk hangs hands over to one whose disk does not', async 
 })
 
 t.test('retrying a command with an undecodable result stops no peer', async (t) => {
-  const { open } = town(t)
+  const { open } = peerGroup(t)
   const apply = () => ({ at: new Date(Number.NaN) })
   const peer = await open(1, { bootstrap: [1], stateMachine: machine({ apply }) })
   peer.start()
@@ -150,7 +150,7 @@ t.test('retrying a command with an undecodable result stops no peer', async (t) 
 })
 
 t.test('a stalled snapshot iterator does not block shutdown', async (t) => {
-  const { open } = town(t)
+  const { open } = peerGroup(t)
   const requested = deferred()
   const snapshot = async function* () {
     yield Buffer.of(1)
@@ -167,14 +167,14 @@ t.test('a stalled snapshot iterator does not block shutdown', async (t) => {
 })
 
 t.test('a non-string request id is refused, and an unencodable result stops no peer', async (t) => {
-  const { open } = town(t)
-  const circle: { self?: unknown } = {}
-  circle.self = circle
-  const peer = await open(1, { bootstrap: [1], stateMachine: machine({ apply: () => circle }) })
+  const { open } = peerGroup(t)
+  const circular: { self?: unknown } = {}
+  circular.self = circular
+  const peer = await open(1, { bootstrap: [1], stateMachine: machine({ apply: () => circular }) })
   peer.start()
   await until(() => peer.status().role === 'leader')
   await t.rejects(peer.apply(1, { requestId: 42 as unknown as string }), { code: 'ERR_SKEIN_INVALID_OPTION' })
-  t.equal(await peer.apply(1, { requestId: 'a' }), circle)
+  t.equal(await peer.apply(1, { requestId: 'a' }), circular)
   t.equal(await peer.apply(1, { requestId: 'a' }), undefined, 'it was not to be remembered')
   t.equal(peer.status().role, 'leader')
 })
@@ -202,7 +202,7 @@ t.test('large remembered results are split into chunks within the snapshot limit
 })
 
 t.test('a snapshot requested during an install completes', async (t) => {
-  const { open, cut } = town(t)
+  const { open, cut } = peerGroup(t)
   const leader = await open(1, { bootstrap: [1], files: new MemoryFiles(), trailingEntries: 0 })
   leader.start()
   await until(() => leader.status().role === 'leader')
@@ -232,7 +232,7 @@ t.test('a snapshot requested during an install completes', async (t) => {
 })
 
 t.test('nothing of a snapshot is under way once a peer has stopped', async (t) => {
-  const { open } = town(t)
+  const { open } = peerGroup(t)
   const dir = t.testdir()
   const chunk = Buffer.alloc(20 * 1024 * 1024, 1)
   const peer = await open(1, { bootstrap: [1], dir, stateMachine: machine({ snapshot: () => [chunk, chunk] }) })

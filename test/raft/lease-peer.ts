@@ -33,16 +33,16 @@ export type ChildMessage =
     }
 
 /** A clock that stops while the process is stopped, and is therefore unsafe for leases. */
-function dreamingClock(): Clock {
-  let [dream, last] = [0, performance.now()]
-  const wake = () => {
+function pausingClock(): Clock {
+  let [elapsedMs, last] = [0, performance.now()]
+  const readTime = () => {
     const now = performance.now()
-    dream += Math.min(now - last, 20)
+    elapsedMs += Math.min(now - last, 20)
     last = now
-    return dream
+    return elapsedMs
   }
-  setInterval(wake, 5).unref()
-  return { ...systemClock, now: wake, wallMs: wake }
+  setInterval(readTime, 5).unref()
+  return { ...systemClock, now: readTime, wallMs: readTime }
 }
 
 const [id, ids, clockName] = [Number(process.argv[2]), (process.argv[3] ?? '').split(',').map(Number), process.argv[4]]
@@ -57,7 +57,7 @@ const raft = await Raft.open({
   // Keep the whole log, so that a resumed peer never needs a snapshot.
   snapshotEveryEntries: 1e9,
   tickMs: 50,
-  ...(clockName === 'dreaming' ? { clock: dreamingClock() } : {}),
+  ...(clockName === 'dreaming' ? { clock: pausingClock() } : {}),
   transport: {
     send: (to, frame) => {
       sendToParent({ type: 'frame', to, frame: Buffer.from(frame).toString('base64') })

@@ -10,7 +10,7 @@ import { ids, Processes } from './processes.js'
 import { Group } from './raft-group.js'
 
 /** Suspends a leader with a lease until a new leader has written, then reads from the still isolated old leader. */
-async function sleepThrough(t: Test, clockName: 'honest' | 'dreaming') {
+async function readAfterSuspension(t: Test, clockName: 'honest' | 'dreaming') {
   const processes = new Processes(t, clockName)
   const old = await processes.leader()
   await processes.request(old.id, { type: 'add', add: 1 })
@@ -27,7 +27,7 @@ async function sleepThrough(t: Test, clockName: 'honest' | 'dreaming') {
 t.test(
   'a process that slept longer than its lease refuses to read while it is cut off, and reads what is true when it is not',
   async (t) => {
-    const { processes, old, before, written, pending } = await sleepThrough(t, 'honest')
+    const { processes, old, before, written, pending } = await readAfterSuspension(t, 'honest')
     t.equal(before.value, 1)
     t.equal(written.value, 11)
     t.equal(pending.code, 'ERR_SKEIN_NO_QUORUM')
@@ -39,7 +39,7 @@ t.test(
 )
 
 t.test('the same read is stale if the clock stops with the process', async (t) => {
-  const { written, pending } = await sleepThrough(t, 'dreaming')
+  const { written, pending } = await readAfterSuspension(t, 'dreaming')
   t.equal(written.value, 11)
   t.equal(pending.value, 1)
 })

@@ -35,7 +35,7 @@ async function withOldCopy(t: Test) {
   return { peers, leader, id, dir: dirs[id] as string, copy }
 }
 
-async function endsAsForgetful(t: Test, { raft }: Member): Promise<void> {
+async function assertStopsAsCorrupt(t: Test, { raft }: Member): Promise<void> {
   const error = await raft.ended
   t.match(error, { code: 'ERR_SKEIN_CORRUPT', message: /acknowledged entry \d+, and its log ends at \d+.*under a new raft id/ })
   await t.rejects(raft.apply({ add: 1 }), { code: 'ERR_SKEIN_CORRUPT' }, 'and takes no part any more')
@@ -44,14 +44,14 @@ async function endsAsForgetful(t: Test, { raft }: Member): Promise<void> {
 t.test('a peer restored from an older copy of its directory stops, and the error gives the remedy', async (t) => {
   const { peers, leader, id, copy } = await withOldCopy(t)
   const restored = await peers.start(id, { dir: copy })
-  await endsAsForgetful(t, restored)
+  await assertStopsAsCorrupt(t, restored)
   t.equal(await leader.raft.apply({ add: 1 }), 7, 'the others go on')
 })
 
 t.test('a peer that reuses its raft id with an empty directory stops, because it could vote twice', async (t) => {
   const { peers, leader, id } = await withOldCopy(t)
   const empty = await peers.start(id, { dir: await freshDir(t) })
-  await endsAsForgetful(t, empty)
+  await assertStopsAsCorrupt(t, empty)
   t.equal(await leader.raft.apply({ add: 1 }), 7)
 })
 

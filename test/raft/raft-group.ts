@@ -109,10 +109,10 @@ export class Group {
   }
 
   /** Resolves once `condition` holds. Checks after every frame and event. */
-  until(claim: () => boolean): Promise<void> {
+  until(condition: () => boolean): Promise<void> {
     const { promise, resolve } = deferred()
     const check = (): void => {
-      if (!claim()) return
+      if (!condition()) return
       this.#checks.delete(check)
       resolve()
     }

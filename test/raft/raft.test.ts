@@ -183,13 +183,13 @@ t.test('leadership transfers to the given voter, or by default to another, and e
   const peers = group(t)
   const { raft } = await peers.found(1, 2, 3)
   const leaders: RaftId[] = []
-  const forget = raft.observe((event) => {
+  const unsubscribe = raft.observe((event) => {
     if (event.type === 'role' && event.leader !== 0) leaders.push(event.leader)
   })
   const [to] = raft.status().conf.voters.filter((id) => id !== raft.id) as [RaftId]
   await raft.transferLeadership(to)
   t.equal(leaders.at(-1), to)
-  forget()
+  unsubscribe()
   const next = await peers.leader()
   await next.raft.transferLeadership()
   t.not((await peers.leader()).raft.id, next.raft.id)

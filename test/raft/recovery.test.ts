@@ -34,7 +34,7 @@ async function logOf(t: Test, changes: readonly ConfChange[], commit: number, mo
 }
 
 const single = (type: 'v' | 'l' | 'r', nodeId: number): ConfChange => ({ v1: true, changes: [{ type, nodeId }] })
-const three = [1, 2, 3].map((id) => single('v', id))
+const threeVoters = [1, 2, 3].map((id) => single('v', id))
 
 t.test('one of three voters goes on alone with all it had, and others may be added', async (t) => {
   const dirs = { 1: await freshDir(t), 2: await freshDir(t), 3: await freshDir(t) }
@@ -61,7 +61,7 @@ t.test('one of three voters goes on alone with all it had, and others may be add
 
 t.test('recovery commits the uncommitted entries; a plan reports them and changes nothing', async (t) => {
   const tail = { type: 'EntryNormal' as const, term: 2, index: 4, data: Buffer.from('maybe') }
-  const dir = await logOf(t, three, 3, [{ entries: [tail] }])
+  const dir = await logOf(t, threeVoters, 3, [{ entries: [tail] }])
   const [name] = await readdir(join(dir, 'log'))
   const file = join(dir, 'log', name as string)
   const before = await readFile(file)
@@ -79,7 +79,7 @@ t.test('recovery commits the uncommitted entries; a plan reports them and change
 })
 
 t.test('a change of members at the end of the log counts, committed or not', async (t) => {
-  const dir = await logOf(t, [...three, single('r', 2), single('l', 4)], 3)
+  const dir = await logOf(t, [...threeVoters, single('r', 2), single('l', 4)], 3)
   const { members, removed } = await planRecovery(dir)
   t.match(members, { voters: [1, 3], learners: [4] })
   t.same(removed, [2, 3, 4], 'a member that may not know of its removal counts too')
@@ -106,7 +106,7 @@ t.test('a joint configuration is left first', async (t) => {
       { type: 'r', nodeId: 1 },
     ],
   }
-  const plan = await recoverRaft(await logOf(t, [...three, joint], 4))
+  const plan = await recoverRaft(await logOf(t, [...threeVoters, joint], 4))
   t.match(plan.members, { votersOutgoing: [1, 2, 3], voters: [2, 3, 4] })
   t.same(
     plan.entries.map(({ data }) => Buffer.from(data).toString()),
@@ -131,9 +131,9 @@ t.test('what cannot be recovered is refused by name, and stays as it is', async 
   const rejected = { code: 'ERR_SKEIN_PRECONDITION' }
   await t.rejects(recoverRaft(await freshDir(t)), { ...rejected, message: /no raft log/ })
   await t.rejects(recoverRaft(await logOf(t, [single('v', 1)], 1)), { ...rejected, message: /only member already/ })
-  await t.rejects(recoverRaft(await logOf(t, [...three, single('r', 1)], 4)), { ...rejected, message: /it was removed/ })
+  await t.rejects(recoverRaft(await logOf(t, [...threeVoters, single('r', 1)], 4)), { ...rejected, message: /it was removed/ })
 
-  const dir = await logOf(t, three, 3)
+  const dir = await logOf(t, threeVoters, 3)
   const [name] = await readdir(join(dir, 'log'))
   const file = join(dir, 'log', name as string)
   const bytes = await readFile(file)

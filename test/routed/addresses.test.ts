@@ -17,7 +17,7 @@ import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 import { createRouted, engineNode, onNetwork, report } from './support.js'
 
 /** A cluster of `count` nodes with the routed network `net`, whose subnet has three blocks of eight addresses. */
-function small(count: number) {
+function clusterWithSmallSubnet(count: number) {
   const cluster = new BenchCluster({ level: 9 })
   const nodes = cluster.nodes(count, engineNode)
   createRouted(cluster, 'net', '10.1.0.0/26')
@@ -53,14 +53,14 @@ t.test('a slot gets its last address, and another slot the one that was unused l
 })
 
 t.test('a full network leaves tasks pending, with the cause and the remedy', async (t) => {
-  const { add, addresses, why } = small(2)
+  const { add, addresses, why } = clusterWithSmallSubnet(2)
   const web = add('web', 30)
   t.equal(new Set(addresses(web)).size, 24)
   t.match(why(web), /net has no free address: all 3 blocks of 8 addresses in 10.1.0.0\/26 are taken; .* larger subnet/)
 })
 
 t.test('an empty block passes to another node once all nodes of the network have confirmed', async (t) => {
-  const { cluster, nodes, add, addresses, why, remove } = small(3)
+  const { cluster, nodes, add, addresses, why, remove } = clusterWithSmallSubnet(3)
   add('other', 1, 1)
   remove(add('big', 16, 0))
   const late = add('late', 1, 2)
@@ -73,7 +73,7 @@ t.test('an empty block passes to another node once all nodes of the network have
 })
 
 t.test('tasks avoid the nodes that cannot route, and say why', async (t) => {
-  const { cluster, nodes, add, addresses, why } = small(2)
+  const { cluster, nodes, add, addresses, why } = clusterWithSmallSubnet(2)
   report(cluster, nodes[0]!, { obstacle: 'wg is missing; install wireguard-tools' })
   report(cluster, nodes[1]!, { clashes: [{ network: 'net', why: 'it overlaps eth1' }] })
   const old = cluster.node('old', { ...engineNode, supports: 8 })
@@ -86,7 +86,7 @@ t.test('tasks avoid the nodes that cannot route, and say why', async (t) => {
 })
 
 t.test('only nodes that share a network are peers, and a removed node is dropped', async (t) => {
-  const { cluster, nodes, add } = small(3)
+  const { cluster, nodes, add } = clusterWithSmallSubnet(3)
   const peers = () => nodes.map((node) => routedPlanOf(cluster.tables, node)?.peers.length)
   add('a', 1, 0)
   add('b', 1, 1)
@@ -99,7 +99,7 @@ t.test('only nodes that share a network are peers, and a removed node is dropped
 })
 
 t.test('after a recovery from older state, no block is given out until the nodes have reported', async (t) => {
-  const { cluster, nodes, add, addresses } = small(3)
+  const { cluster, nodes, add, addresses } = clusterWithSmallSubnet(3)
   add('a', 1, 0)
   cluster.apply({ op: 'cluster.recover', keep: cluster.node('manager', { role: 'manager' }) })
   t.equal(addresses(add('b', 1, 0)).length, 1, 'a node goes on using its own block')
@@ -111,7 +111,7 @@ t.test('after a recovery from older state, no block is given out until the nodes
 })
 
 t.test('a removed network keeps its subnet until its nodes confirm, and then leaves no row', async (t) => {
-  const { cluster, nodes, add, remove } = small(2)
+  const { cluster, nodes, add, remove } = clusterWithSmallSubnet(2)
   const { tables } = cluster
   remove(add('a', 1, 0))
   cluster.apply({ op: 'network.remove', id: 'net' })
@@ -123,7 +123,7 @@ t.test('a removed network keeps its subnet until its nodes confirm, and then lea
 })
 
 t.test('subnets avoid each other and what the hosts use', async (t) => {
-  const { cluster } = small(0)
+  const { cluster } = clusterWithSmallSubnet(0)
   const named = (count: number) => Array.from({ length: count }, (_, at) => ({ name: `net${at}` }))
   const route = [{ subnet: '10.0.0.0/8', user: 'a route on h2' }]
   t.equal(new Set(chooseSubnets(cluster.tables, named(256), [])).size, 256)
@@ -152,7 +152,7 @@ t.test('settings that cannot work are refused', async (t) => {
 })
 
 t.test('a namespace needs a quota, and a cluster needs level 9', async (t) => {
-  const { cluster } = small(0)
+  const { cluster } = clusterWithSmallSubnet(0)
   const op = { op: 'network.create', id: 'x', name: 'x', labels: {}, routedSubnet: '10.2.0.0/20', namespace: 'team' } as const
   cluster.apply({ op: 'namespace.create', id: 'team', name: 'team', labels: {} })
   t.throws(() => cluster.apply(op), /quota routedNetworks/)

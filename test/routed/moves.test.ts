@@ -7,7 +7,7 @@ import t from 'tap'
 import { moveWarnings } from '../../lib/features/stacks/routing/moves.js'
 import type { Stack } from '../../lib/model/stacks/loaded-stack.js'
 
-const on = (networks: string) => ({ name: 'shop_db', task: { image: 'db', networks: networks.split(' ') } })
+const serviceOn = (networks: string) => ({ name: 'shop_db', task: { image: 'db', networks: networks.split(' ') } })
 
 for (const [before, after, warning] of [
   ['local', 'routed', /may not reach each other.*skein stack stop shop/],
@@ -17,7 +17,7 @@ for (const [before, after, warning] of [
   ['routed', 'routed', /^$/],
 ] as const)
   t.test(`a service moves from ${before} to ${after}`, async (t) => {
-    const stack = { name: 'shop', services: [on(after)] } as unknown as Stack
-    t.match(moveWarnings(stack, [{ spec: on(before) }], ['routed'])[0]?.text ?? '', warning)
-    t.same(moveWarnings(stack, [{ spec: on(before), stopped: { by: 'admin', atMs: 0 } }], ['routed']), [])
+    const stack = { name: 'shop', services: [serviceOn(after)] } as unknown as Stack
+    t.match(moveWarnings(stack, [{ spec: serviceOn(before) }], ['routed'])[0]?.text ?? '', warning)
+    t.same(moveWarnings(stack, [{ spec: serviceOn(before), stopped: { by: 'admin', atMs: 0 } }], ['routed']), [])
   })

@@ -67,7 +67,7 @@ export function idOf(name: string): string {
 
 export function reserving(
   reserve: NonNullable<NonNullable<NonNullable<ServiceShape['task']>['resources']>['reserve']>,
-  word = 'v1',
+  command = 'v1',
 ) {
-  return { task: { command: [word], resources: { reserve } } }
+  return { task: { command: [command], resources: { reserve } } }
 }

@@ -236,8 +236,8 @@ t.test('yielding after each group gives the same assignments as one whole plan',
     more = plan.more
   }
   t.equal(plans, 4, 'three groups, and one look that finds nothing')
-  const picture = (cluster: BenchCluster) => [...cluster.tables.tasks()].map(({ handle, node }) => `${handle} ${node}`)
-  t.same(picture(sliced), picture(full))
+  const assignmentsOf = (cluster: BenchCluster) => [...cluster.tables.tasks()].map(({ handle, node }) => `${handle} ${node}`)
+  t.same(assignmentsOf(sliced), assignmentsOf(full))
 })
 
 t.test('in any cluster, placement respects capacity and constraints and places all that fits', async () => {

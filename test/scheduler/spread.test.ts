@@ -13,7 +13,7 @@ import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
  * A candidate node. `level` counts its tasks of this service, `total` all its tasks, and `headroom` how many more fit. A
  * `penalty` for failures ranks it behind the others.
  */
-interface Row {
+interface CandidateNode {
   readonly level: number
   readonly headroom: number
   readonly total: number
@@ -32,25 +32,25 @@ const row = fc.record({
 })
 
 /** The reference implementation: places one task at a time on the best candidate. */
-function greedy(rows: readonly Row[], count: number, preferences: readonly ('zone' | 'rack')[]): number[] {
+function greedy(rows: readonly CandidateNode[], count: number, preferences: readonly ('zone' | 'rack')[]): number[] {
   const assigned = rows.map(() => 0)
-  const isOpen = (index: number): boolean => (rows[index] as Row).headroom > (assigned[index] as number)
+  const isOpen = (index: number): boolean => (rows[index] as CandidateNode).headroom > (assigned[index] as number)
   const leastPenalty = (): number => Math.min(...rows.filter((_, index) => isOpen(index)).map(({ penalty }) => penalty))
-  const ofService = (index: number): number => (rows[index] as Row).level + (assigned[index] as number)
+  const ofService = (index: number): number => (rows[index] as CandidateNode).level + (assigned[index] as number)
   for (let left = count; left > 0; left--) {
     const penalty = leastPenalty()
-    const hasCapacity = (index: number): boolean => isOpen(index) && (rows[index] as Row).penalty === penalty
+    const hasCapacity = (index: number): boolean => isOpen(index) && (rows[index] as CandidateNode).penalty === penalty
     let branch = rows.map((_, index) => index)
     for (const preference of preferences) {
-      const values = [...new Set(branch.map((index) => (rows[index] as Row)[preference]))].sort((a, b) => a - b)
-      const options = values.map((value) => branch.filter((index) => (rows[index] as Row)[preference] === value))
+      const values = [...new Set(branch.map((index) => (rows[index] as CandidateNode)[preference]))].sort((a, b) => a - b)
+      const options = values.map((value) => branch.filter((index) => (rows[index] as CandidateNode)[preference] === value))
       const usable = options.filter((option) => option.some(hasCapacity))
       const load = (option: readonly number[]): number => option.reduce((sum, index) => sum + ofService(index), 0)
       branch = usable.reduce((best, option) => (load(option) < load(best) ? option : best), usable[0] ?? [])
     }
     const better = (a: number, b: number): number =>
       ofService(a) - ofService(b) ||
-      (rows[a] as Row).total + (assigned[a] as number) - (rows[b] as Row).total - (assigned[b] as number) ||
+      (rows[a] as CandidateNode).total + (assigned[a] as number) - (rows[b] as CandidateNode).total - (assigned[b] as number) ||
       a - b
     const [best] = branch.filter(hasCapacity).sort(better)
     if (best === undefined) return assigned
@@ -59,7 +59,7 @@ function greedy(rows: readonly Row[], count: number, preferences: readonly ('zon
   return assigned
 }
 
-function tableOf(rows: readonly Row[]): NodeTable {
+function tableOf(rows: readonly CandidateNode[]): NodeTable {
   const cluster = new BenchCluster()
   for (const [index, { zone, rack }] of rows.entries()) {
     cluster.node(`n${String(index).padStart(3, '0')}`, { labels: { zone: `z${zone}`, rack: `r${rack}` } })

@@ -13,7 +13,7 @@ const parts = 4
 const timeout = 1_500_000
 t.setTimeout(timeout)
 
-const text = `
+const stackFile = `
 services:
   web:
     command: [sleep]
@@ -30,7 +30,7 @@ t.test('the heap stops growing once the histories are full', { timeout }, async 
   const churn = await churnOf(cluster, {
     createQueue,
     connect: () => connect(invitation),
-    deploy: (name) => cluster.stacks.deploy({ name, files: { token: name }, text }),
+    deploy: (name) => cluster.stacks.deploy({ name, files: { token: name }, text: stackFile }),
   })
   let [heapMb, growthMb] = [(await retainedBytes()) / 1e6, 0]
   for (let part = 1; part <= parts; part++) {

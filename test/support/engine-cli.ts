@@ -31,7 +31,7 @@ export async function runIn(engine: TestEngine, service: string, script: string)
 }
 
 /** The output of a script in a new container of the image. */
-export async function runOn({ docker }: TestEngine, Image: string, script: string): Promise<string> {
+export async function runInImage({ docker }: TestEngine, Image: string, script: string): Promise<string> {
   const container = await docker.createContainer({
     Image,
     Cmd: ['sh', '-c', `${script}; echo`],

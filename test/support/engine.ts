@@ -23,14 +23,14 @@ import type Dockerode from 'dockerode'
 import { isolate, labAddress, labBlocker } from './lab.js'
 
 /** An engine runs several short Go programs for each container. These settings save a quarter of their CPU time. */
-export const frugalGo = { GOGC: 'off', GOMEMLIMIT: '200MiB', GOMAXPROCS: '1' }
+export const lowCpuGoEnv = { GOGC: 'off', GOMEMLIMIT: '200MiB', GOMAXPROCS: '1' }
 
 let entered: Lab | undefined
 
 /** Call this first in a test file. The rest of the file runs in a lab, or is skipped with the reason. */
 export async function enterLab({ isMeasuring = false } = {}): Promise<Lab> {
   const blocker = labBlocker()
-  if (!isMeasuring) Object.assign(process.env, frugalGo)
+  if (!isMeasuring) Object.assign(process.env, lowCpuGoEnv)
   if (blocker === undefined) {
     entered ??= new Lab(isolate())
     return entered
@@ -143,7 +143,7 @@ export class Lab {
     const server = await serve(this.here, dir, ['docker-registry', 'serve', join(dir, 'config.yml')], async () =>
       (await fetch(`http://${address}/v2/`)).text(),
     )
-    return { address, stop: () => end(server, 'SIGKILL') }
+    return { address, stop: () => killAndWait(server, 'SIGKILL') }
   }
 }
 
@@ -227,7 +227,7 @@ export class TestEngine {
 
   /** Containers keep running after SIGKILL. SIGTERM stops them. */
   async kill(signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
-    if (this.#process !== undefined) await end(this.#process, signal)
+    if (this.#process !== undefined) await killAndWait(this.#process, signal)
   }
 
   async hasContainerdStore(): Promise<boolean> {
@@ -316,7 +316,7 @@ async function serve(
   return server
 }
 
-async function end(server: ChildProcess, signal: NodeJS.Signals): Promise<void> {
+async function killAndWait(server: ChildProcess, signal: NodeJS.Signals): Promise<void> {
   server.ref()
   if (server.kill(signal)) await once(server, 'exit')
 }

@@ -8,7 +8,7 @@ import { nginx } from '../drill/images/nginx.js'
 import { node } from '../drill/images/node.js'
 import { postgres } from '../drill/images/postgres.js'
 import { redis } from '../drill/images/redis.js'
-import type { Settings } from '../drill/images/registry.js'
+import type { ImageSettings } from '../drill/images/registry.js'
 import { appFiles, type Behaviour, publicNames, releaseOf } from '../drill/images/shop.js'
 import { projectDir } from '../drill/site/software.js'
 import { containerdSocket, home, pathOf } from './kube-node.js'
@@ -21,7 +21,7 @@ let skeinLayer: Promise<string> | undefined
 let publicImages: Promise<unknown> | undefined
 
 /** Loads busybox under this name, with further files. Resolves to the name. */
-export async function loadBusybox(name: string, files: Files = {}, settings: Partial<Settings> = {}): Promise<string> {
+export async function loadBusybox(name: string, files: Files = {}, settings: Partial<ImageSettings> = {}): Promise<string> {
   const layers = await Promise.all([baseFiles().then(layerOf), layerOf(files)])
   return load(name, layers, { Env: [`PATH=${searchPath}`], Cmd: ['sh'], ...settings })
 }
@@ -30,7 +30,7 @@ export async function loadBusybox(name: string, files: Files = {}, settings: Par
  * Loads Node and the built package under this name, with further files. Resolves to the name.
  * The command `skein` is on the path, and programs in /app can import `skein`.
  */
-export async function loadSkein(name: string, files: Files = {}, settings: Partial<Settings> = {}): Promise<string> {
+export async function loadSkein(name: string, files: Files = {}, settings: Partial<ImageSettings> = {}): Promise<string> {
   skeinLayer ??= layerOf(skeinFiles())
   const layers = await Promise.all([withNode(), skeinLayer, layerOf(files)])
   return load(name, layers.flat(), { ...node.settings, WorkingDir: '/app', ...settings })
@@ -80,7 +80,7 @@ async function layerOf(files: Files): Promise<string> {
 }
 
 /** Imports an archive in the form of `docker save`. */
-async function load(name: string, layers: readonly string[], config: Settings): Promise<string> {
+async function load(name: string, layers: readonly string[], config: ImageSettings): Promise<string> {
   const dir = mkdtempSync(join(home, 'image-'))
   const architecture = process.arch === 'x64' ? 'amd64' : process.arch
   const rootfs = { type: 'layers', diff_ids: layers.map((digest) => `sha256:${digest}`) }

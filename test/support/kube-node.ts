@@ -7,7 +7,7 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync
 import { selfSigned } from './self-signed.js'
 
 /** See scripts/unpack-kubernetes.sh. */
-export const programs = process.env.SKEIN_TEST_KUBERNETES ?? '/usr/local/lib/skein-test-kubernetes'
+export const programsDir = process.env.SKEIN_TEST_KUBERNETES ?? '/usr/local/lib/skein-test-kubernetes'
 export const home = '/run/lab/kube'
 /** The node's address on the bridge of the pods. The API server and the name server listen there. */
 export const nodeAddress = '10.88.0.1'
@@ -22,8 +22,8 @@ export const pauseImage = 'localhost/pause:1'
 export const identity = `${home}/identity.pem`
 export const authority = `${home}/authority.pem`
 
-const pods = '10.88.0.0/22'
-const services = '10.96.0.0/22'
+const podCidr = '10.88.0.0/22'
+const serviceCidr = '10.96.0.0/22'
 const etcd = 'http://127.0.0.1:2379'
 
 /** The kubelet would set these for the whole machine, so it is shown private copies with the values that it expects. */
@@ -50,7 +50,7 @@ mount --make-rshared /
 ip link add kube0 address 02:00:00:00:01:fe type bridge
 ip addr add ${nodeAddress}/22 dev kube0
 ip link set kube0 up
-ip route add ${services} dev kube0
+ip route add ${serviceCidr} dev kube0
 cd /sys/fs/cgroup
 if [ -e cgroup.controllers ]; then mkdir -p "$1"; [ ! -e "$1/cpu.weight" ] || echo 600 > "$1/cpu.weight"; exit; fi
 for hierarchy in */; do mkdir -p "$hierarchy$1"; done
@@ -68,7 +68,7 @@ sandbox_image = "${pauseImage}"
 restrict_oom_score_adj = true
 disable_apparmor = true
 [plugins."io.containerd.grpc.v1.cri".cni]
-bin_dir = "${programs}/cni"
+bin_dir = "${programsDir}/cni"
 conf_dir = "${home}/cni"
 `
 
@@ -90,7 +90,7 @@ const network = {
   cniVersion: '1.0.0',
   name: 'pods',
   plugins: [
-    { type: 'bridge', bridge: 'kube0', isDefaultGateway: true, hairpinMode: true, ipam: { type: 'host-local', subnet: pods } },
+    { type: 'bridge', bridge: 'kube0', isDefaultGateway: true, hairpinMode: true, ipam: { type: 'host-local', subnet: podCidr } },
     { type: 'portmap', capabilities: { portMappings: true } },
   ],
 }
@@ -127,7 +127,7 @@ const kubelet = {
   clusterDNS: [nodeAddress],
 }
 
-const elected = { kubeconfig, 'secure-port': 0, 'leader-elect': false }
+const controllerFlags = { kubeconfig, 'secure-port': 0, 'leader-elect': false }
 
 const flags = {
   containerd: { config: `${home}/containerd.toml` },
@@ -138,7 +138,7 @@ const flags = {
     'watch-cache': false,
     'bind-address': nodeAddress,
     'advertise-address': nodeAddress,
-    'service-cluster-ip-range': services,
+    'service-cluster-ip-range': serviceCidr,
     'tls-cert-file': authority,
     'tls-private-key-file': identity,
     'client-ca-file': authority,
@@ -150,13 +150,13 @@ const flags = {
     'kubelet-client-key': identity,
     'kubelet-preferred-address-types': 'Hostname',
   },
-  'kube-controller-manager': { ...elected, 'root-ca-file': authority, 'flex-volume-plugin-dir': kubelet.volumePluginDir },
-  'kube-scheduler': elected,
+  'kube-controller-manager': { ...controllerFlags, 'root-ca-file': authority, 'flex-volume-plugin-dir': kubelet.volumePluginDir },
+  'kube-scheduler': controllerFlags,
   kubelet: { kubeconfig, config: `${home}/kubelet.json`, 'hostname-override': 'localhost', 'node-ip': nodeAddress },
   'kube-proxy': {
     kubeconfig,
     'hostname-override': 'localhost',
-    'cluster-cidr': pods,
+    'cluster-cidr': podCidr,
     // Any other value changes a setting of the whole machine.
     'conntrack-max-per-core': 0,
     'oom-score-adj': 0,
@@ -168,11 +168,11 @@ export type Program = keyof typeof flags
 
 export function missingPrograms(): string[] {
   const paths = [...Object.keys(flags), 'kubectl', 'ctr'].map(pathOf)
-  return [...paths, `${programs}/cni/bridge`].filter((path) => !existsSync(path))
+  return [...paths, `${programsDir}/cni/bridge`].filter((path) => !existsSync(path))
 }
 
 export function pathOf(name: string): string {
-  return ['containerd', 'ctr'].includes(name) ? `/usr/bin/${name}` : `${programs}/bin/${name}`
+  return ['containerd', 'ctr'].includes(name) ? `/usr/bin/${name}` : `${programsDir}/bin/${name}`
 }
 
 /** Writes the settings, and makes the mounts, the bridge and the control groups. */

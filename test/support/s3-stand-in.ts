@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import type { S3Access } from '../../lib/index.js'
 
-export interface Seen {
+export interface S3RequestRecord {
   readonly method: string
   /** Empty for a listing. */
   readonly key: string
@@ -16,9 +16,9 @@ export interface Seen {
 export class S3StandIn {
   readonly bucket = 'vault'
   readonly objects = new Map<string, { body: Buffer; at: Date }>()
-  readonly seen: Seen[] = []
+  readonly seen: S3RequestRecord[] = []
   /** Injects a failure. It returns true if it has handled the request. */
-  fault: ((seen: Seen, response: ServerResponse) => boolean) | undefined
+  fault: ((seen: S3RequestRecord, response: ServerResponse) => boolean) | undefined
   region = 'us-east-1'
   accessKeyId = 'the-key-id'
   sessionToken: string | undefined
@@ -27,7 +27,7 @@ export class S3StandIn {
   pageSize = 1_000
   availableBytes = Number.POSITIVE_INFINITY
   hasObjectLock = false
-  #gate: ((seen: Seen) => Promise<void> | undefined) | undefined
+  #gate: ((seen: S3RequestRecord) => Promise<void> | undefined) | undefined
   readonly #server = createServer((request, response) => void this.#serve(request, response).catch(() => response.destroy()))
 
   static async start(t: { teardown(action: () => unknown): void }): Promise<S3StandIn> {
@@ -48,10 +48,10 @@ export class S3StandIn {
   }
 
   /** Pauses the next matching request. Resolves when it arrives, with a function that resumes it. */
-  hold(fits: (seen: Seen) => boolean): Promise<() => void> {
+  hold(matches: (seen: S3RequestRecord) => boolean): Promise<() => void> {
     return new Promise((arrived) => {
       this.#gate = (seen) => {
-        if (!fits(seen)) return undefined
+        if (!matches(seen)) return undefined
         this.#gate = undefined
         return new Promise<void>((release) => arrived(release))
       }

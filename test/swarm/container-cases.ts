@@ -8,13 +8,14 @@
 import { existsSync } from 'node:fs'
 import { type Case, idle, image, on } from './side.js'
 
-const mine = { labels: { mine: 'x' } }
+const userLabels = { labels: { mine: 'x' } }
 const literals = ['DOLLARS=pa$$word', 'QUOTED="a b"', 'HASH=a #b', 'SPACE=a ', 'JSON={"a":"b"}', 'SLASH=a\\nb']
-const printed = (...names: string[]) => Object.fromEntries(names.map((name) => [name, `printf '[%s]' "\${${name}-unset}"`]))
+const printVariables = (...names: string[]) =>
+  Object.fromEntries(names.map((name) => [name, `printf '[%s]' "\${${name}-unset}"`]))
 
 export const containerCases: Readonly<Record<string, Case>> = {
   plain: {
-    file: () => ({ services: { plain: { ...idle, ...mine } } }),
+    file: () => ({ services: { plain: { ...idle, ...userLabels } } }),
     async observe(side) {
       const { Config, HostConfig } = await side.inspect('plain')
       return {
@@ -110,7 +111,7 @@ export const containerCases: Readonly<Record<string, Case>> = {
       },
     }),
     observe: (side) =>
-      side.probe('variables', printed(...literals.map((line) => line.split('=')[0]!), 'DOT', 'UNSET', 'EMPTY', 'ESCAPED')),
+      side.probe('variables', printVariables(...literals.map((line) => line.split('=')[0]!), 'DOT', 'UNSET', 'EMPTY', 'ESCAPED')),
     named: Object.fromEntries(['DOLLARS', 'QUOTED', 'HASH', 'SPACE'].map((name) => [name, new RegExp(`${name}.*format: raw`)])),
   },
   templates: {
@@ -125,13 +126,16 @@ export const containerCases: Readonly<Record<string, Case>> = {
             ESCAPED: '{{"{{"}}.Name}}',
           },
           volumes: ['slot:/data'],
-          deploy: mine,
+          deploy: userLabels,
         },
       },
       volumes: { slot: { name: '{{.Service.Name}}-{{.Task.Slot}}' } },
     }),
     async observe(side) {
-      const { name, ...rest } = await side.probe('templates', { ...printed('FACTS', 'ESCAPED', 'HOSTNAME'), name: 'echo $NAME' })
+      const { name, ...rest } = await side.probe('templates', {
+        ...printVariables('FACTS', 'ESCAPED', 'HOSTNAME'),
+        name: 'echo $NAME',
+      })
       return { ...rest, url: URL.canParse(`http://${name}/`), volume: (await side.inspect('templates')).Mounts[0]?.Name }
     },
     named: { url: /templates: .*NAME may not work/, ESCAPED: /templates: Swarm expands escapes .* ESCAPED/ },
@@ -146,8 +150,8 @@ export const containerCases: Readonly<Record<string, Case>> = {
           configs: ['outer', { source: 'own', target: '/bin/go', uid: '999', gid: '50', mode: 0o555 }],
         },
       },
-      secrets: { own: { file: './secret', ...mine }, outer: { external: true, name: 'outside' } },
-      configs: { own: { file: './script', ...mine }, outer: { external: true, name: 'outside' } },
+      secrets: { own: { file: './secret', ...userLabels }, outer: { external: true, name: 'outside' } },
+      configs: { own: { file: './script', ...userLabels }, outer: { external: true, name: 'outside' } },
     }),
     observe: (side) =>
       side.probe('payloads', {
@@ -175,7 +179,7 @@ export const containerCases: Readonly<Record<string, Case>> = {
         },
       },
       volumes: {
-        copied: mine,
+        copied: userLabels,
         bare: {},
         outer: { external: true, name: 'outside' },
         device: { driver: 'local', driver_opts: { type: 'none', o: 'bind', device: '$DIR/device' } },

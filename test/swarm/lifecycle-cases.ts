@@ -17,12 +17,12 @@ trap 'note signal' USR1
 note start; sleep \${1:-9999} & until wait; do :; done; exit $2
 `
 
-function lives(deploy: object, args = '', version = 1) {
+function lifeService(deploy: object, args = '', version = 1) {
   const environment = { NAME: '{{.Service.Name}}', VERSION: String(version) }
   return { image, command: `life ${args}`, environment, volumes: ['$DIR/journal:/journal'], deploy }
 }
 
-const never = { restart_policy: { condition: 'none' } }
+const noRestart = { restart_policy: { condition: 'none' } }
 const failsIn = (version: number): string => (version === 2 ? '1 1' : '')
 
 /** Reads journals after `pulse` has been restarted twice more, so that a restart that must not happen has had its chance. */
@@ -37,11 +37,11 @@ export const lifecycleCases: Readonly<Record<string, Case>> = {
   restarts: {
     file: () => ({
       services: {
-        pulse: lives({ restart_policy: { delay: '7s' } }, '1 0'),
-        none: lives(never, '1 1'),
-        done: { ...lives({}, '1 0'), restart: 'on-failure' },
-        twice: lives({ restart_policy: { delay: '1s', max_attempts: 1, window: '1h' } }, '1 1'),
-        legacy: { ...lives({}, '1 0'), restart: 'no' },
+        pulse: lifeService({ restart_policy: { delay: '7s' } }, '1 0'),
+        none: lifeService(noRestart, '1 1'),
+        done: { ...lifeService({}, '1 0'), restart: 'on-failure' },
+        twice: lifeService({ restart_policy: { delay: '1s', max_attempts: 1, window: '1h' } }, '1 1'),
+        legacy: { ...lifeService({}, '1 0'), restart: 'no' },
       },
       networks: { default: { external: true, name: 'host' } },
     }),
@@ -55,8 +55,8 @@ export const lifecycleCases: Readonly<Record<string, Case>> = {
   once: {
     file: (version) => ({
       services: {
-        migrate: lives(never, `1 ${version - 1}`, version),
-        weekly: lives({ restart_policy: { delay: '168h' } }, '1 0', version),
+        migrate: lifeService(noRestart, `1 ${version - 1}`, version),
+        weekly: lifeService({ restart_policy: { delay: '168h' } }, '1 0', version),
       },
     }),
     observe: async (side) => ({ first: await settled(side, { migrate: 1, weekly: 1 }) }),
@@ -65,9 +65,9 @@ export const lifecycleCases: Readonly<Record<string, Case>> = {
   jobs: {
     file: (version) => ({
       services: {
-        pair: lives({ mode: 'replicated-job', replicas: 2 }, '1 0'),
-        each: lives({ mode: 'global-job' }, '1 0'),
-        failing: lives({ mode: 'replicated-job', restart_policy: { delay: '3s' } }, `0 ${2 - version}`),
+        pair: lifeService({ mode: 'replicated-job', replicas: 2 }, '1 0'),
+        each: lifeService({ mode: 'global-job' }, '1 0'),
+        failing: lifeService({ mode: 'replicated-job', restart_policy: { delay: '3s' } }, `0 ${2 - version}`),
       },
     }),
     async observe(side) {
@@ -84,7 +84,7 @@ export const lifecycleCases: Readonly<Record<string, Case>> = {
     file: () => ({
       services: {
         checked: {
-          ...lives({}),
+          ...lifeService({}),
           working_dir: '/tmp',
           healthcheck: {
             test: 'echo $$PWD $$VERSION >>/journal/$$NAME-check',
@@ -93,8 +93,8 @@ export const lifecycleCases: Readonly<Record<string, Case>> = {
             start_period: '1m',
           },
         },
-        sick: { ...lives(never), healthcheck: { test: 'false', interval: '2s', retries: 2 } },
-        unchecked: { ...lives({}), healthcheck: { disable: true } },
+        sick: { ...lifeService(noRestart), healthcheck: { test: 'false', interval: '2s', retries: 2 } },
+        unchecked: { ...lifeService({}), healthcheck: { disable: true } },
       },
     }),
     observe: async (side) => ({
@@ -106,10 +106,10 @@ export const lifecycleCases: Readonly<Record<string, Case>> = {
   updates: {
     file: (version) => ({
       services: {
-        serial: lives({ replicas: 2, update_config: { parallelism: 1, delay: '3s' } }, '', version),
-        surge: lives({ update_config: { order: 'start-first' } }, '', version),
-        deaf: { ...lives({}, '', version), stop_signal: 'SIGUSR1', stop_grace_period: '2s' },
-        relabelled: lives({ labels: { version: String(version) } }),
+        serial: lifeService({ replicas: 2, update_config: { parallelism: 1, delay: '3s' } }, '', version),
+        surge: lifeService({ update_config: { order: 'start-first' } }, '', version),
+        deaf: { ...lifeService({}, '', version), stop_signal: 'SIGUSR1', stop_grace_period: '2s' },
+        relabelled: lifeService({ labels: { version: String(version) } }),
         scaled: { ...idle, deploy: version === 1 ? { replicas: 2 } : {} },
       },
     }),
@@ -122,7 +122,7 @@ export const lifecycleCases: Readonly<Record<string, Case>> = {
   failures: {
     file(version) {
       const policy = { parallelism: 1, delay: '1s', order: 'stop-first', monitor: '10s', max_failure_ratio: 0 }
-      const failing = (deploy: object) => lives({ restart_policy: { delay: '30s' }, ...deploy }, failsIn(version), version)
+      const failing = (deploy: object) => lifeService({ restart_policy: { delay: '30s' }, ...deploy }, failsIn(version), version)
       return {
         services: {
           unset: failing({}),

@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import t from 'tap'
 import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 
-const offers = {
+const expectedCompletions = {
   'skein ser': ['server', 'service'],
   'skein node dr': ['drain'],
   'skein --context node service sc': ['scale'],
@@ -31,7 +31,7 @@ for (const [shell, request] of Object.entries(completers)) {
     const deps = fakeDeps()
     t.equal(await run(deps, `completion ${shell}`), 0)
     const dir = t.testdir({ script: deps.out() })
-    for (const [LINE, expected] of Object.entries(offers)) {
+    for (const [LINE, expected] of Object.entries(expectedCompletions)) {
       const env = { PATH: '/usr/bin:/bin', HOME: dir, LINE }
       const output = execFileSync(shell, ['-c', `source ./script; ${request}`], { cwd: dir, env, encoding: 'utf8' })
       t.same(output.match(/\S+/g)?.sort() ?? [], expected, LINE)

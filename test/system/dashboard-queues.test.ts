@@ -1,16 +1,16 @@
 /**
  * Tests the dashboard's queue page in Chromium, with 100,000 jobs. `manager` is a running peer, `markup` is HTML that must be
- * shown as text, and `undo` collects teardown steps. `problems` collects console errors and requests to other origins. Set
+ * shown as text, and `cleanups` collects teardown steps. `problems` collects console errors and requests to other origins. Set
  * SCREENSHOTS to a folder to save screenshots.
  */
 import { once } from 'node:events'
 import type { Page } from 'playwright-core'
 import t from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
-import { manager, markup, undo } from '../cluster/insight/dashboard-site.js'
+import { cleanups, manager, markup } from '../cluster/insight/dashboard-site.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 
-async function photograph(page: Page, name: string): Promise<void> {
+async function saveScreenshots(page: Page, name: string): Promise<void> {
   if (process.env.SCREENSHOTS === undefined) return
   for (const colorScheme of ['dark', 'light'] as const) {
     await page.emulateMedia({ colorScheme })
@@ -42,7 +42,7 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
   await createQueue(shop, odd).schedule(odd, null, { everyMs: 86_400_000 })
 
   const browser = await launchBrowser()
-  undo.push(() => browser.close())
+  cleanups.push(() => browser.close())
   const { page, problems } = await openPage(browser, link({ operate: true }))
   const linkTo = (name: string | RegExp) => page.getByRole('link', { name, exact: true })
   const job = page.getByRole('region', { name: 'Job', exact: true })
@@ -53,7 +53,7 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
 
   await t.test('a problem leads to the dead jobs, whose data and stack traces are text', async (t) => {
     await page.getByRole('cell', { name: '100,000' }).waitFor()
-    await photograph(page, 'overview')
+    await saveScreenshots(page, 'overview')
     await linkTo('Queue mail has 25 dead jobs').click()
     await linkTo('bounce/3').click()
     await page.reload()
@@ -136,7 +136,7 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
       .waitFor()
     await linkTo('news/0').click()
     await job.getByText(`sending ${markup}`).waitFor()
-    await photograph(page, 'progress')
+    await saveScreenshots(page, 'progress')
     await confirm(page, 'Cancel job news/0')
     await linkTo(/^cancelled 2$/i).waitFor()
     t.match(aborted?.reason, { code: 'ERR_SKEIN_JOB_CANCELLED' })
@@ -147,7 +147,7 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
     await linkTo(/^dead 25$/i).click()
     await linkTo('bounce/3').click()
     await job.getByText('Attempt 2').waitFor()
-    await photograph(page, 'queue')
+    await saveScreenshots(page, 'queue')
     await worker.stop()
     await confirm(page, 'Retry bounce/3')
     await linkTo(/^dead 24$/i).waitFor()
@@ -170,7 +170,7 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
         await page.locator('.jobs a').click()
         await page.getByText("'private'").waitFor()
         await page.getByText('every 86,400 s').waitFor()
-        await photograph(page, 'phone')
+        await saveScreenshots(page, 'phone')
         await confirm(page, `Cancel job ${odd}`)
         t.equal((await shop.queues.job(odd, odd))?.state, 'cancelled')
       }

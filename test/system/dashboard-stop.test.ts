@@ -1,9 +1,9 @@
 /**
  * Tests the dashboard's Stop and Start buttons for services and stacks, in Chromium. `manager` is a running peer with a service
- * `web`, and `undo` collects teardown steps. `problems` collects console errors and requests to other origins.
+ * `web`, and `cleanups` collects teardown steps. `problems` collects console errors and requests to other origins.
  */
 import t from 'tap'
-import { manager, undo } from '../cluster/insight/dashboard-site.js'
+import { cleanups, manager } from '../cluster/insight/dashboard-site.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 
 t.setTimeout(120_000)
@@ -12,7 +12,7 @@ t.test('Stop and Start in a browser', { skip: noBrowser, timeout: 120_000 }, asy
   const text = JSON.stringify({ services: { db: greet, app: { ...greet, depends_on: ['db'] } } })
   await manager.stacks.deploy({ name: 'blog', text }, { wait: false })
   const browser = await launchBrowser()
-  undo.push(() => browser.close())
+  cleanups.push(() => browser.close())
   const { page, problems } = await openPage(browser, manager.dashboard!.link({ operate: true }))
   const button = (name: string) => page.getByRole('button', { name, exact: true })
   const confirm = async (name: string) => {

@@ -1,17 +1,17 @@
 /**
  * Tests the dashboard in Chromium, against a manager m1 and a worker w1 with a service `web`. `skein` starts the CLI, whose
- * `next()` reads a line of JSON, and `up` starts another peer. `markup` is HTML that must be shown as text, and `undo` collects
+ * `next()` reads a line of JSON, and `up` starts another peer. `markup` is HTML that must be shown as text, and `cleanups` collects
  * teardown steps. `problems` collects console errors and requests to other origins.
  */
 import { join } from 'node:path'
 import t from 'tap'
-import { dir, invite, manager, markup, skein, task, undo, up, worker } from '../cluster/insight/dashboard-site.js'
+import { cleanups, dir, invite, manager, markup, skein, task, up, worker } from '../cluster/insight/dashboard-site.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 
 t.test('in a browser', { skip: noBrowser }, async (t) => {
   const command = skein('dashboard', '--connect', invite.manager)
   const browser = await launchBrowser()
-  undo.push(() => browser.close())
+  cleanups.push(() => browser.close())
   const { url } = await command.next()
   const { page, problems } = await openPage(browser, url)
   const panel = (name: string) => page.getByRole('region', { name })

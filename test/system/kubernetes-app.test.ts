@@ -73,7 +73,7 @@ function settled(namespace: KubeNamespace, replicas: number, gone: readonly Json
   return eventually(`${replicas} pods are ready in ${namespace.name}`, inspect, 240_000)
 }
 
-async function walk(t: Test, kind: 'statefulset' | 'deployment'): Promise<void> {
+async function testWorkload(t: Test, kind: 'statefulset' | 'deployment'): Promise<void> {
   const namespace = await kube.namespace(kind)
   await namespace.restrict()
   const change = (spec: Json) => namespace.api('PATCH', `apps/v1/${kind}s/counter`, { spec })
@@ -116,5 +116,5 @@ async function walk(t: Test, kind: 'statefulset' | 'deployment'): Promise<void> 
 
 t.test('a StatefulSet and a Deployment keep their counter through a deleted pod, an update and scaling', async (t) => {
   // Both mostly wait for Kubernetes, so they run side by side.
-  await Promise.all([walk(t, 'statefulset'), walk(t, 'deployment')])
+  await Promise.all([testWorkload(t, 'statefulset'), testWorkload(t, 'deployment')])
 })

@@ -24,7 +24,7 @@ writeFileSync(`${accountDir}/token`, await ns.token('skein'))
 writeFileSync(`${accountDir}/namespace`, ns.name)
 copyFileSync(kube.caFile, `${accountDir}/ca.crt`)
 
-const never = new AbortController().signal
+const neverAborted = new AbortController().signal
 const slow = { timeout: 240_000 }
 const sh = (script: string): string[] => ['sh', '-c', script]
 const sleep = sh('trap "exit 0" TERM; echo ready; sleep 1000 & wait')
@@ -52,8 +52,8 @@ const taskOf = (spec: Partial<Assigned['spec']>, more: Partial<Assigned> = {}) =
   assigned({ image, command: sleep, ...spec }, { id: `web.${++tasks}.1`, ...more })
 
 async function started(driver: RuntimeDriver, task: Assigned, onDelay?: (reason: string) => void): Promise<Unit> {
-  const unit = await driver.prepare(task, never)
-  await unit.start(never, onDelay)
+  const unit = await driver.prepare(task, neverAborted)
+  await unit.start(neverAborted, onDelay)
   return unit
 }
 
@@ -66,7 +66,7 @@ async function textsOf(unit: Unit): Promise<string[]> {
 async function run(unit: Unit, command: string[], options: Partial<ExecOptions> = {}) {
   const seen = { stdout: '', stderr: '' }
   const onOutput = (stream: keyof typeof seen, data: Uint8Array) => (seen[stream] += Buffer.from(data).toString())
-  const code = await unit.exec?.(command, { signal: never, onOutput, ...options })
+  const code = await unit.exec?.(command, { signal: neverAborted, onOutput, ...options })
   return { code, ...seen }
 }
 
@@ -75,7 +75,7 @@ const podNameOf = async (unit: Unit): Promise<string> => (await run(unit, ['host
 const checks = new Map<string, (t: Test) => Promise<void>>()
 /** Only collects a test. All collected tests run concurrently further down. */
 const test = (name: string, body: (t: Test) => Promise<void>) => void checks.set(name, body)
-const [ofSuite] = await Promise.all(['suite', 'peer'].map(addOwner))
+const [suiteSelector] = await Promise.all(['suite', 'peer'].map(addOwner))
 const sideBySide: SuiteTest = { test: async (name, body) => test(name, body), equal: t.equal.bind(t), ok: t.ok.bind(t) }
 await testDriver(sideBySide, {
   name: 'kubernetes',
@@ -136,7 +136,7 @@ test('a pod gets its files and texts unchanged under any name, runs commands, an
 test('a pod that cannot start says why', async (t) => {
   const driver = attached(t, 'peer')
   const [reasons, stop] = [[] as string[], new AbortController()]
-  const huge = await driver.prepare(taskOf({ reserve: { cpuNanos: 1e12, memoryBytes: 0 } }), never)
+  const huge = await driver.prepare(taskOf({ reserve: { cpuNanos: 1e12, memoryBytes: 0 } }), neverAborted)
   const starting = t.rejects(huge.start(stop.signal, (reason) => reasons.push(reason)))
   await Promise.all([
     t.rejects(started(driver, taskOf({ image: '127.0.0.1:1/none:1' })), /(ErrImagePull|ImagePullBackOff): .*127.0.0.1:1\/none/),
@@ -174,7 +174,7 @@ t.test('the contract, and the cases above', { timeout: 480_000 }, async (t) => {
   // A pod takes seconds to start and to end, so the checks run side by side.
   t.jobs = 8
   await Promise.all([...checks].map(([name, body]) => t.test(name, slow, body)))
-  await eventually("the suite's pods are gone", async () => (await ns.pods(ofSuite)).length === 0)
+  await eventually("the suite's pods are gone", async () => (await ns.pods(suiteSelector)).length === 0)
 })
 
 t.test('pods survive an API server outage, and starts and stops requested meanwhile complete afterwards', slow, async (t) => {
@@ -183,14 +183,14 @@ t.test('pods survive an API server outage, and starts and stops requested meanwh
   const [lasting, stopped] = await Promise.all([started(driver, taskOf({ command: counting })), started(driver, taskOf({}))])
   const meanwhile = await kube.withoutApiServer(async () => {
     t.match(await eventually('the node has trouble', () => driver.status?.().trouble), /API server at .* does not respond/)
-    await t.rejects(async () => await driver.ping?.(never), /does not respond/)
+    await t.rejects(async () => await driver.ping?.(neverAborted), /does not respond/)
     await t.rejects(run(lasting, ['true'], { isProbe: true }), { code: 'ERR_SKEIN_UNREACHABLE' })
     return [started(driver, taskOf({ command: ['true'] })).then((unit) => unit.wait()), stopped.stop(60_000)]
   })
   const linesBefore = (await textsOf(lasting)).length
   t.same(await Promise.all(meanwhile), [{ code: 0 }, undefined])
   t.equal(driver.status?.().trouble, undefined)
-  await t.resolves(async () => await driver.ping?.(never))
+  await t.resolves(async () => await driver.ping?.(neverAborted))
   await eventually('the log goes on', async () => (await textsOf(lasting)).length > linesBefore)
   await lasting.stop(60_000)
   t.same(await lasting.wait(), { code: 0 })

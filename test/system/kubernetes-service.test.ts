@@ -53,21 +53,23 @@ services:
       update_config: { parallelism: 0, monitor: 200ms }`,
     })
   const serving = (version: string) => `echo ${version} $$(cat /run/secrets/word) | tee /www/index.html; sleep 9999 & wait`
-  const ways = hosts.flatMap((host) => [httpPort, published].map((port) => () => get(host, `http://shop.test:${port}/`)))
-  const responseOf = (way: (typeof ways)[number]) => way().then(({ status, body }) => `${status} ${body.trim()}`, String)
+  const entryPoints = hosts.flatMap((host) => [httpPort, published].map((port) => () => get(host, `http://shop.test:${port}/`)))
+  const responseOf = (entryPoint: (typeof entryPoints)[number]) =>
+    entryPoint().then(({ status, body }) => `${status} ${body.trim()}`, String)
   await deploy(serving('one'))
-  for (const way of ways) await eventually('every node serves', async () => (await responseOf(way)) === '200 one hush')
+  for (const entryPoint of entryPoints)
+    await eventually('every node serves', async () => (await responseOf(entryPoint)) === '200 one hush')
 
   const responses = new Set<string>()
   let isLoaded = true
-  const clients = ways.map(async (way) => {
-    for (; isLoaded; await sleep(100)) responses.add(await responseOf(way))
+  const clients = entryPoints.map(async (entryPoint) => {
+    for (; isLoaded; await sleep(100)) responses.add(await responseOf(entryPoint))
   })
   try {
     t.ok((await deploy(serving('two'))).converged)
     await t.rejects(deploy('echo no database; sleep 1; exit 3'), /rolled back/)
     t.strictSame([...responses].sort(), ['200 one hush', '200 two hush'], 'no request failed, or reached the bad release')
-    t.strictSame(await Promise.all(ways.map(responseOf)), Array(4).fill('200 two hush'))
+    t.strictSame(await Promise.all(entryPoints.map(responseOf)), Array(4).fill('200 two hush'))
     const lines: string[] = []
     for await (const { text } of manager.services.logs('My_Shop_web')) lines.push(text)
     t.ok(lines.includes('no database') && lines.includes('two hush'), 'the log outlives the pods')

@@ -10,17 +10,17 @@ import { eventually } from '../cluster/support.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 
 const markup = '<img src=x onerror=alert(1)>'
-const scriptsOf = (each: number) => ({
-  web: String.raw`seq -f "row-$SKEIN_SLOT-%g." 200; printf 'Error: refused %s\n    at pay\n' $SKEIN_SLOT; seq -f "row-$SKEIN_SLOT-%g." 201 ${each - 2}`,
+const scriptsOf = (linesPerReplica: number) => ({
+  web: String.raw`seq -f "row-$SKEIN_SLOT-%g." 200; printf 'Error: refused %s\n    at pay\n' $SKEIN_SLOT; seq -f "row-$SKEIN_SLOT-%g." 201 ${linesPerReplica - 2}`,
   odd: String.raw`printf '\033[2K\377${markup}\n%01000000dneedle\n{"level":50,"msg":"late","order":7}\nno end' 0`,
 })
 
 /** @param count The lines of five replicas together. */
 export function testLogPage(count: number): void {
-  void t.test(`the log page with ${count} lines`, { skip: noBrowser }, (t) => play(t, count))
+  void t.test(`the log page with ${count} lines`, { skip: noBrowser }, (t) => runLogPageTests(t, count))
 }
 
-async function play(t: Test, count: number): Promise<void> {
+async function runLogPageTests(t: Test, count: number): Promise<void> {
   const scripts = scriptsOf(count / 5)
   const peer = await createPeer({ name: 'm1', dashboard: {}, drivers: [processDriver()] })
   const browser = await launchBrowser()

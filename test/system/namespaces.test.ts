@@ -20,7 +20,7 @@ const lab = await enterLab()
 t.setTimeout(600_000)
 const needs = { skip: imagesBlocker() ?? false, timeout: 500_000 }
 const login = { username: 'north', password: 'pass' }
-const [open, closed, one, two] = await Promise.all([
+const [publicRegistry, privateRegistry, one, two] = await Promise.all([
   lab.startRegistry(),
   lab.startRegistry({ user: login.username, password: login.password }),
   lab.addMachine().startEngine(),
@@ -39,7 +39,7 @@ const tenant = async (name: string): Promise<Cluster> => {
   return admin.namespace(name)
 }
 const [north, south] = [await tenant('north'), await tenant('south')]
-const busybox = `${open.address}/busybox:1`
+const busybox = `${publicRegistry.address}/busybox:1`
 await one.importBusybox(busybox)
 await publish(one, busybox)
 
@@ -70,7 +70,7 @@ const serving = (name: string, task: Partial<ServiceSpec['task']>): ServiceSpec 
 })
 
 t.test("neither tenant reaches the other's database, by name or by address", needs, async (t) => {
-  const app = await (await publishImages(open.address, lab.dir())).release('1', 'good')
+  const app = await (await publishImages(publicRegistry.address, lab.dir())).release('1', 'good')
   const dir = lab.dir()
   cpSync(join(projectDir, 'examples', 'shop'), dir, { recursive: true })
   mkdirSync(join(dir, 'secrets'), { recursive: true })
@@ -78,7 +78,7 @@ t.test("neither tenant reaches the other's database, by name or by address", nee
   const { services, ...rest } = parse(readFileSync(join(dir, 'compose.yaml'), 'utf8'))
   const place = (service: { image: string }, node: string, more: object = {}) => ({
     ...service,
-    image: `${open.address}/library/${service.image}`,
+    image: `${publicRegistry.address}/library/${service.image}`,
     deploy: { placement: { constraints: [`node.name==${node}`] } },
     ...more,
   })
@@ -138,11 +138,11 @@ t.test("neither tenant reaches the other's database, by name or by address", nee
 })
 
 t.test('a tenant runs and builds on only the images that it built or may pull', { timeout: 300_000 }, async (t) => {
-  const secret = `${closed.address}/secret:1`
+  const secret = `${privateRegistry.address}/secret:1`
   await one.importBusybox(secret, { files: { '/etc/owner': 'north' } })
   const digest = await publish(one, secret, login)
   await one.importBusybox('local:1')
-  await north.registries.login({ registry: closed.address, ...login })
+  await north.registries.login({ registry: privateRegistry.address, ...login })
   t.strictSame([(await south.registries.list()).items, (await admin.registries.list()).items], [[], []])
   await north.services.create(serving('pulled', { image: secret }), { wait: true })
 
@@ -151,7 +151,7 @@ t.test('a tenant runs and builds on only the images that it built or may pull', 
   const localId = async () => (await one.docker.getImage('local:1').inspect()).Id
   const before = await localId()
   const [neighbour] = await addressesOf(one, 'north', 'pulled')
-  const fetchRegistry = `RUN --mount=type=cache,target=/c nc -w 2 ${open.address.replace(':', ' ')} -e true && ! nc -w 1 ${neighbour} 5432 -e true`
+  const fetchRegistry = `RUN --mount=type=cache,target=/c nc -w 2 ${publicRegistry.address.replace(':', ' ')} -e true && ! nc -w 1 ${neighbour} 5432 -e true`
   await build(
     north,
     'local:1',
@@ -164,18 +164,18 @@ t.test('a tenant runs and builds on only the images that it built or may pull', 
   t.equal(await localId(), before, 'the tag of default stays')
   await north.services.create(serving('built', { image: 'local:1' }), { wait: true })
   t.equal(await sh(north, 'built', 'cat /etc/built; echo; ls -A /context'), 'north\nDockerfile')
-  const pushed = await build(north, `${closed.address}/own:1`, 'FROM local:1', 'ENV A=1')
+  const pushed = await build(north, `${privateRegistry.address}/own:1`, 'FROM local:1', 'ENV A=1')
   t.match(pushed, { isPushed: true })
-  await t.rejects(one.docker.getImage(`${closed.address}/own:1`).inspect(), /no such image/i)
+  await t.rejects(one.docker.getImage(`${privateRegistry.address}/own:1`).inspect(), /no such image/i)
 
   const pin = (await north.services.get('built')).spec.task.localImage
-  const { Id } = await one.docker.getImage(`${closed.address}/secret@${digest}`).inspect()
+  const { Id } = await one.docker.getImage(`${privateRegistry.address}/secret@${digest}`).inspect()
   const stolen = serving('stolen', { image: 'local:1', ...(pin && { localImage: pin }) })
   await t.rejects(south.services.create(stolen), { message: /was not sent to this namespace/ })
   const foreign = [
     { image: secret },
     { image: `${secret}@${digest}` },
-    { image: `${open.address}/busybox@${Id}` },
+    { image: `${publicRegistry.address}/busybox@${Id}` },
     { image: pushed.image },
     { image: 'local:1', localImage: { name: 'local:1', ids: { one: before } } },
   ]
@@ -189,7 +189,7 @@ t.test('a tenant runs and builds on only the images that it built or may pull', 
   for (const line of [`FROM ${secret}`, `FROM ${busybox}\nCOPY --from=${secret}@${digest} /etc/owner /`])
     await t.rejects(build(south, 'copy', line), { message: /was not pulled: access denied/ })
 
-  await closed.stop()
+  await privateRegistry.stop()
   await north.services.scale('pulled', 2, { wait: true })
   t.equal((await addressesOf(one, 'north', 'pulled')).length, 2, 'a further task needs no registry')
 })

@@ -30,7 +30,7 @@ t.test(
     for (const machine of others) await machines.startFirst(machine, invite)
 
     /** Connect as the CLI on that machine would. */
-    const request = async (machine: (typeof others)[number]) => {
+    const connectFrom = async (machine: (typeof others)[number]) => {
       const { url } = JSON.parse(await readFile(join(machine.dir, 'control.json'), 'utf8')) as { url: string }
       return await connect(url)
     }
@@ -44,7 +44,7 @@ t.test(
       moved.set(name, `${next}:7946`)
     }
     await until('the records have the new addresses', async () => {
-      await using cluster = await request(first)
+      await using cluster = await connectFrom(first)
       const { items } = await cluster.nodes.list({ deadlineMs: 2_000 }).catch(() => ({ items: [] }))
       return items.filter(({ name, address }) => moved.get(name) === address).length === others.length
     })
@@ -55,7 +55,7 @@ t.test(
     await machines.kill(first)
     for (const machine of others) {
       await until(`${machine.name} serves`, async () => {
-        await using cluster = await request(machine)
+        await using cluster = await connectFrom(machine)
         return await cluster.kv.put(machine.name, 'x', { deadlineMs: 5_000 }).then(
           () => true,
           () => false,

@@ -66,11 +66,11 @@ t.test('members whose packets are filtered', { skip: namespaceSkipReason() ?? pa
     const victim = group.members[2]
     if (victim === undefined) throw new Error('no member 2')
     group.signal(victim, 'SIGKILL')
-    const knowing = (): Set<string> => {
+    const observersOfCrash = (): Set<string> => {
       const accusations = failedSince(start).filter(({ subject }) => subject === victim.node)
       return new Set(accusations.map(({ observer }) => observer))
     }
-    await until('all know that it died', () => knowing().size === members - 1)
+    await until('all know that it died', () => observersOfCrash().size === members - 1)
     await group.start(victim.number)
     await group.untilComplete()
     t.equal(failedSince(start).filter(({ subject }) => subject !== victim.node).length, 0)

@@ -55,7 +55,7 @@ t.test('peers whose packets are lost', { skip: namespaceSkipReason() ?? packetFi
     const found = await running(client)
     return found.length === 6 ? found : undefined
   })
-  const isAlone = workers
+  const cutsIsolatingWorker1 = workers
     .flatMap((other): Cut[] =>
       other === 1
         ? []
@@ -75,7 +75,7 @@ t.test('peers whose packets are lost', { skip: namespaceSkipReason() ?? packetFi
       // Worst case for TCP: the fourth retransmission falls just inside the cut, and the next comes four seconds later.
       await Promise.all([0, ...workers].map((peer) => resendAfter(network, peer, 250)))
       if (datagrams === 'drop') await wait(10_000) // until probes go over links
-      await network.cut?.(isAlone)
+      await network.cut?.(cutsIsolatingWorker1)
       await wait(4_000)
       await network.cut?.([])
       // Wait long enough for any down decision caused by the cut.

@@ -20,7 +20,7 @@ const published = fileURLToPath(new URL('../../npm/', import.meta.url))
 const command = [join(published, 'cli.js'), 'lab']
 const skeinLab = (...args: string[]) => promisify(execFile)(process.execPath, [...command, ...args])
 const elected = '#script=0:timeout:1&at=500'
-const patient = { timeout: 90_000 }
+const longTimeout = { timeout: 90_000 }
 
 /** Presses Next until the lesson ends. Returns what overflowed on the way. */
 const walkThroughSlides = `new Promise((loaded) => setTimeout(loaded)).then(() => {
@@ -56,7 +56,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     await page.goto(url + fragment)
   }
 
-  await t.test('replaces a crashed leader within 5 s, and shows the same text for the same link', patient, async (t) => {
+  await t.test('replaces a crashed leader within 5 s, and shows the same text for the same link', longTimeout, async (t) => {
     await visit(elected)
     await page.keyboard.press('k')
     t.equal(await page.textContent('output'), 'No leader')
@@ -70,7 +70,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.equal(await page.textContent('body'), text)
   })
 
-  await t.test('works by keyboard', patient, async (t) => {
+  await t.test('works by keyboard', longTimeout, async (t) => {
     await visit('#servers=3&script=0:timeout:1')
     for (const label of ['Step', 'Slow disk', 'S3: open', 'RequestVote S1 → S3', 'Delay', 'Double'])
       await pressButton(page, label)
@@ -82,7 +82,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.match(await page.evaluate('location.hash'), 'slow', 'Back undoes the fork')
   })
 
-  await t.test('cuts links between servers by dragging, and opens a message by a click', patient, async (t) => {
+  await t.test('cuts links between servers by dragging, and opens a message by a click', longTimeout, async (t) => {
     await visit('#servers=3&script=0:timeout:1&at=30')
     const [top, right] = await Promise.all([0, 1].map((at) => page.locator('.name').nth(at).boundingBox()))
     const drag = async (x: number, y: number, toX: number, toY: number) => {
@@ -101,7 +101,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.match(await page.evaluate('location.hash'), '30:drop:1,30:split:2:3&', 'a stroke through the ring is one action')
   })
 
-  await t.test('plays a lesson to its end', patient, async (t) => {
+  await t.test('plays a lesson to its end', longTimeout, async (t) => {
     await page.getByLabel('Lesson').selectOption('5')
     await page.getByLabel('Speed').selectOption('4')
     await page.getByRole('button', { name: 'Play' }).click()
@@ -109,15 +109,19 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.equal(await page.getByRole('img', { name: 'broken' }).count(), 3)
   })
 
-  await t.test('turning off a Raft rule shows the broken safety property, and the headline gives the reason', patient, async (t) => {
-    await visit('#lesson=4')
-    await page.getByLabel('Up-to-date check').uncheck()
-    await page.getByLabel('Time', { exact: true }).press('End')
-    t.match(await page.textContent('output'), /^Leader Completeness is broken.*although its own log is longer/)
-    t.same(await page.locator('.lamps .bad strong').allTextContents(), ['Leader Completeness'])
-  })
+  await t.test(
+    'turning off a Raft rule shows the broken safety property, and the headline gives the reason',
+    longTimeout,
+    async (t) => {
+      await visit('#lesson=4')
+      await page.getByLabel('Up-to-date check').uncheck()
+      await page.getByLabel('Time', { exact: true }).press('End')
+      t.match(await page.textContent('output'), /^Leader Completeness is broken.*although its own log is longer/)
+      t.same(await page.locator('.lamps .bad strong').allTextContents(), ['Leader Completeness'])
+    },
+  )
 
-  await t.test('a challenge is solved with buttons, and its link passes the check', patient, async (t) => {
+  await t.test('a challenge is solved with buttons, and its link passes the check', longTimeout, async (t) => {
     await page.getByLabel('Challenge').selectOption('two-leaders')
     await page.getByRole('button', { name: 'Isolate' }).click()
     await page.keyboard.press('2')
@@ -128,7 +132,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.equal(checkLink(String(await page.evaluate('location.href'))).outcome, 'solved')
   })
 
-  await t.test('presents each lesson at 1280 × 720, and waits at each key moment', patient, async (t) => {
+  await t.test('presents each lesson at 1280 × 720, and waits at each key moment', longTimeout, async (t) => {
     await page.setViewportSize({ width: 1280, height: 720 })
     await visit('#lesson=11&present=1')
     await page.keyboard.press('PageDown')
@@ -149,7 +153,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     await page.emulateMedia({ reducedMotion: 'no-preference' })
   })
 
-  await t.test("shows a teacher's text as text", patient, async (t) => {
+  await t.test("shows a teacher's text as text", longTimeout, async (t) => {
     const text = '</script><img src=x onerror=alert(1)> <!-- $& '.repeat(8).trim()
     const link = '#servers=9&script=0:timeout:1,400:split:1,400:propose:1,400:read:1,400:read:1,400:propose:1'
     const lesson = { id: 'own', title: '<b>Ours</b>', story: text, question: text, answer: text, link }
@@ -163,12 +167,12 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     await page.emulateMedia({ reducedMotion: 'no-preference' })
   })
 
-  await t.test('shows a bad link as text', patient, async (t) => {
+  await t.test('shows a bad link as text', longTimeout, async (t) => {
     await visit('#script=<img src=x>')
     t.match(await page.getByRole('alert').textContent(), '<img src=x>')
   })
 
-  await t.test('shows all servers on the first screen of a phone, and a caption that can be read', patient, async (t) => {
+  await t.test('shows all servers on the first screen of a phone, and a caption that can be read', longTimeout, async (t) => {
     await page.setViewportSize({ width: 375, height: 667 })
     for (const fragment of ['', '#lesson=10', '#challenge=figure-8', '#lesson=10&present=1']) {
       await visit(fragment)
@@ -178,7 +182,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.ok(Number(await page.evaluate('parseFloat(getComputedStyle(document.querySelector("output")).fontSize)')) >= 14)
   })
 
-  await t.test('fits 320 px, follows the colour scheme, and stands still for reduced motion', patient, async (t) => {
+  await t.test('fits 320 px, follows the colour scheme, and stands still for reduced motion', longTimeout, async (t) => {
     await page.setViewportSize({ width: 320, height: 640 })
     await visit(`${elected}&servers=9&lesson=10`)
     t.equal(await page.evaluate('document.documentElement.scrollWidth'), 320)

@@ -6,13 +6,13 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 
-const asFirst = ['--pid', '--fork', '--mount-proc']
-const isAllowed = process.platform === 'linux' && spawnSync('unshare', [...asFirst, 'perl', '-e', '1']).status === 0
+const pidOneFlags = ['--pid', '--fork', '--mount-proc']
+const isAllowed = process.platform === 'linux' && spawnSync('unshare', [...pidOneFlags, 'perl', '-e', '1']).status === 0
 const skip = !isAllowed && 'needs root, unshare and perl'
-const first = fileURLToPath(new URL('../runtime/drivers/process/first-process.js', import.meta.url))
+const programFile = fileURLToPath(new URL('../runtime/drivers/process/first-process.js', import.meta.url))
 
 t.test('where the peer is process 1, tasks leave no zombies and end as they do elsewhere', { skip }, async (t) => {
-  const { stdout, stderr } = spawnSync('unshare', [...asFirst, process.execPath, first], { encoding: 'utf8' })
+  const { stdout, stderr } = spawnSync('unshare', [...pidOneFlags, process.execPath, programFile], { encoding: 'utf8' })
   t.equal(stderr, '')
   t.same(JSON.parse(stdout), {
     pid: 1,

@@ -15,7 +15,7 @@ import { eventually, freshDir } from '../cluster/support.js'
 import { blocks, read, root } from '../documents.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 import { freePorts } from '../support/ports.js'
-import { run, runPrinted, slow } from '../toolchains/support.js'
+import { run, runDocCommands, slow } from '../toolchains/support.js'
 
 /**
  * A period during which one instance had the document open, parsed from its log. `fence` is the fencing token, which must
@@ -32,7 +32,7 @@ t.setTimeout(slow.timeout)
 t.test('two windows converge through a kill and a rolling deploy', { ...slow, skip: noBrowser }, async (t) => {
   const [cwd, ports] = [freshDir(t), await freePorts(7)]
   cpSync(join(root, 'examples/rooms'), cwd, { recursive: true })
-  await runPrinted(cwd, blocks(read('examples/rooms/README.md'), 'sh')[0]!)
+  await runDocCommands(cwd, blocks(read('examples/rooms/README.md'), 'sh')[0]!)
   const token = (await run(cwd, ['npx', '--no', 'skein', 'token', 'new'])).trim()
   const peers = ports.slice(3, 6).map((port) => `127.0.0.1:${port}`)
   const urlOf = (instance: number, path: string) => `http://127.0.0.1:${ports[instance]}${path}`

@@ -45,7 +45,7 @@ t.test('the tutorial leads from bare servers to the shop, and back', { skip, tim
     return servers.stop()
   })
   internet.stderr.pipe(process.stderr)
-  await Promise.all([once(internet.stdout, 'data'), ...[1, 2, 3].map((n) => rent(servers, n))])
+  await Promise.all([once(internet.stdout, 'data'), ...[1, 2, 3].map((n) => prepareServer(servers, n))])
   const trust = 'cat >/etc/acme.pem; echo NODE_EXTRA_CA_CERTS=/etc/acme.pem >/etc/skein.env'
   await Promise.all([1, 2, 3].map((n) => servers.on(n, trust, readFileSync(join(servers.home, 'acme.pem'), 'utf8'))))
   const shell = openLaptop(servers)
@@ -64,7 +64,7 @@ t.test('the tutorial leads from bare servers to the shop, and back', { skip, tim
 /**
  * Points a server at the test's DNS server and registry mirror. The shop's domain resolves to h2, so that server gets a firewall.
  */
-function rent(servers: Servers, n: number): Promise<string> {
+function prepareServer(servers: Servers, n: number): Promise<string> {
   const engine = { 'registry-mirrors': [`http://${laptopAddress}:5000`], 'insecure-registries': ['10.77.0.0/24'] }
   const firewall = n === 2 ? 'ufw allow 22/tcp; ufw --force enable' : ':'
   const names = `echo nameserver ${laptopAddress} >/etc/resolv.conf`

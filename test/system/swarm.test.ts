@@ -113,7 +113,7 @@ function deploy(
   return cli(tool, `stack deploy ${flags} -c compose.yaml ${stack}`, { DIR: dir, OUTSIDE: `outside-${tool}` })
 }
 
-async function play(tool: Tool, batch: string, cases: Cases) {
+async function deployAndObserve(tool: Tool, batch: string, cases: Cases) {
   const side = new Side(`${tool}-${batch}`, lab.dir(), engines)
   const seen = new Map<string, string>()
   mkdirSync(`${side.dir}/journal`)
@@ -136,7 +136,7 @@ async function play(tool: Tool, batch: string, cases: Cases) {
 }
 
 async function compare(test: Pick<typeof t, 'equal' | 'not' | 'match'>, batch: string, cases: Cases): Promise<void> {
-  const [swarm, skein] = [await play('swarm', batch, cases), await play('skein', batch, cases)]
+  const [swarm, skein] = [await deployAndObserve('swarm', batch, cases), await deployAndObserve('skein', batch, cases)]
   for (const [id, expected] of [...swarm.seen].sort(([a], [b]) => a.localeCompare(b))) {
     const [name = '', key = ''] = id.split('/')
     const [found, message] = [skein.seen.get(id), cases[name]?.named?.[key]]

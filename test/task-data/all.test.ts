@@ -2,7 +2,7 @@
  * Checks on a simulated cluster that a task's data is never lost unannounced. It runs every combination of a kind of storage, an
  * operation (update, drain, removal and so on) and a cluster variant. `play.ts` lists the invariants.
  */
-import { holdInvariants } from './hold.js'
+import { testDataInvariants } from './hold.js'
 import { allCases } from './play.js'
 
-holdInvariants(allCases)
+testDataInvariants(allCases)

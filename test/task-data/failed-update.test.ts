@@ -5,10 +5,10 @@
  */
 import t from 'tap'
 import { specOf } from './kinds.js'
-import { play } from './play.js'
+import { runScenario } from './play.js'
 
 t.test('in Compose mode, an automatic rollback returns to the anonymous volume', async (t) => {
-  await play({ kind: 'compose-anonymous', operation: 'stop', variant: 'plain' }, async ({ site, cluster, host }) => {
+  await runScenario({ kind: 'compose-anonymous', operation: 'stop', variant: 'plain' }, async ({ site, cluster, host }) => {
     const spec = specOf('compose-anonymous', {})
     const update = { order: 'stop-first', monitorMs: 30_000, onFailure: 'rollback' } as const
     await cluster.services.update('db', () => ({ ...spec, update, task: { ...spec.task, env: { NEXT: '1' } } }))
@@ -21,7 +21,7 @@ t.test('in Compose mode, an automatic rollback returns to the anonymous volume',
 })
 
 t.test("an image without any VOLUME does not start on a node that lacks the replica's database", async (t) => {
-  await play({ kind: 'database', operation: 'scale-down', variant: 'plain' }, async ({ site, cluster, host }) => {
+  await runScenario({ kind: 'database', operation: 'scale-down', variant: 'plain' }, async ({ site, cluster, host }) => {
     await cluster.services.update('db', (spec) => ({
       ...spec,
       placement: { constraints: [`node.hostname!=${host.name}`] },

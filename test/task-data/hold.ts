@@ -7,7 +7,7 @@ import t from 'tap'
 import { type Case, check, nameOf } from './play.js'
 
 /** `SKEIN_DATA_CASES` is a pattern that the names of the cases must match. */
-export function holdInvariants(cases: readonly Case[]): void {
+export function testDataInvariants(cases: readonly Case[]): void {
   const timeout = 1_790_000
   t.setTimeout(timeout)
   t.test('the invariants of task data hold', { timeout }, async (t) => {

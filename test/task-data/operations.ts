@@ -19,7 +19,7 @@ export interface Scene {
 }
 
 /** May resolve with a function that brings the marker's host back into service. */
-type Play = (scene: Scene) => Promise<unknown>
+type PerformOperation = (scene: Scene) => Promise<unknown>
 
 const update = ({ cluster }: Scene, change: (spec: ServiceSpec) => ServiceSpec) => cluster.services.update('db', change)
 const withEnv = (spec: ServiceSpec): ServiceSpec => ({ ...spec, task: { ...spec.task, env: { VERSION: '2' } } })
@@ -32,7 +32,7 @@ async function drain({ site, host }: Scene, moveVolumes: boolean) {
 }
 
 /** A snapshot and a backup change no task, so they do nothing here. `play.ts` checks what they contain. */
-export const operations: Readonly<Record<DataOperation, Play>> = {
+export const operations: Readonly<Record<DataOperation, PerformOperation>> = {
   restart: async ({ host, container }) => host.engine.crash(container),
   update: (scene) => update(scene, withEnv),
   'start-first': (scene) =>

@@ -24,13 +24,13 @@ import { isSaved, savedBindings } from '../../lib/features/backup/leader/plan.js
 import { type DataOperation, dataOperations, type Fate, fateOf, placeKinds } from '../../lib/model/data/fates.js'
 import type { PlaceKind } from '../../lib/model/data/storage-locations.js'
 import { sourceOf } from '../../lib/model/data/volume.js'
-import { clusterUnrest } from '../drill/simulated/check-rest.js'
-import { clusterKeys, found } from '../drill/simulated/founding.js'
+import { whyClusterUnsettled } from '../drill/simulated/check-rest.js'
+import { bootstrapCluster, clusterKeys } from '../drill/simulated/founding.js'
 import type { Host } from '../drill/simulated/host.js'
 import { withCollectableSignals } from '../drill/simulated/signals.js'
 import { examples, specOf } from './kinds.js'
 import { operations, type Scene } from './operations.js'
-import { DataSite, token } from './site.js'
+import { DataSite, markerFile } from './site.js'
 
 /**
  * `old-worker`: the marker's host runs 0.7.0 in a cluster at the newest feature level. `election`: the leader is killed after the
@@ -61,9 +61,9 @@ const failoverMs = 20_000
 
 /** Rejects with the simulation's log if an invariant is violated. Only one case at a time may run in a process. */
 export async function check(testCase: Case): Promise<void> {
-  const isRetained = await play(testCase, (scene) => runCheck(testCase, scene))
+  const isRetained = await runScenario(testCase, (scene) => runCheck(testCase, scene))
   if (isRetained || testCase.variant !== 'plain') return
-  const wasRetained = await play({ ...testCase, variant: 'old-cluster' }, async (scene) => {
+  const wasRetained = await runScenario({ ...testCase, variant: 'old-cluster' }, async (scene) => {
     await operations[testCase.operation](scene)
     await scene.site.sleep(30_000)
   })
@@ -74,11 +74,11 @@ export async function check(testCase: Case): Promise<void> {
  * Starts a cluster that suits the case, writes the marker, and calls `action`. It does not perform the case's operation itself.
  * Resolves with true if some volume or path still contains the marker afterwards.
  */
-export async function play(testCase: Case, action: (scene: Scene) => Promise<void>): Promise<boolean> {
+export async function runScenario(testCase: Case, action: (scene: Scene) => Promise<void>): Promise<boolean> {
   const hasFault =
     testCase.variant === 'election' || testCase.variant === 'old-worker' || ['failover', 'reboot'].includes(testCase.operation)
   const site = new DataSite(hashText(nameOf(testCase)), { engines: 0.25, tickMs: hasFault ? 333 : 1_500 })
-  for (const keys of await clusterKeys(1)) found(site, keys, seededRandom(1))
+  for (const keys of await clusterKeys(1)) bootstrapCluster(site, keys, seededRandom(1))
   try {
     await withCollectableSignals(() => site.time.run(setUp(site, testCase).then(action)))
     assert.deepEqual(site.errors, [])
@@ -92,20 +92,20 @@ async function setUp(site: DataSite, { kind, operation, variant }: Case): Promis
   const admin = site.terminal.cluster
   for (const host of site.hosts) if (variant === 'old-cluster') host.release = 'last'
   for (const host of site.hosts) host.startPeer()
-  await site.within(60_000, () => clusterUnrest(site) === undefined)
+  await site.within(60_000, () => whyClusterUnsettled(site) === undefined)
   const owner = site.host('h1')
   if (variant === 'old-worker') {
     await site.within(10_000, () => site.leader?.peer?.manager.store.view().cluster?.level === releaseLevel)
     owner.release = 'last'
     ;(await owner.stopPeer('keep-tasks'))()
-    await site.within(60_000, () => clusterUnrest(site) === undefined)
+    await site.within(60_000, () => whyClusterUnsettled(site) === undefined)
   }
   // The election must be the only fault, so the leader that is killed must not be the marker's host.
   if (variant === 'election' && site.leader === owner) {
     const allow = await owner.stopPeer('keep-tasks')
     await site.within(10_000, () => site.leader !== undefined)
     allow()
-    await site.within(60_000, () => clusterUnrest(site) === undefined)
+    await site.within(60_000, () => whyClusterUnsettled(site) === undefined)
   }
   if (operation === 'purge') await admin.namespaces.create({ name: 'shop', allow: ['host-paths'] })
   const cluster = operation === 'purge' ? admin.namespace('shop') : admin
@@ -117,7 +117,7 @@ async function setUp(site: DataSite, { kind, operation, variant }: Case): Promis
   )
   for (const name of ['h2', 'h3']) await admin.nodes.activate(name)
   const { host, container } = site.running().find((each) => each.container.slot === replicas) ?? assert.fail('no task runs')
-  site.write(host, container, kind === 'database' ? [token, 'PG_VERSION'] : [token])
+  site.write(host, container, kind === 'database' ? [markerFile, 'PG_VERSION'] : [markerFile])
   await site.sleep(6_000)
   return { site, cluster: cluster as Scene['cluster'], host, container }
 }
@@ -148,7 +148,7 @@ async function runCheck(testCase: Case, scene: Scene): Promise<void> {
   const isWaiting = result instanceof Error || (isIdle && site.holders().length > 0)
   const seenOn = site.seenOn()
   if (typeof result === 'function') await result()
-  await site.within(60_000, () => clusterUnrest(site) === undefined)
+  await site.within(60_000, () => whyClusterUnsettled(site) === undefined)
   await site.sleep(10_000)
   const actual = isWaiting ? 'waits' : await actualFate(scene, operation, seenOn)
   site.record(`planned ${planned}, actual ${actual}`)

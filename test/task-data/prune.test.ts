@@ -5,10 +5,10 @@
 import t from 'tap'
 import { stackLabel } from '../../lib/model/stacks/stack-label.js'
 import type { StackEvent } from '../../lib/protocol/contract/stacks.js'
-import { play } from './play.js'
+import { runScenario } from './play.js'
 
 t.test('a plan and a deploy name the data of a service that they prune', async (t) => {
-  await play({ kind: 'database', operation: 'remove', variant: 'plain' }, async ({ cluster }) => {
+  await runScenario({ kind: 'database', operation: 'remove', variant: 'plain' }, async ({ cluster }) => {
     await cluster.services.update('db', (spec) => ({ ...spec, labels: { [stackLabel]: 'shop' } }))
     const renamed = { name: 'shop', text: JSON.stringify({ services: { postgres: { image: 'registry.test/store:v1' } } }) }
     const messages: string[] = []

@@ -10,7 +10,7 @@ import { type Behaviour, type Program, tagOf } from '../drill/simulated/programs
 import { Site, type SiteProxy } from '../drill/simulated/site.js'
 import { Terminal } from '../drill/simulated/terminal.js'
 
-export const token = 'order-4711'
+export const markerFile = 'order-4711'
 
 export class DataSite extends Site {
   readonly terminal: Terminal = new Terminal(this)
@@ -61,13 +61,13 @@ export class DataSite extends Site {
 
   /** The host of a running container that sees the marker file. */
   seenOn(): Host | undefined {
-    return this.running().find(({ host, container }) => this.#holdsToken(host, container.source ?? ''))?.host
+    return this.running().find(({ host, container }) => this.#hasMarker(host, container.source ?? ''))?.host
   }
 
   /** The volumes and paths that contain the marker file. */
   holders(): readonly { readonly host: Host; readonly source: string }[] {
     return this.hosts.flatMap((host) =>
-      [...host.engine.data.keys()].flatMap((source) => (this.#holdsToken(host, source) ? { host, source } : [])),
+      [...host.engine.data.keys()].flatMap((source) => (this.#hasMarker(host, source) ? { host, source } : [])),
     )
   }
 
@@ -81,7 +81,7 @@ export class DataSite extends Site {
     return true
   }
 
-  #holdsToken({ engine }: Host, source: string): boolean {
-    return this.files.get(engine.data.get(source)?.content ?? -1)?.includes(token) === true
+  #hasMarker({ engine }: Host, source: string): boolean {
+    return this.files.get(engine.data.get(source)?.content ?? -1)?.includes(markerFile) === true
   }
 }

@@ -4,25 +4,25 @@
  * marker.
  */
 import t from 'tap'
-import { play } from './play.js'
+import { runScenario } from './play.js'
 
 for (const [kind, variant] of [
   ['image', 'election'],
   ['compose-anonymous', 'plain'],
 ] as const)
   t.test(`data of the kind ${kind} outlasts a stop`, async (t) => {
-    await play({ kind, operation: 'stop', variant }, async ({ site, cluster, host }) => {
+    await runScenario({ kind, operation: 'stop', variant }, async ({ site, cluster, host }) => {
       await cluster.services.stop('db', { wait: true })
-      const allow = variant === 'election' ? site.leader?.killPeer() : undefined
+      const allowRestart = variant === 'election' ? site.leader?.killPeer() : undefined
       await site.sleep(15_000)
-      allow?.()
+      allowRestart?.()
       await cluster.services.start('db', { wait: true })
       t.equal(site.seenOn()?.name, host.name)
     })
   })
 
 t.test('a snapshot and a drain with its volumes leave the service stopped, and it starts with its data', async (t) => {
-  await play({ kind: 'database', operation: 'move', variant: 'plain' }, async ({ site, cluster, host }) => {
+  await runScenario({ kind: 'database', operation: 'move', variant: 'plain' }, async ({ site, cluster, host }) => {
     await cluster.services.stop('db', { wait: true })
     await cluster.volumes.copy('/skein-image/data@db.1', { to: 'h3', wait: true })
     await cluster.nodes.drain(host.name, { moveVolumes: true, wait: true })
@@ -38,7 +38,7 @@ t.test('a snapshot and a drain with its volumes leave the service stopped, and i
 })
 
 t.test('a stopped service is pruned, and its successor gets its volume', async (t) => {
-  await play({ kind: 'image', operation: 'stop', variant: 'plain' }, async ({ cluster: { stacks } }) => {
+  await runScenario({ kind: 'image', operation: 'stop', variant: 'plain' }, async ({ cluster: { stacks } }) => {
     const shop = (name: string) => ({
       name: 'shop',
       text: `services: { ${name}: { image: registry.test/app:v1, volumes: ['rows:/data'] } }\nvolumes: { rows: {} }`,

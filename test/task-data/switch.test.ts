@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import type { Mount } from '../../lib/model/data/mount.js'
 import type { Scene } from './operations.js'
-import { play } from './play.js'
+import { runScenario } from './play.js'
 
 const named: Mount = { type: 'volume', source: 'rows', target: '/data' }
 
@@ -23,7 +23,7 @@ async function switchTo({ site, cluster }: Scene, mount: Mount, copy: () => Prom
 
 for (const kind of ['database', 'image'] as const)
   t.test(`no problem advises a restore over the imported data of the kind ${kind}`, async (t) => {
-    await play({ kind, operation: 'remount', variant: 'plain' }, async (scene) => {
+    await runScenario({ kind, operation: 'remount', variant: 'plain' }, async (scene) => {
       const { volumes } = scene.cluster
       const copy = () => volumes.import('rows', volumes.export('/skein-image/data@db.1'), { to: 'h1' })
       t.strictSame(await switchTo(scene, named, copy), [])
@@ -32,7 +32,7 @@ for (const kind of ['database', 'image'] as const)
   })
 
 t.test('no problem advises a restore over a directory to which a database was copied by hand', async (t) => {
-  await play({ kind: 'database', operation: 'remount', variant: 'plain' }, async (scene) => {
+  await runScenario({ kind: 'database', operation: 'remount', variant: 'plain' }, async (scene) => {
     const { data } = scene.host.engine
     const copy = async () => data.set('/srv/rows', { ...(data.get(scene.container.source ?? '') ?? assert.fail('no volume')) })
     t.strictSame(await switchTo(scene, { type: 'bind', source: '/srv/rows', target: '/data', createSource: true }, copy), [])
@@ -40,7 +40,7 @@ t.test('no problem advises a restore over a directory to which a database was co
 })
 
 t.test('data that was not copied is a problem', async (t) => {
-  await play({ kind: 'image', operation: 'remount', variant: 'plain' }, async (scene) => {
+  await runScenario({ kind: 'image', operation: 'remount', variant: 'plain' }, async (scene) => {
     t.match(await switchTo(scene, named, async () => undefined), [/db has started without the data/])
   })
 })

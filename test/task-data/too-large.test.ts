@@ -5,10 +5,10 @@
  */
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { play } from './play.js'
+import { runScenario } from './play.js'
 
 t.test('a removal keeps a volume that exceeds a tenth of its disk, and promises only a day', async (t) => {
-  const isRetained = await play({ kind: 'database', operation: 'remove', variant: 'plain' }, async (scene) => {
+  const isRetained = await runScenario({ kind: 'database', operation: 'remove', variant: 'plain' }, async (scene) => {
     const { site, cluster, host, container } = scene
     t.match(await cluster.volumes.plan('remove'), [{ fate: 'retired' }])
     const data = host.engine.data.get(container.source ?? '') ?? assert.fail('no volume')

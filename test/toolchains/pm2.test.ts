@@ -54,12 +54,12 @@ const cleanStops = () =>
 
 await t.test('pm2 starts three managers, restarts them under load, and stops them cleanly', slow, async (t) => {
   t.teardown(() => sh('pm2 kill'))
-  const [firstStart = '', forget = ''] = recipe('FIRST_DEPLOY', 'sh').split('\n')
+  const [firstStart = '', restartWithoutFirstDeploy = ''] = recipe('FIRST_DEPLOY', 'sh').split('\n')
   await sh(firstStart)
   await eventually('it serves', visit)
 
   let isRestarting = true
-  const restart = sh(forget).finally(() => {
+  const restart = sh(restartWithoutFirstDeploy).finally(() => {
     isRestarting = false
   })
   const visits: (number | undefined)[] = []

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { freshDir } from '../cluster/support.js'
 import { blocks, documents, page, read, root } from '../documents.js'
-import { run, runPrinted, slow } from './support.js'
+import { run, runDocCommands, slow } from './support.js'
 
 const used = new Set<string>()
 
@@ -40,7 +40,7 @@ async function install(t: Test, file: string, scaffold = ''): Promise<string> {
   )
   writeFileSync(join(dir, file), code)
   writeFileSync(join(dir, 'package.json'), '{ "private": true, "type": "module" }')
-  await runPrinted(dir, `npm install ./skein-*.tgz ${scaffold}\n${command}`)
+  await runDocCommands(dir, `npm install ./skein-*.tgz ${scaffold}\n${command}`)
   return dir
 }
 

@@ -42,7 +42,7 @@ export function run(cwd: string, [command, ...args]: readonly [string, ...string
 let archive: { readonly name: string; readonly bytes: Buffer } | undefined
 
 /** Puts the packed package into `dir`, and runs a page's shell commands there. */
-export async function runPrinted(dir: string, commands: string): Promise<void> {
+export async function runDocCommands(dir: string, commands: string): Promise<void> {
   if (archive === undefined) {
     const name = (await run(root, ['npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', dir])).trim()
     archive = { name, bytes: readFileSync(join(dir, name)) }

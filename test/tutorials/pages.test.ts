@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { page, read, root } from '../documents.js'
 import { freePort } from '../support/ports.js'
-import { fits, follow } from './reader.js'
+import { follow, matchesOutput } from './reader.js'
 import { Terminal } from './terminal.js'
 import { unexplainedWarnings } from './warnings.js'
 
@@ -102,19 +102,19 @@ t.test('simulation.md prints what it shows', { ...options }, async (t) => {
 })
 
 t.test('output that differs from the page does not match', async (t) => {
-  t.ok(fits(['a  b', 'c … e'], 'a b\nc d e\n', []))
-  t.notOk(fits(['a', 'b'], 'b\na\n', []), 'another order')
-  t.notOk(fits(['a'], 'a\nb\n', []), 'one more line')
-  t.notOk(fits(['…', 'a', 'a'], 'b\na\n', [/x/g]), 'one line less')
-  t.ok(fits(['h1 leads', 'h2 follows'], 'h1 follows\nh3 leads\n', [/h\d/g]))
+  t.ok(matchesOutput(['a  b', 'c … e'], 'a b\nc d e\n', []))
+  t.notOk(matchesOutput(['a', 'b'], 'b\na\n', []), 'another order')
+  t.notOk(matchesOutput(['a'], 'a\nb\n', []), 'one more line')
+  t.notOk(matchesOutput(['…', 'a', 'a'], 'b\na\n', [/x/g]), 'one line less')
+  t.ok(matchesOutput(['h1 leads', 'h2 follows'], 'h1 follows\nh3 leads\n', [/h\d/g]))
 })
 
 t.test('a warning fails a page that does not quote it, even where the page leaves output out', { ...options }, async (t) => {
-  const desk = await openTerminal(t)
+  const session = await openTerminal(t)
   const block = 'Run it:\n\n```console\n$ echo "warning: the disk is nearly full" >&2\n…\n```\n'
-  await t.rejects(follow(t, block, desk), /does not explain.*\n {2}warning: the disk is nearly full/s)
-  await t.rejects(follow(t, `${block}\nIgnore \`warning: …\`.`, desk), /does not explain/)
-  await t.resolves(follow(t, `${block}\nIf you see \`warning: the disk is …\`, free some space.`, desk))
+  await t.rejects(follow(t, block, session), /does not explain.*\n {2}warning: the disk is nearly full/s)
+  await t.rejects(follow(t, `${block}\nIgnore \`warning: …\`.`, session), /does not explain/)
+  await t.resolves(follow(t, `${block}\nIf you see \`warning: the disk is …\`, free some space.`, session))
   const others = ['skein: no quorum', '(node:12) SkeinWarning: a listener threw', 'h1: warning: low memory', 'WARNING: no key']
   t.strictSame(unexplainedWarnings('', [...others, 'note: no warning', '✔ done'].join('\n')), others)
 })

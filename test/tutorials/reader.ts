@@ -9,7 +9,7 @@ import { type Step, stepsOf } from './steps.js'
 import type { Terminal } from './terminal.js'
 import { unexplainedWarnings } from './warnings.js'
 
-export interface Desk {
+export interface FollowOptions {
   /** The shells, by the name in the page's prompt. A plain `$` prompt has the empty name. */
   readonly terminals: Readonly<Record<string, Terminal>>
   /** Parts of the output that differ between runs. If there are any, the order of the lines may differ too. */
@@ -30,14 +30,14 @@ const timeoutMs = 120_000
  *
  * Resolves with the output of each command, in the first of its terminals.
  */
-export async function follow(t: Test, page: string, { terminals, varying = [] }: Desk): Promise<[string, string][]> {
+export async function follow(t: Test, page: string, { terminals, varying = [] }: FollowOptions): Promise<[string, string][]> {
   const steps = stepsOf(page)
   const transcript: [string, string][] = []
   const unexplained = new Set<string>()
   for (const [at, step] of steps.entries()) {
     const next = steps[at + 1]
     const mayFail = next?.kind === 'command' && next.command === 'echo $?'
-    const outputs = await Promise.all(step.terminals.map((name) => take(step, terminals[name] as Terminal, mayFail)))
+    const outputs = await Promise.all(step.terminals.map((name) => runStep(step, terminals[name] as Terminal, mayFail)))
     const name = step.kind === 'file' ? `save ${step.path}` : step.command
     transcript.push([name, outputs[0] ?? ''])
     t.pass(name)
@@ -46,22 +46,22 @@ export async function follow(t: Test, page: string, { terminals, varying = [] }:
   if (unexplained.size > 0) throw new Error(`the page does not explain these warnings:\n${[...unexplained].join('\n')}`)
   return transcript
 
-  async function take(step: Step, terminal: Terminal, mayFail: boolean): Promise<string> {
+  async function runStep(step: Step, terminal: Terminal, mayFail: boolean): Promise<string> {
     const expected = step.kind === 'file' ? [] : step.expected
     const command =
       step.kind === 'file'
         ? `cat > ${step.path} <<'END_OF_FILE'\n${step.text}END_OF_FILE`
-        : step.command.replace(/[^\s=]*…\S*/g, copy)
+        : step.command.replace(/[^\s=]*…\S*/g, wordFromOutput)
     for (const untilMs = performance.now() + timeoutMs; ; await sleep(250)) {
       const { code, output } = await terminal.type(command)
       for (const warning of unexplainedWarnings(page, output, varying)) unexplained.add(`${command}\n  ${warning}`)
-      if ((code === 0 || mayFail) && fits(expected, output, varying)) return output
+      if ((code === 0 || mayFail) && matchesOutput(expected, output, varying)) return output
       if (!/ # repeat /.test(command) || performance.now() > untilMs)
         throw new Error(`${command}\nexited ${code} and printed:\n${output}\nThe page shows:\n${expected.join('\n')}`)
     }
   }
 
-  function copy(word: string): string {
+  function wordFromOutput(word: string): string {
     const pattern = patternOf(word)
     const found = transcript.flatMap(([, output]) => output.split(/\s+/)).findLast((each) => pattern.test(each))
     if (found === undefined) throw new Error(`no output had a word like ${word}`)
@@ -69,7 +69,7 @@ export async function follow(t: Test, page: string, { terminals, varying = [] }:
   }
 }
 
-export function fits(expected: readonly string[], output: string, varying: readonly RegExp[]): boolean {
+export function matchesOutput(expected: readonly string[], output: string, varying: readonly RegExp[]): boolean {
   const tidy = (lines: readonly string[]): string[] =>
     lines
       .map((line) => varying.reduce((text, part, at) => text.replace(part, `<${at}>`), line.trim()).replace(/\s+/g, ' '))

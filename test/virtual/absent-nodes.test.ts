@@ -9,14 +9,14 @@ import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { inlineDriver, type Peer, type ServiceSpec } from '../../lib/index.js'
 import { KeyStore } from '../../lib/protocol/security/index.js'
-import { attempts, found, leaderOf, TestNode } from '../cluster/test-nodes.js'
+import { attempts, bootstrapCluster, leaderOf, TestNode } from '../cluster/test-nodes.js'
 import { Calendar, dayMs } from './calendar.js'
 import { eventually, freshDir, pass } from './support.js'
 
 async function setUp(t: Test, managerCount = 1) {
   const calendar = new Calendar()
   const nodeOptions = { network: calendar.network(), options: { logger: silentLogger } }
-  const town = await found(t, managerCount, 1, nodeOptions)
+  const town = await bootstrapCluster(t, managerCount, 1, nodeOptions)
   const [manager, worker] = [town.managers[0] as TestNode, town.workers[0] as TestNode]
   const addNode = (name: string, copyOf?: TestNode): TestNode => {
     const made = new TestNode(name, freshDir(t), nodeOptions)

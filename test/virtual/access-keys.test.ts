@@ -15,7 +15,7 @@ const rejected = (reason: string) => ({
   detail: { reason },
   message: /admin.* skein access create/,
 })
-const at = (key: string, { address }: Pick<Peer, 'address'>): string => `${key.split('@')[0]}@${address}`
+const withAddressOf = (key: string, { address }: Pick<Peer, 'address'>): string => `${key.split('@')[0]}@${address}`
 
 async function open(t: Teardown, key: string): Promise<Client> {
   const client = await connect(key, { logger: silentLogger })
@@ -38,10 +38,10 @@ t.test('a key works on every manager and after the leader’s death, until it is
   const [ci, retained] = await Promise.all([make('ci'), make('kept')])
   t.equal(parseAccessString(ci.key).anchor, parseAccessString(retained.key).anchor)
   await t.rejects(make('ci'), { code: 'ERR_SKEIN_ALREADY_EXISTS' })
-  await t.rejects(connect(at(ci.key, worker)), { message: /not as a manager that knows this access key/ })
+  await t.rejects(connect(withAddressOf(ci.key, worker)), { message: /not as a manager that knows this access key/ })
 
   const ends: Promise<unknown>[] = []
-  const clients = await Promise.all([first, second, third].map((peer) => open(t, at(ci.key, peer))))
+  const clients = await Promise.all([first, second, third].map((peer) => open(t, withAddressOf(ci.key, peer))))
   for (const [index, client] of clients.entries()) {
     await client.configs.create({ name: `c${index}`, data: 'x' })
     const changes = client.watch()[Symbol.asyncIterator]()
@@ -108,67 +108,77 @@ t.test('keys survive a root CA rotation and a restore, and no file stores their 
   const fresh = await startPeer(t, {
     dir: (await restoreBackup(file, { dir: join(files, 'new'), passphrase: 'a passphrase' })).dir,
   })
-  const { items } = await (await open(t, at(admin.key, fresh))).access.list()
+  const { items } = await (await open(t, withAddressOf(admin.key, fresh))).access.list()
   t.match(items, { length: 2, 0: { name: 'root', reach: 'cluster' }, 1: { name: 'later', namespace: 'shop' } })
-  await (await open(t, at(later.key, fresh))).kv.get('any')
-  await t.rejects(connect(at(gone.key, fresh)), rejected('revoked'))
-  await t.rejects(connect(at(unsaved.key, fresh)), rejected('unknown'))
+  await (await open(t, withAddressOf(later.key, fresh))).kv.get('any')
+  await t.rejects(connect(withAddressOf(gone.key, fresh)), rejected('revoked'))
+  await t.rejects(connect(withAddressOf(unsaved.key, fresh)), rejected('unknown'))
 })
 
-t.test('a namespace admin manages only its own keys, and keys stop working when they expire or their namespace is removed', async (t) => {
-  const peer = await startPeer(t, {})
-  await peer.namespaces.create({ name: 'shop', quota: { accessKeys: 2 } })
-  await peer.access.create({ name: 'root', role: 'admin' })
-  t.match(await peer.access.create({ name: 'ci', role: 'deployer' }), {
-    reach: 'namespace',
-    warning: /effectively a cluster admin/,
-  })
-  const boss = await peer.namespace('shop').access.create({ name: 'boss', role: 'admin' }, { requestId: 'once' })
-  t.equal(boss.warning, undefined)
-  await t.rejects(peer.namespace('shop').access.create({ name: 'boss', role: 'admin' }, { requestId: 'once' }), {
-    code: 'ERR_SKEIN_ALREADY_EXISTS',
-    message: /cannot be shown again/,
-  })
+t.test(
+  'a namespace admin manages only its own keys, and keys stop working when they expire or their namespace is removed',
+  async (t) => {
+    const peer = await startPeer(t, {})
+    await peer.namespaces.create({ name: 'shop', quota: { accessKeys: 2 } })
+    await peer.access.create({ name: 'root', role: 'admin' })
+    t.match(await peer.access.create({ name: 'ci', role: 'deployer' }), {
+      reach: 'namespace',
+      warning: /effectively a cluster admin/,
+    })
+    const boss = await peer.namespace('shop').access.create({ name: 'boss', role: 'admin' }, { requestId: 'once' })
+    t.equal(boss.warning, undefined)
+    await t.rejects(peer.namespace('shop').access.create({ name: 'boss', role: 'admin' }, { requestId: 'once' }), {
+      code: 'ERR_SKEIN_ALREADY_EXISTS',
+      message: /cannot be shown again/,
+    })
 
-  const shop = await open(t, boss.key)
-  t.match(await shop.access.create({ name: 'ci', role: 'admin' }), {
-    namespace: 'shop',
-    reach: 'namespace',
-    createdBy: 'key shop/boss',
-  })
-  await t.rejects(shop.access.create({ name: 'x', role: 'viewer' }), { code: 'ERR_SKEIN_OVER_QUOTA' })
-  await t.rejects(shop.access.create({ name: 'x', role: 'admin', namespace: 'default' }), { code: 'ERR_SKEIN_FORBIDDEN' })
-  await t.rejects(shop.access.revoke('root'), { code: 'ERR_SKEIN_NOT_FOUND' })
-  await t.rejects(peer.access.revoke('ci'), { code: 'ERR_SKEIN_AMBIGUOUS', message: /default, shop|shop, default/ })
-  await shop.access.revoke('ci')
+    const shop = await open(t, boss.key)
+    t.match(await shop.access.create({ name: 'ci', role: 'admin' }), {
+      namespace: 'shop',
+      reach: 'namespace',
+      createdBy: 'key shop/boss',
+    })
+    await t.rejects(shop.access.create({ name: 'x', role: 'viewer' }), { code: 'ERR_SKEIN_OVER_QUOTA' })
+    await t.rejects(shop.access.create({ name: 'x', role: 'admin', namespace: 'default' }), { code: 'ERR_SKEIN_FORBIDDEN' })
+    await t.rejects(shop.access.revoke('root'), { code: 'ERR_SKEIN_NOT_FOUND' })
+    await t.rejects(peer.access.revoke('ci'), { code: 'ERR_SKEIN_AMBIGUOUS', message: /default, shop|shop, default/ })
+    await shop.access.revoke('ci')
 
-  const ofDefault = await open(t, (await peer.access.create({ name: 'less', role: 'admin', namespace: 'default' })).key)
-  t.same(
-    (await ofDefault.access.list()).items.map(({ name }) => name),
-    ['ci', 'less'],
-  )
-  await t.rejects(ofDefault.access.revoke('root'), { code: 'ERR_SKEIN_NOT_FOUND' })
+    const ofDefault = await open(t, (await peer.access.create({ name: 'less', role: 'admin', namespace: 'default' })).key)
+    t.same(
+      (await ofDefault.access.list()).items.map(({ name }) => name),
+      ['ci', 'less'],
+    )
+    await t.rejects(ofDefault.access.revoke('root'), { code: 'ERR_SKEIN_NOT_FOUND' })
 
-  const brief = await shop.access.create({ name: 'brief', role: 'viewer', expiresInMs: 1_500 })
-  await t.rejects(
-    open(t, brief.key).then((client) => drain(client.watch())),
-    rejected('expired'),
-  )
+    const brief = await shop.access.create({ name: 'brief', role: 'viewer', expiresInMs: 1_500 })
+    await t.rejects(
+      open(t, brief.key).then((client) => drain(client.watch())),
+      rejected('expired'),
+    )
 
-  await peer.namespaces.remove('shop')
-  await peer.namespaces.create({ name: 'shop' })
-  await t.rejects(shop.services.list(), rejected('revoked'))
-  t.same((await peer.namespace('shop').access.list()).items, [])
-})
+    await peer.namespaces.remove('shop')
+    await peer.namespaces.create({ name: 'shop' })
+    await t.rejects(shop.services.list(), rejected('revoked'))
+    t.same((await peer.namespace('shop').access.list()).items, [])
+  },
+)
 
-t.test("a namespace's audit trail records the permissions it was granted, and a key that the cluster admin revokes by id", async (t) => {
-  const peer = await startPeer(t, {})
-  await peer.namespaces.create({ name: 'shop', allow: ['privileged', 'devices'] })
-  await peer.access.revoke((await peer.access.create({ name: 'ci', role: 'viewer', namespace: 'shop' })).id)
-  const entries: unknown[] = []
-  for await (const entry of peer.namespace('shop').audit()) entries.push(entry)
-  t.match(entries, [{ detail: 'allow devices privileged' }, { action: 'access.create' }, { action: 'access.revoke', name: 'ci' }])
-})
+t.test(
+  "a namespace's audit trail records the permissions it was granted, and a key that the cluster admin revokes by id",
+  async (t) => {
+    const peer = await startPeer(t, {})
+    await peer.namespaces.create({ name: 'shop', allow: ['privileged', 'devices'] })
+    await peer.access.revoke((await peer.access.create({ name: 'ci', role: 'viewer', namespace: 'shop' })).id)
+    const entries: unknown[] = []
+    for await (const entry of peer.namespace('shop').audit()) entries.push(entry)
+    t.match(entries, [
+      { detail: 'allow devices privileged' },
+      { action: 'access.create' },
+      { action: 'access.revoke', name: 'ci' },
+    ])
+  },
+)
 
 t.test("the cluster's admin follows a namespace's trail beyond its removal", async (t) => {
   const peer = await startPeer(t, {})

@@ -10,7 +10,7 @@ import { inMemoryLabel } from '../../lib/model/nodes/in-memory.js'
 import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { clock, connect, eventually, freePorts, freshDir, pass, startPeer } from './support.js'
 
-async function watched(t: Test, options: PeerOptions = {}) {
+async function startRecordingWarnings(t: Test, options: PeerOptions = {}) {
   const lines: string[] = []
   const peer = await startPeer(t, { ...options, logger: { ...silentLogger, warn: (_, line) => void lines.push(line) } })
   return { peer, lines }
@@ -24,7 +24,7 @@ async function isInMemory(peer: Peer): Promise<boolean> {
 
 t.test('a lone bootstrap warns only in production, and with a directory only once', async (t) => {
   const outcomeOf = async (options: PeerOptions) => {
-    const { peer, lines } = await watched(t, options)
+    const { peer, lines } = await startRecordingWarnings(t, options)
     const isListed = await isInMemory(peer)
     await peer.stop()
     return [lines.join(), isListed]
@@ -44,7 +44,7 @@ for (const hasDir of [false, true])
     const at = (await freePorts(2)).map((port) => `127.0.0.1:${port}`)
     const join = `skein://${makeFoundingToken()}@${at.join()}`
     const old = await startPeer(t, { join, listen: at[0], dir: freshDir(t), expect: 1 })
-    const { peer, lines } = await watched(t, { join, listen: at[1], dir: hasDir ? freshDir(t) : undefined })
+    const { peer, lines } = await startRecordingWarnings(t, { join, listen: at[1], dir: hasDir ? freshDir(t) : undefined })
     t.equal(await isInMemory(peer), false)
     await old.stop()
     t.equal(lines.filter((line) => line.includes('a crash loses all later writes')).length, hasDir ? 0 : 1)
@@ -52,7 +52,7 @@ for (const hasDir of [false, true])
   })
 
 t.test('an add under the id of a dead or cancelled job warns once, and a duplicate does not', async (t) => {
-  const { peer, lines } = await watched(t)
+  const { peer, lines } = await startRecordingWarnings(t)
   const queue = createQueue(peer, 'mail', { attemptsMax: 1 })
   t.equal('existingState' in (await queue.add(1, { id: 'a' })), false)
   t.match(await queue.add(1, { id: 'a' }), { isNew: false, existingState: 'waiting' })
@@ -74,7 +74,7 @@ t.test('an add under the id of a dead or cancelled job warns once, and a duplica
 })
 
 t.test('putJson warns once of a Map or Set with entries', async (t) => {
-  const { peer, lines } = await watched(t)
+  const { peer, lines } = await startRecordingWarnings(t)
   await peer.kv.putJson('a', { empty: {}, none: new Map(), text: '{}' })
   t.same(lines, [])
   await peer.kv.putJson('a', { tags: new Set([1]) })
@@ -83,7 +83,7 @@ t.test('putJson warns once of a Map or Set with entries', async (t) => {
 })
 
 t.test('a revocation names the keys that survive it, and a rotation names ca rotate', async (t) => {
-  const { peer, lines } = await watched(t, { listen: '127.0.0.1:0' })
+  const { peer, lines } = await startRecordingWarnings(t, { listen: '127.0.0.1:0' })
   const createWith = async (key: string, name: string, role: 'admin' | 'viewer') => {
     await using client = await connect(key)
     return (await client.access.create({ name, role })).key

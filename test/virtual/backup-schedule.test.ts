@@ -17,7 +17,7 @@ import {
   restoreRun,
   writeBackup,
 } from '../../lib/index.js'
-import { found, leaderOf, split, type TestNode } from '../cluster/test-nodes.js'
+import { bootstrapCluster, leaderOf, split, type TestNode } from '../cluster/test-nodes.js'
 import { network } from './network.js'
 import { clock, eventually, freePorts, freshDir, pass, startCluster, startPeer } from './support.js'
 
@@ -36,7 +36,7 @@ const listed = (cluster: Cluster, id: string) =>
   eventually(id, async () => (await problemsOf(cluster)).find((each) => each.id === id))
 
 /** Advances time until there is a newer successful backup, and lets the leader verify and prune. Returns the backup's name. */
-async function nextRun(cluster: Cluster): Promise<string> {
+async function nextBackup(cluster: Cluster): Promise<string> {
   const goodOf = async () => (await cluster.backups.status()).lastGood?.name ?? ''
   const before = await goodOf()
   await eventually('a run is complete', () => pass(1_000).then(async () => (await goodOf()) > before))
@@ -67,7 +67,7 @@ t.test('a backup that an election interrupts is repeated at once, and each new l
     [[name, 'complete']],
   )
   await (await leaderOf({ managers })).stop()
-  t.ok((await nextRun(client)) > name)
+  t.ok((await nextBackup(client)) > name)
   t.same(await problemsOf(client), [])
 })
 
@@ -85,7 +85,7 @@ t.test("retention removes this cluster's old and abandoned backups, and nothing 
   const [, alive, foreign] = [plant(cluster, 8e6, '000000'), plant(cluster, 0, '000001'), plant('strangerstra', 8e7, '000002')]
   writeFileSync(join(dir, 'runs/notes.txt'), '')
   await client.backups.schedule({ ...spec, keep: { last: 2, daily: 0, weekly: 0 } })
-  const [, second, third] = [await nextRun(client), await nextRun(client), await nextRun(client)]
+  const [, second, third] = [await nextBackup(client), await nextBackup(client), await nextBackup(client)]
   t.same(readdirSync(join(dir, 'runs')).sort(), [alive, foreign, second, third, 'notes.txt'].sort())
   t.same(await client.backups.list(), await runs())
 })
@@ -94,12 +94,12 @@ t.test('retention stays off until it is turned on again', async (t) => {
   const { client } = await startCluster(t, { managers: 1 })
   const { spec, runs } = targetIn(t)
   await client.backups.schedule({ ...spec, keep: { last: 1, daily: 0, weekly: 0 }, prune: false })
-  await nextRun(client)
+  await nextBackup(client)
   t.equal((await client.backups.schedule(spec)).prune, false)
-  await nextRun(client)
+  await nextBackup(client)
   t.equal((await runs()).length, 2)
   await client.backups.schedule({ ...spec, prune: true })
-  await nextRun(client)
+  await nextBackup(client)
   t.equal((await runs()).length, 1)
 })
 
@@ -110,7 +110,7 @@ t.test('app instances that set the schedule concurrently all succeed, and none o
     const rules = [{ keep: { daily: 30 } }, { keep: { weekly: 52 } }, { timezone: 'Europe/Berlin' }, {}]
     await Promise.all(rules.map((rule) => client.backups.schedule({ ...spec, ...rule })))
     t.has((await client.backups.status()).schedule, { timezone: 'Europe/Berlin', keep: { last: 3, daily: 30, weekly: 52 } })
-    await nextRun(client)
+    await nextBackup(client)
   }
 })
 
@@ -118,7 +118,7 @@ t.test('a missing mount fails the backup, writes nothing, and stays a problem un
   const { client } = await startCluster(t, { managers: 1 })
   const { dir, spec } = targetIn(t)
   await client.backups.schedule(spec)
-  const good = await nextRun(client)
+  const good = await nextBackup(client)
   renameSync(dir, `${dir}.away`)
   mkdirSync(dir)
   await pass(20_000)
@@ -131,7 +131,7 @@ t.test('a missing mount fails the backup, writes nothing, and stays a problem un
   rmSync(dir, { recursive: true })
   renameSync(`${dir}.away`, dir)
   t.equal((await problemsOf(client)).length, 1)
-  await nextRun(client)
+  await nextBackup(client)
   t.same(await problemsOf(client), [])
 })
 
@@ -160,7 +160,7 @@ t.test('a scheduled directory can be set again while a manager is away', async (
   await client.backups.schedule(spec)
   await (await leaderOf({ managers })).stop()
   t.has(await client.backups.schedule({ ...spec, keep: { last: 9 } }), { keep: { last: 9 } })
-  await nextRun(client)
+  await nextBackup(client)
 })
 
 t.test('below feature level 6, backups and schedules are refused before anything is written', async (t) => {
@@ -182,14 +182,14 @@ t.test('below feature level 6, backups and schedules are refused before anything
 t.test('the weekly verification finds corrupted data, and that backup no longer counts as good', async (t) => {
   let aheadMs = 0
   const jumping = { ...network, clock: { ...clock, wallMs: () => clock.wallMs() + aheadMs } }
-  const [node] = (await found(t, 1, 0, { network: jumping, options: { logger: silentLogger } })).managers as [TestNode]
+  const [node] = (await bootstrapCluster(t, 1, 0, { network: jumping, options: { logger: silentLogger } })).managers as [TestNode]
   const { dir, spec, runs } = targetIn(t)
   const older = (await node.peer.backups.run({ url: spec.url, passphrase })).name
   const far = new Date(clock.wallMs() + 40_000)
   const yearly = `${far.getUTCSeconds()} ${far.getUTCMinutes()} ${far.getUTCHours()} ${far.getUTCDate()} ${far.getUTCMonth() + 1} *`
   await node.peer.backups.schedule({ ...spec, cron: yearly })
   await pass(30_000)
-  const file = join(dir, 'runs', await nextRun(node.peer), '00000001')
+  const file = join(dir, 'runs', await nextBackup(node.peer), '00000001')
   t.type((await node.peer.backups.status()).schedule?.verifiedAt, Date, 'the first run is verified at once')
   writeFileSync(file, readFileSync(file).reverse())
   /** A new leader checks the target after a minute. */
@@ -208,7 +208,7 @@ t.test('the weekly verification finds corrupted data, and that backup no longer 
   t.match(await node.peer.backups.status(), { lastGood: { name: older }, schedule: { state: 'failed' } })
   t.match(await runs(), [{ state: 'damaged' }, { state: 'complete' }])
   await node.peer.backups.schedule(spec)
-  await nextRun(node.peer)
+  await nextBackup(node.peer)
   t.same(await problemsOf(node.peer), [])
 })
 
@@ -216,7 +216,7 @@ t.test("a restored schedule is paused, and once resumed it leaves the old cluste
   const { client, managers } = await startCluster(t, { managers: 1 })
   const { spec, runs } = targetIn(t)
   await client.backups.schedule({ ...spec, keep: { last: 1, daily: 0, weekly: 0 } })
-  const [old, file, dir] = [await nextRun(client), join(freshDir(t), 'backup'), freshDir(t)]
+  const [old, file, dir] = [await nextBackup(client), join(freshDir(t), 'backup'), freshDir(t)]
   await writeBackup(file, client.backup({ passphrase }))
   await managers[0]?.stop()
   await restoreBackup(file, { dir, passphrase })
@@ -226,7 +226,7 @@ t.test("a restored schedule is paused, and once resumed it leaves the old cluste
   t.match(await peer.backups.status(), { schedule: { state: 'paused', url: spec.url } })
   t.equal((await runs()).length, 1)
   t.match(await peer.backups.resume(), { state: 'waiting' })
-  const [, own] = [await nextRun(peer), await nextRun(peer)]
+  const [, own] = [await nextBackup(peer), await nextBackup(peer)]
   t.same(
     (await runs()).map(({ name }) => name),
     [own, old],

@@ -4,8 +4,8 @@
  * and `takeEvents()` drains it.
  */
 import t from 'tap'
-import { depends_on, endOf, job } from './migrating-shop.js'
-import { stackOf, startStopping } from './stopping.js'
+import { depends_on, job, resultCodeOf } from './migrating-shop.js'
+import { stackOf, startRecordingCluster } from './stopping.js'
 import { eventually, pass } from './support.js'
 
 for (const [kind, deploy, wait] of [
@@ -14,20 +14,20 @@ for (const [kind, deploy, wait] of [
   ['service that does not restart', { restart_policy: { condition: 'none' } }, true],
 ] as const)
   t.test(`a stop says that it cancels a migration, and only a deploy repeats it: ${kind}`, async (t) => {
-    const { client, takeEvents, log } = await startStopping(t)
+    const { client, takeEvents, log } = await startRecordingCluster(t)
     const { stacks, services } = client
     const shop = (version: number) =>
       stackOf({ migrate: { command: `work m${version} 3000`, deploy }, web: { command: `serve v${version}`, depends_on } })
     const messages: string[] = []
     const onWarning = (text: string): void => void (text.includes('cancelled') && messages.push(text))
     await stacks.deploy(shop(1))
-    const ended = endOf(stacks.deploy(shop(2), { wait }))
+    const ended = resultCodeOf(stacks.deploy(shop(2), { wait }))
     await eventually('the migration runs', async () => log.includes('+m2'))
     await stacks.stop('shop', { onWarning })
     await ended
     t.match(messages.splice(0), [/shop_migrate .* cancelled by a stop; to run it, deploy again/])
     takeEvents()
-    t.equal(await endOf(stacks.start('shop', { onWarning })), wait ? 'succeeds' : 'ERR_SKEIN_ROLLED_BACK')
+    t.equal(await resultCodeOf(stacks.start('shop', { onWarning })), wait ? 'succeeds' : 'ERR_SKEIN_ROLLED_BACK')
     await pass(10_000)
     t.strictSame([takeEvents(), messages.length, (await services.get('shop_migrate')).cancelled], [['+v1'], 1, true])
     await stacks.deploy(shop(2))
@@ -42,7 +42,7 @@ for (const [failure_action, code] of [
   ['rollback', undefined],
 ] as const)
   t.test(`a stop says that it cancels a pre-deploy task, and only a deploy repeats it: ${code ?? 'no start'}`, async (t) => {
-    const { client, takeEvents, log } = await startStopping(t)
+    const { client, takeEvents, log } = await startRecordingCluster(t)
     const { stacks } = client
     const deploy = { update_config: { failure_action } }
     const shop = (version: number) =>
@@ -51,14 +51,14 @@ for (const [failure_action, code] of [
       })
     const messages: string[] = []
     await stacks.deploy(shop(1))
-    const ended = endOf(stacks.deploy(shop(2)))
+    const ended = resultCodeOf(stacks.deploy(shop(2)))
     await eventually('the command runs', async () => log.includes('+m2'))
     await stacks.stop('shop', { onWarning: (text) => void messages.push(text) })
     await ended
     t.match(messages, [/shop_web .* the pre-deploy task was cancelled by a stop/])
     takeEvents()
     if (code !== undefined) {
-      t.equal(await endOf(stacks.start('shop')), code)
+      t.equal(await resultCodeOf(stacks.start('shop')), code)
       await pass(10_000)
       t.strictSame(takeEvents(), ['+v1'])
     }
@@ -70,7 +70,7 @@ for (const [failure_action, code] of [
   })
 
 t.test('a deploy that only starts the stack retries its cancelled first migration', async (t) => {
-  const { client, log } = await startStopping(t)
+  const { client, log } = await startRecordingCluster(t)
   const migrate = { command: 'work m1 3000', deploy: { restart_policy: { condition: 'none' } } }
   const shop = stackOf({ migrate, web: { command: 'serve v1', depends_on } })
   await client.stacks.deploy(shop, { wait: false })
@@ -83,11 +83,11 @@ t.test('a deploy that only starts the stack retries its cancelled first migratio
 })
 
 t.test('a one-off command warns if it runs in a canary version that has not been promoted', async (t) => {
-  const { client } = await startStopping(t)
+  const { client } = await startRecordingCluster(t)
   const deploy = { replicas: 2, update_config: { 'x-skein-canary': { promote: 'manual' } } }
   const messages: string[] = []
   for (const command of ['serve v1', 'serve v2']) {
-    await endOf(client.stacks.deploy(stackOf({ web: { command, deploy } })))
+    await resultCodeOf(client.stacks.deploy(stackOf({ web: { command, deploy } })))
     await client.services.run('shop_web', ['work', 'console', '1'], { onWarning: (text) => void messages.push(text) })
   }
   t.strictSame(messages, [

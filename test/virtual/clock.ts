@@ -43,7 +43,7 @@ function set(delayMs: number, timer: Timer): () => void {
 
 // Tap ends its tests when the event loop is empty. That has to wait until no virtual timer is left either.
 t.pipe(process.stdout)
-const enders = process.listeners('beforeExit')
+const tapExitListeners = process.listeners('beforeExit')
 process.removeAllListeners('beforeExit').on('beforeExit', (code) => {
   let timer = timers.next()
   while (timer !== undefined && timer.callback === undefined) timer = timers.next()
@@ -52,7 +52,7 @@ process.removeAllListeners('beforeExit').on('beforeExit', (code) => {
   if (fired - firedInTests > firedBetweenTestsMax)
     giveUp('virtual time goes on without a test; a peer or a client was not stopped')
   if (timer !== undefined) setImmediate(() => timer.callback?.())
-  else for (const end of enders.splice(0)) end(code)
+  else for (const end of tapExitListeners.splice(0)) end(code)
 })
 
 // A real socket, process or interval keeps the event loop busy, so virtual time never advances. Report that instead of hanging.

@@ -5,17 +5,19 @@
  */
 import t from 'tap'
 import type { Client } from '../../lib/index.js'
-import { leaderOf, split, type TestNode, type Town } from '../cluster/test-nodes.js'
+import { leaderOf, split, type TestCluster, type TestNode } from '../cluster/test-nodes.js'
 import { connect, eventually, startCluster, type Teardown } from './support.js'
 
-async function rolesOf(town: Town): Promise<{ readonly leader: TestNode; readonly cut: TestNode; readonly third: TestNode }> {
+async function rolesOf(
+  town: TestCluster,
+): Promise<{ readonly leader: TestNode; readonly cut: TestNode; readonly third: TestNode }> {
   const leader = await leaderOf(town)
   const [cut, third] = town.managers.filter((each) => each !== leader) as [TestNode, TestNode]
   return { leader, cut, third }
 }
 
 /** A client whose URL names all managers, this one first. */
-async function clientOf(t: Teardown, { managers }: Town, first: TestNode): Promise<Client> {
+async function clientOf(t: Teardown, { managers }: TestCluster, first: TestNode): Promise<Client> {
   const [token] = (await first.peer.invite('manager')).split('@')
   const others = managers.filter((each) => each !== first)
   const client = await connect(`${token}@${[first, ...others].map(({ peer }) => peer.address).join()}`)

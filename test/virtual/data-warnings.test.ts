@@ -27,7 +27,7 @@ import '../../lib/features/backup/off-site/calls.js'
 const passphrase = 'correct horse'
 const image = `registry.test/app@sha256:${'0'.repeat(64)}`
 
-async function commandsOf(t: Test, peer: Peer) {
+async function cliFor(t: Test, peer: Peer) {
   const [cwd, env] = [freshDir(t), { SKEIN_CONNECT: await peer.invite('manager'), SKEIN_PASSPHRASE: passphrase }]
   return async (line: string) => {
     const deps = fakeDeps({ cwd, env, clock, connect })
@@ -36,13 +36,13 @@ async function commandsOf(t: Test, peer: Peer) {
 }
 
 /** The stack `shop` runs a database on h1, and h2 is idle. */
-async function shop(t: Test, db: object = {}) {
+async function startShop(t: Test, db: object = {}) {
   const logged: string[] = []
   const record = (_: object, line: string): void => void logged.push(line)
   const logger = { debug() {}, info() {}, warn: record, error: record }
   const peer = await startPeer(t, { listen: '127.0.0.1:0', logger })
   const [h1, h2, file] = [new FileHost(t), new FileHost(t), join(freshDir(t), 'compose.yaml')]
-  const enter = async (name: string, host: FileHost) => {
+  const addWorker = async (name: string, host: FileHost) => {
     await startPeer(t, { name, dir: freshDir(t), join: await peer.invite('worker'), drivers: [host.driver()] })
     await eventually(`${name} is ready`, async () => (await peer.nodes.get(name)).state === 'ready')
   }
@@ -51,80 +51,86 @@ async function shop(t: Test, db: object = {}) {
     writeFileSync(file, JSON.stringify({ services: { db: service }, volumes: { db: {} } }))
     return peer.stacks.deploy({ name: 'shop', file })
   }
-  await enter('h1', h1)
+  await addWorker('h1', h1)
   await deploy(db)
   h1.write('shop_db/rows', 'order')
-  await enter('h2', h2)
-  return { peer, h1, h2, logged, deploy, skein: await commandsOf(t, peer) }
+  await addWorker('h2', h2)
+  return { peer, h1, h2, logged, deploy, skein: await cliFor(t, peer) }
 }
 
 const snapshotsOf = async (cluster: Cluster) => (await cluster.volumes.copies()).items.map(({ id }) => id)
 
-t.test('a manual snapshot reports its expiry and the snapshots that retention deletes for it, and a pinned one is kept', async (t) => {
-  const { peer, skein } = await shop(t, { 'x-skein-snapshots': { cron: '@yearly', keep: 2 } })
-  const take = (pin = false) => peer.volumes.copy('shop_db', { wait: true, pin })
-  const first = await take()
-  t.match(first.retention, { keep: 2, displaces: [], expiresAt: Date })
-  t.equal(first.retention?.expiresAt?.getUTCFullYear(), new Date(clock.wallMs()).getUTCFullYear() + 2)
-  t.equal(first.warnings, undefined)
-  const [second, pinned] = [await take(), await take(true)]
-  t.match(pinned, { isPinned: true, retention: undefined })
-  t.same(await snapshotsOf(peer), [pinned.id, second.id, first.id], 'a pinned snapshot displaces none')
+t.test(
+  'a manual snapshot reports its expiry and the snapshots that retention deletes for it, and a pinned one is kept',
+  async (t) => {
+    const { peer, skein } = await startShop(t, { 'x-skein-snapshots': { cron: '@yearly', keep: 2 } })
+    const take = (pin = false) => peer.volumes.copy('shop_db', { wait: true, pin })
+    const first = await take()
+    t.match(first.retention, { keep: 2, displaces: [], expiresAt: Date })
+    t.equal(first.retention?.expiresAt?.getUTCFullYear(), new Date(clock.wallMs()).getUTCFullYear() + 2)
+    t.equal(first.warnings, undefined)
+    const [second, pinned] = [await take(), await take(true)]
+    t.match(pinned, { isPinned: true, retention: undefined })
+    t.same(await snapshotsOf(peer), [pinned.id, second.id, first.id], 'a pinned snapshot displaces none')
 
-  const { err } = await skein('volume snapshot create shop_db')
-  t.match(err, `warning: retention deletes the manual snapshot ${first.id} once this one is complete`)
-  t.match(err, /retention deletes it after 2 newer snapshots, in about \d+ days; to keep it, run skein volume snapshot pin \w+/)
-  t.match(err, `retention has deleted the older snapshot ${first.id}`)
+    const { err } = await skein('volume snapshot create shop_db')
+    t.match(err, `warning: retention deletes the manual snapshot ${first.id} once this one is complete`)
+    t.match(err, /retention deletes it after 2 newer snapshots, in about \d+ days; to keep it, run skein volume snapshot pin \w+/)
+    t.match(err, `retention has deleted the older snapshot ${first.id}`)
 
-  t.match(await skein(`volume snapshot pin ${second.id}`), { code: 0, out: /is pinned/ })
-  const later = [await take(), await take()].map(({ id }) => id).reverse()
-  t.same(await snapshotsOf(peer), [...later, pinned.id, second.id], 'pinned snapshots do not count')
-  t.match((await skein('volume snapshot ls')).out, new RegExp(`${pinned.id} .*never \\(pinned\\)`))
-  await skein(`volume snapshot unpin ${second.id}`)
-  await peer.volumes.discard(pinned.id)
-  const last = await take()
-  t.same(await snapshotsOf(peer), [last.id, later[0]])
-  t.notMatch((await skein('volume snapshot create shop_db --pin')).err, /retention|warning/)
-  await t.rejects(peer.volumes.pin(first.id), { code: 'ERR_SKEIN_NOT_FOUND' })
-  await peer.namespaces.create({ name: 'other' })
-  await t.rejects(peer.namespace('other').volumes.pin(last.id), { code: 'ERR_SKEIN_NOT_FOUND' })
-})
+    t.match(await skein(`volume snapshot pin ${second.id}`), { code: 0, out: /is pinned/ })
+    const later = [await take(), await take()].map(({ id }) => id).reverse()
+    t.same(await snapshotsOf(peer), [...later, pinned.id, second.id], 'pinned snapshots do not count')
+    t.match((await skein('volume snapshot ls')).out, new RegExp(`${pinned.id} .*never \\(pinned\\)`))
+    await skein(`volume snapshot unpin ${second.id}`)
+    await peer.volumes.discard(pinned.id)
+    const last = await take()
+    t.same(await snapshotsOf(peer), [last.id, later[0]])
+    t.notMatch((await skein('volume snapshot create shop_db --pin')).err, /retention|warning/)
+    await t.rejects(peer.volumes.pin(first.id), { code: 'ERR_SKEIN_NOT_FOUND' })
+    await peer.namespaces.create({ name: 'other' })
+    await t.rejects(peer.namespace('other').volumes.pin(last.id), { code: 'ERR_SKEIN_NOT_FOUND' })
+  },
+)
 
-t.test('a manual backup reports its expiry and the backups that retention deletes for it, and a pinned one is kept', async (t) => {
-  const peer = await startPeer(t, { listen: '127.0.0.1:0' })
-  const [skein, target] = [await commandsOf(t, peer), { url: pathToFileURL(freshDir(t)).href, passphrase }]
-  const names = async () => (await peer.backups.list()).map(({ name }) => name)
-  const first = await peer.backups.run(target)
-  t.equal(first.retention, undefined, 'nothing deletes it without a schedule')
-  // A backup may take no virtual time, and two of the same millisecond have no order.
-  await pass(1)
-  const { nextAt = new Date() } = await peer.backups.schedule({
-    ...target,
-    cron: '@hourly',
-    keep: { last: 2, daily: 0, weekly: 0 },
-  })
-  const second = await peer.backups.run(target)
-  t.same(second.retention, { expiresAt: new Date(nextAt.getTime() + 3_600_000), displaces: [first.name] })
-  t.match(
-    (await skein(`backup --to ${target.url}`)).err,
-    /retention deletes it in about .*; to keep it, run skein backups pin \w/,
-  )
-  const pinned = await skein(`backup --to ${target.url} --pin -q`)
-  t.notMatch(pinned.err, /retention|warning/)
-  t.match(await skein(`backups pin ${first.name}`), { code: 0 })
-  await peer.backups.schedule({ ...target, cron: '*/20 * * * * *' })
-  await eventually('the unpinned ones go', () => pass(5_000).then(async () => (await names())[2] === pinned.out.trim()))
-  await eventually('only they go', async () => (await names()).slice(2).join() === [pinned.out.trim(), first.name].join())
-  t.match((await skein('backups ls')).out, new RegExp(`${first.name} .*complete, pinned`))
-  await skein(`backups unpin ${first.name}`)
-  await eventually('the unpinned one goes', () => pass(5_000).then(async () => !(await names()).includes(first.name)))
-  await t.rejects(peer.backups.pin(first.name), { code: 'ERR_SKEIN_NOT_FOUND' })
-  t.match(await skein('backup a.backup --pin'), { code: 2, err: /needs --to/ })
-})
+t.test(
+  'a manual backup reports its expiry and the backups that retention deletes for it, and a pinned one is kept',
+  async (t) => {
+    const peer = await startPeer(t, { listen: '127.0.0.1:0' })
+    const [skein, target] = [await cliFor(t, peer), { url: pathToFileURL(freshDir(t)).href, passphrase }]
+    const names = async () => (await peer.backups.list()).map(({ name }) => name)
+    const first = await peer.backups.run(target)
+    t.equal(first.retention, undefined, 'nothing deletes it without a schedule')
+    // A backup may take no virtual time, and two of the same millisecond have no order.
+    await pass(1)
+    const { nextAt = new Date() } = await peer.backups.schedule({
+      ...target,
+      cron: '@hourly',
+      keep: { last: 2, daily: 0, weekly: 0 },
+    })
+    const second = await peer.backups.run(target)
+    t.same(second.retention, { expiresAt: new Date(nextAt.getTime() + 3_600_000), displaces: [first.name] })
+    t.match(
+      (await skein(`backup --to ${target.url}`)).err,
+      /retention deletes it in about .*; to keep it, run skein backups pin \w/,
+    )
+    const pinned = await skein(`backup --to ${target.url} --pin -q`)
+    t.notMatch(pinned.err, /retention|warning/)
+    t.match(await skein(`backups pin ${first.name}`), { code: 0 })
+    await peer.backups.schedule({ ...target, cron: '*/20 * * * * *' })
+    await eventually('the unpinned ones go', () => pass(5_000).then(async () => (await names())[2] === pinned.out.trim()))
+    await eventually('only they go', async () => (await names()).slice(2).join() === [pinned.out.trim(), first.name].join())
+    t.match((await skein('backups ls')).out, new RegExp(`${first.name} .*complete, pinned`))
+    await skein(`backups unpin ${first.name}`)
+    await eventually('the unpinned one goes', () => pass(5_000).then(async () => !(await names()).includes(first.name)))
+    await t.rejects(peer.backups.pin(first.name), { code: 'ERR_SKEIN_NOT_FOUND' })
+    t.match(await skein('backup a.backup --pin'), { code: 2, err: /needs --to/ })
+  },
+)
 
 t.test('a new schedule says once that its retention covers earlier backups', async (t) => {
   const peer = await startPeer(t, { listen: '127.0.0.1:0' })
-  const [skein, url] = [await commandsOf(t, peer), pathToFileURL(freshDir(t)).href]
+  const [skein, url] = [await cliFor(t, peer), pathToFileURL(freshDir(t)).href]
   await skein(`backup --to ${url}`)
   t.match(await skein(`backups schedule ${url}`), { code: 0, err: /retention also deletes earlier backups.*backups pin/ })
   t.notMatch((await skein(`backups schedule ${url}`)).err, /retention/)
@@ -141,7 +147,7 @@ t.test('pinning a backup is refused below feature level 8', async (t) => {
 })
 
 t.test('a backup file names the volumes that it lacks, unless scheduled backups hold them', async (t) => {
-  const { peer, skein, logged } = await shop(t)
+  const { peer, skein, logged } = await startShop(t)
   t.match(await skein('backup a.backup'), { code: 0, err: /^warning: .* lacks shop_db; skein backup --to URL/ })
   await writeBackup(join(freshDir(t), 'b.backup'), peer.backup({ passphrase }))
   t.match(logged, [/lacks shop_db/])
@@ -153,7 +159,7 @@ t.test('a backup file names the volumes that it lacks, unless scheduled backups 
 
 t.test('a scheduled backup script without set -e is listed as a problem', async (t) => {
   const script = (command: string) => ({ 'x-skein-backup': { volumes: { db: { command } } } })
-  const { peer, deploy } = await shop(t, script('dump > /tmp/a; tar -cC /tmp a'))
+  const { peer, deploy } = await startShop(t, script('dump > /tmp/a; tar -cC /tmp a'))
   const listed = async () => (await peer.problems()).items.filter(({ id }) => id.startsWith('backupScript/'))
   await peer.backups.schedule({ url: pathToFileURL(freshDir(t)).href, passphrase, cron: '@yearly' })
   t.match(await eventually('listed', async () => (await listed())[0]), { title: /shop_db can hide a failure/, remedy: /set -e/ })
@@ -162,7 +168,7 @@ t.test('a scheduled backup script without set -e is listed as a problem', async 
 })
 
 t.test('a snapshot that is deleted outside skein is logged', async (t) => {
-  const { peer, h2, logged } = await shop(t)
+  const { peer, h2, logged } = await startShop(t)
   const { id } = await peer.volumes.copy('shop_db', { wait: true })
   await pass(120_000)
   const lost = () => logged.filter((line) => line.includes('docker volume prune'))
@@ -172,7 +178,7 @@ t.test('a snapshot that is deleted outside skein is logged', async (t) => {
 })
 
 t.test('the removal of an unbound volume names its nodes if there are several', async (t) => {
-  const { h1, h2, skein } = await shop(t)
+  const { h1, h2, skein } = await startShop(t)
   for (const host of [h1, h2]) host.write('everywhere/file', '')
   h1.write('here/file', '')
   t.match(await skein('volume rm everywhere'), { code: 0, err: /^warning: .*deleted on h1, h2\n$/ })
@@ -262,7 +268,7 @@ t.test('a test restore counts the waiting queue jobs before a service starts', a
   t.equal((await restoreRun({ ...source, dir: freshDir(t) }))?.warnings, undefined, 'a real restore is meant to run them')
   t.match((await restoreRun({ ...source, dir, rehearse: true }))?.warnings, [/\(2 in mail\).*skein queue pause/])
   const peer = await startPeer(t, { dir, listen: '127.0.0.1:0' })
-  const skein = await commandsOf(t, peer)
+  const skein = await cliFor(t, peer)
   t.match(await skein('rehearsal start app app'), { code: 0, err: /^warning: [^\n]*2 in mail[^\n]*\n$/ })
   await skein('queue pause mail')
   t.match(await skein('rehearsal start app'), { code: 0, err: /^$/ })

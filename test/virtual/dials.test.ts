@@ -9,7 +9,7 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { pause } from '../../lib/base/pause.js'
 import type { Peer } from '../../lib/index.js'
 import type { Transport } from '../../lib/overlay/transport/index.js'
-import { found, leaderOf, type TestNode } from '../cluster/test-nodes.js'
+import { bootstrapCluster, leaderOf, type TestNode } from '../cluster/test-nodes.js'
 import { network } from './network.js'
 import { clock, connect, eventually, freePorts, freshDir, pass, startPeer, type Teardown } from './support.js'
 
@@ -25,7 +25,7 @@ async function behindFirewalls(t: Teardown) {
       return await network.transport.dial(address, credentials, signal)
     },
   }
-  const town = await found(t, 3, 1, { network: { ...network, transport }, options: { logger: silentLogger } })
+  const town = await bootstrapCluster(t, 3, 1, { network: { ...network, transport }, options: { logger: silentLogger } })
   const [m1, m2, m3, w1] = town.nodes as [TestNode, TestNode, TestNode, TestNode]
   const allMayLose = (count: number) =>
     eventually(`each manager says that ${count} may be lost`, async () =>

@@ -11,7 +11,7 @@ import { network } from './network.js'
 import { clock, eventually, type Teardown } from './support.js'
 
 /** When and where one task ran, by the clock that all peers in this process share. */
-interface Run {
+interface TaskRun {
   readonly task: string
   readonly node: string
   readonly beganMs: number
@@ -25,8 +25,8 @@ interface TestNode {
   readonly faults: LinkFaults
 }
 
-class Town {
-  readonly runs: Run[] = []
+class FencingCluster {
+  readonly runs: TaskRun[] = []
   readonly nodes: TestNode[] = []
   readonly #t: Teardown
 
@@ -37,7 +37,7 @@ class Town {
   async add(name: string, options: PeerOptions): Promise<TestNode> {
     const faults = new LinkFaults()
     const work = ({ signal, task }: { signal: AbortSignal; task: { id: string } }): Promise<void> => {
-      const run: Run = { task: task.id, node: name, beganMs: clock.now(), endedMs: undefined }
+      const run: TaskRun = { task: task.id, node: name, beganMs: clock.now(), endedMs: undefined }
       this.runs.push(run)
       return new Promise((resolve) => {
         const end = (): void => {
@@ -75,7 +75,7 @@ class Town {
       for (const to of this.nodes) for (const name of [to.id, to.peer.address]) from.faults.heal(name)
   }
 
-  runsOf(service: string): readonly Run[] {
+  runsOf(service: string): readonly TaskRun[] {
     return this.runs.filter(({ task }) => task.startsWith(`${service}.`))
   }
 }
@@ -92,7 +92,7 @@ const edge = { labels: { place: 'edge' } }
 t.test(
   'a worker that reaches no manager, or only a deposed leader, stops its fenced task before a replacement starts',
   async (t) => {
-    const town = new Town(t)
+    const town = new FencingCluster(t)
     const m1 = await town.add('m1', {})
     const join = { manager: await m1.peer.invite('manager'), worker: await m1.peer.invite('worker') }
     for (const name of ['m2', 'm3']) await town.add(name, { join: join.manager })
@@ -108,7 +108,7 @@ t.test(
     // One on each of the two nodes.
     const loose = await m1.peer.services.create({ ...spec('loose'), mode: { replicas: 2 } })
     await eventually('both run', async () => town.runsOf(fenced.id).length === 1 && town.runsOf(loose.id).length === 2)
-    const [first] = town.runsOf(fenced.id) as [Run]
+    const [first] = town.runsOf(fenced.id) as [TaskRun]
     const alone = workers.find(({ name }) => name === first.node) as TestNode
     const unfenced = town.runsOf(loose.id).find(({ node }) => node === alone.name)
 

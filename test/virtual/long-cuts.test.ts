@@ -88,10 +88,10 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
     placement: { constraints: [`node.name == ${holder.name}`] },
   })
   await eventually('it runs', async () => holder.executing.size === 1)
-  const rooted = [...holder.executing]
+  const pinnedTasks = [...holder.executing]
   await deployWeb(leader, 14)
   const [atMain, atAway, slots] = [executing(main), executing(away), slotsOf(executing(town.nodes))]
-  t.ok(atMain.length > 0 && atAway.length > rooted.length, 'both halves have tasks that might move')
+  t.ok(atMain.length > 0 && atAway.length > pinnedTasks.length, 'both halves have tasks that might move')
 
   const heal = split(away, main)
   await eventually('the smaller half has no leader', async () => follower.peer.status().leader === undefined)
@@ -125,7 +125,7 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   t.equal(town.managers.filter(({ peer }) => peer.leading).length, 1)
   t.same(slotsOf(executing(town.nodes)), slots)
   t.same(executing(main), during, 'nothing at home was stopped, begun or moved back')
-  t.same(executing(away), rooted, 'what was replaced is stopped; what was not goes on')
+  t.same(executing(away), pinnedTasks, 'what was replaced is stopped; what was not goes on')
   t.same(begun(away), atAway, 'and was not begun again')
   const { running } = await attempts(leader.peer)
   t.same(running, during, 'records say the same')

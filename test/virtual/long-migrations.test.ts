@@ -8,7 +8,7 @@
 import t from 'tap'
 import { progressOfShutdown } from '../../lib/control/client/follow/progress.js'
 import type { StackEvent } from '../../lib/protocol/contract/stacks.js'
-import { depends_on, endOf, inline, job, outcomesOf, Shop, shopOf, startShop } from './migrating-shop.js'
+import { depends_on, inline, job, releaseOutcomesOf, resultCodeOf, Shop, shopOf, startShop } from './migrating-shop.js'
 import { eventually, pass, startCluster } from './support.js'
 
 const hourMs = 3_600_000
@@ -19,9 +19,9 @@ for (const [kind, settings] of kinds) {
     for (const wait of [true, false]) {
       const { peer, deploy, log, serving } = await startShop(t, 150_000)
       await deploy(1, settings)
-      const second = endOf(deploy(2, settings, { wait }))
+      const second = resultCodeOf(deploy(2, settings, { wait }))
       await pass(1_000)
-      const third = endOf(deploy(3, settings, { wait }))
+      const third = resultCodeOf(deploy(3, settings, { wait }))
       await pass(100_000)
       t.match((await peer.services.get('shop_migrate')).why, /waits for its previous run.*skein service restart shop_migrate/)
       t.strictSame([...serving], [1])
@@ -38,10 +38,10 @@ for (const [kind, settings] of kinds) {
     await deploy(1, settings)
     const before = await Promise.all(['shop_web', 'shop_report'].map((name) => peer.services.get(name)))
     broken.add(2)
-    const code = await endOf(deploy(2, settings))
+    const code = await resultCodeOf(deploy(2, settings))
     t.equal(code, settings === job ? 'ERR_SKEIN_TASKS_EXHAUSTED' : 'ERR_SKEIN_ROLLED_BACK')
     for (const { id, version } of before) t.equal((await peer.services.get(id)).version, version)
-    t.strictSame([await endOf(peer.stacks.follow('shop')), await outcomesOf(peer)], [code, ['succeeded', 'failed']])
+    t.strictSame([await resultCodeOf(peer.stacks.follow('shop')), await releaseOutcomesOf(peer)], [code, ['succeeded', 'failed']])
     await peer.services.restart('shop_web', { wait: true })
     reports.length = 0
     await pass(45_000)
@@ -51,9 +51,9 @@ for (const [kind, settings] of kinds) {
   t.test(`a hung ${kind} is listed with the command that ends it`, async (t) => {
     const { peer, deploy, log, serving } = await startShop(t, hourMs)
     await deploy(1, settings)
-    void endOf(deploy(2, settings))
+    void resultCodeOf(deploy(2, settings))
     await pass(1_000)
-    const third = endOf(deploy(3, settings))
+    const third = resultCodeOf(deploy(3, settings))
     await pass(90_000)
     const listed = async () => (await peer.problems()).items.filter(({ title }) => title.startsWith('Migration'))
     t.match(await listed(), [{ remedy: /skein service restart shop_migrate/ }])
@@ -66,7 +66,7 @@ for (const [kind, settings] of kinds) {
     for (const wait of [true, false]) {
       const { peer, deploy, log, serving } = await startShop(t, hourMs)
       await deploy(1, settings)
-      void endOf(deploy(2, settings, { wait }))
+      void resultCodeOf(deploy(2, settings, { wait }))
       await pass(1_000)
       t.match(await peer.stacks.rollback('shop'), { converged: false, warnings: [{ why: /shop_migrate has not run again yet/ }] })
       t.strictSame([log, [...serving], (await peer.services.get('shop_web')).spec.task.command], [['1 done'], [1], ['serve1']])
@@ -76,13 +76,13 @@ for (const [kind, settings] of kinds) {
   t.test(`a first deploy and a rollback succeed if their ${kind} is restarted as advised`, async (t) => {
     const { peer, deploy } = await startShop(t, 20_000)
     const restartDuring = async (call: Promise<unknown>) => {
-      const end = endOf(call)
+      const end = resultCodeOf(call)
       await pass(3_000)
       await peer.services.restart('shop_migrate')
-      return [await end, await endOf(peer.stacks.follow('shop')), (await outcomesOf(peer)).at(-1)]
+      return [await end, await resultCodeOf(peer.stacks.follow('shop')), (await releaseOutcomesOf(peer)).at(-1)]
     }
     t.strictSame(await restartDuring(deploy(2, settings)), ['succeeds', 'succeeds', 'succeeded'])
-    void endOf(deploy(2, settings, {}, { migrate: inline('migrate2', { deploy: settings, environment: { AGAIN: '1' } }) }))
+    void resultCodeOf(deploy(2, settings, {}, { migrate: inline('migrate2', { deploy: settings, environment: { AGAIN: '1' } }) }))
     await pass(1_000)
     const rollback = peer.stacks.rollback('shop', { wait: false }).then(() => peer.stacks.follow('shop'))
     t.strictSame(await restartDuring(rollback), ['succeeds', 'succeeds', 'succeeded'])
@@ -107,7 +107,7 @@ t.test("an explicit deadline fails the waiting deploy, and only a run's own dead
   const { peer, deploy, log, serving } = await startShop(t, hourMs)
   const limited = { ...job, 'x-skein-deadline': '2m' }
   await deploy(1)
-  void endOf(deploy(2, limited))
+  void resultCodeOf(deploy(2, limited))
   await pass(1_000)
   const web = inline('serve3', { depends_on, deploy: { update_config: { 'x-skein-progress-deadline': '20s' } } })
   await t.rejects(deploy(3, job, {}, { web }), { code: 'ERR_SKEIN_ROLLED_BACK', message: /no progress for 20 s.*previous run/ })
@@ -131,7 +131,7 @@ t.test("a stack's first migration is neither replaced nor pruned while it runs",
   for (const next of ['deploy', 'rollback']) {
     const { peer, deploy, log } = await startShop(t, 90_000)
     await deploy(1, job, {}, { migrate: undefined, report: undefined, web: inline('serve1') })
-    void endOf(deploy(2))
+    void resultCodeOf(deploy(2))
     await pass(1_000)
     const { warnings } = await (next === 'deploy' ? deploy(3) : peer.stacks.rollback('shop'))
     if (next === 'rollback') t.match(warnings, [{ why: /shop_migrate is not removed/ }])
@@ -170,9 +170,9 @@ t.test("a deploy that waits for an earlier version's pre-deploy task names a com
     return deploy(version, job, {}, { migrate: undefined, report: undefined, web })
   }
   await only(1)
-  void endOf(only(2))
+  void resultCodeOf(only(2))
   await pass(1_000)
-  const third = endOf(only(3))
+  const third = resultCodeOf(only(3))
   await pass(1_000)
   t.match((await peer.services.get('shop_web')).why, /an earlier version; .*skein service rm shop_web-pre-deploy/)
   await peer.services.remove('shop_web-pre-deploy')

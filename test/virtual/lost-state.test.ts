@@ -8,7 +8,7 @@ import t from 'tap'
 import type { Peer } from '../../lib/index.js'
 import { createPeer, eventually, freshDir, startPeer, type Teardown } from './support.js'
 
-interface Three {
+interface ThreeManagers {
   /** The leader. */
   readonly m1: Peer
   readonly dir: string
@@ -18,7 +18,7 @@ interface Three {
 }
 
 /** Starts three managers, and stops the third after `beforeStop`. The result's `dir` is that manager's data directory. */
-async function three(t: Teardown, beforeStop: (dir: string, m3: Peer) => Promise<Peer>): Promise<Three> {
+async function startThreeManagers(t: Teardown, beforeStop: (dir: string, m3: Peer) => Promise<Peer>): Promise<ThreeManagers> {
   const dir = freshDir(t)
   const m1 = await startPeer(t, { name: 'm1' })
   const invitation = await m1.invite('manager')
@@ -35,10 +35,10 @@ async function three(t: Teardown, beforeStop: (dir: string, m3: Peer) => Promise
   return { m1, dir, invitation, third }
 }
 
-const stays = async (_dir: string, m3: Peer): Promise<Peer> => m3
+const leaveUnchanged = async (_dir: string, m3: Peer): Promise<Peer> => m3
 
 t.test('a manager whose raft log was wiped is refused, though the rest of its directory is there', async (t) => {
-  const { m1, dir, third } = await three(t, stays)
+  const { m1, dir, third } = await startThreeManagers(t, leaveUnchanged)
   await rm(join(dir, 'raft'), { recursive: true })
   await t.rejects(third(dir), { code: 'ERR_SKEIN_CORRUPT', message: /log is gone.*join again as a new node/ })
   await rm(join(dir, 'db'), { recursive: true })
@@ -48,7 +48,7 @@ t.test('a manager whose raft log was wiped is refused, though the rest of its di
 
 t.test('a manager whose whole directory was restored from an older copy stops with a corruption error', async (t) => {
   const copy = join(freshDir(t), 'copy')
-  const { m1, dir, third } = await three(t, async (own, m3) => {
+  const { m1, dir, third } = await startThreeManagers(t, async (own, m3) => {
     await m3.stop()
     await cp(own, copy, { recursive: true })
     const again = await startPeer(t, { dir: own })
@@ -69,7 +69,7 @@ t.test('a manager whose whole directory was restored from an older copy stops wi
 })
 
 t.test('a manager whose directory was wiped whole comes back as a new node under a new raft id', async (t) => {
-  const { m1, dir, invitation } = await three(t, stays)
+  const { m1, dir, invitation } = await startThreeManagers(t, leaveUnchanged)
   const [raftId, node] = await eventually('its record', async () => {
     const { items } = await m1.nodes.list()
     const found = items.find(({ name }) => name === 'm3')

@@ -16,7 +16,7 @@ const json = {
 }
 
 /** One release of the app. Its `apply` subtracts `fee` from each amount. */
-interface Code {
+interface AppRelease {
   readonly version?: number | string
   readonly fee: number
 }
@@ -29,7 +29,7 @@ class Till implements StateMachine<number, number, null, number> {
   /** The versions that were passed to `apply` and `restore`. They are not part of the replicated state. */
   readonly seen = new Set<string>()
 
-  constructor({ version, fee }: Code) {
+  constructor({ version, fee }: AppRelease) {
     this.#fee = fee
     const decode = (bytes: Uint8Array): number => {
       if (this.isBroken) throw new Error('unknown command')
@@ -58,14 +58,14 @@ class Till implements StateMachine<number, number, null, number> {
  * Starts one manager for each entry. A manager whose entry is undefined has no state machine. `deploy(at, code)` restarts one
  * manager with other code.
  */
-async function deployment(t: Teardown, codes: readonly (Code | undefined)[]) {
+async function deployment(t: Teardown, codes: readonly (AppRelease | undefined)[]) {
   const seeds = (await freePorts(codes.length)).map((port) => `127.0.0.1:${port}`)
   const join = `skein://${makeFoundingToken()}@${seeds.join(',')}`
   const dirs = codes.map(() => freshDir(t))
   const errors: string[] = []
   const logger = { ...silentLogger, error: (_: object, message: string) => void errors.push(message) }
   const apps: { readonly peer: Peer; readonly till: Till }[] = []
-  const deploy = async (at: number, code: Code | undefined, dir = dirs[at] as string): Promise<void> => {
+  const deploy = async (at: number, code: AppRelease | undefined, dir = dirs[at] as string): Promise<void> => {
     await apps[at]?.peer.stop()
     const till = new Till(code ?? { fee: 0 })
     const options = { join, expect: codes.length, listen: seeds[at] as string, name: `m${at}`, dir, logger }

@@ -83,7 +83,7 @@ export async function startShop(t: Teardown, takesMs?: number) {
 }
 
 /** Resolves with the call's error code, or with 'succeeds'. */
-export function endOf(call: Promise<unknown>): Promise<string> {
+export function resultCodeOf(call: Promise<unknown>): Promise<string> {
   return call.then(
     () => 'succeeds',
     (error) => error.code,
@@ -91,6 +91,6 @@ export function endOf(call: Promise<unknown>): Promise<string> {
 }
 
 /** The outcome of each deploy in the stack's history, oldest first. */
-export async function outcomesOf({ stacks }: Pick<Peer, 'stacks'>): Promise<readonly string[]> {
+export async function releaseOutcomesOf({ stacks }: Pick<Peer, 'stacks'>): Promise<readonly string[]> {
   return (await stacks.history('shop')).items.map(({ outcome }) => outcome).reverse()
 }

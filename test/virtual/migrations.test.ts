@@ -7,7 +7,7 @@
  */
 import t from 'tap'
 import { leaderOf } from '../cluster/test-nodes.js'
-import { endOf, job, outcomesOf, Shop, shopOf, startShop } from './migrating-shop.js'
+import { job, releaseOutcomesOf, resultCodeOf, Shop, shopOf, startShop } from './migrating-shop.js'
 import { connect, pass, startCluster } from './support.js'
 
 t.test('a rollback reports that rerunning the old migration failed, and still restores the services', async (t) => {
@@ -16,7 +16,7 @@ t.test('a rollback reports that rerunning the old migration failed, and still re
   await t.rejects(peer.stacks.rollback('shop'), { message: /unknown migration/ })
   t.strictSame([...serving], [1])
   await deploy(3, job)
-  t.strictSame(await outcomesOf(peer), ['succeeded', 'succeeded', 'failed', 'succeeded'])
+  t.strictSame(await releaseOutcomesOf(peer), ['succeeded', 'succeeded', 'failed', 'succeeded'])
   await t.rejects(peer.stacks.follow('shop', { release: 3 }), { code: 'ERR_SKEIN_TASKS_EXHAUSTED', message: /shop_migrate/ })
   t.equal((await peer.stacks.planRollback('shop')).rollbackTo, 3, 'the next rollback does not return to the bad release')
   await t.rejects(deploy(2, job), { message: /unknown migration/ })
@@ -49,12 +49,12 @@ t.test('an abort or a timeout ends the call, and the release goes on', async (t)
     const { peer, deploy, serving } = await startShop(t, 20_000)
     await deploy(1)
     const stop = new AbortController()
-    const call = endOf(deploy(2, job, end === 'abort' ? { signal: stop.signal } : { deadlineMs: 3_000 }))
+    const call = resultCodeOf(deploy(2, job, end === 'abort' ? { signal: stop.signal } : { deadlineMs: 3_000 }))
     await pass(2_000)
     stop.abort()
     t.equal(await call, end === 'abort' ? 'ERR_SKEIN_ABORTED' : 'ERR_SKEIN_NOT_CONVERGED')
     t.match(await peer.stacks.follow('shop'), { converged: true })
-    t.strictSame([[...serving], await outcomesOf(peer)], [[2], ['succeeded', 'succeeded']])
+    t.strictSame([[...serving], await releaseOutcomesOf(peer)], [[2], ['succeeded', 'succeeded']])
   }
 })
 
@@ -81,7 +81,7 @@ t.test('a removal or a revoked key discards held specs', async (t) => {
     const { key } = await peer.access.create({ name: 'ci', role: 'deployer' })
     const client = await connect(key)
     t.teardown(() => client.stop())
-    const call = endOf(client.stacks.deploy(shopOf(2)))
+    const call = resultCodeOf(client.stacks.deploy(shopOf(2)))
     await pass(2_000)
     await (cause === 'stack'
       ? peer.stacks.remove('shop')

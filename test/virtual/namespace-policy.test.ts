@@ -13,7 +13,7 @@ const drivers = [inlineDriver({ functions: { serve: async ({ signal }) => void (
 const peer = await startPeer(t, { drivers })
 const task = { driver: 'inline', command: ['serve'] }
 
-const closed = `services:
+const forbiddenStack = `services:
   web:
     image: app
     privileged: true
@@ -42,7 +42,7 @@ secrets:
 t.test("a deploy that breaks the namespace's rules reports the offending lines, and creates nothing", async (t) => {
   await peer.namespaces.create({ name: 'team', ports: [8000], quota: { tasks: 2 } })
   const team = peer.namespace('team')
-  const source = { name: 'app', text: closed, files: { key: 'x' } }
+  const source = { name: 'app', text: forbiddenStack, files: { key: 'x' } }
   for (const call of [team.stacks.plan, team.stacks.deploy]) {
     const error = await call(source).catch((error) => error)
     t.equal(error.code, 'ERR_SKEIN_INVALID_STACK', error.message)

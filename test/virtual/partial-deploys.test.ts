@@ -6,7 +6,7 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { inlineDriver } from '../../lib/index.js'
-import { endOf, inline, outcomesOf, shopOf, startShop } from './migrating-shop.js'
+import { inline, releaseOutcomesOf, resultCodeOf, shopOf, startShop } from './migrating-shop.js'
 import { eventually, pass, startPeer, type Teardown } from './support.js'
 
 async function setUp(t: Teardown) {
@@ -89,7 +89,7 @@ t.test('a partial deploy succeeds although another service has failed, but a rol
   await t.rejects(stacks.deploy(filesOf('db1', 'crash', { web: once })))
   await stacks.deploy(filesOf('db2', 'crash', { web: once }), { services: ['db'], wait: false })
   await pass(60_000)
-  t.strictSame(await outcomesOf(peer), ['succeeded', 'failed', 'succeeded'])
+  t.strictSame(await releaseOutcomesOf(peer), ['succeeded', 'failed', 'succeeded'])
   await stacks.deploy(filesOf('db2', 'web2', { web: once }))
   t.match(await stacks.rollback('shop'), { rollbackTo: 1 })
   t.equal(await commands(), 'db1,web1')
@@ -109,7 +109,7 @@ t.test('services outside the selection keep the old value of a secret', async (t
 t.test('a partial deploy is refused during a migration, and a removal discards the updates that wait for it', async (t) => {
   const { peer, deploy, serving, log } = await startShop(t, 60_000)
   await deploy(1)
-  const second = endOf(deploy(2))
+  const second = resultCodeOf(deploy(2))
   await pass(5_000)
   await t.rejects(peer.stacks.deploy(shopOf(1), { services: ['web'], dependencies: false }), /release 2 of shop is in progress/)
   await peer.stacks.remove('shop', { services: ['web'] })
@@ -124,7 +124,7 @@ t.test('a removal can keep the history and the mode, and retrying it does not un
   const { peer, stacks, commands } = await setUp(t)
   await stacks.deploy(filesOf('db1', 'web1'), { mode: 'compose' })
   t.match(await stacks.remove('shop', { keepHistory: true, requestId: 'down' }), { removed: ['shop_web', 'shop_db'] })
-  t.strictSame([(await stacks.list()).items, await outcomesOf(peer)], [[], ['succeeded']])
+  t.strictSame([(await stacks.list()).items, await releaseOutcomesOf(peer)], [[], ['succeeded']])
   t.match(await stacks.plan(filesOf('db2', 'web2')), { mode: 'compose' })
   await stacks.deploy(filesOf('db2', 'web2'))
   t.match(await stacks.remove('shop', { keepHistory: true, requestId: 'down' }), { removed: { length: 0 } })

@@ -11,12 +11,12 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import type { Stack } from '../../lib/features/stacks/compose/index.js'
 import { deliberate, differing } from '../features/stacks/compose/readings/cases.js'
-import { scratchOf, stackFlags } from '../features/stacks/compose/readings/support.js'
+import { makeScratchDir, stackFlags } from '../features/stacks/compose/readings/support.js'
 import { lacksRelease, releaseArchive, unpack } from '../support/earlier-releases.js'
 import { specsIn, startSite } from './readings-support.js'
 
 const skip = lacksRelease('0.7.0')
-const scratch = scratchOf(t)
+const scratch = makeScratchDir(t)
 t.setTimeout(600_000)
 if (!skip) {
   unpack(releaseArchive('0.7.0'), join(scratch, 'earlier'))

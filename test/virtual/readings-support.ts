@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import { type Client, inlineDriver, type RuntimeDriver } from '../../lib/index.js'
-import { type Project, put, scratchOf, skein } from '../features/stacks/compose/readings/support.js'
+import { makeScratchDir, type Project, skein, writeProject } from '../features/stacks/compose/readings/support.js'
 import { connect, eventually, startCluster, startPeer, type Teardown } from './support.js'
 
 export async function startSite(t: Teardown, project: Project) {
@@ -22,7 +22,7 @@ export async function startSite(t: Teardown, project: Project) {
   await startPeer(t, { name: 'h1', join: await client.invite('worker'), drivers: [driver] })
   await eventually('all are ready', async () => (await client.nodes.list()).items.every((node) => node.state === 'ready'))
   const url = await client.invite('manager')
-  const cwd = put(`${scratchOf(t)}/shop`, project)
+  const cwd = writeProject(`${makeScratchDir(t)}/shop`, project)
   const run = async (line: string, more = {}) => {
     const outcome = await skein(cwd, project, line, { connect: () => connect(url), ...more })
     if (outcome.code !== 0) throw new Error(`skein ${line}: ${outcome.err}`)

@@ -7,7 +7,7 @@ import t from 'tap'
 import type { StackEvent } from '../../lib/index.js'
 import { inlineDriver } from '../../lib/index.js'
 import { storedWarnings } from '../../lib/model/stacks/release-warnings.js'
-import { endOf, inline, job, outcomesOf, startShop } from './migrating-shop.js'
+import { inline, job, releaseOutcomesOf, resultCodeOf, startShop } from './migrating-shop.js'
 import { eventually, pass, startPeer } from './support.js'
 
 t.test('a detached release that has succeeded stays so, whatever happens to its services later', async (t) => {
@@ -15,16 +15,16 @@ t.test('a detached release that has succeeded stays so, whatever happens to its 
   await deploy(1, job, { wait: false })
   await pass(10_000)
   broken.add(1)
-  await endOf(peer.services.restart('shop_migrate', { wait: true }))
+  await resultCodeOf(peer.services.restart('shop_migrate', { wait: true }))
   await peer.services.remove('shop_web')
-  t.strictSame([await outcomesOf(peer), await endOf(peer.stacks.follow('shop'))], [['succeeded'], 'succeeds'])
+  t.strictSame([await releaseOutcomesOf(peer), await resultCodeOf(peer.stacks.follow('shop'))], [['succeeded'], 'succeeds'])
 })
 
 t.test("a caller's timeout does not fail the release", async (t) => {
   const { peer, deploy } = await startShop(t, 20_000)
   await t.rejects(deploy(2, job, { deadlineMs: 2_000 }), { code: 'ERR_SKEIN_NOT_CONVERGED' })
-  t.strictSame(await outcomesOf(peer), ['under-way'])
-  await eventually('the release succeeds', async () => (await outcomesOf(peer)).join() === 'succeeded')
+  t.strictSame(await releaseOutcomesOf(peer), ['under-way'])
+  await eventually('the release succeeds', async () => (await releaseOutcomesOf(peer)).join() === 'succeeded')
 })
 
 t.test('a restored cron job runs although the rerun of its migration fails', async (t) => {

@@ -6,7 +6,7 @@ import t from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { connect, eventually, startCluster, startPeer } from './support.js'
 
-const reused = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'requestId' } }
+const reusedIdError = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'requestId' } }
 const idle = (name: string) => ({ name, mode: { replicas: 0 }, task: { driver: 'inline', command: ['web'] } })
 const { client, managers } = await startCluster(t)
 
@@ -14,9 +14,9 @@ t.test('reusing an id to revoke another access key is rejected', async (t) => {
   const call = { requestId: t.name }
   for (const name of ['panel', 'laptop']) await client.access.create({ name, role: 'deployer' })
   await client.access.revoke('panel', call)
-  await t.rejects(client.access.revoke('laptop', call), reused)
+  await t.rejects(client.access.revoke('laptop', call), reusedIdError)
   await t.resolves(client.access.revoke('panel', call), 'the rejection does not replace the first outcome')
-  await t.rejects(client.kv.put('panel', 'x', call), reused, 'another method')
+  await t.rejects(client.kv.put('panel', 'x', call), reusedIdError, 'another method')
 })
 
 t.test('a changed payload returns the first outcome', async (t) => {
@@ -45,23 +45,23 @@ t.test('the same id in another namespace is a separate request', async (t) => {
   const shop = client.namespace('shop')
   t.equal(await client.kv.increment('n', 1, call), 1)
   t.equal(await shop.kv.increment('n', 5, call), 5)
-  await t.rejects(shop.kv.increment('m', 1, call), reused)
+  await t.rejects(shop.kv.increment('m', 1, call), reusedIdError)
 })
 
 t.test('public methods that share an RPC method are different requests', async (t) => {
   await client.nodes.pause('m2', { requestId: 'node' })
-  await t.rejects(client.nodes.activate('m2', { requestId: 'node' }), reused)
+  await t.rejects(client.nodes.activate('m2', { requestId: 'node' }), reusedIdError)
   await createQueue(client, 'mail').add(0)
   await client.queues.pause('mail', { requestId: 'queue' })
-  await t.rejects(client.queues.resume('mail', { requestId: 'queue' }), reused)
+  await t.rejects(client.queues.resume('mail', { requestId: 'queue' }), reusedIdError)
 })
 
 t.test('reusing an id for another queue or job is rejected', async (t) => {
   const call = { requestId: t.name, id: 'a' }
   await createQueue(client, 'one').add(1, call)
   await t.resolves(createQueue(client, 'one').add(2, call))
-  await t.rejects(createQueue(client, 'two').add(1, call), reused)
-  await t.rejects(createQueue(client, 'one').add(1, { ...call, id: 'b' }), reused)
+  await t.rejects(createQueue(client, 'two').add(1, call), reusedIdError)
+  await t.rejects(createQueue(client, 'one').add(1, { ...call, id: 'b' }), reusedIdError)
   t.equal(await client.queues.cancel('one', ['a'], { requestId: 'two steps', force: true }), 1)
 })
 
@@ -70,8 +70,8 @@ t.test('a removal that waits can be retried', async (t) => {
   for (const name of ['web', 'api']) await client.services.create(idle(name))
   await client.services.remove('web', call)
   await t.resolves(client.services.remove('web', call))
-  await t.rejects(client.services.remove('api', call), reused)
-  await t.rejects(client.services.scale('api', 1, call), reused)
+  await t.rejects(client.services.remove('api', call), reusedIdError)
+  await t.rejects(client.services.scale('api', 1, call), reusedIdError)
 })
 
 t.test('the id of a state machine proposal cannot be reused for a removal or a put', async (t) => {
@@ -89,8 +89,8 @@ t.test('the id of a state machine proposal cannot be reused for a removal or a p
   const handle = await other.replicate('counter', { codec })
   t.equal(await handle.propose(1, call), 1)
   t.equal(await handle.propose(2, call), 1)
-  await t.rejects(other.machines.remove('counter', call), reused)
-  await t.rejects(other.kv.put('counter', 'x', call), reused)
+  await t.rejects(other.machines.remove('counter', call), reusedIdError)
+  await t.rejects(other.kv.put('counter', 'x', call), reusedIdError)
 })
 
 t.test('requests are remembered across leader changes and restarts', async (t) => {
@@ -101,14 +101,14 @@ t.test('requests are remembered across leader changes and restarts', async (t) =
     await manager.start()
     await eventually('all managers respond', async () => manager.peer.status().quorum.reachable === 3)
     t.equal(await client.kv.increment('visits', 1, call), 1)
-    await t.rejects(client.kv.increment('orders', 1, call), reused)
+    await t.rejects(client.kv.increment('orders', 1, call), reusedIdError)
   }
 })
 
 t.test('a retry of a one-off job returns the first run', async (t) => {
   const run = (name: string) => client.jobs.run({ name, task: idle('').task }, { requestId: t.name })
   t.equal((await run('report')).id, (await run('report')).id)
-  await t.rejects(run('export'), reused)
+  await t.rejects(run('export'), reusedIdError)
 })
 
 t.test('a retry of a purge spares the jobs that came later', async (t) => {
@@ -123,7 +123,7 @@ t.test('a retry of a purge spares the jobs that came later', async (t) => {
 t.test("the keys that an added job writes belong to the request's target", async (t) => {
   const add = (key: string) => createQueue(client, 'orders').add(1, { writes: [{ key, value: 'x' }], requestId: t.name })
   t.equal((await add('o1')).id, (await add('o1')).id)
-  await t.rejects(add('o2'), reused)
+  await t.rejects(add('o2'), reusedIdError)
 })
 
 t.test('a retried update is applied once, also after version conflicts', async (t) => {

@@ -5,7 +5,7 @@
 import t from 'tap'
 import { checkRemoval } from '../../lib/frontends/servers/remove-checks.js'
 import type { Client } from '../../lib/index.js'
-import { bare } from '../frontends/servers/server-info.js'
+import { freshServer } from '../frontends/servers/server-info.js'
 import { eventually, startCluster } from './support.js'
 
 /** Checks the removal of the named nodes, and returns the blockers and notes, one on each line. */
@@ -14,7 +14,7 @@ async function checkResultOf(client: Client, names: readonly string[], { force =
   const staying = items.filter(({ name }) => !names.includes(name))
   const leavers = items
     .filter((node) => !staying.includes(node))
-    .map((node) => ({ target: node.name, node, info: bare(1), failure: undefined, isKnown: true }))
+    .map((node) => ({ target: node.name, node, info: freshServer(1), failure: undefined, isKnown: true }))
   const { blockers, notes } = await checkRemoval(client, {
     leavers,
     staying,

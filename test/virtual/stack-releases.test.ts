@@ -28,7 +28,7 @@ const stackOf = (services: Readonly<Record<string, string>>, key?: string) => ({
 })
 const web = (tag: number | string, more = ''): string => service(`environment: {TAG: v${tag}}, ${more}`)
 /** The history of the stack `shop`, newest first, with one line for each release. */
-const outline = async ({ stacks }: Cluster): Promise<readonly string[]> =>
+const historyLines = async ({ stacks }: Cluster): Promise<readonly string[]> =>
   (await stacks.history('shop')).items.map(
     ({ number, outcome, changes }: StackRelease) =>
       `${number} ${outcome}: ${changes.map((each) => `${each.action} ${each.name}`).join(', ')}`,
@@ -67,7 +67,7 @@ t.test('a rollback brings back a whole release, and passes over one that failed'
   await t.rejects(stacks.deploy(stackOf({ web: service('', 'crash') })), { code: 'ERR_SKEIN_ROLLED_BACK' })
   await stacks.deploy(stackOf({ web: web(5) }))
   t.match(await stacks.planRollback('shop'), { rollbackTo: 3 })
-  t.strictSame(await outline(cluster), [
+  t.strictSame(await historyLines(cluster), [
     '5 succeeded: update shop_web',
     '4 failed: update shop_web',
     '3 succeeded: remove shop_added, create shop_old, update shop_web',
@@ -97,7 +97,7 @@ t.test('the history is bounded, and keeps the last success with its secret', asy
     await t.rejects(stacks.deploy(idle(tag), { signal: stop.signal, onProgress }), { code: 'ERR_SKEIN_ABORTED' })
   }
   await stacks.deploy(idle(99))
-  const retained = await outline(peer)
+  const retained = await historyLines(peer)
   t.match([retained.length, retained[1], retained.at(-1)], [releasesRetained + 1, /interrupted/, /^2 succeeded/])
   await stacks.rollback('shop')
   t.equal(await tagOf(peer), 'v2')
@@ -116,7 +116,7 @@ t.test('old releases are deleted to stay within the quota, and a deploy is refus
   const padded = (tag: number) =>
     stackOf({ web: service(`environment: {PAD: ${'x'.repeat(4_000)}${tag}}`, 'serve', 'replicas: 0') })
   for (let tag = 1; tag <= 5; tag++) await cluster.stacks.deploy(padded(tag))
-  t.match(await outline(cluster), { length: 3, 0: /^5 succeeded/ })
+  t.match(await historyLines(cluster), { length: 3, 0: /^5 succeeded/ })
   await cluster.stacks.deploy({ ...padded(1), name: 'blog' })
   for (const wait of [true, false])
     await t.rejects(cluster.stacks.deploy({ ...padded(1), name: 'wiki' }, { wait }), {
@@ -135,8 +135,9 @@ t.test('the outcome of a detached deploy is recorded, and an existing stack with
   const peer = await startPeer(t, { drivers: driversCounting() })
   const task = { driver: 'inline', command: ['serve'], env: { TAG: 'v0' } }
   await peer.services.create({ name: 'shop_web', labels: { 'com.docker.stack.namespace': 'shop' }, task }, { wait: true })
-  t.strictSame(await outline(peer), [])
-  const awaitOutcome = (outcome: string) => eventually(outcome, async () => (await outline(peer))[0]?.includes(outcome) === true)
+  t.strictSame(await historyLines(peer), [])
+  const awaitOutcome = (outcome: string) =>
+    eventually(outcome, async () => (await historyLines(peer))[0]?.includes(outcome) === true)
   await peer.stacks.deploy(stackOf({ web: web(1) }), { wait: false })
   await awaitOutcome('2 succeeded')
   await peer.stacks.deploy(stackOf({ web: service('', 'crash') }), { wait: false })

@@ -6,14 +6,14 @@
 import t from 'tap'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { split } from '../cluster/test-nodes.js'
-import { serviceStoppedError, spec, startStopping, waiting } from './stopping.js'
+import { serviceStoppedError, spec, startRecordingCluster, waiting } from './stopping.js'
 import { eventually, pass } from './support.js'
 
 const job = { job: { completions: 1 } }
 const withCommand = (command: string) => (was: ReturnType<typeof spec>) => ({ ...was, task: spec('', command).task })
 
 t.test('a stop keeps the spec and the slots, frees the nodes, and lasts until a start', async (t) => {
-  const { client, changeLeader, takeEvents } = await startStopping(t, 2)
+  const { client, changeLeader, takeEvents } = await startRecordingCluster(t, 2)
   const { services, tasks, nodes } = client
   const task = { ...spec('', 'serve web').task, resources: { reserve: { memoryBytes: 1e6 } } }
   const web = await services.create(spec('web', '', { task, mode: { replicas: 2 }, availability: { minRunning: 2 } }), waiting)
@@ -39,7 +39,7 @@ t.test('a stop keeps the spec and the slots, frees the nodes, and lasts until a 
 })
 
 t.test('a stopped service allows scaling, restarts and one-off commands, and rejects other changes', async (t) => {
-  const { client, changeLeader, takeEvents } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startRecordingCluster(t)
   const { services } = client
   await services.ensure(spec('web', 'serve v1'), waiting)
   await services.update('web', withCommand('serve v2'), waiting)
@@ -65,7 +65,7 @@ t.test('a stopped service allows scaling, restarts and one-off commands, and rej
 })
 
 t.test('autoscaling does not wake a stopped service, and a start gives it one replica', async (t) => {
-  const { client, changeLeader, takeEvents } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startRecordingCluster(t)
   const { services } = client
   const autoscale = { min: 0, max: 3, queue: { name: 'mail', target: 1 }, downAfterMs: 5_000 }
   for (const name of ['woken', 'idle'])
@@ -87,7 +87,7 @@ t.test('autoscaling does not wake a stopped service, and a start gives it one re
 })
 
 t.test('a stop cancels running jobs and skips scheduled ones, and a start repeats only unfinished work', async (t) => {
-  const { client, changeLeader, takeEvents, log } = await startStopping(t)
+  const { client, changeLeader, takeEvents, log } = await startRecordingCluster(t)
   const { services } = client
   const schedule = { cron: '0 * * * * *' }
   await services.create(spec('done', 'work done 10', { mode: job }), waiting)
@@ -110,7 +110,7 @@ t.test('a stop cancels running jobs and skips scheduled ones, and a start repeat
 })
 
 t.test('a stop freezes a rollout and its deadline, and rejects the call that waits for it', async (t) => {
-  const { client, changeLeader, takeEvents } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startRecordingCluster(t)
   const { services } = client
   await services.create(spec('web', 'serve v1', { mode: { replicas: 3 }, update: { progressDeadlineMs: 30_000 } }), waiting)
   const update = t.rejects(services.update('web', withCommand('serve v2'), waiting), serviceStoppedError)
@@ -129,7 +129,7 @@ t.test('a stop freezes a rollout and its deadline, and rejects the call that wai
 })
 
 t.test('a stop ends the pre-deploy task, and a restart runs it again', async (t) => {
-  const { client, changeLeader, takeEvents, log } = await startStopping(t)
+  const { client, changeLeader, takeEvents, log } = await startRecordingCluster(t)
   await client.services.create(spec('web', 'serve web', { preDeploy: { command: ['work', 'schema', '20000'] } }))
   await eventually('it runs', async () => log.length > 0)
   await t.rejects(client.services.stop('web-pre-deploy'), { message: /one-off job/ })
@@ -143,7 +143,7 @@ t.test('a stop ends the pre-deploy task, and a restart runs it again', async (t)
 })
 
 t.test("a stop resolves a service's problems, and a dependant reports that it waits for the stopped service", async (t) => {
-  const { client, changeLeader } = await startStopping(t)
+  const { client, changeLeader } = await startRecordingCluster(t)
   const { services } = client
   const listed = async () => (await client.problems()).items.filter(({ service }) => service)
   await services.create(spec('db', 'crash db'))
@@ -156,7 +156,7 @@ t.test("a stop resolves a service's problems, and a dependant reports that it wa
 })
 
 t.test('a stop on an offline node is stored, and fails with the names of its tasks', async (t) => {
-  const { client, changeLeader, takeEvents, managers, workers } = await startStopping(t)
+  const { client, changeLeader, takeEvents, managers, workers } = await startRecordingCluster(t)
   await client.services.create(spec('web', 'serve web'), waiting)
   takeEvents()
   const heal = split(managers, workers)
@@ -170,7 +170,7 @@ t.test('a stop on an offline node is stored, and fails with the names of its tas
 })
 
 t.test('a drain starts nothing, and the start then uses another node', async (t) => {
-  const { client, changeLeader, takeEvents } = await startStopping(t, 2)
+  const { client, changeLeader, takeEvents } = await startRecordingCluster(t, 2)
   const nodeOf = async () => (await client.tasks.list({ service: 'web' })).items[0]?.nodeName ?? ''
   await client.services.create(spec('web', 'serve web', { availability: { minRunning: 1 } }), waiting)
   await client.services.stop('web', waiting)
@@ -184,7 +184,7 @@ t.test('a drain starts nothing, and the start then uses another node', async (t)
 })
 
 t.test('a stopped service still counts towards the quota', async (t) => {
-  const { client } = await startStopping(t)
+  const { client } = await startRecordingCluster(t)
   await client.namespaces.create({ name: 'team', quota: { tasks: 2 }, allow: ['process'] })
   const { services } = client.namespace('team')
   await services.create(spec('web', 'serve web', { mode: { replicas: 2 } }))

@@ -7,8 +7,8 @@
  * leader, and then waits that long.
  */
 import t from 'tap'
-import { depends_on as afterMigration, endOf, job, outcomesOf } from './migrating-shop.js'
-import { serviceStoppedError, stackOf, startStopping, waiting } from './stopping.js'
+import { depends_on as afterMigration, job, releaseOutcomesOf, resultCodeOf } from './migrating-shop.js'
+import { serviceStoppedError, stackOf, startRecordingCluster, waiting } from './stopping.js'
 import { eventually, pass } from './support.js'
 
 const plain = (web = 'serve web', db = 'serve db', more = {}) =>
@@ -20,7 +20,7 @@ const migrating = (version: number, migration = `work m${version} 20000`, more =
   })
 
 t.test('a stack stops dependants first, starts dependencies first, and records no release for either', async (t) => {
-  const { client, changeLeader, takeEvents } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startRecordingCluster(t)
   const { stacks } = client
   await stacks.deploy(plain())
   takeEvents()
@@ -43,11 +43,11 @@ t.test('a stack stops dependants first, starts dependencies first, and records n
   await client.services.start('shop_web')
   await changeLeader()
   t.strictSame(takeEvents(), ['+db', '+web'])
-  t.strictSame([(await stacks.start('shop')).changed, await outcomesOf(client)], [[], ['succeeded']])
+  t.strictSame([(await stacks.start('shop')).changed, await releaseOutcomesOf(client)], [[], ['succeeded']])
 })
 
 t.test('a started service waits until its dependency runs', async (t) => {
-  const { client, takeEvents } = await startStopping(t, 2)
+  const { client, takeEvents } = await startRecordingCluster(t, 2)
   const db = { command: 'serve db', deploy: { placement: { constraints: ['node.name==w2'] } } }
   await client.stacks.deploy(plain(undefined, undefined, { db }))
   await client.stacks.stop('shop')
@@ -62,7 +62,7 @@ t.test('a started service waits until its dependency runs', async (t) => {
 })
 
 t.test('a restart skips the jobs that it does not name, and starts what is stopped', async (t) => {
-  const { client, takeEvents } = await startStopping(t)
+  const { client, takeEvents } = await startRecordingCluster(t)
   await client.stacks.deploy(migrating(1))
   await client.stacks.stop('shop')
   takeEvents()
@@ -70,11 +70,11 @@ t.test('a restart skips the jobs that it does not name, and starts what is stopp
   await client.stacks.restart('shop')
   t.strictSame(takeEvents().sort(), ['+v1', '+v1', '-v1'])
   await client.stacks.restart('shop', { services: ['migrate'] })
-  t.strictSame([takeEvents(), await outcomesOf(client)], [['+m1', 'm1 done'], ['succeeded']])
+  t.strictSame([takeEvents(), await releaseOutcomesOf(client)], [['+m1', 'm1 done'], ['succeeded']])
 })
 
 t.test('a deploy leaves an unchanged service stopped, and changes it or its dependants only with start', async (t) => {
-  const { client, changeLeader, takeEvents } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startRecordingCluster(t)
   const { stacks } = client
   const extra = { extra: { command: 'serve extra' } }
   await stacks.deploy(plain())
@@ -108,7 +108,7 @@ t.test('a deploy leaves an unchanged service stopped, and changes it or its depe
 
 t.test('with start, the old version does not run while the new one waits', async (t) => {
   for (const wait of [true, false]) {
-    const { client, changeLeader, takeEvents } = await startStopping(t)
+    const { client, changeLeader, takeEvents } = await startRecordingCluster(t)
     await client.stacks.deploy(migrating(1))
     await client.stacks.stop('shop')
     takeEvents()
@@ -116,7 +116,7 @@ t.test('with start, the old version does not run while the new one waits', async
     await pass(2_000)
     await Promise.all([deploy, changeLeader(30_000)])
     t.strictSame(
-      [takeEvents(), await outcomesOf(client)],
+      [takeEvents(), await releaseOutcomesOf(client)],
       [
         ['+m2', 'm2 done', '+v2'],
         ['succeeded', 'succeeded'],
@@ -130,7 +130,7 @@ t.test('with start, a failure follows the update policy', async (t) => {
     ['rollback', 'ERR_SKEIN_ROLLED_BACK', 1],
     ['pause', 'ERR_SKEIN_UPDATE_PAUSED', 0],
   ] as const) {
-    const { client, takeEvents } = await startStopping(t)
+    const { client, takeEvents } = await startRecordingCluster(t)
     const shop = (command: string) => stackOf({ web: { command, deploy: { update_config: { failure_action } } } })
     await client.stacks.deploy(shop('serve v1'))
     await client.stacks.stop('shop')
@@ -143,7 +143,7 @@ t.test('with start, a failure follows the update policy', async (t) => {
 
 t.test('a stop cancels a release, and discards the updates that wait for its migration', async (t) => {
   for (const isStoppedBefore of [false, true]) {
-    const { client, changeLeader, takeEvents, log } = await startStopping(t)
+    const { client, changeLeader, takeEvents, log } = await startRecordingCluster(t)
     await client.stacks.deploy(migrating(1))
     if (isStoppedBefore) await client.stacks.stop('shop')
     const deploy = client.stacks.deploy(migrating(2), { start: true })
@@ -153,27 +153,27 @@ t.test('a stop cancels a release, and discards the updates that wait for its mig
     await ended
     takeEvents()
     await changeLeader(60_000)
-    t.strictSame([takeEvents(), await outcomesOf(client)], [['m2 done'], ['succeeded', 'interrupted']])
+    t.strictSame([takeEvents(), await releaseOutcomesOf(client)], [['m2 done'], ['succeeded', 'interrupted']])
     await client.stacks.start('shop')
     t.strictSame(takeEvents(), ['+v1'])
   }
 })
 
 t.test('a release that is stopped during its monitor period succeeds only after the stack starts again', async (t) => {
-  const { client, changeLeader } = await startStopping(t)
+  const { client, changeLeader } = await startRecordingCluster(t)
   await client.stacks.deploy(plain())
   const ended = t.rejects(client.stacks.deploy(plain('serve web2')), serviceStoppedError)
   await pass(2_000)
   await client.stacks.stop('shop')
   await ended
   await changeLeader(60_000)
-  t.not((await outcomesOf(client))[1], 'succeeded')
+  t.not((await releaseOutcomesOf(client))[1], 'succeeded')
   await client.stacks.start('shop')
-  await eventually('the release succeeds', async () => (await outcomesOf(client))[1] === 'succeeded')
+  await eventually('the release succeeds', async () => (await releaseOutcomesOf(client))[1] === 'succeeded')
 })
 
 t.test('a partial deploy with start leaves the other services stopped', async (t) => {
-  const { client, changeLeader, takeEvents } = await startStopping(t)
+  const { client, changeLeader, takeEvents } = await startRecordingCluster(t)
   await client.stacks.deploy(plain())
   await client.stacks.stop('shop')
   takeEvents()
@@ -187,7 +187,7 @@ t.test('a partial deploy with start leaves the other services stopped', async (t
 })
 
 t.test('a start brings the earlier version back and repeats neither a failed migration nor a hung one', async (t) => {
-  const { client, takeEvents, log } = await startStopping(t)
+  const { client, takeEvents, log } = await startRecordingCluster(t)
   const { stacks } = client
   await stacks.deploy(migrating(1))
   await t.rejects(stacks.deploy(migrating(2, 'crash m2')))
@@ -208,7 +208,7 @@ t.test('a start brings the earlier version back and repeats neither a failed mig
 })
 
 t.test('an unchanged service that a deploy starts waits for its new migration', async (t) => {
-  const { client, takeEvents } = await startStopping(t)
+  const { client, takeEvents } = await startRecordingCluster(t)
   await client.stacks.deploy(migrating(1))
   await client.stacks.stop('shop')
   takeEvents()
@@ -217,12 +217,12 @@ t.test('an unchanged service that a deploy starts waits for its new migration', 
 })
 
 t.test("a stop names a service's one-off command, and the stack's removal ends it", async (t) => {
-  const { client, takeEvents, log } = await startStopping(t)
+  const { client, takeEvents, log } = await startRecordingCluster(t)
   await client.stacks.deploy(plain())
   const follow = async () => {
     for await (const _ of client.services.run('shop_web', ['serve', 'console']));
   }
-  const ended = endOf(follow())
+  const ended = resultCodeOf(follow())
   await eventually('it runs', async () => log.includes('+console'))
   const messages: string[] = []
   await client.stacks.stop('shop', { onProgress: (event) => void (event.type === 'warning' && messages.push(event.text)) })

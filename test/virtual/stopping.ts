@@ -27,7 +27,7 @@ export function stackOf(services: Record<string, { command: string; deploy?: obj
   return { name: 'shop', text: JSON.stringify({ services: Object.fromEntries(full) }, undefined, 1) }
 }
 
-export async function startStopping(t: Teardown, workers = 1) {
+export async function startRecordingCluster(t: Teardown, workers = 1) {
   const log: string[] = []
   const recorded = (run: (context: InlineContext) => Promise<unknown>) => async (context: InlineContext) => {
     const [label] = context.args

@@ -10,7 +10,7 @@ import { type Client, inlineDriver, type Peer, type PeerOptions, type RuntimeDri
 import { connectOver } from '../../lib/peer/client/connect.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import type { Teardown } from '../cluster/support.js'
-import { found, type TestNode, type Town } from '../cluster/test-nodes.js'
+import { bootstrapCluster, type TestCluster, type TestNode } from '../cluster/test-nodes.js'
 import { eventuallyBy } from '../support/eventually.js'
 import { clock } from './clock.js'
 import { network } from './network.js'
@@ -21,7 +21,7 @@ export { freePorts } from './network.js'
 
 export const eventually = eventuallyBy(clock)
 
-export interface VirtualCluster extends Town {
+export interface VirtualCluster extends TestCluster {
   /** An operator's client, which knows all managers. */
   readonly client: Client
 }
@@ -34,7 +34,7 @@ export async function startCluster(
   t: Teardown,
   { managers = 3, workers = 0, options = {} }: { managers?: number; workers?: number; options?: PeerOptions } = {},
 ): Promise<VirtualCluster> {
-  const town = await found(t, managers, workers, { network, options: { logger: silentLogger, ...options } })
+  const town = await bootstrapCluster(t, managers, workers, { network, options: { logger: silentLogger, ...options } })
   const client = await connect(await (town.managers[0] as TestNode).peer.invite('manager'))
   t.teardown(() => client.stop())
   return { ...town, client }
@@ -48,7 +48,7 @@ export async function startPeer(t: Teardown, options: PeerOptions): Promise<Peer
 }
 
 export function createPeer(options: PeerOptions = {}): Promise<Peer> {
-  return createPeerOver(network, { logger: silentLogger, drivers: [pretendedProcesses()], ...options })
+  return createPeerOver(network, { logger: silentLogger, drivers: [fakeProcessDriver()], ...options })
 }
 
 export function connect(url: string, options?: Parameters<typeof connectOver>[2]): Promise<Client> {
@@ -64,7 +64,7 @@ export function pass(durationMs: number): Promise<void> {
  * Replaces the process driver, because a real child process would keep virtual time from advancing. Its only command, `sleep`,
  * runs until it is stopped.
  */
-function pretendedProcesses(): RuntimeDriver {
+function fakeProcessDriver(): RuntimeDriver {
   const driver = inlineDriver({ functions: { sleep: async ({ signal }) => void (await once(signal, 'abort')) } })
   return { ...driver, name: 'process' }
 }

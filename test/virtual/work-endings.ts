@@ -64,7 +64,12 @@ async function recorded(cluster: Cluster, { kind, name }: Case): Promise<string>
   return [job?.state, job?.attempts, ...(job?.errors.map(({ reason }) => reason) ?? [])].join(' ')
 }
 
-function offer(cluster: Cluster, { kind, name }: Case, work: (signal: AbortSignal) => unknown, timeoutMs?: number): void {
+function registerHandler(
+  cluster: Cluster,
+  { kind, name }: Case,
+  work: (signal: AbortSignal) => unknown,
+  timeoutMs?: number,
+): void {
   if (kind === 'job') createQueue(cluster, name).work(({ signal }) => work(signal), { stopMs: 4_000 })
   else cluster.cron(name, '0 0 29 2 *', ({ signal }) => work(signal), { missed: kind, timeoutMs })
 }
@@ -99,7 +104,7 @@ export function testEndings(
           starts.set(name, (starts.get(name) ?? 0) + 1)
           if (starts.get(name) === 1 && (await behaviours[behaviour](signal))) completed.add(name)
         }
-      for (const each of cases) offer(within(app), each, work(each), timeoutMs)
+      for (const each of cases) registerHandler(within(app), each, work(each), timeoutMs)
       await Promise.all(
         cases.map(({ kind, name }) =>
           kind === 'job'
@@ -127,7 +132,7 @@ export function testEndings(
       }
       await pass(15_000)
       const survivor = within(first.peer)
-      for (const each of cases) offer(survivor, each, work(each))
+      for (const each of cases) registerHandler(survivor, each, work(each))
       await pass(2_000)
 
       for (const each of cases) {

@@ -36,7 +36,7 @@ class Machine {
   }
 }
 
-export async function liveThreeYears(t: Test, seed: number): Promise<void> {
+export async function simulateThreeYears(t: Test, seed: number): Promise<void> {
   const random = seededRandom(seed)
   const calendar = new Calendar()
   const machines = (...names: string[]) => names.map((name) => new Machine(t, name, calendar))
@@ -78,7 +78,7 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
     t.strictSame([nodes.length, found], [all.length, expected], `day ${Math.floor(calendar.aheadMs / dayMs)}: ${what}`)
   }
   /** Advances the date by at most 70 days at a time, so that running nodes renew their certificates before they expire. */
-  const run = async (days: number): Promise<void> => {
+  const advanceDays = async (days: number): Promise<void> => {
     for (let left = days; left > 0; left -= 70) {
       calendar.aheadMs += Math.min(left, 70) * dayMs
       await pass(checkIntervalMs)
@@ -92,7 +92,7 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
   const pauseOne = async (machine: Machine, days: number, meanwhile?: () => Promise<void>): Promise<void> => {
     await machine.peer.stop()
     await meanwhile?.()
-    await run(days)
+    await advanceDays(days)
     await machine.start(days > 80 && workers.includes(machine) ? join : undefined)
     await pass(checkIntervalMs)
   }
@@ -114,7 +114,7 @@ export async function liveThreeYears(t: Test, seed: number): Promise<void> {
       skew.ms = 0
       await pass(checkIntervalMs)
     },
-    'all run': () => run(10 + randomBelow(random, 130)),
+    'all run': () => advanceDays(10 + randomBelow(random, 130)),
   }
 
   await settle('the start')

@@ -10,7 +10,7 @@ t.test('a hundred callbacks run once per period on two timers', async (t) => {
   const clock = new ManualClock()
   const rounds = new SharedIntervals(clock, 2_000)
   const visited = new Array<number>(100).fill(0)
-  const ends = visited.map((_none, at) => {
+  const cancels = visited.map((_none, at) => {
     clock.advance(10)
     return rounds.add(() => {
       visited[at] = (visited[at] as number) + 1
@@ -23,7 +23,7 @@ t.test('a hundred callbacks run once per period on two timers', async (t) => {
     visited.map((count, at) => count - (before[at] as number)),
     new Array<number>(100).fill(10),
   )
-  for (const end of ends) end()
+  for (const end of cancels) end()
   t.equal(clock.pending, 0, 'a round without links has no timer')
 })
 

@@ -20,7 +20,7 @@ t.test('a valid value is read without its unknown keys and absent optional field
 })
 
 const good = { id: 'a', slot: 1, state: 'new', parts: [{ size: 1 }] }
-const faults: readonly (readonly [value: unknown, path: string, expected: RegExp])[] = [
+const invalidValues: readonly (readonly [value: unknown, path: string, expected: RegExp])[] = [
   [null, 'task', /an object, got nothing/],
   [[], 'task', /an object, got an array of 0/],
   [{ ...good, id: 5 }, 'task.id', /a string, got number 5/],
@@ -32,7 +32,7 @@ const faults: readonly (readonly [value: unknown, path: string, expected: RegExp
   [{ ...good, parts: [{ size: 1 }, { size: 'x'.repeat(99) }] }, 'task.parts[1].size', /a string of 99 characters/],
   [{ ...good, parts: {} }, 'task.parts', /an array/],
 ]
-for (const [value, path, expected] of faults) {
+for (const [value, path, expected] of invalidValues) {
   t.test(`a fault at ${path} (${expected.source}) is named by its path`, async (t) => {
     try {
       wire.read(task, value, 'task')

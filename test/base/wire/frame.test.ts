@@ -59,7 +59,7 @@ t.test('tiny fragments are refused, including empty ones', async (t) => {
   t.equal(assembler.add(readFrame(last as Uint8Array))?.length, framePieceMinBytes + 1)
   for (const size of [0, 1, framePieceMinBytes - 1]) {
     const [full] = framesOf(1, channels.rpc, new Uint8Array(size))
-    t.throws(() => assembler.add(readFrame(changed(full as Uint8Array, 2, 1))), { code: 'ERR_SKEIN_BAD_MESSAGE' })
+    t.throws(() => assembler.add(readFrame(withByte(full as Uint8Array, 2, 1))), { code: 'ERR_SKEIN_BAD_MESSAGE' })
   }
 })
 
@@ -68,9 +68,9 @@ const wrong: readonly (readonly [title: string, bytes: Uint8Array, path: string]
   ['too short for a header', good.subarray(0, headerBytes - 1), 'frame.length'],
   ['cut', good.subarray(0, headerBytes + 1), 'frame.length'],
   ['with a tail', Buffer.concat([good, Uint8Array.of(0)]), 'frame.length'],
-  ['of an unknown channel', changed(good, 1, 99), 'frame.channel'],
-  ['with unknown flags', changed(good, 2, 2), 'frame.flags'],
-  ['with a byte in the reserved place', changed(good, 3, 1), 'frame.flags'],
+  ['of an unknown channel', withByte(good, 1, 99), 'frame.channel'],
+  ['with unknown flags', withByte(good, 2, 2), 'frame.flags'],
+  ['with a byte in the reserved place', withByte(good, 3, 1), 'frame.flags'],
 ]
 for (const [title, bytes, path] of wrong) {
   t.test(`a frame ${title} is refused`, async (t) => {
@@ -94,7 +94,7 @@ t.test('random bytes are frames or ERR_SKEIN_BAD_MESSAGE', async (t) => {
   t.ok(frames < 2000)
 })
 
-function changed(bytes: Uint8Array, at: number, value: number): Uint8Array {
+function withByte(bytes: Uint8Array, at: number, value: number): Uint8Array {
   const copy = Uint8Array.from(bytes)
   copy[at] = value
   return copy

@@ -1,4 +1,4 @@
-import { between, defineFault, find, names, pause, planWho, type Who } from '../fault.js'
+import { between, defineFault, findVictims, names, pause, planVictims, type VictimSelector } from '../fault.js'
 import { filterPackets } from '../packet-filter.js'
 
 /**
@@ -6,7 +6,7 @@ import { filterPackets } from '../packet-filter.js'
  * do.
  */
 export const loss = defineFault<{
-  readonly who: Who
+  readonly who: VictimSelector
   readonly lossRate: number
   readonly datagrams: 'pass' | 'drop'
   readonly forMs: number
@@ -14,14 +14,14 @@ export const loss = defineFault<{
   needs: 'packet filter',
   restMs: 8_000,
   plan: (random) => ({
-    who: planWho(random, between(random, 1, 6)),
+    who: planVictims(random, between(random, 1, 6)),
     lossRate: between(random, 2, 30) / 100,
     datagrams: random() < 0.8 ? 'pass' : 'drop',
     forMs: between(random, 2_000, 10_000),
   }),
   async make({ who, lossRate, datagrams, forMs }, deps, signal) {
     const { machines, print } = deps
-    const victims = await find(who, deps)
+    const victims = await findVictims(who, deps)
     if (victims.length === 0) return false
     print(
       `lose ${Math.round(lossRate * 100)} % of the packets to ${names(victims)}${datagrams === 'drop' ? ', and all datagrams' : ''}`,

@@ -1,5 +1,5 @@
 import { pick } from '../../../lib/base/random.js'
-import { between, defineFault, pause, planWho } from '../fault.js'
+import { between, defineFault, pause, planVictims } from '../fault.js'
 import type { Cut } from '../network.js'
 
 /** `alone` isolates one machine. `unheard` drops only its outgoing packets, and `deaf` only its incoming ones. */
@@ -19,7 +19,7 @@ export const partition = defineFault<Plan>({
   needs: 'network',
   restMs: 5_000,
   plan(random) {
-    const { order, isLeader } = planWho(random)
+    const { order, isLeader } = planVictims(random)
     const forMs = random() < 0.6 ? between(random, 500, 5_000) : between(random, 5_000, 15_000)
     return { shape: pick(random, shapes) ?? 'alone', order, isLeader, forMs }
   },

@@ -1,13 +1,13 @@
-import { between, defineFault, find, machinesCount, names, pause, planWho, type Who } from '../fault.js'
+import { between, defineFault, findVictims, machinesCount, names, pause, planVictims, type VictimSelector } from '../fault.js'
 
 /** A chaos fault that cuts the power of one machine or all of them. Writes that were not synced to disk are lost. */
-export const powerCut = defineFault<{ readonly who: Who; readonly forMs: number }>({
+export const powerCut = defineFault<{ readonly who: VictimSelector; readonly forMs: number }>({
   needs: 'disk',
   restMs: 16_000,
-  plan: (random) => ({ who: planWho(random, random() < 0.6 ? 1 : machinesCount), forMs: between(random, 0, 2_000) }),
+  plan: (random) => ({ who: planVictims(random, random() < 0.6 ? 1 : machinesCount), forMs: between(random, 0, 2_000) }),
   async make({ who, forMs }, deps, signal) {
     const { machines, print } = deps
-    const victims = await find(who, deps)
+    const victims = await findVictims(who, deps)
     if (victims.length === 0) return false
     print(`cut the power of ${names(victims)}`)
     for (const victim of victims) victim.isAway = true

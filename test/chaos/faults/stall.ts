@@ -1,12 +1,12 @@
-import { between, defineFault, find, names, pause, planWho, type Who } from '../fault.js'
+import { between, defineFault, findVictims, names, pause, planVictims, type VictimSelector } from '../fault.js'
 
 /** A chaos fault that freezes one or two managers with SIGSTOP, and later resumes them. */
-export const stall = defineFault<{ readonly who: Who; readonly forMs: number }>({
+export const stall = defineFault<{ readonly who: VictimSelector; readonly forMs: number }>({
   restMs: 7_000,
-  plan: (random) => ({ who: planWho(random, random() < 0.8 ? 1 : 2), forMs: between(random, 200, 4_000) }),
+  plan: (random) => ({ who: planVictims(random, random() < 0.8 ? 1 : 2), forMs: between(random, 200, 4_000) }),
   async make({ who, forMs }, deps, signal) {
     const { machines, print } = deps
-    const victims = await find(who, deps)
+    const victims = await findVictims(who, deps)
     if (victims.length === 0) return false
     print(`pause ${names(victims)}`)
     for (const victim of victims) machines.pause(victim)

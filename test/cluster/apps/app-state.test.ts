@@ -24,9 +24,9 @@ const skein = async (...args: string[]) =>
   (await promisify(execFile)(process.execPath, [main, ...args, '--connect', managerUrl])).stdout
 const textOf = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
 const lineOf = (change: KeyChange) => ('key' in change ? [`${change.key}=${'value' in change ? textOf(change.value) : ''}`] : [])
-const history = async (cluster: Cluster) => (await until(cluster.events(), () => false)).map(({ text }) => text)
+const history = async (cluster: Cluster) => (await collectUntil(cluster.events(), () => false)).map(({ text }) => text)
 
-async function until<T>(items: AsyncIterable<T>, isLast: (item: T) => boolean): Promise<T[]> {
+async function collectUntil<T>(items: AsyncIterable<T>, isLast: (item: T) => boolean): Promise<T[]> {
   const taken: T[] = []
   for await (const item of items) {
     taken.push(item)
@@ -51,7 +51,7 @@ t.test('a watch from the version of an absent key or an empty list misses nothin
     [worker, reading.version],
     [m3, listed],
   ] as const) {
-    const changes = await until(kv.watch('a/', { since }), ({ type }) => type === 'removed')
+    const changes = await collectUntil(kv.watch('a/', { since }), ({ type }) => type === 'removed')
     t.strictSame(changes.flatMap(lineOf), ['a/1=x', 'a/2=z', 'a/2='])
   }
 })
@@ -68,7 +68,9 @@ t.test('an ephemeral key is deleted when its writer stops, unless it was overwri
     for (const key of ['own/1', 'own/2']) await writer.kv.put(key, 'x', { ephemeral: true })
     const since = await m1.kv.put('own/2', 'taken over')
     await writer.stop()
-    t.strictSame((await until(app.kv.watch('own/', { since }), ({ type }) => type === 'removed')).flatMap(lineOf), ['own/1='])
+    t.strictSame((await collectUntil(app.kv.watch('own/', { since }), ({ type }) => type === 'removed')).flatMap(lineOf), [
+      'own/1=',
+    ])
     t.equal(textOf((await app.kv.read('own/2')).value), 'taken over')
   }
 })
@@ -78,7 +80,7 @@ t.test('skein kv watch prints a put and its expiry, and ends on an interrupt', a
   const child = spawn(process.execPath, [main, 'kv', 'watch', 'cli', '--since', since, '--connect', managerUrl])
   t.teardown(() => child.kill())
   await skein('kv', 'put', 'cli', 'hello', '--ttl', '10ms')
-  const lines = await until(createInterface(child.stdout), (line) => line.includes('removed'))
+  const lines = await collectUntil(createInterface(child.stdout), (line) => line.includes('removed'))
   t.match(lines, [/^\d+ set cli hello$/, /^\d+ removed cli$/])
   child.kill('SIGINT')
   t.strictSame(await once(child, 'exit'), [130, null])
@@ -109,57 +111,63 @@ t.test('bad input is refused with its name', async (t) => {
   for (const [action, code, message] of cases) await t.rejects(async () => action(), { code: `ERR_SKEIN_${code}`, message })
 })
 
-t.test('ensure creates a service once, never reverts to an older spec, keeps a manual scale, and is read-only for a worker', async (t) => {
-  const spec = (version: string) => ({
-    name: 'web',
-    task: { command: ['true', version] },
-    placement: { constraints: ['node.labels.x == y'] },
-  })
-  await t.rejects(worker.services.ensure(spec('1')), { code: 'ERR_SKEIN_FORBIDDEN', message: /does not exist/ })
-  const made = await Promise.all([m1, m2, m3, operator].map(({ services }) => services.ensure(spec('1'))))
-  t.equal(new Set(made.map(({ id, version }) => `${id} ${version}`)).size, 1)
-  await operator.services.scale('web', 3)
-  for (const { services } of [worker, app]) await t.rejects(services.ensure(spec('2')), { code: 'ERR_SKEIN_FORBIDDEN' })
-  await m2.services.ensure(spec('2'))
-  await Promise.all([m1, m3].map(({ services }) => services.ensure(spec('3'))))
-  for (const { services } of [m1, worker])
-    t.match(await services.ensure(spec('1')), { desired: 3, specVersion: 3, spec: spec('3') })
-  await m1.services.remove('web')
-})
+t.test(
+  'ensure creates a service once, never reverts to an older spec, keeps a manual scale, and is read-only for a worker',
+  async (t) => {
+    const spec = (version: string) => ({
+      name: 'web',
+      task: { command: ['true', version] },
+      placement: { constraints: ['node.labels.x == y'] },
+    })
+    await t.rejects(worker.services.ensure(spec('1')), { code: 'ERR_SKEIN_FORBIDDEN', message: /does not exist/ })
+    const made = await Promise.all([m1, m2, m3, operator].map(({ services }) => services.ensure(spec('1'))))
+    t.equal(new Set(made.map(({ id, version }) => `${id} ${version}`)).size, 1)
+    await operator.services.scale('web', 3)
+    for (const { services } of [worker, app]) await t.rejects(services.ensure(spec('2')), { code: 'ERR_SKEIN_FORBIDDEN' })
+    await m2.services.ensure(spec('2'))
+    await Promise.all([m1, m3].map(({ services }) => services.ensure(spec('3'))))
+    for (const { services } of [m1, worker])
+      t.match(await services.ensure(spec('1')), { desired: 3, specVersion: 3, spec: spec('3') })
+    await m1.services.remove('web')
+  },
+)
 
-t.test('events name the requester, include the last log lines of a failed task, and omit secrets for worker credentials', async (t) => {
-  await m3.secrets.create({ name: 'password', data: 'x' })
-  const task = { command: ['sh', '-c', 'seq 12; exit 3'] }
-  await m1.services.create({
-    name: 'crash',
-    task,
-    restart: { when: 'none' },
-    placement: { constraints: [`node.id == ${worker.id}`] },
-  })
-  const failed = (await until(app.events({ follow: true }), ({ kind }) => kind === 'task')).at(-1)
-  t.match(failed, { name: 'crash.1', action: 'failed', detail: /on w1: .*3/ })
-  t.equal(failed?.lines?.join(), '3,4,5,6,7,8,9,10,11,12')
-  const printed = await skein('events', '--since', '1h')
-  for (const line of [
-    'leader m1 elected',
-    'node w1 joined',
-    'service web scaled by operator at 127.0.0.1: 1 to 3',
-    'service web updated by m2: task.command',
-    'service web removed by m1',
-    'secret password created by m3',
-    '\n  | 12\n',
-  ])
-    t.match(printed, line)
-  for (const cluster of [worker, app]) t.notMatch((await history(cluster)).join(), 'password')
-  t.strictSame(await until(m1.events({ since: new Date(Date.now() + 60_000) }), () => false), [])
-})
+t.test(
+  'events name the requester, include the last log lines of a failed task, and omit secrets for worker credentials',
+  async (t) => {
+    await m3.secrets.create({ name: 'password', data: 'x' })
+    const task = { command: ['sh', '-c', 'seq 12; exit 3'] }
+    await m1.services.create({
+      name: 'crash',
+      task,
+      restart: { when: 'none' },
+      placement: { constraints: [`node.id == ${worker.id}`] },
+    })
+    const failed = (await collectUntil(app.events({ follow: true }), ({ kind }) => kind === 'task')).at(-1)
+    t.match(failed, { name: 'crash.1', action: 'failed', detail: /on w1: .*3/ })
+    t.equal(failed?.lines?.join(), '3,4,5,6,7,8,9,10,11,12')
+    const printed = await skein('events', '--since', '1h')
+    for (const line of [
+      'leader m1 elected',
+      'node w1 joined',
+      'service web scaled by operator at 127.0.0.1: 1 to 3',
+      'service web updated by m2: task.command',
+      'service web removed by m1',
+      'secret password created by m3',
+      '\n  | 12\n',
+    ])
+      t.match(printed, line)
+    for (const cluster of [worker, app]) t.notMatch((await history(cluster)).join(), 'password')
+    t.strictSame(await collectUntil(m1.events({ since: new Date(Date.now() + 60_000) }), () => false), [])
+  },
+)
 
 t.test('ensure does not repeat a rollout that was rolled back, and events give the reason for the rollback', async (t) => {
   const spec = (replicas: number, ...command: string[]) => ({ name: 'api', task: { command }, mode: { replicas } })
   const [good, bad] = [spec(1, 'sleep', '600'), spec(2, 'sh', '-c', 'exit 7')]
   await eventually('it runs', async () => (await m1.services.ensure(good)).running === 1)
   await m2.services.ensure(bad)
-  const events = await until(m1.events({ follow: true }), ({ action }) => action === 'rolled-back')
+  const events = await collectUntil(m1.events({ follow: true }), ({ action }) => action === 'rolled-back')
   t.match(
     events.filter(({ kind, name }) => kind === 'rollout' && name === 'api'),
     [
@@ -181,7 +189,7 @@ t.test('all subscribers get all messages in one order', async (t) => {
   )
   await app.broadcast('other', 'unwanted')
   await app.broadcast('room', 'end')
-  const received = await Promise.all(subscriptions.map((each) => until(each, (message) => message === 'end')))
+  const received = await Promise.all(subscriptions.map((each) => collectUntil(each, (message) => message === 'end')))
   t.equal(received[0]?.length, 3_001)
   t.equal(new Set(received.map((messages) => messages.join())).size, 1)
 })
@@ -193,16 +201,16 @@ t.test('an announced endpoint reaches other peers, and is removed when its peer 
   const replaced = extra.announce('site', { http: '127.0.0.1:1' })
   extra.announce('site', { http: '127.0.0.1:8080' })
   replaced[Symbol.dispose]()
-  await until(worker.endpoints.watch({ service: 'site' }), ([change]) => change?.next?.ports[0] === 8080)
+  await collectUntil(worker.endpoints.watch({ service: 'site' }), ([change]) => change?.next?.ports[0] === 8080)
   t.match(worker.endpoints.list({ service: 'site' }), [
     { node: extra.id, host: '127.0.0.1', announced: { http: '127.0.0.1:8080' } },
   ])
   await eventually('the leader lists it', async () => (await operator.services.endpoints('site')).items.length === 1)
   await eventually('m2 knows the member', async () => states.some(({ node }) => node === extra.id))
   const reading = [
-    until(extra.subscribe('room'), () => false),
-    until(extra.events({ follow: true }), () => false),
-    until(extra.kv.watch(''), () => false),
+    collectUntil(extra.subscribe('room'), () => false),
+    collectUntil(extra.events({ follow: true }), () => false),
+    collectUntil(extra.kv.watch(''), () => false),
   ]
   t.strictSame([extra.ready(), extra.live()], [true, true])
   const stopped = extra.stop()
@@ -232,10 +240,10 @@ t.test('subscriptions, expiry and events continue under the next leader', async 
   await app.kv.put('brief', 'x', { ttlMs: 1_000 })
   await leader.stop()
   await app.broadcast('news', { at: new Date(5) })
-  t.strictSame(await until(subscription, () => true), [{ at: new Date(5) }])
+  t.strictSame(await collectUntil(subscription, () => true), [{ at: new Date(5) }])
   t.equal(gaps, 0)
   const { term } = await elected
-  await until(worker.events({ follow: true }), ({ detail }) => detail === `term ${term}`)
+  await collectUntil(worker.events({ follow: true }), ({ detail }) => detail === `term ${term}`)
   await eventually('the key expires', async () => (await app.kv.get('brief', { stale: true })) === undefined)
 })
 

@@ -28,16 +28,16 @@ for (const blockMs of [12_000, 25_000, 45_000])
       await eventually('the job starts', async () => cluster.jobHistory.length > 0)
       for (const app of workers) if (app !== first) await app.call('work')
 
-      const rejections = new Set<string>()
+      const writeOutcomes = new Set<string>()
       while ((await others[0]!.call('state')) !== 'completed') {
-        for (const app of others) if (cluster.jobHistory.length === 1) rejections.add(await app.call('write'))
+        for (const app of others) if (cluster.jobHistory.length === 1) writeOutcomes.add(await app.call('write'))
         await sleep(500)
       }
       t.ok(
         cluster.jobHistory.length <= (where === 'a listener' || where === 'a client' ? 2 : 1),
         `${cluster.jobHistory.length} runs`,
       )
-      t.same([...rejections], ['written'], 'the other managers accept writes')
+      t.same([...writeOutcomes], ['written'], 'the other managers accept writes')
     })
 
 t.test('managers with threads that stop together let a job finish', { timeout: 300_000 }, async (t) => {

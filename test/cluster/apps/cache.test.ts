@@ -17,7 +17,7 @@ import { ReleaseYard } from '../releases.js'
 import { eventually, startPeer } from '../support.js'
 
 const main = fileURLToPath(new URL('../../../npm/cli.js', import.meta.url))
-const patient = { deadlineMs: 30_000 }
+const longTimeout = { deadlineMs: 30_000 }
 const large = 'x'.repeat(1024 ** 2 - 5)
 t.jobs = 2
 
@@ -31,7 +31,7 @@ t.test('a peer and a client with threads share a cache, which an operator sees a
   await peer.namespaces.create({ name: 'shop' })
   const [here, there] = [createCache(peer.namespace('shop'), 'c'), createCache(client.namespace('shop'), 'c')]
   const value = { at: new Date(5), bytes: Uint8Array.of(1) }
-  t.strictSame([await here.getOrSet('k', () => value, patient), await there.get('k', patient)], [value, value])
+  t.strictSame([await here.getOrSet('k', () => value, longTimeout), await there.get('k', longTimeout)], [value, value])
 
   t.match(await skein('cache resize 2M'), /may use 2/)
   await t.rejects(skein('cache resize 1M'), { message: /2 MiB/ })
@@ -52,33 +52,43 @@ t.test('a peer and a client with threads share a cache, which an operator sees a
   t.equal(await last, true, 'a stop lets calls finish')
 })
 
-t.test('below feature level 8, the cache stores nothing and large messages are rejected', { skip: lacksRelease('0.7.0') }, async (t) => {
-  const yard = new ReleaseYard('0.7.0')
-  t.teardown(() => yard.close())
-  const old = await yard.start('0.7.0', 'm1', '--invite')
-  const warnings: unknown[] = []
-  const logger = { ...silentLogger, warn: (_: object, message: string) => void warnings.push(message) }
-  const client = await connect(old.ready.invite?.manager ?? '', { logger })
-  t.teardown(() => client.stop())
-  const worker = await startPeer(t, { join: await client.invite('worker') })
-  await client.level.hold()
-  const cache = createCache(client, 'c')
-  const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /^a message over 64 KiB: .*level 8/ }
-  const check = async (): Promise<void> => {
-    const calls = [cache.set('k', 1), cache.get('k', patient), cache.delete('k'), cache.getOrSet('k', () => 2), cache.clear()]
-    t.strictSame(await Promise.all(calls), [false, undefined, false, 2, undefined])
-    using messages = worker.subscribe('news')
-    await messages.ready
-    await Promise.all([t.rejects(client.broadcast('news', large), rejection), client.broadcast('news', 'small')])
-    t.equal((await messages[Symbol.asyncIterator]().next()).value, 'small')
-  }
-  await check()
-  await old.end('SIGTERM')
-  await yard.start('this', 'm1')
-  await check()
-  await t.rejects(client.caches.configure({ cacheBytes: 2 ** 22 }), { message: /^cache.configure: .*level 8/ })
-  t.strictSame(warnings, ['the cache stores nothing until all managers are upgraded'])
-  await client.level.release()
-  await eventually('the feature level rises', async () => (await client.clusterStatus()).level === releaseLevel)
-  t.strictSame([await cache.set('k', 1), await cache.get('k', patient)], [true, 1])
-})
+t.test(
+  'below feature level 8, the cache stores nothing and large messages are rejected',
+  { skip: lacksRelease('0.7.0') },
+  async (t) => {
+    const yard = new ReleaseYard('0.7.0')
+    t.teardown(() => yard.close())
+    const old = await yard.start('0.7.0', 'm1', '--invite')
+    const warnings: unknown[] = []
+    const logger = { ...silentLogger, warn: (_: object, message: string) => void warnings.push(message) }
+    const client = await connect(old.ready.invite?.manager ?? '', { logger })
+    t.teardown(() => client.stop())
+    const worker = await startPeer(t, { join: await client.invite('worker') })
+    await client.level.hold()
+    const cache = createCache(client, 'c')
+    const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /^a message over 64 KiB: .*level 8/ }
+    const check = async (): Promise<void> => {
+      const calls = [
+        cache.set('k', 1),
+        cache.get('k', longTimeout),
+        cache.delete('k'),
+        cache.getOrSet('k', () => 2),
+        cache.clear(),
+      ]
+      t.strictSame(await Promise.all(calls), [false, undefined, false, 2, undefined])
+      using messages = worker.subscribe('news')
+      await messages.ready
+      await Promise.all([t.rejects(client.broadcast('news', large), rejection), client.broadcast('news', 'small')])
+      t.equal((await messages[Symbol.asyncIterator]().next()).value, 'small')
+    }
+    await check()
+    await old.end('SIGTERM')
+    await yard.start('this', 'm1')
+    await check()
+    await t.rejects(client.caches.configure({ cacheBytes: 2 ** 22 }), { message: /^cache.configure: .*level 8/ })
+    t.strictSame(warnings, ['the cache stores nothing until all managers are upgraded'])
+    await client.level.release()
+    await eventually('the feature level rises', async () => (await client.clusterStatus()).level === releaseLevel)
+    t.strictSame([await cache.set('k', 1), await cache.get('k', longTimeout)], [true, 1])
+  },
+)

@@ -14,7 +14,7 @@ import { eventually, freshDir, startPeer, type Teardown } from '../support.js'
 
 t.setTimeout(600_000)
 
-const ada = { to: 'ada', amount: 1 }
+const payAda = { to: 'ada', amount: 1 }
 
 async function start(t: Teardown, options: PeerOptions = {}, machine = new Ledger()) {
   const peer = await startPeer(t, { ...options, machines: { ledger: machine, ...options.machines } })
@@ -22,8 +22,8 @@ async function start(t: Teardown, options: PeerOptions = {}, machine = new Ledge
   return { peer, machine, ledger, balance: () => ledger.read(() => machine.balances.get('ada')) }
 }
 
-const voters = (peer: Peer, count: number) => eventually('the voters', async () => peer.status().quorum.voters === count)
-const checkpointed = (peer: Peer) =>
+const waitForVoters = (peer: Peer, count: number) => eventually('the voters', async () => peer.status().quorum.voters === count)
+const waitForCheckpoint = (peer: Peer) =>
   eventually('a checkpoint', async () => (await peer.machines.list()).items.every(({ tailBytes }) => tailBytes < 100_000))
 
 t.test('managers, a worker and a client share one ledger, also when the leader stops', async (t) => {
@@ -34,15 +34,15 @@ t.test('managers, a worker and a client share one ledger, also when the leader s
     start(t, { join: asManager }),
     start(t, { join: asWorker }),
   ])
-  await voters(a.peer, 3)
+  await waitForVoters(a.peer, 3)
   await using client = await connect(await a.peer.invite('worker'))
   const remote = await client.replicate('ledger', { codec })
   const handles = [a.ledger, b.ledger, c.ledger, worker.ledger, remote]
 
-  t.same((await Promise.all(handles.map((each) => each.propose(ada)))).sort(), [1, 2, 3, 4, 5])
+  t.same((await Promise.all(handles.map((each) => each.propose(payAda)))).sort(), [1, 2, 3, 4, 5])
   t.same(await Promise.all(handles.map((each) => each.query('ada'))), [5, 5, 5, 5, 5])
   t.equal(await remote.query('nobody'), undefined)
-  t.equal(await b.ledger.propose(ada, { requestId: 'six' }), 6)
+  t.equal(await b.ledger.propose(payAda, { requestId: 'six' }), 6)
   t.equal(await b.ledger.read(() => b.machine.balances.get('ada'), { consistency: 'stale' }), 6, 'a manager sees its own command')
   t.equal(await c.ledger.read(() => c.machine.balances.get('ada'), { consistency: 'lease' }), 6)
   t.same(worker.machine.applied, [], 'the machine of a worker is dormant')
@@ -63,7 +63,7 @@ t.test('managers, a worker and a client share one ledger, also when the leader s
     [b.ledger, c.ledger, worker.ledger, remote].map(async (each) => {
       const own: number[] = []
       while (own.length < 25) {
-        own.push((await each.propose(own.length === 5 ? { ...large, to: 'ada' } : ada)) as number)
+        own.push((await each.propose(own.length === 5 ? { ...large, to: 'ada' } : payAda)) as number)
         if (own.length === 6) stopped ??= a.peer.stop()
       }
       return own
@@ -75,7 +75,7 @@ t.test('managers, a worker and a client share one ledger, also when the leader s
     Array.from({ length: 100 }, (_, at) => at + 7),
     'each command applies once and gets its own result',
   )
-  t.equal(await remote.propose(ada, { requestId: 'six' }), 6, 'the new leader answers a retry')
+  t.equal(await remote.propose(payAda, { requestId: 'six' }), 6, 'the new leader answers a retry')
   t.same([await b.balance(), await c.balance()], [106, 106])
   await t.rejects(a.balance(), { code: 'ERR_SKEIN_STOPPED' })
 })
@@ -88,24 +88,24 @@ t.test('the state survives a restart and a backup, and the index only rises', as
     return { peer, ledger: await peer.replicate('ledger', machine) }
   }
   const first = await open(dir)
-  await first.ledger.propose(ada, { requestId: 'one' })
+  await first.ledger.propose(payAda, { requestId: 'one' })
   await first.peer.stop()
 
   const second = await open(dir)
   t.equal(machine.balances.get('ada'), 1, 'a used object does not apply the tail twice')
   await second.ledger.propose(large)
-  await checkpointed(second.peer)
-  await second.ledger.propose(ada)
+  await waitForCheckpoint(second.peer)
+  await second.ledger.propose(payAda)
   await second.peer.stop()
 
   const third = await open(dir)
-  t.equal(await third.ledger.propose(ada, { requestId: 'one' }), 1, 'the checkpoint holds recent results')
+  t.equal(await third.ledger.propose(payAda, { requestId: 'one' }), 1, 'the checkpoint holds recent results')
   await writeBackup(file, third.peer.backup({ passphrase: 'open sesame' }))
   await third.peer.stop()
 
   await restoreBackup(file, { dir: restored, passphrase: 'open sesame' })
   const fourth = await start(t, { dir: restored })
-  t.equal(await fourth.ledger.propose(ada), 3)
+  t.equal(await fourth.ledger.propose(payAda), 3)
   const [old, next] = fourth.machine.applied
   t.same(old, machine.applied.at(-1))
   t.ok(next!.index > old!.index)
@@ -118,13 +118,13 @@ t.test('a worker catches up at each promotion, also from a Raft snapshot', async
     await (role === 'manager' ? a.peer.nodes.promote(b.peer.id) : a.peer.nodes.demote(b.peer.id))
     await eventually(role, async () => b.peer.role === role)
   }
-  await b.ledger.propose(ada)
+  await b.ledger.propose(payAda)
   await become('manager')
   t.equal(await b.balance(), 1)
   await become('worker')
   await t.rejects(b.balance(), { code: 'ERR_SKEIN_PRECONDITION' })
 
-  await a.ledger.propose(ada)
+  await a.ledger.propose(payAda)
   // A snapshot is due after 64 MiB of log, however slow the machine is. It keeps at most 16 MiB of the log.
   const filler = Buffer.alloc(valueBytesMax)
   for (let bytes = 0; bytes <= 64 * 1024 * 1024; bytes += filler.length) await a.peer.kv.put('filler', filler)
@@ -132,24 +132,27 @@ t.test('a worker catches up at each promotion, also from a Raft snapshot', async
   await become('manager')
   t.equal(await b.balance(), 2)
   t.ok(b.peer.metrics().skein_raft_snapshots_installed_total, 'the state arrived in a snapshot')
-  t.equal(await b.ledger.propose(ada), 3)
+  t.equal(await b.ledger.propose(payAda), 3)
 })
 
-t.test('if no manager has the machine, the leader rejects commands with the remedy, and accepts them once it is registered', async (t) => {
-  const bare = await startPeer(t, { name: 'bare' })
-  const b = await start(t, { join: await bare.invite('worker') })
-  const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /the leader, bare, does not have it; name it in createPeer/ }
-  await t.rejects(b.ledger.propose(ada, { deadlineMs: 600 }), rejection)
-  const proposed = b.ledger.propose(ada)
-  await bare.replicate('ledger', new Ledger())
-  t.equal(await proposed, 1)
-})
+t.test(
+  'if no manager has the machine, the leader rejects commands with the remedy, and accepts them once it is registered',
+  async (t) => {
+    const bare = await startPeer(t, { name: 'bare' })
+    const b = await start(t, { join: await bare.invite('worker') })
+    const rejection = { code: 'ERR_SKEIN_PRECONDITION', message: /the leader, bare, does not have it; name it in createPeer/ }
+    await t.rejects(b.ledger.propose(payAda, { deadlineMs: 600 }), rejection)
+    const proposed = b.ledger.propose(payAda)
+    await bare.replicate('ledger', new Ledger())
+    t.equal(await proposed, 1)
+  },
+)
 
 t.test('a cluster from an earlier release accepts a command as soon as it is upgraded', async (t) => {
   const dir = join(freshDir(t), 'm1')
   cpSync(new URL('../../../../test/data/format-3', import.meta.url), dir, { recursive: true })
   const { peer, ledger } = await start(t, { dir, drivers: [] })
-  t.equal(await ledger.propose(ada), 1)
+  t.equal(await ledger.propose(payAda), 1)
   t.equal(peer.status().level, releaseLevel)
 })
 
@@ -157,17 +160,17 @@ t.test('two machines are separate, and one can be removed', async (t) => {
   const second = new Ledger()
   const { peer, ledger, machine } = await start(t, { machines: { second } })
   const other = await peer.replicate('second', { codec })
-  t.same([await ledger.propose(ada, { requestId: 'one' }), await other.propose({ to: 'ada', amount: 5 })], [1, 5])
-  await t.rejects(other.propose(ada, { requestId: 'one' }), { message: /belongs to a different call/ })
+  t.same([await ledger.propose(payAda, { requestId: 'one' }), await other.propose({ to: 'ada', amount: 5 })], [1, 5])
+  await t.rejects(other.propose(payAda, { requestId: 'one' }), { message: /belongs to a different call/ })
   t.match((await peer.machines.list()).items, [
     { name: 'ledger', tailCommands: 1, index: machine.applied[0]?.index },
     { name: 'second' },
   ])
   await peer.machines.remove('second')
-  await t.rejects(other.propose(ada), { code: 'ERR_SKEIN_PRECONDITION', message: /was removed/ })
+  await t.rejects(other.propose(payAda), { code: 'ERR_SKEIN_PRECONDITION', message: /was removed/ })
   await t.rejects(peer.machines.remove('second'), { code: 'ERR_SKEIN_NOT_FOUND' })
   t.equal((await peer.machines.list()).items.length, 1)
-  t.equal(await ledger.propose(ada), 2)
+  t.equal(await ledger.propose(payAda), 2)
 })
 
 t.test('a snapshot that throws is logged, and refuses only the commands of a new machine', async (t) => {
@@ -175,15 +178,15 @@ t.test('a snapshot that throws is logged, and refuses only the commands of a new
   const logger = { debug() {}, info() {}, warn() {}, error: (_: object, message: string) => void errors.push(message) }
   const dir = freshDir(t)
   const first = await start(t, { dir, logger }, machine)
-  await first.ledger.propose(ada)
+  await first.ledger.propose(payAda)
   machine.snapshot = broken.snapshot = () => {
     throw new Error('out of ink')
   }
   await first.ledger.propose(large)
-  t.equal(await first.ledger.propose(ada), 2)
+  t.equal(await first.ledger.propose(payAda), 2)
   t.match(errors, [/^machine ledger: snapshot failed: out of ink; correct the machine/])
   const rejection = { code: 'ERR_SKEIN_MACHINE_FAILED', message: /out of ink/, detail: { step: 'snapshot' } }
-  await t.rejects((await first.peer.replicate('broken', broken)).propose(ada), rejection)
+  await t.rejects((await first.peer.replicate('broken', broken)).propose(payAda), rejection)
   await first.peer.stop()
   t.equal(await (await start(t, { dir })).balance(), 2)
 })
@@ -198,13 +201,13 @@ t.test('the first commands wait for the initial checkpoint, and keep their order
     yield* await finished.then(() => [])
   }
   const { peer, ledger } = await start(t, { dir: freshDir(t) }, machine)
-  await t.rejects(ledger.propose(ada, { deadlineMs: 300 }), { code: 'ERR_SKEIN_BUSY', message: /initial state is not stored/ })
+  await t.rejects(ledger.propose(payAda, { deadlineMs: 300 }), { code: 'ERR_SKEIN_BUSY', message: /initial state is not stored/ })
   finish()
-  t.equal(await ledger.propose(ada), 1)
+  t.equal(await ledger.propose(payAda), 1)
 
   const [other, results] = [await peer.replicate('other', new Ledger()), [] as Promise<unknown>[]]
   while (results.length < 200) {
-    results.push(other.propose(ada))
+    results.push(other.propose(payAda))
     await setImmediate()
   }
   t.same(
@@ -216,7 +219,7 @@ t.test('the first commands wait for the initial checkpoint, and keep their order
 t.test('a restore that throws or hangs stops only the machine', async (t) => {
   const dir = freshDir(t)
   const first = await start(t, { dir })
-  await first.ledger.propose(ada)
+  await first.ledger.propose(payAda)
   await first.peer.stop()
   for (const [restore, message] of [
     [() => Promise.reject(new Error('bad page')), /machine ledger: restore threw: bad page.*restart this peer/],
@@ -226,7 +229,7 @@ t.test('a restore that throws or hangs stops only the machine', async (t) => {
     const peer = await startPeer(t, { dir, machines: { ledger: machine } })
     await t.rejects(peer.replicate('ledger', machine, { deadlineMs: 200 }), { message })
     await using client = await connect(await peer.invite('worker'))
-    await t.rejects((await client.replicate('ledger', { codec })).propose(ada, { deadlineMs: 500 }), { message })
+    await t.rejects((await client.replicate('ledger', { codec })).propose(payAda, { deadlineMs: 500 }), { message })
     await peer.kv.put('still', 'works')
     await client.stop()
     await peer.stop()
@@ -250,12 +253,12 @@ t.test('mistakes are refused before anything is written', async (t) => {
     [() => peer.replicate('a', Object.assign(new Ledger(), { async *restore() {} })), 'INVALID_OPTION', /restore is a generator/],
     [() => peer.replicate('a', machine), 'INVALID_OPTION', /already serves/],
     [() => peer.replicate('ledger', new Ledger()), 'ALREADY_EXISTS', /another object/],
-    [() => ledger.propose(ada, { deadline: 1 } as never), 'INVALID_OPTION', /did you mean deadlineMs/],
-    [() => ledger.propose(ada, { signal: AbortSignal.abort() }), 'ABORTED', /aborted/],
-    [() => ledger.propose({ ...ada, memo: 'x'.repeat(2 ** 20) }), 'TOO_LARGE', /split it/],
+    [() => ledger.propose(payAda, { deadline: 1 } as never), 'INVALID_OPTION', /did you mean deadlineMs/],
+    [() => ledger.propose(payAda, { signal: AbortSignal.abort() }), 'ABORTED', /aborted/],
+    [() => ledger.propose({ ...payAda, memo: 'x'.repeat(2 ** 20) }), 'TOO_LARGE', /split it/],
     [() => ledger.propose({ amount: 1n } as never), 'MACHINE_FAILED', /codec.encode threw/],
-    [async () => (await codecWith(() => 'text')).propose(ada), 'MACHINE_FAILED', /codec.encode returned string/],
-    [async () => (await codecWith(() => Buffer.from('{'))).propose(ada), 'MACHINE_FAILED', /codec.decode threw on the leader/],
+    [async () => (await codecWith(() => 'text')).propose(payAda), 'MACHINE_FAILED', /codec.encode returned string/],
+    [async () => (await codecWith(() => Buffer.from('{'))).propose(payAda), 'MACHINE_FAILED', /codec.decode threw on the leader/],
     [() => ledger.read(String, { consistency: 'weak' as never }), 'INVALID_OPTION', /one of linearizable/],
     [() => ledger.read('ada' as never), 'INVALID_OPTION', /use query/],
     [() => ledger.query(String as never), 'INVALID_OPTION', /holds a function/],

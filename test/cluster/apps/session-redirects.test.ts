@@ -9,7 +9,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { sessionStore } from '../../../lib/frontends/adapters/express-session.js'
 import { MemoryNetwork } from '../../../lib/overlay/transport/index.js'
-import { found, realNetwork } from '../test-nodes.js'
+import { bootstrapCluster, realNetwork } from '../test-nodes.js'
 import { visit } from './adapters/sessions.js'
 import { serve } from './adapters/support.js'
 
@@ -17,14 +17,14 @@ t.test(
   '500 logins follow their redirect to another instance, with 20 ms between the managers',
   { timeout: 240_000 },
   async (t) => {
-    const switchboard = new MemoryNetwork(systemClock)
+    const memoryNetwork = new MemoryNetwork(systemClock)
     const slowNetwork = {
       ...realNetwork(systemClock),
-      transport: switchboard.host('127.0.0.1'),
+      transport: memoryNetwork.host('127.0.0.1'),
       triage: async () => 'accepting' as const,
     }
-    const { managers } = await found(t, 3, 0, { network: slowNetwork, options: { logger: silentLogger } })
-    switchboard.delay('127.0.0.1', '127.0.0.1', 20)
+    const { managers } = await bootstrapCluster(t, 3, 0, { network: slowNetwork, options: { logger: silentLogger } })
+    memoryNetwork.delay('127.0.0.1', '127.0.0.1', 20)
     const sites = managers.map(async ({ peer }) => {
       const app = express().use(
         expressSession({ store: sessionStore(peer), secret: 's', resave: false, saveUninitialized: false }),

@@ -11,8 +11,8 @@ import { silentLogger as logger } from '../../../lib/base/logger.js'
 import { connect, createPeer, inlineDriver, isSkeinError, type PeerOptions } from '../../../lib/index.js'
 import { eventually, freshDir } from '../support.js'
 import { methodsOf } from './methods.js'
-import { given, lastRows, peerRows, type Row, rows, task } from './rows.js'
-import { formOf, lend, overwrite, overwritten } from './values.js'
+import { lastRows, peerRows, type Row, rows, storedValue, task } from './rows.js'
+import { formOf, instrumentArguments, overwrite, overwritten } from './values.js'
 
 type Outcome = { readonly code: string | undefined; readonly form: readonly string[]; readonly text: string }
 
@@ -54,9 +54,11 @@ async function dataOf(result: unknown): Promise<unknown> {
 }
 
 /** Makes one call, then mutates its input and its result, as a careless app might. Adds any sign of shared data to `mistakes`. */
-async function play(method: string, row: Row, name: string, mistakes: Set<string>): Promise<Outcome> {
+async function callAndMutate(method: string, row: Row, name: string, mistakes: Set<string>): Promise<Outcome> {
   const context = { name, dir, leader, web }
-  const { args, reuse } = lend(await row.input(context), (key) => mistakes.add(`${name}: read ${key} after the call`))
+  const { args, reuse } = instrumentArguments(await row.input(context), (key) =>
+    mistakes.add(`${name}: read ${key} after the call`),
+  )
   let [value, code]: [unknown, string | undefined] = [undefined, undefined]
   try {
     const result = callers.get(name)?.get(method)?.(...args)
@@ -70,7 +72,8 @@ async function play(method: string, row: Row, name: string, mistakes: Set<string
   const outcome = { code, form: formOf(value), text: inspect(value, { depth: null, sorted: true, maxArrayLength: null }) }
   if (outcome.text.includes(overwritten)) mistakes.add(`${name}: got what an earlier caller wrote into its result`)
   overwrite(value)
-  if (code === undefined && row.readBack && (await row.readBack(context)) !== given) mistakes.add(`${name}: stored another value`)
+  if (code === undefined && row.readBack && (await row.readBack(context)) !== storedValue)
+    mistakes.add(`${name}: stored another value`)
   return outcome
 }
 
@@ -80,7 +83,7 @@ async function differences(method: string, row: Row, mistakes: Set<string>): Pro
   let usual: Outcome | undefined
   for (const name of callers.keys()) {
     if (name === 'client' && method in peerRows) continue
-    const outcome = await play(method, row, name, mistakes)
+    const outcome = await callAndMutate(method, row, name, mistakes)
     usual ??= outcome
     if (name === 'worker' && (row.isHiddenFromWorker || outcome.code === 'ERR_SKEIN_FORBIDDEN')) continue
     if (outcome.code !== row.fails) found.push(`${name}: ${outcome.code} ${outcome.text}`)
@@ -91,7 +94,7 @@ async function differences(method: string, row: Row, mistakes: Set<string>): Pro
   return found
 }
 
-async function playAll(t: Test, table: readonly [string, Row][]): Promise<void> {
+async function checkRows(t: Test, table: readonly [string, Row][]): Promise<void> {
   for (const [method, row] of table) {
     const mistakes = new Set<string>()
     let found = await differences(method, row, mistakes)
@@ -116,12 +119,14 @@ t.test('every public method has a row', async (t) => {
     )
 })
 
-t.test('every call reads its input at once, and gives each caller an equal but separate result', (t) => playAll(t, Object.entries(rows)))
+t.test('every call reads its input at once, and gives each caller an equal but separate result', (t) =>
+  checkRows(t, Object.entries(rows)),
+)
 
 t.test('no mutation by a caller is visible after a leader change', async (t) => {
   callers.delete('leader')
   await first.stop()
   await eventually('another manager leads', async () => follower.leading || thread.leading)
   leader = follower.leading ? follower : thread
-  await playAll(t, [...Object.entries(rows).filter(([, row]) => row.isRead), ...Object.entries(lastRows)])
+  await checkRows(t, [...Object.entries(rows).filter(([, row]) => row.isRead), ...Object.entries(lastRows)])
 })

@@ -32,21 +32,21 @@ export interface Row {
   readonly use?: (result: never) => unknown
 }
 
-export const given = 'given'
-export const task = () => ({ driver: 'inline', command: ['web'], env: { VALUE: given } })
+export const storedValue = 'given'
+export const task = () => ({ driver: 'inline', command: ['web'], env: { VALUE: storedValue } })
 export const codec = {
   encode: (value: unknown) => Buffer.from(JSON.stringify(value)),
   decode: (data: Uint8Array): unknown => JSON.parse(Buffer.from(data).toString()),
 }
 
 const o = { deadlineMs: 60_000 }
-const labels = { value: given }
-const bytes = Buffer.from(given)
+const labels = { value: storedValue }
+const bytes = Buffer.from(storedValue)
 const noop = (): void => undefined
 const spec = (name: string) => ({ name, mode: { replicas: 0 }, task: task(), update: { monitorMs: 0 } })
 const stack = (name: string) => ({
   name,
-  env: { VALUE: given },
+  env: { VALUE: storedValue },
   text: 'services:\n  app:\n    x-skein-driver: inline\n    command: [web]\n    environment: [VALUE]\n    deploy: { replicas: 0 }\n',
 })
 const target = ({ dir, name }: Context) => ({ url: pathToFileURL(join(dir, name)).href, passphrase: 'a long passphrase' })
@@ -54,7 +54,7 @@ const target = ({ dir, name }: Context) => ({ url: pathToFileURL(join(dir, name)
 const call = (...args: unknown[]): Row => ({ input: () => args })
 const read = (...args: unknown[]): Row => ({ ...call(...args), isRead: true })
 /** A call whose first argument is the caller's own name. */
-const own = (...args: unknown[]): Row => ({ input: ({ name }) => [name, ...args] })
+const withOwnName = (...args: unknown[]): Row => ({ input: ({ name }) => [name, ...args] })
 const onWeb = (...args: unknown[]): Row => ({ input: ({ web }) => [web, ...args], isRead: true })
 const onOwnService = (...args: unknown[]): Row => ({
   input: async ({ leader, name }) => [await leader.services.get(name), ...args],
@@ -88,7 +88,7 @@ const services: Record<string, Row> = {
   },
   'services.update': {
     ...onOwnService((edited: { task: { env: Record<string, string> } }) => {
-      edited.task.env.EDITED = given
+      edited.task.env.EDITED = storedValue
       return edited
     }, o),
     readBack: async ({ leader, name }) => (await leader.services.get(name)).spec.task.env?.EDITED,
@@ -144,36 +144,36 @@ const stacks: Record<string, Row> = {
   'stacks.pull': read(stack('planned'), o),
   'stacks.build': read(stack('planned'), o),
   'stacks.deploy': { input: ({ name }) => [stack(name), o], readBack: envOf('_app') },
-  'stacks.follow': own(o),
+  'stacks.follow': withOwnName(o),
   'stacks.history': read('leader', o),
   'stacks.list': read(o),
   'stacks.get': read('leader', o),
   'stacks.logs': read('leader', { services: ['app'] }),
-  'stacks.planRollback': own({ to: 1 }),
-  'stacks.rollback': own({ to: 1 }),
+  'stacks.planRollback': withOwnName({ to: 1 }),
+  'stacks.rollback': withOwnName({ to: 1 }),
   'stacks.run': { input: ({ name }) => [stack(name), 'app', ['done'], o], use: exitOf },
-  'stacks.stop': own({ services: ['app'] }),
-  'stacks.start': own({ services: ['app'] }),
-  'stacks.restart': own({ services: ['app'] }),
+  'stacks.stop': withOwnName({ services: ['app'] }),
+  'stacks.start': withOwnName({ services: ['app'] }),
+  'stacks.restart': withOwnName({ services: ['app'] }),
   'stacks.move': missing('worker', o),
 }
 
 const objects: Record<string, Row> = {
   'secrets.create': {
     input: ({ name }) => [{ name, data: bytes }, o],
-    readBack: async ({ leader, name }) => (await leader.secrets.matches(name, given)) && given,
+    readBack: async ({ leader, name }) => (await leader.secrets.matches(name, storedValue)) && storedValue,
   },
-  'secrets.update': { ...own({ labels }, o), readBack: labelOf('secrets') },
+  'secrets.update': { ...withOwnName({ labels }, o), readBack: labelOf('secrets') },
   'secrets.matches': read('leader', bytes, o),
   'configs.create': {
     input: ({ name }) => [{ name, data: bytes }, o],
     readBack: async ({ leader, name }) => Buffer.from((await leader.configs.get(name)).data).toString(),
   },
-  'configs.update': { ...own({ labels }, o), readBack: labelOf('configs') },
+  'configs.update': { ...withOwnName({ labels }, o), readBack: labelOf('configs') },
   'networks.create': { input: ({ name }) => [{ name, labels }, o], readBack: labelOf('networks') },
   'networks.setPool': call('10.192.0.0/12', o),
   'namespaces.create': { input: ({ name }) => [{ name, labels }, o], readBack: labelOf('namespaces') },
-  'namespaces.update': { ...own({ labels }, o), readBack: labelOf('namespaces') },
+  'namespaces.update': { ...withOwnName({ labels }, o), readBack: labelOf('namespaces') },
   'namespaces.check': read({ services: [spec('planned')] }, o),
   'namespaces.contents': read('leader', o),
   namespace: { ...read('default'), use: (api: Peer) => api.services.get('web') },
@@ -236,17 +236,17 @@ const data: Record<string, Row> = {
 
 const apps: Record<string, Row> = {
   'kv.putJson': {
-    ...own(labels, o),
+    ...withOwnName(labels, o),
     readBack: async ({ leader, name }) => (await leader.kv.getJson<typeof labels>(name))?.value,
   },
-  'kv.put': { ...own(bytes, o), readBack: keyOf },
+  'kv.put': { ...withOwnName(bytes, o), readBack: keyOf },
   'kv.transaction': {
     input: ({ name }) => [[{ key: name, value: bytes }], [{ key: name, value: bytes, ephemeral: true }], o],
     readBack: keyOf,
   },
-  'kv.delete': own(o),
-  'kv.increment': own(1, o),
-  'kv.touch': own({ ttlMs: 3_600_000 }),
+  'kv.delete': withOwnName(o),
+  'kv.increment': withOwnName(1, o),
+  'kv.touch': withOwnName({ ttlMs: 3_600_000 }),
   'kv.get': read('leader', o),
   'kv.getText': read('leader', o),
   'kv.getJson': read('leader', o),
@@ -256,11 +256,11 @@ const apps: Record<string, Row> = {
   'kv.onLost': call(noop),
   broadcast: call('topic', labels, o),
   subscribe: call('topic', o),
-  'locks.acquire': own(o),
-  'locks.tryAcquire': own(o),
-  'locks.with': own(noop, o),
+  'locks.acquire': withOwnName(o),
+  'locks.tryAcquire': withOwnName(o),
+  'locks.with': withOwnName(noop, o),
   'locks.list': read(o),
-  singleton: own(noop, { leaseMs: 10_000 }),
+  singleton: withOwnName(noop, { leaseMs: 10_000 }),
   cron: { input: ({ name }) => [`${name}-cron`, '0 0 1 1 *', noop, { timezone: 'UTC' }] },
   'duties.list': read(o),
   'duties.run': missing(o),
@@ -273,7 +273,7 @@ const apps: Record<string, Row> = {
     input: ({ name }) => [[{ id: `${name}-many`, data: labels, delayMs: 3_600_000 }], o],
     readBack: jobValue('-many'),
   },
-  'queue.schedule': own(labels, { cron: '0 0 1 1 *' }),
+  'queue.schedule': withOwnName(labels, { cron: '0 0 1 1 *' }),
   'queue.schedules': read(o),
   'queue.status': read(o),
   'queue.get': read('leader', o),
@@ -283,7 +283,7 @@ const apps: Record<string, Row> = {
   'queues.jobs': read('mail', o),
   'queues.job': read('mail', 'leader', o),
   'queues.schedules': read('mail', o),
-  'queue.result': { ...own({ deadlineMs: 1 }), fails: 'ERR_SKEIN_TIMEOUT' },
+  'queue.result': { ...withOwnName({ deadlineMs: 1 }), fails: 'ERR_SKEIN_TIMEOUT' },
   'queue.events': call({ onGap: noop }),
   'queue.configure': call({ concurrencyMax: 5 }, o),
   'queues.configure': call('mail', { concurrencyMax: 5 }, o),
@@ -292,24 +292,24 @@ const apps: Record<string, Row> = {
   'queue.work': call(noop, { concurrency: 1 }),
   'queue.resume': call(o),
   'queues.resume': call('mail', o),
-  'queue.promote': own(o),
+  'queue.promote': withOwnName(o),
   'queues.promote': call('mail', ['missing'], o),
-  'queue.cancel': own(o),
+  'queue.cancel': withOwnName(o),
   'queues.cancel': call('mail', ['missing'], { force: true }),
   'queue.retry': call({ ids: ['missing'] }),
   'queues.retry': call('mail', { ids: ['missing'] }),
   'queue.purge': call({ states: ['dead'] }),
   'queues.purge': call('mail', { states: ['dead'] }),
-  'queue.unschedule': own(o),
+  'queue.unschedule': withOwnName(o),
   'queues.unschedule': call('mail', 'missing', o),
-  'queue.remove': own(o),
-  'cache.set': own(labels, o),
+  'queue.remove': withOwnName(o),
+  'cache.set': withOwnName(labels, o),
   'cache.get': read('leader', o),
-  'cache.getOrSet': { input: ({ name }) => [`${name}-loaded`, () => given, o] },
+  'cache.getOrSet': { input: ({ name }) => [`${name}-loaded`, () => storedValue, o] },
   'cache.getMany': read(['leader', 'thread'], o),
   'cache.keys': read('', o),
   'cache.deleteMany': call(['leader', 'thread'], o),
-  'cache.delete': own(o),
+  'cache.delete': withOwnName(o),
   'cache.clear': call('', o),
   'caches.configure': call({ cacheBytes: 2 ** 24 }, o),
   'caches.status': call(o),
@@ -362,7 +362,7 @@ const operation: Record<string, Row> = {
 
 /** A client has none of these. */
 export const peerRows: Record<string, Row> = {
-  announce: { ...own({ http: '127.0.0.1:8080' }), use: noop },
+  announce: { ...withOwnName({ http: '127.0.0.1:8080' }), use: noop },
   'endpoints.list': read({ service: 'follower' }),
   'endpoints.pick': read('follower'),
   'endpoints.watch': { ...read({ service: 'follower' }), use: first },
@@ -385,10 +385,10 @@ export const rows: Record<string, Row> = { ...services, ...stacks, ...objects, .
 /** These run after the change of leader, when the reads have been repeated. */
 export const lastRows: Record<string, Row> = {
   'stacks.remove': { input: ({ name }) => [[name], o] },
-  'secrets.remove': own(o),
-  'configs.remove': own(o),
-  'networks.remove': own(o),
-  'namespaces.remove': own(o),
-  'access.revoke': own(o),
+  'secrets.remove': withOwnName(o),
+  'configs.remove': withOwnName(o),
+  'networks.remove': withOwnName(o),
+  'namespaces.remove': withOwnName(o),
+  'access.revoke': withOwnName(o),
   stop: call({}),
 }

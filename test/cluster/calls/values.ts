@@ -9,7 +9,7 @@ export const overwritten = 'overwritten by the app'
  * Returns instrumented copies of the arguments. `reuse()` overwrites their buffers, and from then on `onLateRead` is called for
  * each property that skein reads.
  */
-export function lend(args: readonly unknown[], onLateRead: (key: string) => void) {
+export function instrumentArguments(args: readonly unknown[], onLateRead: (key: string) => void) {
   const buffers: Buffer[] = []
   let isReused = false
   const watched = (value: unknown): unknown => {

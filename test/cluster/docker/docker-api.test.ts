@@ -11,7 +11,7 @@ import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { connect, type KeyRole } from '../../../lib/index.js'
-import { departuresFrom, needsDefinition } from '../../frontends/docker-api/schema.js'
+import { needsDefinition, schemaViolations } from '../../frontends/docker-api/schema.js'
 import { apiAt, filtered, startApi, type TestApi } from '../../frontends/docker-api/support.js'
 import { cliMain } from '../../support/engine-cli.js'
 import { eventually, freshDir, startPeer } from '../support.js'
@@ -188,7 +188,7 @@ t.test('the event stream replays past events and continues with live ones, witho
   const lines = await eventLines(t, query)
   const next = async () => {
     const event = JSON.parse((await lines.next()).value)
-    if (!needsDefinition.skip) t.strictSame(departuresFrom('EventMessage', event), [])
+    if (!needsDefinition.skip) t.strictSame(schemaViolations('EventMessage', event), [])
     return [event.Type, event.Action, event.Actor.ID, event.Actor.Attributes]
   }
   t.strictSame(await next(), ['service', 'create', id, { name: 'ev' }])
@@ -259,21 +259,26 @@ t.test('the API server has the permissions and namespace of its cluster connecti
   await eventually('the end of the key', async () => (await viewer.request('GET /nodes')).status === 403)
 })
 
-t.test('skein docker-socket prints the docker context command, survives a peer restart, and removes its socket on exit', async (t) => {
-  const [dir, path] = [freshDir(t), join(freshDir(t), 'docker.sock')]
-  const first = await startPeer(t, { dir })
-  const child = spawn(process.execPath, [cliMain, 'docker-socket', path, '--dir', dir], { stdio: ['ignore', 'pipe', 'inherit'] })
-  t.teardown(() => child.kill('SIGKILL'))
-  const [line] = await once(createInterface({ input: child.stdout }), 'line')
-  t.equal(line, `docker context create skein --docker host=unix://${path}`)
-  const events = createInterface({ input: await apiAt(t, path).open(`GET /events?${filtered({ type: ['network'] })}`) })
-  const event = once(events, 'line')
-  await first.stop()
-  await startPeer(t, { dir, listen: '127.0.0.1:0' })
-  await eventually('an answer', async () => (await apiAt(t, path).request('GET /nodes')).status === 200)
-  t.equal((await apiAt(t, path).request('POST /networks/create', { Name: 'later' })).status, 201)
-  t.match(String(await event), /"name":"later"/)
-  events.on('error', () => undefined) // the stream breaks with the server
-  child.kill('SIGTERM')
-  t.strictSame([await once(child, 'exit'), existsSync(path)], [[0, null], false])
-})
+t.test(
+  'skein docker-socket prints the docker context command, survives a peer restart, and removes its socket on exit',
+  async (t) => {
+    const [dir, path] = [freshDir(t), join(freshDir(t), 'docker.sock')]
+    const first = await startPeer(t, { dir })
+    const child = spawn(process.execPath, [cliMain, 'docker-socket', path, '--dir', dir], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    })
+    t.teardown(() => child.kill('SIGKILL'))
+    const [line] = await once(createInterface({ input: child.stdout }), 'line')
+    t.equal(line, `docker context create skein --docker host=unix://${path}`)
+    const events = createInterface({ input: await apiAt(t, path).open(`GET /events?${filtered({ type: ['network'] })}`) })
+    const event = once(events, 'line')
+    await first.stop()
+    await startPeer(t, { dir, listen: '127.0.0.1:0' })
+    await eventually('an answer', async () => (await apiAt(t, path).request('GET /nodes')).status === 200)
+    t.equal((await apiAt(t, path).request('POST /networks/create', { Name: 'later' })).status, 201)
+    t.match(String(await event), /"name":"later"/)
+    events.on('error', () => undefined) // the stream breaks with the server
+    child.kill('SIGTERM')
+    t.strictSame([await once(child, 'exit'), existsSync(path)], [[0, null], false])
+  },
+)

@@ -19,12 +19,12 @@ const greet: InlineFunction = async ({ log, task, signal }) => {
   await once(signal, 'abort')
 }
 
-export const undo: (() => unknown)[] = []
+export const cleanups: (() => unknown)[] = []
 t.teardown(async () => {
-  for (const step of undo.reverse()) await step()
+  for (const step of cleanups.reverse()) await step()
 })
 export const dir = await mkdtemp(join(tmpdir(), 'skein-dashboard-'))
-undo.push(() => rm(dir, { recursive: true }))
+cleanups.push(() => rm(dir, { recursive: true }))
 
 /** Spawns the CLI. `next()` reads its next line of JSON, and `end(signal)` stops it and resolves to the exit code. */
 export function skein(...args: string[]) {
@@ -35,13 +35,13 @@ export function skein(...args: string[]) {
     child.kill(signal)
     return (await exited)[0]
   }
-  undo.push(() => end('SIGKILL'))
+  cleanups.push(() => end('SIGKILL'))
   return { end, next: async () => JSON.parse((await lines.next()).value) }
 }
 
 async function start(name: string, join?: string) {
   const peer = await createPeer({ name, join, dashboard: {}, drivers: [inlineDriver({ functions: { greet } }), processDriver()] })
-  undo.push(() => peer.stop())
+  cleanups.push(() => peer.stop())
   return peer
 }
 

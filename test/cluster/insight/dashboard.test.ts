@@ -19,7 +19,7 @@ const dispatcher = new Agent({ connect: { ca: pem } })
 t.teardown(() => dispatcher.destroy())
 
 /** Signs in as the page does. */
-async function visit(url: string, secret: string, extra: Record<string, string> = {}) {
+async function openSession(url: string, secret: string, extra: Record<string, string> = {}) {
   const request = (path: string, bearer: string, init: { method?: string; body?: string } = {}) =>
     fetch(new URL(`api/${path}`, url), { ...init, dispatcher, headers: { ...extra, authorization: `Bearer ${bearer}` } })
   const response = await request('session', secret, { method: 'POST' })
@@ -81,7 +81,7 @@ t.test('skein dashboard is read-only with a worker join string, or with --read-o
 t.test('a session has the identity and permissions of its access key, even on a worker, until the key is revoked', async (t) => {
   const { url } = worker.dashboard!
   // The addresses in a key's text are not dialled.
-  const ann = await visit(url, (await keyOf('ann', 'deployer')).replace(/@.*/, '@unused.invalid:1'))
+  const ann = await openSession(url, (await keyOf('ann', 'deployer')).replace(/@.*/, '@unused.invalid:1'))
   const identity = {
     name: 'key shop/ann · deployer',
     mayOperate: true,
@@ -122,9 +122,9 @@ t.test('a session has the identity and permissions of its access key, even on a 
 
 t.test('a viewer changes nothing, and a session ends when its key expires or it signs out', async (t) => {
   const { url } = manager.dashboard!
-  const [brief, key] = [await visit(url, await keyOf('brief', 'viewer', 4_000)), await keyOf('vic', 'viewer')]
+  const [brief, key] = [await openSession(url, await keyOf('brief', 'viewer', 4_000)), await keyOf('vic', 'viewer')]
   const untilExpired = (await brief.get('state')).text()
-  const [vic, phone] = [await visit(url, key), await visit(url, key)]
+  const [vic, phone] = [await openSession(url, key), await openSession(url, key)]
   t.equal(await vic.perform({ verb: 'restart', target: cart.id }), 403)
   await t.rejects(once(vic.terminal(cartTask), 'open'), /403/)
   const untilSignedOut = (await vic.get('state')).text()
@@ -142,12 +142,12 @@ t.test('jobs follow the roles and namespaces of skein queue, and a read-only lin
   await createQueue(manager, 'shop/mail').add('of the operator', { id })
   const confined = await serveDashboard(shop)
   t.teardown(() => confined.stop())
-  const byLink = (address: string) => visit(address, address.split('=')[1]!)
+  const byLink = (address: string) => openSession(address, address.split('=')[1]!)
   const [own, other] = ['shop/mail', 'default/shop/mail']
   const jobOf = (target: string) => `job/${encodeURIComponent(target)}?id=${id}`
-  const app = await visit(url, await keyOf('app', 'coordinator'))
+  const app = await openSession(url, await keyOf('app', 'coordinator'))
   for (const [session, target] of [
-    [await visit(url, await keyOf('onlooker', 'viewer')), own],
+    [await openSession(url, await keyOf('onlooker', 'viewer')), own],
     [await byLink(link()), own],
     [await byLink(confined.link({ operate: true })), other],
     [app, other],
@@ -175,14 +175,14 @@ t.test('jobs follow the roles and namespaces of skein queue, and a read-only lin
 t.test('a key that is mistyped or sent in the clear is refused with the reason', async (t) => {
   const { url } = manager.dashboard!
   const key = await keyOf('eve', 'viewer')
-  t.match(await visit(url, key.replace(/.@/, '@')), { status: 401, error: /not an access key for this cluster/ })
-  t.match(await visit(url, invite.manager), { status: 401 })
+  t.match(await openSession(url, key.replace(/.@/, '@')), { status: 401, error: /not an access key for this cluster/ })
+  t.match(await openSession(url, invite.manager), { status: 401 })
   const proxied = { 'x-forwarded-proto': 'https' }
-  t.match(await visit(url, key, proxied), { status: 403, error: /only over TLS or on loopback/ })
+  t.match(await openSession(url, key, proxied), { status: 403, error: /only over TLS or on loopback/ })
   await using client = await connect(invite.worker)
   await using behind = await serveDashboard(client, { trustedProxies: ['127.0.0.1'] })
-  t.equal((await visit(behind.url, key, proxied)).status, 200)
-  t.equal((await visit(behind.url, key, { 'x-forwarded-proto': 'http' })).status, 403)
+  t.equal((await openSession(behind.url, key, proxied)).status, 200)
+  t.equal((await openSession(behind.url, key, { 'x-forwarded-proto': 'http' })).status, 403)
   await t.rejects(serveDashboard(client, { tls: { cert: pem, key: 'no key' } }), {
     message: /^dashboard\.tls: expected a certificate/,
   })
@@ -196,7 +196,7 @@ t.test('sign-in links of a namespaced dashboard are confined to that namespace, 
   await using served = await serveDashboard(shop)
   const web = await manager.services.get('web')
   for (const url of [(await command.next()).url, served.link({ operate: true })]) {
-    const link = await visit(url, url.split('=')[1]!)
+    const link = await openSession(url, url.split('=')[1]!)
     t.match(await (await link.get('session')).json(), { identity: { mayOperate: true, mayDrain: false } })
     const reads = [`service/${cart.id}`, `service/${web.id}`, 'stack/app', 'stack/*%2Fapp', 'stackRollback/app?to=1', 'drain/w1']
     t.strictSame(await Promise.all(reads.map(async (path) => (await link.get(path)).status)), [200, 404, 403, 403, 403, 403])
@@ -221,7 +221,7 @@ t.test('skein dashboard serves TLS, and --read-only also applies to access keys'
   const command = skein('dashboard', '--connect', invite.manager, '--read-only', '--tls-cert', join(dir, 'tls.pem'))
   const { url } = await command.next()
   t.match(url, /^https:/)
-  const dan = await visit(url, await keyOf('dan', 'deployer'), { 'x-forwarded-for': '10.0.0.2' })
+  const dan = await openSession(url, await keyOf('dan', 'deployer'), { 'x-forwarded-for': '10.0.0.2' })
   t.equal((await dan.get('state')).status, 200)
   t.equal(await dan.perform({ verb: 'restart', target: cart.id }), 403)
   t.equal(await command.end('SIGTERM'), 0)

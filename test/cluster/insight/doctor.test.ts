@@ -21,7 +21,7 @@ t.test('skein doctor reports that stopping a second manager is unsafe while one 
   const m2 = await startPeer(t, { name: 'm2', dir: dirs[0], join })
   const m3 = await startPeer(t, { name: 'm3', dir: dirs[1], join })
 
-  const examine = async (...args: readonly string[]) => {
+  const runDoctor = async (...args: readonly string[]) => {
     const deps = fakeDeps({ env: { SKEIN_CONNECT: join }, connect, clock: systemClock })
     const code = await run(deps, 'doctor --format json', ...args)
     const { safe, findings } = JSON.parse(deps.out()) as { safe: boolean; findings: Finding[] }
@@ -32,7 +32,7 @@ t.test('skein doctor reports that stopping a second manager is unsafe while one 
     >
   }
   const healthy = await eventually('all three vote and report their health', async () => {
-    const found = await examine()
+    const found = await runDoctor()
     return found.quorum.state === 'fine' && found.nodes.state === 'fine' ? found : undefined
   })
   t.match(healthy.quorum.text, /^3 of 3/)
@@ -44,22 +44,22 @@ t.test('skein doctor reports that stopping a second manager is unsafe while one 
 
   await m3.stop()
   // Gossip and Raft detect the stopped manager at different times.
-  const heldUp = await eventually('the others notice', async () => {
-    const found = await examine()
+  const degraded = await eventually('the others notice', async () => {
+    const found = await runDoctor()
     return /down/.test(found.nodes.text) && found.quorum.text.startsWith('2 of 3') ? found : undefined
   })
-  t.equal(heldUp.safe, false)
-  t.match(heldUp.quorum, { text: '2 of 3 managers respond, and 2 are needed', remedy: 'bring back m3' })
-  t.equal((await examine('m2')).quorum.state, 'stop')
-  t.equal((await examine('m3')).quorum.state, 'fine', 'the one that is away may stay away')
+  t.equal(degraded.safe, false)
+  t.match(degraded.quorum, { text: '2 of 3 managers respond, and 2 are needed', remedy: 'bring back m3' })
+  t.equal((await runDoctor('m2')).quorum.state, 'stop')
+  t.equal((await runDoctor('m3')).quorum.state, 'fine', 'the one that is away may stay away')
 
   await m2.stop()
   await eventually('the last one has no leader', async () => (await m1.clusterStatus()).quorum.reachable === 1)
-  const alone = await examine('m3')
+  const alone = await runDoctor('m3')
   t.match(alone.quorum, { state: 'stop', text: '1 of 3 managers respond, and 2 are needed' }, 'without a leader it answers too')
 
   await Promise.all(dirs.map((dir) => startPeer(t, { dir })))
-  await eventually('the next one may stop', async () => (await examine()).quorum.state === 'fine')
+  await eventually('the next one may stop', async () => (await runDoctor()).quorum.state === 'fine')
 })
 
 t.test(
@@ -68,7 +68,7 @@ t.test(
   async (t) => {
     const yard = new ReleaseYard('0.1.0')
     t.teardown(() => yard.close())
-    const examine = (): Record<string, Finding> => {
+    const runDoctor = (): Record<string, Finding> => {
       const args = [yard.cli('this'), 'doctor', '--dir', yard.peerDir('m1'), '--format', 'json']
       const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
       t.equal(stderr, '')
@@ -78,7 +78,7 @@ t.test(
     const first = await yard.start('0.1.0', 'm1', '--invite')
     await yard.start('0.1.0', 'w1', '--join', first.ready.invite?.worker ?? '')
     const old = await eventually('both nodes report their load', async () => {
-      const found = examine()
+      const found = runDoctor()
       return found.nodes?.text.startsWith('m1, w1 are on a release') ? found : undefined
     })
     t.match(old, { releases: { state: 'fine', text: 'all run 0.1.0, level 1' }, disks: { state: 'watch', remedy: 'see nodes' } })
@@ -86,7 +86,7 @@ t.test(
     await first.end('SIGTERM')
     await yard.start('this', 'm1')
     const mixed = await eventually('the new node reports its health', async () => {
-      const found = examine()
+      const found = runDoctor()
       return found.nodes?.text === 'w1 is on a release that does not report on certificate, clock, log and disk' &&
         found.disks?.text !== 'not known of any node'
         ? found

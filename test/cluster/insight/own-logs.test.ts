@@ -9,7 +9,7 @@ import { systemClock } from '../../../lib/base/system.js'
 import type { LogLine } from '../../../lib/protocol/contract/insight/logs.js'
 import { type InlineFunction, inlineDriver } from '../../../lib/runtime/drivers/inline/inline-driver.js'
 import { eventually } from '../support.js'
-import { found, realNetwork, type TestNode } from '../test-nodes.js'
+import { bootstrapCluster, realNetwork, type TestNode } from '../test-nodes.js'
 
 const writers = new Map<string | undefined, (line: string) => void>()
 const talk: InlineFunction = async ({ log, args, signal }) => {
@@ -27,7 +27,7 @@ async function texts(lines: AsyncIterable<LogLine>): Promise<string[]> {
 
 t.test('a log response reports what it omits, and a worker serves its own logs without a manager', async (t) => {
   const options = { drivers: [inlineDriver({ functions: { talk } })], logs: { bytesMax: 1024 ** 2 } }
-  const { managers, workers } = await found(t, 1, 1, { network: realNetwork(systemClock), options })
+  const { managers, workers } = await bootstrapCluster(t, 1, 1, { network: realNetwork(systemClock), options })
   const [manager, worker] = [managers[0] as TestNode, (workers[0] as TestNode).peer]
   const client = manager.peer
   await client.nodes.drain('m1')

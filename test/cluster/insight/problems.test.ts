@@ -15,7 +15,7 @@ import { type Cluster, connect, type Problem, restoreBackup, writeBackup } from 
 import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { HurriedClock } from '../hurried-clock.js'
 import { eventually, freshDir, startPeer } from '../support.js'
-import { found, leaderOf, realNetwork, split, type TestNode } from '../test-nodes.js'
+import { bootstrapCluster, leaderOf, realNetwork, split, type TestNode } from '../test-nodes.js'
 
 t.setTimeout(600_000)
 const slow = { timeout: 200_000 }
@@ -37,12 +37,12 @@ const eventsOf = (id: string) => events.filter((each) => each.includes(` ${id} `
 /** On a clock that runs six times as fast, this is the default timing. */
 const timing = { tickMs: 600, electionTicks: 10 }
 const options = { timing, logger: silentLogger }
-const town = await found(t, 3, 1, { network: realNetwork(new HurriedClock(6)), options })
-const [m1, m2, m3, w1] = town.nodes as [TestNode, TestNode, TestNode, TestNode]
+const testCluster = await bootstrapCluster(t, 3, 1, { network: realNetwork(new HurriedClock(6)), options })
+const [m1, m2, m3, w1] = testCluster.nodes as [TestNode, TestNode, TestNode, TestNode]
 const invitation = await m1.peer.invite('manager')
 
 /** Lists the problems, except those about the test host's own disk and load. */
-async function listOf(cluster: Cluster, deadlineMs = 60_000): Promise<readonly Problem[]> {
+async function problemsOf(cluster: Cluster, deadlineMs = 60_000): Promise<readonly Problem[]> {
   return (await cluster.problems({ deadlineMs })).items.filter(({ kind }) => kind !== 'host')
 }
 
@@ -52,7 +52,7 @@ async function skein(commandLine: string): Promise<{ readonly code: number; read
 }
 
 t.test('only the admin sets, sees and tests the webhook, and a backup keeps it', slow, async (t) => {
-  t.same(await listOf(m2.peer), [])
+  t.same(await problemsOf(m2.peer), [])
   await t.rejects(m2.peer.webhook.test(), { code: 'ERR_SKEIN_NOT_FOUND' })
   for (const bad of ['hush', 'ftp://hush', 'http://', `http://a/${'hush'.repeat(600)}`]) {
     const { code, message, detail } = await m2.peer.webhook.set({ url: bad }).catch((error) => error)
@@ -63,11 +63,11 @@ t.test('only the admin sets, sees and tests the webhook, and a backup keeps it',
   await t.rejects(w1.peer.webhook.get(), { code: 'ERR_SKEIN_FORBIDDEN' })
   status = 500
   t.equal((await skein('webhook test')).code, 1)
-  t.match(await listOf(w1.peer), [{ id: 'webhook', detail: 'the receiver responded with 500' }])
+  t.match(await problemsOf(w1.peer), [{ id: 'webhook', detail: 'the receiver responded with 500' }])
   t.match((await skein('webhook show')).out, /hush\nsigned +yes\n.*\nfailure +✖ the receiver responded with 500/)
   status = 200
   await m3.peer.webhook.test()
-  t.same(await listOf(m3.peer), [])
+  t.same(await problemsOf(m3.peer), [])
   const trail = []
   for await (const entry of m1.peer.audit()) trail.push(entry)
   t.match(JSON.stringify(trail), /webhook\.set.*webhook\.test/)
@@ -100,7 +100,7 @@ t.test('a problem begins once and ends once across a change of leader, and only 
       namespace,
     )
   }
-  t.match(await listOf(m3.peer), [
+  t.match(await problemsOf(m3.peer), [
     { namespace: 'shop', detail: /pending: .*constraint/, remedy: /skein --namespace shop task why/ },
     {},
   ])
@@ -110,7 +110,7 @@ t.test('a problem begins once and ends once across a change of leader, and only 
   })
   t.match(JSON.parse((await skein('status --format json')).out), { quorum: { voters: 3 }, problems: [{ id: `tasks/${id}` }] })
   await failing[Symbol.asyncDispose]()
-  const old = await leaderOf(town)
+  const old = await leaderOf(testCluster)
   await old.stop()
   await old.start()
   await m1.peer.namespace('shop').services.remove('web')
@@ -119,35 +119,39 @@ t.test('a problem begins once and ends once across a change of leader, and only 
   t.match(eventsOf(`tasks/${id}`).join(), new RegExp(`^began \\S+ from ${old.name},ended \\S+ from (?!${old.name})m\\d$`))
 })
 
-t.test('without a quorum, a manager names the unresponsive ones, and reports the loss and the recovery to the webhook', slow, async (t) => {
-  await eventually('all vote', async () => (await m1.peer.clusterStatus()).quorum.reachable === 3)
-  const task = { driver: 'inline', command: ['web'] }
-  await m1.peer.services.create({ name: 'each', mode: 'global', task })
-  await eventually('all have a task', async () => (await m1.peer.services.get('each')).running === 4)
-  // That count came from the leader. After the partition m1 responds from its own replica, so wait until it has caught up.
-  await m1.peer.kv.put('before-the-cut', '')
-  await eventually('m1 knows it', async () => (await m1.peer.kv.get('before-the-cut', { stale: true })) !== undefined)
-  // The two others are cut off from each other too, and see the same loss from their side.
-  const heals = [split([m1, w1], [m2, m3]), split([m2], [m3])]
-  await eventually('the loss is sent', async () => eventsOf('quorum').includes('began quorum from m1'))
-  for (const { peer } of [m1, w1])
-    t.match(await peer.problems({ deadlineMs: 60_000 }), {
-      stale: true,
-      asOf: Date,
-      items: [{ id: 'quorum', title: /m2, m3 do not respond/ }],
-    })
-  const { items } = await m1.peer.nodes.list({ deadlineMs: 60_000 })
-  t.same(
-    items.map(({ name, state }) => `${name} ${state}`),
-    ['m1 ready', 'm2 unknown', 'm3 unknown', 'w1 ready'],
-  )
-  const tasks = await m1.peer.tasks.list({ service: 'each' }, { deadlineMs: 60_000 })
-  t.same(tasks.items.flatMap(({ away, nodeName }) => (away ? [nodeName] : [])).sort(), ['m2', 'm3'])
-  t.match(await m1.peer.services.get('each', { deadlineMs: 60_000 }), { running: 2, stale: true })
-  heals.push(split([m1], [w1]))
-  t.match(await w1.peer.problems({ deadlineMs: 1_000 }), { stale: true, asOf: Date, items: [{ id: 'unreachable' }] })
-  for (const heal of heals) heal()
-  await eventually('the end is sent', async () => eventsOf('quorum').includes('ended quorum from m1'))
-  t.equal(eventsOf('quorum').filter((each) => each.endsWith('m1')).length, 2)
-  await eventually('nothing is wrong', async () => (await listOf(m2.peer)).length === 0)
-})
+t.test(
+  'without a quorum, a manager names the unresponsive ones, and reports the loss and the recovery to the webhook',
+  slow,
+  async (t) => {
+    await eventually('all vote', async () => (await m1.peer.clusterStatus()).quorum.reachable === 3)
+    const task = { driver: 'inline', command: ['web'] }
+    await m1.peer.services.create({ name: 'each', mode: 'global', task })
+    await eventually('all have a task', async () => (await m1.peer.services.get('each')).running === 4)
+    // That count came from the leader. After the partition m1 responds from its own replica, so wait until it has caught up.
+    await m1.peer.kv.put('before-the-cut', '')
+    await eventually('m1 knows it', async () => (await m1.peer.kv.get('before-the-cut', { stale: true })) !== undefined)
+    // The two others are cut off from each other too, and see the same loss from their side.
+    const heals = [split([m1, w1], [m2, m3]), split([m2], [m3])]
+    await eventually('the loss is sent', async () => eventsOf('quorum').includes('began quorum from m1'))
+    for (const { peer } of [m1, w1])
+      t.match(await peer.problems({ deadlineMs: 60_000 }), {
+        stale: true,
+        asOf: Date,
+        items: [{ id: 'quorum', title: /m2, m3 do not respond/ }],
+      })
+    const { items } = await m1.peer.nodes.list({ deadlineMs: 60_000 })
+    t.same(
+      items.map(({ name, state }) => `${name} ${state}`),
+      ['m1 ready', 'm2 unknown', 'm3 unknown', 'w1 ready'],
+    )
+    const tasks = await m1.peer.tasks.list({ service: 'each' }, { deadlineMs: 60_000 })
+    t.same(tasks.items.flatMap(({ away, nodeName }) => (away ? [nodeName] : [])).sort(), ['m2', 'm3'])
+    t.match(await m1.peer.services.get('each', { deadlineMs: 60_000 }), { running: 2, stale: true })
+    heals.push(split([m1], [w1]))
+    t.match(await w1.peer.problems({ deadlineMs: 1_000 }), { stale: true, asOf: Date, items: [{ id: 'unreachable' }] })
+    for (const heal of heals) heal()
+    await eventually('the end is sent', async () => eventsOf('quorum').includes('ended quorum from m1'))
+    t.equal(eventsOf('quorum').filter((each) => each.endsWith('m1')).length, 2)
+    await eventually('nothing is wrong', async () => (await problemsOf(m2.peer)).length === 0)
+  },
+)

@@ -22,15 +22,15 @@ if (process.platform !== 'linux') {
 }
 t.setTimeout(600_000)
 const slow = { timeout: 200_000 }
-const doors = ['127.0.42.1', '127.0.42.2', '127.0.42.3'] as const
+const nodeAddresses = ['127.0.42.1', '127.0.42.2', '127.0.42.3'] as const
 const [httpPort, published] = [await freePort(), await freePort()]
 const idle = async ({ signal }: { readonly signal: AbortSignal }) => void (await once(signal, 'abort'))
 const peers: Peer[] = []
-for (const [index, door] of doors.entries())
+for (const [index, address] of nodeAddresses.entries())
   peers.push(
     await createPeer({
       name: 'abc'.charAt(index),
-      listen: `${door}:0`,
+      listen: `${address}:0`,
       join: await peers[0]?.invite('manager'),
       httpPort,
       httpsPort: 0,
@@ -47,7 +47,7 @@ const server = `require('http').createServer(({ url }, response) => {
   response.end(url === '/metrics' ? 'jobs{queue="a"} 3\\njobs{queue="b"} 4\\nbroken NaN\\n' : '')
 }).listen(process.env.PORT)`
 /** The first process only waits. Its child holds 32 MiB, and that child's short-lived children do the work. */
-const family = [
+const processTreeCommand = [
   'sh',
   '-c',
   `(x=$(head -c 33554432 /dev/zero | tr '\\0' x); while :; do head -c 5000000 /dev/zero | cksum; sleep 0.2; done) >/dev/null & wait`,
@@ -66,13 +66,13 @@ await Promise.all([
     autoscale,
   }),
   deploy(a, { name: 'quiet', task: { driver: 'inline', command: ['idle'] } }),
-  a.namespace('shop').services.create({ name: 'family', task: { command: family, stopGraceMs: 0 }, placement: onC }),
+  a.namespace('shop').services.create({ name: 'family', task: { command: processTreeCommand, stopGraceMs: 0 }, placement: onC }),
 ])
 const url = `http://web.test:${httpPort}`
 const usageOf = async (name: string) => (await b.namespace('*').usage.get()).services.find((each) => each.name === name)
 
 /** Keeps requests flowing until `probe` returns something. */
-async function under<T>(request: () => Promise<unknown>, what: string, probe: () => Promise<T>) {
+async function eventuallyUnderLoad<T>(request: () => Promise<unknown>, what: string, probe: () => Promise<T>) {
   const done = new AbortController()
   const flow = (async () => {
     while (!done.signal.aborted) await Promise.all([request(), sleep(50)])
@@ -107,8 +107,8 @@ await t.test(
   slow,
   async (t) => {
     await eventually('the service has no requests', async () => (await usageOf('site_web'))?.requestsPerSecond === 0)
-    const both = () => Promise.all([get(doors[0], url), get(doors[1], `${url}/fail`)])
-    const [service, nodes, task] = await under(both, 'half of the requests fail', async () => {
+    const both = () => Promise.all([get(nodeAddresses[0], url), get(nodeAddresses[1], `${url}/fail`)])
+    const [service, nodes, task] = await eventuallyUnderLoad(both, 'half of the requests fail', async () => {
       const [{ services, nodes }, { items }] = await Promise.all([b.usage.get(), b.usage.tasks({ service: 'site_web' })])
       const web = services.find(({ name }) => name === 'site_web')
       const isHalf = ({ requestsPerSecond = 0, errorsPerSecond = 0 } = {}) =>
@@ -130,7 +130,7 @@ await t.test(
 )
 
 await t.test('open connections and unanswered requests count until they end', slow, async (t) => {
-  const [socket, hanging] = [dial(published, doors[0]), begin(doors[1], `${url}/hang`)]
+  const [socket, hanging] = [dial(published, nodeAddresses[0]), begin(nodeAddresses[1], `${url}/hang`)]
   hanging.request.end()
   hanging.response.catch(() => undefined) // the test breaks it off
   const reads = (expected: string) =>
@@ -148,7 +148,9 @@ await t.test('requests from an app on a keep-alive connection are counted', slow
   const agent = a.endpoints.agent()
   const request = async () => once((await once(getWith('http://site_web/', { agent }), 'response'))[0].resume(), 'end')
   // The first connection alone would make half a request a second.
-  t.ok(await under(request, 'the rate rises', async () => ((await usageOf('site_web'))?.requestsPerSecond ?? 0) > 2))
+  t.ok(
+    await eventuallyUnderLoad(request, 'the rate rises', async () => ((await usageOf('site_web'))?.requestsPerSecond ?? 0) > 2),
+  )
 })
 
 await t.test('a custom gauge is scraped from the task, and a non-numeric value is reported', slow, async (t) => {

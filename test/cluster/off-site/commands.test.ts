@@ -33,8 +33,8 @@ function skein(line: string, more = {}): Promise<{ code: unknown; out: string; e
 }
 
 t.test('a backup is written, listed and verified, and then counts as the last good one', async (t) => {
-  const isUnsaved = async () => (await peer.doctor()).findings.find(({ check }) => check === 'backups')
-  t.match(await isUnsaved(), { state: 'watch', text: "no off-site backup holds the cluster's keys" })
+  const backupFinding = async () => (await peer.doctor()).findings.find(({ check }) => check === 'backups')
+  t.match(await backupFinding(), { state: 'watch', text: "no off-site backup holds the cluster's keys" })
   const { code, out, err } = await skein(`backup --to ${url} --format json`)
   t.equal(code, 0, err)
   const { name } = JSON.parse(out) as { name: string }
@@ -43,7 +43,7 @@ t.test('a backup is written, listed and verified, and then counts as the last go
   t.match(await skein(`backups verify ${url}`, alone), { code: 0, out: `✔ backup ${name}` })
   t.match((await skein('status')).out, /^backup +○ the last good backup is \d+ \w+ old; none is scheduled$/m)
   t.match(await metrics(), /^skein_backup_age_seconds \d/m)
-  t.equal(await isUnsaved(), undefined)
+  t.equal(await backupFinding(), undefined)
 })
 
 t.test('a file may have any name, and bad usage exits with 2', async (t) => {
@@ -100,25 +100,29 @@ t.test('only an admin sets or reads the target, and nothing shows its credential
 
 const withoutProc = !existsSync('/proc/self/cwd') && 'needs /proc'
 
-t.test('a schedule is rejected if its path leads to a different directory on another manager', { skip: withoutProc }, async (t) => {
-  const [first, other] = [await startPeer(t, { name: 'm1' }), freshDir(t)]
-  const flags = ['up', '--name', 'm2', '--listen', '127.0.0.1:0', '--join', await first.invite('manager')]
-  const child = spawn(process.execPath, [cliMain, ...flags], { cwd: other, env: {}, stdio: 'ignore' })
-  const ended = once(child, 'exit')
-  await eventually('m2 votes', async () => first.status().quorum.voters === 2).finally(() =>
-    t.teardown(() => child.kill('SIGKILL')),
-  )
-  // The path leads to the working directory of each process.
-  const before = process.cwd()
-  process.chdir(freshDir(t))
-  const rejected = await first.backups
-    .schedule({ url: 'file:///proc/self/cwd/mount', passphrase })
-    .catch((error: unknown) => error)
-  process.chdir(before)
-  child.kill('SIGKILL')
-  await ended
-  t.match(rejected, { code: 'ERR_SKEIN_PRECONDITION', message: /m\d does not see the same directory/ })
-})
+t.test(
+  'a schedule is rejected if its path leads to a different directory on another manager',
+  { skip: withoutProc },
+  async (t) => {
+    const [first, other] = [await startPeer(t, { name: 'm1' }), freshDir(t)]
+    const flags = ['up', '--name', 'm2', '--listen', '127.0.0.1:0', '--join', await first.invite('manager')]
+    const child = spawn(process.execPath, [cliMain, ...flags], { cwd: other, env: {}, stdio: 'ignore' })
+    const ended = once(child, 'exit')
+    await eventually('m2 votes', async () => first.status().quorum.voters === 2).finally(() =>
+      t.teardown(() => child.kill('SIGKILL')),
+    )
+    // The path leads to the working directory of each process.
+    const before = process.cwd()
+    process.chdir(freshDir(t))
+    const rejected = await first.backups
+      .schedule({ url: 'file:///proc/self/cwd/mount', passphrase })
+      .catch((error: unknown) => error)
+    process.chdir(before)
+    child.kill('SIGKILL')
+    await ended
+    t.match(rejected, { code: 'ERR_SKEIN_PRECONDITION', message: /m\d does not see the same directory/ })
+  },
+)
 
 t.test('a checked-in backup of format 1 verifies and restores', async (t) => {
   const copy = join(freshDir(t), 'kept')

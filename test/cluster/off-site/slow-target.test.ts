@@ -4,10 +4,10 @@
  */
 import t, { type Test } from 'tap'
 import { markerKey } from '../../../lib/features/backup/off-site/layout.js'
-import { S3StandIn, type Seen, sendS3Error } from '../../support/s3-stand-in.js'
+import { type S3RequestRecord, S3StandIn, sendS3Error } from '../../support/s3-stand-in.js'
 import { eventually, startPeer } from '../support.js'
 
-const marks = ({ key }: Seen) => key.endsWith(markerKey)
+const isMarkerRequest = ({ key }: S3RequestRecord) => key.endsWith(markerKey)
 
 async function start(t: Test) {
   const server = await S3StandIn.start(t)
@@ -23,7 +23,7 @@ for (const [during, method, removed] of [
     const { server, backups, target } = await start(t)
     const names: string[] = []
     while (names.length < 3) names.push((await backups.run(target)).name)
-    const held = server.hold((seen) => seen.method === method && !marks(seen))
+    const held = server.hold((seen) => seen.method === method && !isMarkerRequest(seen))
     await backups.schedule({ ...target, cron: '* * * * * *', keep: { last: 1, daily: 0, weekly: 0 } })
     const release = await held
     await backups.schedule({ ...target, keep: { last: 100 } })
@@ -47,7 +47,7 @@ for (const url of [undefined, 's3://vault/b'])
   t.test(`a slow call does not undo a later ${url === undefined ? 'removal' : 'move'} of the schedule`, async (t) => {
     const { server, backups, target } = await start(t)
     await backups.schedule(target)
-    const held = server.hold(marks)
+    const held = server.hold(isMarkerRequest)
     const slow = backups.schedule(target)
     const release = await held
     await (url === undefined ? backups.unschedule() : backups.schedule({ ...target, url }))
@@ -60,7 +60,7 @@ t.test('calls made on the leader time out while the bucket hangs, and change not
   const { server, backups, target } = await start(t)
   const late = { code: 'ERR_SKEIN_STORAGE', message: /within the call's deadline/ }
   await backups.schedule(target)
-  server.fault = marks
+  server.fault = isMarkerRequest
   await t.rejects(backups.schedule({ ...target, keep: { last: 1 } }, { deadlineMs: 1_000 }), late)
   server.fault = () => true
   await t.rejects(backups.list({ deadlineMs: 1_000 }), late)

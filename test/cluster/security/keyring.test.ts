@@ -20,7 +20,7 @@ import { realNetwork, withFaults } from '../test-nodes.js'
 t.setTimeout(240_000)
 
 /** Starts a peer whose wall clock and network faults the test controls. */
-async function fieldPeer(t: Teardown, options: PeerOptions) {
+async function startControlledPeer(t: Teardown, options: PeerOptions) {
   const clock = new JumpingClock()
   const faults = new LinkFaults()
   const network = withFaults(realNetwork(clock), faults)
@@ -29,7 +29,7 @@ async function fieldPeer(t: Teardown, options: PeerOptions) {
   return { peer, clock, faults }
 }
 
-const key = (peer: Peer): unknown => peer.metrics().skein_datagrams_key
+const currentKeyNumber = (peer: Peer): unknown => peer.metrics().skein_datagrams_key
 const dropped = (peer: Peer): number =>
   (peer.metrics().skein_datagrams_dropped_total as Readonly<Record<string, number>>)['unknown-key'] ?? 0
 const received = (peer: Peer): number => Number(peer.metrics().skein_datagrams_received_total)
@@ -54,26 +54,28 @@ function watchStates(t: Teardown, peer: Peer): string[] {
 }
 
 t.test('a worker cut off from managers for two key rotations stays alive, and gets the keys on reconnecting', async (t) => {
-  const first = await fieldPeer(t, { name: 'm1' })
+  const first = await startControlledPeer(t, { name: 'm1' })
   const join = await first.peer.invite('worker')
-  const neighbour = await fieldPeer(t, { name: 'w1', join })
-  const away = await fieldPeer(t, { name: 'w2', join })
+  const neighbour = await startControlledPeer(t, { name: 'w1', join })
+  const away = await startControlledPeer(t, { name: 'w2', join })
   const all = [first, neighbour, away].map(({ peer }) => peer)
   const [manager, other, cut] = all as [Peer, Peer, Peer]
-  await eventually('three members with one key', async () => all.every((peer) => members(peer) === 3 && key(peer) === 0))
+  await eventually('three members with one key', async () =>
+    all.every((peer) => members(peer) === 3 && currentKeyNumber(peer) === 0),
+  )
   const states = watchStates(t, manager)
 
   const rotate = async (to: number, who: readonly Peer[]): Promise<void> => {
     first.clock.jump(rotationPeriodMs)
     // Any change to the cluster record triggers the leader's rotation check, which otherwise runs every minute.
     await manager.tokens.rotate('worker')
-    await eventually(`key ${to}`, async () => who.every((peer) => key(peer) === to))
+    await eventually(`key ${to}`, async () => who.every((peer) => currentKeyNumber(peer) === to))
   }
   await rotate(1, all)
   for (const name of [manager.id, manager.address]) away.faults.set(name, 'silent')
   await rotate(2, [manager, other])
   await rotate(3, [manager, other])
-  t.equal(key(cut), 1)
+  t.equal(currentKeyNumber(cut), 1)
   const before = dropped(other)
   await eventually('its packets are dropped where the keys are newer, and counted', async () => dropped(other) > before + 2)
   t.same(
@@ -83,7 +85,7 @@ t.test('a worker cut off from managers for two key rotations stays alive, and ge
   )
 
   for (const name of [manager.id, manager.address]) away.faults.heal(name)
-  await eventually('it has the keys', async () => key(cut) === 3)
+  await eventually('it has the keys', async () => currentKeyNumber(cut) === 3)
   const [heard, lost] = [received(cut), dropped(other)]
   await eventually('datagrams pass again', async () => received(cut) > heard + 2)
   t.equal(dropped(other), lost, 'and none of its packets is dropped any more')
@@ -95,20 +97,20 @@ t.test('a worker cut off from managers for two key rotations stays alive, and ge
 })
 
 t.test('the next leader keeps the same keys and continues to rotate them', async (t) => {
-  const founder = await fieldPeer(t, { name: 'm1' })
+  const founder = await startControlledPeer(t, { name: 'm1' })
   const join = await founder.peer.invite('manager')
-  const rest = [await fieldPeer(t, { name: 'm2', join }), await fieldPeer(t, { name: 'm3', join })]
+  const rest = [await startControlledPeer(t, { name: 'm2', join }), await startControlledPeer(t, { name: 'm3', join })]
   await eventually('three voters', async () => founder.peer.status().quorum.voters === 3)
   founder.clock.jump(rotationPeriodMs)
   await founder.peer.tokens.rotate('worker')
-  await eventually('the second key', async () => rest.every(({ peer }) => key(peer) === 1))
+  await eventually('the second key', async () => rest.every(({ peer }) => currentKeyNumber(peer) === 1))
   await founder.peer.stop()
   const next = await eventually('another leads', async () => rest.find(({ peer }) => peer.leading))
-  t.ok(rest.every(({ peer }) => key(peer) === 1))
+  t.ok(rest.every(({ peer }) => currentKeyNumber(peer) === 1))
   // The first leader stamped the last rotation half a day ahead.
   next.clock.jump(2 * rotationPeriodMs)
   await next.peer.tokens.rotate('worker')
-  await eventually('the third key', async () => rest.every(({ peer }) => key(peer) === 2))
+  await eventually('the third key', async () => rest.every(({ peer }) => currentKeyNumber(peer) === 2))
 })
 
 /** A compromised node: its certificate, and the datagram keys it received from the managers. */
@@ -151,12 +153,12 @@ async function stolenNode(t: Teardown, joinString: string) {
 }
 
 t.test('the keys of a removed node are refused under any sender id', async (t) => {
-  const first = await fieldPeer(t, { name: 'm1' })
+  const first = await startControlledPeer(t, { name: 'm1' })
   const join = await first.peer.invite('worker')
-  const worker = await fieldPeer(t, { name: 'w1', join })
+  const worker = await startControlledPeer(t, { name: 'w1', join })
   const all = [first.peer, worker.peer]
   const manager = first.peer
-  await eventually('one key', async () => all.every((peer) => key(peer) === 0))
+  await eventually('one key', async () => all.every((peer) => currentKeyNumber(peer) === 0))
   const states = watchStates(t, manager)
   const stolen = await stolenNode(t, join)
 
@@ -178,15 +180,17 @@ t.test('the keys of a removed node are refused under any sender id', async (t) =
     }
     return 2 * keys.length
   }
-  const nonsense = (): number => Number(worker.peer.metrics().skein_swim_dropped_total)
+  const malformedCount = (): number => Number(worker.peer.metrics().skein_swim_dropped_total)
   const sent = await sendUnderEach()
-  await eventually('a member’s packets are opened', async () => nonsense() === sent)
+  await eventually('a member’s packets are opened', async () => malformedCount() === sent)
 
   first.clock.jump(removalPeriodMs)
   await manager.nodes.remove(stolen.node, { force: true })
   await stolen.over
   for (let rotation = 1; rotation <= 3; rotation++) {
-    await eventually(`rotation ${rotation} after the removal`, async () => all.every((peer) => key(peer) === rotation))
+    await eventually(`rotation ${rotation} after the removal`, async () =>
+      all.every((peer) => currentKeyNumber(peer) === rotation),
+    )
     first.clock.jump(removalPeriodMs)
     await manager.tokens.rotate('worker')
   }
@@ -194,8 +198,8 @@ t.test('the keys of a removed node are refused under any sender id', async (t) =
   const before = dropped(worker.peer)
   await sendUnderEach()
   await eventually('every packet is dropped for its unknown key', async () => dropped(worker.peer) === before + sent)
-  t.equal(nonsense(), sent, 'and none was opened')
-  t.equal(key(manager), 3, 'with that the keys are clean: the next rotation is half a day away')
+  t.equal(malformedCount(), sent, 'and none was opened')
+  t.equal(currentKeyNumber(manager), 3, 'with that the keys are clean: the next rotation is half a day away')
   t.notOk(
     states.some((state) => state.endsWith(' down')),
     states.join(', '),

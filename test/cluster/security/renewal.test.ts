@@ -36,7 +36,7 @@ class Calendar extends JumpingClock {
 }
 
 /** A WebSocket transport that tracks its open outbound connections. */
-class Watched implements Transport {
+class TrackingTransport implements Transport {
   readonly open = new Set<Connection>()
   readonly #inner = new WsTransport({ clock: systemClock })
   readonly listen = this.#inner.listen.bind(this.#inner)
@@ -60,7 +60,7 @@ class Watched implements Transport {
 }
 
 /** Resolves once the set of open connections has been stable for two seconds. */
-async function settled(transport: Watched): Promise<ReadonlySet<Connection>> {
+async function settled(transport: TrackingTransport): Promise<ReadonlySet<Connection>> {
   let last = new Set<Connection>()
   let sinceMs = performance.now()
   await eventually('links have settled', async () => {
@@ -80,7 +80,7 @@ await t.test(
   { timeout: 180_000 },
   async (t) => {
     const calendar = new Calendar()
-    const transport = new Watched()
+    const transport = new TrackingTransport()
     const dirs: string[] = []
     const start = async (options: PeerOptions): Promise<Peer> => {
       const dir = freshDir(t)
@@ -180,8 +180,8 @@ t.test(
     })
     // A worker cannot issue itself a certificate. It logs the problem, and needs a join string.
     const messages: string[] = []
-    const hear = (about: object, message: string): number => messages.push(`${JSON.stringify(about)} ${message}`)
-    const logger = { debug: hear, info: hear, warn: hear, error: hear }
+    const recordLog = (about: object, message: string): number => messages.push(`${JSON.stringify(about)} ${message}`)
+    const logger = { debug: recordLog, info: recordLog, warn: recordLog, error: recordLog }
     const over = new AbortController()
     const old = { name: 'w1', dir: workerDir, logger, signal: over.signal }
     const trying = createPeerOver({ clock: calendar }, old).then((peer) => peer.stop(), String)
@@ -201,34 +201,36 @@ t.test(
   'no node adopts an unusable certificate while the leader’s clock is three days ahead, and work resumes once it is fixed',
   { timeout: 180_000 },
   async (t) => {
-    const [leaders, others] = [new Calendar(), new Calendar()]
-    const first = await createPeerOver({ clock: leaders }, { name: 'm1' })
+    const [leaderClock, otherClock] = [new Calendar(), new Calendar()]
+    const first = await createPeerOver({ clock: leaderClock }, { name: 'm1' })
     t.teardown(() => first.stop())
     const join = await first.invite('worker')
     const dir = freshDir(t)
     const messages: string[] = []
-    const hear = (about: object, message: string): number => messages.push(`${JSON.stringify(about)} ${message}`)
-    const logger = { debug: hear, info: hear, warn: hear, error: hear }
-    const worker = await createPeerOver({ clock: others }, { name: 'w1', dir, join, logger })
+    const recordLog = (about: object, message: string): number => messages.push(`${JSON.stringify(about)} ${message}`)
+    const logger = { debug: recordLog, info: recordLog, warn: recordLog, error: recordLog }
+    const worker = await createPeerOver({ clock: otherClock }, { name: 'w1', dir, join, logger })
     t.teardown(() => worker.stop())
     const certificate = async (): Promise<Uint8Array | undefined> => (await new KeyStore(dir).read(undefined))?.certificate
     const before = await certificate()
 
-    leaders.advanceBy(3 * dayMs)
+    leaderClock.advanceBy(3 * dayMs)
     const day = (clock: Calendar): string => new Date(clock.wallMs()).toISOString().slice(0, 10)
-    const names = new RegExp(`a manager whose clock says ${day(leaders)}.*this machine’s clock says ${day(others)}`)
-    const joining = createPeerOver({ clock: others }, { name: 'w2', dir: freshDir(t), join })
-    await t.rejects(joining, { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: names })
+    const clockSkewMessage = new RegExp(
+      `a manager whose clock says ${day(leaderClock)}.*this machine’s clock says ${day(otherClock)}`,
+    )
+    const joining = createPeerOver({ clock: otherClock }, { name: 'w2', dir: freshDir(t), join })
+    await t.rejects(joining, { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: clockSkewMessage })
 
     await first.nodes.promote('w1')
-    await eventually('the node logs why its promotion is stuck', async () => messages.some((line) => names.test(line)))
+    await eventually('the node logs why its promotion is stuck', async () => messages.some((line) => clockSkewMessage.test(line)))
     t.same(await certificate(), before, 'the node keeps its old certificate')
     t.equal(worker.role, 'worker')
 
-    leaders.advanceBy(-3 * dayMs)
+    leaderClock.advanceBy(-3 * dayMs)
     await eventually('it is one', async () => worker.role === 'manager')
     await worker.kv.put('still', 'one cluster')
-    const newcomer = await createPeerOver({ clock: others }, { name: 'w3', dir: freshDir(t), join })
+    const newcomer = await createPeerOver({ clock: otherClock }, { name: 'w3', dir: freshDir(t), join })
     t.teardown(() => newcomer.stop())
     t.equal(newcomer.role, 'worker')
   },

@@ -27,7 +27,7 @@ const markers = {
   network: 'nb8v3c6x1z9m4a7s2d5f0g-network',
 } as const
 
-async function fill(peer: Peer): Promise<void> {
+async function storeMarkers(peer: Peer): Promise<void> {
   const { key, value, env, config, label, service, network } = markers
   await peer.kv.put(key, value)
   await peer.networks.create({ name: network, labels: { colour: label } })
@@ -44,7 +44,7 @@ async function readKey(peer: Peer): Promise<string> {
   return Buffer.from((await peer.kv.get(markers.key))?.value ?? '').toString()
 }
 
-function found(dirs: readonly string[]): readonly string[] {
+function findLeaks(dirs: readonly string[]): readonly string[] {
   return Object.entries(markers).flatMap(([what, text]) => filesWith(text, dirs).map((file) => `${what}: ${file}`))
 }
 
@@ -60,7 +60,7 @@ t.test(
     const options = { name: 'm1', dir: dirs[0], availability: 'drain' } as const
     const m1 = await startPeer(t, options)
     const w1 = await startPeer(t, { name: 'w1', dir: dirs[2], availability: 'drain', join: await m1.invite('worker') })
-    await fill(m1)
+    await storeMarkers(m1)
     t.equal(await readKey(m1), markers.value)
 
     // Overwriting one key grows the log but not the state. Past 64 MiB a manager takes a snapshot.
@@ -70,7 +70,7 @@ t.test(
       'a log that begins after the markers',
       async () => ((await inspectLog(join(dirs[0], 'raft'))).snapshot?.index ?? 0) > 30,
     )
-    t.same(found(dirs), [], 'with a snapshot')
+    t.same(findLeaks(dirs), [], 'with a snapshot')
 
     const m2 = await startPeer(t, { name: 'm2', dir: dirs[1], availability: 'drain', join: await m1.invite('manager') })
     await eventually('the newcomer was sent the snapshot', async () => snapshotsUnder(dirs[1]).length > 0)
@@ -80,10 +80,10 @@ t.test(
     const [one, two, three] = await Promise.all([m1, m2, w1].map((peer) => peer.services.get(markers.service)))
     t.same(two, one)
     t.same(three, one)
-    t.same(found(dirs), [], 'on three managers')
+    t.same(findLeaks(dirs), [], 'on three managers')
 
     for (const peer of [w1, m2, m1]) await peer.stop()
-    t.same(found(dirs), [], 'when all have stopped and written what was left')
+    t.same(findLeaks(dirs), [], 'when all have stopped and written what was left')
     const again = await Promise.all([
       startPeer(t, options),
       startPeer(t, { name: 'm2', dir: dirs[1], availability: 'drain' }),
@@ -91,7 +91,7 @@ t.test(
     ])
     for (const peer of again) t.equal(await readKey(peer), markers.value)
     t.equal((await again[0].services.get(markers.service)).spec.task.env?.TOKEN, markers.env)
-    t.same(found(dirs), [], 'started again')
+    t.same(findLeaks(dirs), [], 'started again')
   },
 )
 
@@ -99,7 +99,7 @@ t.test('with a passphrase, no file reveals a key, and the peer starts only with 
   const dir = freshDir(t)
   const passphrase = 'correct horse battery staple'
   const peer = await startPeer(t, { dir, passphrase, availability: 'drain' })
-  await fill(peer)
+  await storeMarkers(peer)
   const control = join(dir, 'control.json')
   if (hasTmpfs()) t.ok(lstatSync(control).isSymbolicLink(), 'nor the key by which commands reach it while it runs')
   else t.notOk(existsSync(control))
@@ -109,7 +109,7 @@ t.test('with a passphrase, no file reveals a key, and the peer starts only with 
   const privateKey = keys.keys.privateKey.export({ type: 'pkcs8', format: 'der' })
   const secrets = [Buffer.from(keys.dataKey), privateKey]
   for (const secret of secrets) t.same(filesShowing(secret, dir), [])
-  t.same(found([dir]), [])
+  t.same(findLeaks([dir]), [])
   await t.rejects(startPeer(t, { dir }), { code: 'ERR_SKEIN_LOCKED' })
   const again = await startPeer(t, { dir, passphrase })
   t.equal(await readKey(again), markers.value)
@@ -153,7 +153,7 @@ t.test('unencrypted commands in an older log are applied', async (t) => {
 t.test('a manager without its data key, or with another one, is refused with the remedy', async (t) => {
   const dir = freshDir(t)
   const peer = await startPeer(t, { dir, availability: 'drain' })
-  await fill(peer)
+  await storeMarkers(peer)
   await peer.stop()
   const store = new KeyStore(dir)
   const keys = await store.read(undefined)
@@ -169,5 +169,5 @@ t.test('a manager without its data key, or with another one, is refused with the
   await t.rejects(startPeer(t, { dir }), { code: 'ERR_SKEIN_CORRUPT', message: /entry \d+ of the raft log cannot be opened/ })
   await store.write(keys)
   t.equal(await readKey(await startPeer(t, { dir })), markers.value)
-  t.same(found([dir]), [])
+  t.same(findLeaks([dir]), [])
 })

@@ -16,7 +16,7 @@ import { filesUnder, filesWith, hasTrace, Recorder, tracesOf } from '../traces.j
 
 /** Long and without repeats: no compression of a database could hide them. */
 const plaintext = 'Hq7xW2vK0nB6mT4rY1pL8sD3fG5hJ9cA-nobody-else-may-find-this'
-const openText = 'Tk3uN8eX4bQ7wV0zM5yH2tC6oP9iS1dF-this-lies-open-and-is-found'
+const configText = 'Tk3uN8eX4bQ7wV0zM5yH2tC6oP9iS1dF-this-lies-open-and-is-found'
 
 /** Logs whether it received the secret and the config, then runs until stopped. */
 const reading: InlineFunction = async ({ signal, secrets, configs, log }) => {
@@ -33,7 +33,7 @@ interface RecordedPeer {
 }
 
 /** A peer whose link traffic is all recorded. */
-async function heardPeer(t: Teardown, options: PeerOptions): Promise<RecordedPeer> {
+async function startRecordedPeer(t: Teardown, options: PeerOptions): Promise<RecordedPeer> {
   const recorder = new Recorder()
   const transport = recorder.over(new WsTransport({ clock: systemClock }))
   const drivers = [inlineDriver({ functions: { reading, idle } })]
@@ -44,7 +44,7 @@ async function heardPeer(t: Teardown, options: PeerOptions): Promise<RecordedPee
 
 async function deploy(manager: Peer, constraint: string): Promise<void> {
   await manager.secrets.create({ name: 'password', data: plaintext })
-  await manager.configs.create({ name: 'open.conf', data: openText })
+  await manager.configs.create({ name: 'open.conf', data: configText })
   await manager.services.create({
     name: 'reader',
     task: { driver: 'inline', command: ['reading'], secrets: ['password'], configs: ['open.conf'] },
@@ -67,7 +67,7 @@ async function readOn(manager: Peer, node: string): Promise<void> {
     const { items } = await manager.tasks.list({ service: 'reader' })
     const task = items.find(({ nodeName, observed }) => nodeName === node && observed === 'running')
     if (task === undefined) return false
-    for await (const { text } of manager.tasks.logs(task.id)) return text === `true ${openText.length}`
+    for await (const { text } of manager.tasks.logs(task.id)) return text === `true ${configText.length}`
     return false
   })
 }
@@ -88,7 +88,7 @@ t.test('the search finds a text in every encoding and at any offset', async (t) 
     ]
     for (const each of written) t.ok(hasTrace(each, plaintext), `${before}: ${String(each).slice(0, 40)}`)
   }
-  t.notOk(hasTrace(openText, plaintext))
+  t.notOk(hasTrace(configText, plaintext))
   t.ok(tracesOf(plaintext).every(({ length }) => length >= 24))
 })
 
@@ -97,10 +97,10 @@ t.test('no log segment, snapshot, database, metric or log line of any peer shows
   const write = (...args: unknown[]): void => void logged.push(args)
   const logger = { debug: write, info: write, warn: write, error: write }
   const dirs = [freshDir(t), freshDir(t), freshDir(t)] as const
-  const [m1] = [await heardPeer(t, { name: 'm1', dir: dirs[0], availability: 'drain', logger })]
+  const [m1] = [await startRecordedPeer(t, { name: 'm1', dir: dirs[0], availability: 'drain', logger })]
   const join = await m1.peer.invite('worker')
-  const w1 = await heardPeer(t, { name: 'w1', dir: dirs[1], join, logger })
-  const m2 = await heardPeer(t, {
+  const w1 = await startRecordedPeer(t, { name: 'w1', dir: dirs[1], join, logger })
+  const m2 = await startRecordedPeer(t, {
     name: 'm2',
     dir: dirs[2],
     availability: 'drain',
@@ -144,9 +144,9 @@ t.test('no log segment, snapshot, database, metric or log line of any peer shows
 })
 
 t.test('a secret is sent only to the node whose task needs it', { timeout: 180_000 }, async (t) => {
-  const m1 = await heardPeer(t, { name: 'm1', availability: 'drain' })
+  const m1 = await startRecordedPeer(t, { name: 'm1', availability: 'drain' })
   const join = await m1.peer.invite('worker')
-  const [w1, w2] = [await heardPeer(t, { name: 'w1', join }), await heardPeer(t, { name: 'w2', join })]
+  const [w1, w2] = [await startRecordedPeer(t, { name: 'w1', join }), await startRecordedPeer(t, { name: 'w2', join })]
   await m1.peer.nodes.pause('w2')
   await deploy(m1.peer, 'node.role == worker')
   await readOn(m1.peer, 'w1')
@@ -155,7 +155,7 @@ t.test('a secret is sent only to the node whose task needs it', { timeout: 180_0
   await runOn(m1.peer, 'w2', { name: 'idle', task: { driver: 'inline', command: ['idle'] } })
   t.equal((await w2.peer.services.get('reader')).name, 'reader')
 
-  for (const text of [plaintext, openText]) {
+  for (const text of [plaintext, configText]) {
     t.ok(hasTrace(w1.recorder.bytes, text), 'the worker that needs it is sent it')
     t.notOk(hasTrace(w2.recorder.bytes, text), 'the other is not')
   }
@@ -164,5 +164,5 @@ t.test('a secret is sent only to the node whose task needs it', { timeout: 180_0
 
   await m1.peer.nodes.drain('w1')
   await readOn(m1.peer, 'w2')
-  for (const text of [plaintext, openText]) t.ok(hasTrace(w2.recorder.bytes, text), 'once its task is there')
+  for (const text of [plaintext, configText]) t.ok(hasTrace(w2.recorder.bytes, text), 'once its task is there')
 })

@@ -242,12 +242,12 @@ t.test('tokens and root keys are encrypted at rest, and only the owner can read 
 
 t.test('a stolen join token cannot be used to impersonate an existing node', { timeout: 180_000 }, async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
-  const string = await peer.invite('worker')
+  const joinString = await peer.invite('worker')
   const dir = freshDir(t)
-  const worker = await createPeer({ name: 'w1', dir, join: string })
+  const worker = await createPeer({ name: 'w1', dir, join: joinString })
   const { id } = worker
   await worker.stop()
-  const { token, addresses } = parseJoinString(string)
+  const { token, addresses } = parseJoinString(joinString)
   const credentials = new Credentials({ own: undefined, trust: { type: 'pin', digest: token.root } }, Date.now)
   const host = { node: id, credentials, admit: () => undefined, handlers: new Map(), onRaftFrame: () => undefined }
   const pool = LinkPool.client(host, { clock: systemClock, random: systemRandom })
@@ -281,7 +281,7 @@ function bytesInUse(): { readonly script: number; readonly process: number } {
 }
 
 // Far more connections than the limit on concurrent handshakes. Both ends are in this process.
-const [floodTotal, underWayMax] = [10_000, 256]
+const [floodTotal, handshakesMax] = [10_000, 256]
 const descriptorsMin = 2_000
 const limit = descriptorsMax()
 
@@ -311,7 +311,7 @@ t.test(
       )
     }
     const isCutDown = (): Promise<boolean> =>
-      eventually('only as many are left as may be under way at once', async () => open.size <= underWayMax)
+      eventually('only as many are left as may be under way at once', async () => open.size <= handshakesMax)
     let opened = 0
     for (; opened < 1_000; opened += 100) await flood(100)
     await isCutDown()
@@ -336,10 +336,10 @@ t.test(
 
 t.test('workers learn of a removed node from their manager and refuse it too', { timeout: 180_000 }, async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
-  const string = await peer.invite('worker')
-  const worker = await startPeer(t, { name: 'w1', join: string })
+  const joinString = await peer.invite('worker')
+  const worker = await startPeer(t, { name: 'w1', join: joinString })
   const dir = freshDir(t)
-  const bad = await createPeer({ name: 'w2', dir, join: string })
+  const bad = await createPeer({ name: 'w2', dir, join: joinString })
   const { id } = bad
   await bad.stop()
   await eventually('it is down', async () => (await peer.nodes.get('w2')).state === 'down')

@@ -34,10 +34,10 @@ function rawPool(t: Teardown, state: CredentialsState, node = ''): LinkPool {
 
 /** A link pool with a worker certificate obtained through the join string. */
 async function thief(t: Teardown, joinString: string): Promise<LinkPool> {
-  return rawPool(t, await stolen(t, joinString), thiefId)
+  return rawPool(t, await stolenCredentials(t, joinString), thiefId)
 }
 
-async function stolen(t: Teardown, joinString: string): Promise<CredentialsState> {
+async function stolenCredentials(t: Teardown, joinString: string): Promise<CredentialsState> {
   const { token, addresses } = parseJoinString(joinString)
   const pool = rawPool(t, { own: undefined, trust: trustOfToken(token) }, thiefId)
   const keys = await makeKeyPair()
@@ -69,7 +69,7 @@ async function rejectedMethods(link: Link, role: LinkRole): Promise<string[]> {
   return names.filter((_method, at) => responses[at])
 }
 
-const beyond = (role: LinkRole): string[] =>
+const forbiddenMethodsOf = (role: LinkRole): string[] =>
   [...linkMethods.keys()].filter((method) => linkMethods.get(method)?.scopes[role] === undefined)
 
 t.test(
@@ -86,11 +86,11 @@ t.test(
       ['operator', await client(t, asManager)],
       ['newcomer', rawPool(t, { own: undefined, trust: trustOfToken(token) })],
     ]
-    t.ok(beyond('worker').length > 20)
+    t.ok(forbiddenMethodsOf('worker').length > 20)
     for (const [role, pool] of pools) {
       for (const peer of [leader, follower, worker]) {
         const link = await pool.dial(peer.address)
-        t.same(await rejectedMethods(link, role), beyond(role), `${role} at ${peer.name}`)
+        t.same(await rejectedMethods(link, role), forbiddenMethodsOf(role), `${role} at ${peer.name}`)
         link.close('asked')
       }
     }
@@ -171,13 +171,13 @@ t.test('a worker that restarts without managers still refuses removed nodes', as
 t.test('a listener with a stolen worker key never receives a join token', async (t) => {
   const manager = await startPeer(t, { name: 'm1' })
   const asManager = await manager.invite('manager')
-  const credentials = new Credentials(await stolen(t, await manager.invite('worker')), Date.now)
-  const heard: unknown[] = []
-  const ear = async (...messages: readonly unknown[]) => {
-    heard.push(messages[0])
+  const credentials = new Credentials(await stolenCredentials(t, await manager.invite('worker')), Date.now)
+  const receivedCalls: unknown[] = []
+  const recordCall = async (...messages: readonly unknown[]) => {
+    receivedCalls.push(messages[0])
     throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask a manager', { leader: undefined, address: manager.address })
   }
-  const handlers = new Map<string, () => Promise<unknown>>([...linkMethods.keys()].map((method) => [method, ear]))
+  const handlers = new Map<string, () => Promise<unknown>>([...linkMethods.keys()].map((method) => [method, recordCall]))
   handlers.set('join.managers', async () => [manager.address])
   const host = { node: thiefId, credentials, admit: () => undefined, handlers, onRaftFrame: () => undefined }
   const trap = await LinkPool.listen(host, { clock: systemClock, random: systemRandom, listen: '127.0.0.1:0' })
@@ -187,7 +187,7 @@ t.test('a listener with a stolen worker key never receives a join token', async 
   t.teardown(() => client.stop())
   await client.secrets.create({ name: 's', data: 'in the open' }) // at the manager that the thief names
   await startPeer(t, { name: 'm2', join: lured })
-  t.same(heard, [])
+  t.same(receivedCalls, [])
 })
 
 t.test('a root rotation revokes a stolen manager join string and operator certificate, even while they are in use', async (t) => {
@@ -196,7 +196,7 @@ t.test('a root rotation revokes a stolen manager join string and operator certif
   const follower = await startPeer(t, { name: 'm2', join: old })
   const { token, addresses } = parseJoinString(old)
   const secretOf = (string: string): string => parseJoinString(string).token.secret
-  const heard = new Set<string>()
+  const stolenSecrets = new Set<string>()
   let isOver = false
   /** Keeps requesting the join string, each time with a new certificate, until no more certificates are issued. */
   const steal = async ({ address }: Peer): Promise<unknown> => {
@@ -206,7 +206,7 @@ t.test('a root rotation revokes a stolen manager join string and operator certif
         const link = await (certified.at(-1) as LinkPool).dial(address)
         const envelope = { params: { role: 'manager' }, requestId: `${address} ${attempt}`, deadlineMs: 5_000, forwarded: false }
         for (let attempt = 0; attempt < 20; attempt++)
-          heard.add(secretOf((await link.call('control.invite', envelope)) as string))
+          stolenSecrets.add(secretOf((await link.call('control.invite', envelope)) as string))
         link.close('asked')
       } catch (error) {
         if (isOver) return error
@@ -217,12 +217,12 @@ t.test('a root rotation revokes a stolen manager join string and operator certif
   }
   const thieves = [leader, follower].map(steal)
   const idle = await (await client(t, old)).dial(follower.address)
-  await eventually('the thieves receive the old join string', async () => heard.has(token.secret))
+  await eventually('the thieves receive the old join string', async () => stolenSecrets.has(token.secret))
   await leader.ca.rotate()
   isOver = true
   for (const rejection of await Promise.all(thieves))
     t.match(rejection, { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'retired-root' }, message: /skein invite/ })
-  t.same([...heard], [token.secret], 'no thief received the new join string')
+  t.same([...stolenSecrets], [token.secret], 'no thief received the new join string')
   await idle.ended
   await t.rejects(connect(old), { message: /take the join string again/ })
   // A client that knows only the new root trusts a manager once the manager has renewed.

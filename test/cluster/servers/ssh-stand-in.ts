@@ -6,8 +6,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 
-const after = (flag: string): string => process.argv[process.argv.indexOf(flag) + 1] ?? ''
-const [config, host] = [after('-F'), after('--')]
+const argumentAfter = (flag: string): string => process.argv[process.argv.indexOf(flag) + 1] ?? ''
+const [config, host] = [argumentAfter('-F'), argumentAfter('--')]
 writeFileSync(`${config}.${host}.${process.pid}`, '')
 const response: number | string = JSON.parse(readFileSync(config, 'utf8'))[host]
 
@@ -19,7 +19,7 @@ function fail(message: string): never {
 if (response === 'silent') process.stdin.resume()
 else if (typeof response === 'string') fail(response)
 else {
-  const [address, port] = after('-W').split(':')
+  const [address, port] = argumentAfter('-W').split(':')
   const socket = connect(address === '127.0.0.1' ? response : Number(port), '127.0.0.1')
   socket.on('error', () => fail('channel 0: open failed: connect failed: Connection refused\nstdio forwarding failed'))
   process.stdin.pipe(socket).pipe(process.stdout)

@@ -58,55 +58,61 @@ async function startNode(t: Teardown, name: string, options: PeerOptions = {}) {
   return { peer, dir, copies, fetch }
 }
 
-function using(stored: string, node: string): ServiceSpec {
+function serviceUsingBlob(stored: string, node: string): ServiceSpec {
   const task = { driver: 'idle', command: ['idle'], image: 'app', localImage: { name: 'app', ids: {}, stored } }
   return { name: 'app', task, placement: { constraints: [`node.name == ${node}`] } }
 }
 
-t.test('a blob is uploaded once, is stored encrypted on two nodes, survives corruption and node loss, and is garbage-collected', async (t) => {
-  const m1 = await startNode(t, 'm1')
-  const invitation = await m1.peer.invite('worker')
-  const w1 = await startNode(t, 'w1', { join: invitation, listen: 'none' })
-  const client = await connect(await m1.peer.invite('manager'))
-  t.teardown(() => client.stop())
-  const bytes = Buffer.concat([Buffer.from('a telling text'), randomBytes(3_000_000)])
-  const digest = digestOf(bytes)
-  await t.rejects(client.services.create(using(digest, 'w2')), { code: 'ERR_SKEIN_NOT_FOUND', message: /was not sent/ })
+t.test(
+  'a blob is uploaded once, is stored encrypted on two nodes, survives corruption and node loss, and is garbage-collected',
+  async (t) => {
+    const m1 = await startNode(t, 'm1')
+    const invitation = await m1.peer.invite('worker')
+    const w1 = await startNode(t, 'w1', { join: invitation, listen: 'none' })
+    const client = await connect(await m1.peer.invite('manager'))
+    t.teardown(() => client.stop())
+    const bytes = Buffer.concat([Buffer.from('a telling text'), randomBytes(3_000_000)])
+    const digest = digestOf(bytes)
+    await t.rejects(client.services.create(serviceUsingBlob(digest, 'w2')), {
+      code: 'ERR_SKEIN_NOT_FOUND',
+      message: /was not sent/,
+    })
 
-  const stop = new AbortController()
-  const onProgress = (doneBytes: number) => doneBytes > 500_000 && stop.abort()
-  await t.rejects(client.blobs.put(bytes, { signal: stop.signal, onProgress }), { code: 'ERR_SKEIN_ABORTED' })
-  t.strictSame(await client.blobs.missing([digest]), [digest])
-  t.ok((await client.blobs.put(bytes)).sentBytes < bytes.length - 500_000, 'the repeat goes on where the first try stopped')
-  t.strictSame([m1.copies().length, w1.copies().length], [1, 1])
-  t.notOk(readFileSync(w1.copies()[0] as string).includes('a telling text'))
-  t.strictSame(await client.blobs.put(bytes), { digest, sizeBytes: bytes.length, sentBytes: 0 })
+    const stop = new AbortController()
+    const onProgress = (doneBytes: number) => doneBytes > 500_000 && stop.abort()
+    await t.rejects(client.blobs.put(bytes, { signal: stop.signal, onProgress }), { code: 'ERR_SKEIN_ABORTED' })
+    t.strictSame(await client.blobs.missing([digest]), [digest])
+    t.ok((await client.blobs.put(bytes)).sentBytes < bytes.length - 500_000, 'the repeat goes on where the first try stopped')
+    t.strictSame([m1.copies().length, w1.copies().length], [1, 1])
+    t.notOk(readFileSync(w1.copies()[0] as string).includes('a telling text'))
+    t.strictSame(await client.blobs.put(bytes), { digest, sizeBytes: bytes.length, sentBytes: 0 })
 
-  await client.namespaces.create({ name: 'shop' })
-  t.strictSame(await client.namespace('shop').blobs.missing([digest]), [digest], 'knowing the digest gives no access')
+    await client.namespaces.create({ name: 'shop' })
+    t.strictSame(await client.namespace('shop').blobs.missing([digest]), [digest], 'knowing the digest gives no access')
 
-  const w2 = await startNode(t, 'w2', { join: invitation })
-  const task = `${(await client.services.create(using(digest, 'w2'), { wait: true })).id}.1.1`
-  await t.rejects(w1.fetch(task, digest), { code: 'ERR_SKEIN_NOT_FOUND' }, 'a holder gets no key for a task of another node')
+    const w2 = await startNode(t, 'w2', { join: invitation })
+    const task = `${(await client.services.create(serviceUsingBlob(digest, 'w2'), { wait: true })).id}.1.1`
+    await t.rejects(w1.fetch(task, digest), { code: 'ERR_SKEIN_NOT_FOUND' }, 'a holder gets no key for a task of another node')
 
-  const [damaged = ''] = m1.copies()
-  writeFileSync(damaged, readFileSync(damaged).fill(0, 1_000_000, 1_000_010))
-  t.equal(digestOf(await w2.fetch(task, digest)), digest, 'the leader relays from a holder that only dials out')
+    const [damaged = ''] = m1.copies()
+    writeFileSync(damaged, readFileSync(damaged).fill(0, 1_000_000, 1_000_010))
+    t.equal(digestOf(await w2.fetch(task, digest)), digest, 'the leader relays from a holder that only dials out')
 
-  await w1.peer.stop()
-  await client.nodes.remove('w1', { force: true })
-  await eventually('the blob is back on two nodes', async () => {
-    await client.blobs.put(bytes).catch(() => undefined)
-    await w2.fetch(task, digest)
-    const copies = [...m1.copies(), ...w2.copies()].filter((path) => path.endsWith(digestOf(readFileSync(path)).slice(7)))
-    return copies.length === 2 || undefined
-  })
+    await w1.peer.stop()
+    await client.nodes.remove('w1', { force: true })
+    await eventually('the blob is back on two nodes', async () => {
+      await client.blobs.put(bytes).catch(() => undefined)
+      await w2.fetch(task, digest)
+      const copies = [...m1.copies(), ...w2.copies()].filter((path) => path.endsWith(digestOf(readFileSync(path)).slice(7)))
+      return copies.length === 2 || undefined
+    })
 
-  const { version, spec } = await client.services.get('app')
-  await client.services.replace('app', { ...spec, labels: { used: 'again' } }, version)
-  await client.services.remove('app')
-  await eventually('the copies are collected', async () => [...m1.copies(), ...w2.copies()].length === 0 || undefined)
-})
+    const { version, spec } = await client.services.get('app')
+    await client.services.replace('app', { ...spec, labels: { used: 'again' } }, version)
+    await client.services.remove('app')
+    await eventually('the copies are collected', async () => [...m1.copies(), ...w2.copies()].length === 0 || undefined)
+  },
+)
 
 t.test('an upload outlives the leader, and a restore names the image that its backup lacks', async (t) => {
   const m1 = await startNode(t, 'm1')
@@ -122,7 +128,7 @@ t.test('an upload outlives the leader, and a restore names the image that its ba
   const { digest } = await peer.blobs.put(bytes, { onProgress })
   await stopped
   await eventually('the survivors hold it', async () => others.every(({ copies }) => copies().length === 1) || undefined)
-  await peer.services.create({ ...using(digest, 'new'), mode: { replicas: 0 } })
+  await peer.services.create({ ...serviceUsingBlob(digest, 'new'), mode: { replicas: 0 } })
   // The spec that a deploy writes below feature level 5.
   const task = { driver: 'idle', command: ['idle'], image: 'old', localImage: { name: 'old', ids: { new: digest } } }
   await peer.services.create({ name: 'old', task, placement: { constraints: ['node.id == gone'] } })

@@ -7,7 +7,7 @@ import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { createPeer, makeFoundingToken, type Peer, type PeerOptions } from '../../../lib/index.js'
 import { freePorts } from '../../support/ports.js'
-import { Laptop } from '../laptop.js'
+import { ChildProcessPeer } from '../laptop.js'
 import { eventually, freshDir, startPeer, type Teardown } from '../support.js'
 
 t.setTimeout(600_000)
@@ -31,7 +31,7 @@ async function deployment(t: Teardown, hasDirs: boolean, more: PeerOptions = {})
   return { peers, up, down, optionsOf, [Symbol.asyncDispose]: async () => void (await down(...peers.keys())) }
 }
 
-function voting(peer: Peer, voters: number, nodes?: number): Promise<unknown> {
+function waitForVoters(peer: Peer, voters: number, nodes?: number): Promise<unknown> {
   return eventually(`${voters} voters`, async () => {
     const { quorum } = await peer.clusterStatus()
     const { length } = (await peer.nodes.list()).items
@@ -46,7 +46,7 @@ for (const [hasDirs, managers] of [[true], [false], [true, 3]] as const) {
     await app.up(0, 1, 2)
     await app.up(3, 4)
     const [stayer] = app.peers.slice(3) as [Peer]
-    await voting(stayer, managers ?? 5, 5)
+    await waitForVoters(stayer, managers ?? 5, 5)
     await stayer.kv.increment('n')
     await app.down(0, 1, 2)
     t.equal(await stayer.kv.increment('n'), 2, 'the two new managers go on without the founders and their leader')
@@ -54,7 +54,7 @@ for (const [hasDirs, managers] of [[true], [false], [true, 3]] as const) {
     await t.resolves(eventually('the stayer knows the remaining voters', isSettled))
     if (!hasDirs) return
     await app.up(0, 1, 2)
-    await voting(stayer, managers ?? 5, 5)
+    await waitForVoters(stayer, managers ?? 5, 5)
   })
 }
 
@@ -62,24 +62,24 @@ t.test('an unresponsive manager without a directory loses its vote, and regains 
   await using app = await deployment(t, false)
   await app.up(0, 1, 2)
   const [first] = app.peers as [Peer]
-  const pod = await Laptop.start(t, { dir: undefined, name: 'pod', ...app.optionsOf(3) })
-  await voting(first, 4)
+  const pod = await ChildProcessPeer.start(t, { dir: undefined, name: 'pod', ...app.optionsOf(3) })
+  await waitForVoters(first, 4)
   pod.stop()
-  await voting(first, 3, 4)
+  await waitForVoters(first, 3, 4)
   pod.goOn()
-  await voting(first, 4, 4)
+  await waitForVoters(first, 4, 4)
 })
 
 t.test('crashed managers without directories are removed when others join at new addresses', async (t) => {
   await using app = await deployment(t, false)
-  const start = (at: number) => Laptop.start(t, { dir: undefined, name: `pod${at}`, ...app.optionsOf(at) })
+  const start = (at: number) => ChildProcessPeer.start(t, { dir: undefined, name: `pod${at}`, ...app.optionsOf(at) })
   const [, ...pods] = await Promise.all([app.up(0), start(1), start(2)])
   const [first] = app.peers as [Peer]
   for (const [at, pod] of pods.entries()) {
     pod.kill()
     await eventually('a write after the crash', () => first.kv.increment('n'))
     await app.up(3 + at)
-    await voting(first, 3, 3)
+    await waitForVoters(first, 3, 3)
   }
   t.notOk((await first.nodes.list()).items.some(({ name }) => name.startsWith('pod')))
 })
@@ -87,7 +87,7 @@ t.test('crashed managers without directories are removed when others join at new
 t.test('leave removes a manager or a worker permanently, but not the last manager', async (t) => {
   await using app = await deployment(t, true)
   await app.up(0, 1, 2)
-  await voting(app.peers[0] as Peer, 3)
+  await waitForVoters(app.peers[0] as Peer, 3)
   const at = app.peers.findIndex(({ leading }) => leading)
   const [leader, [second, last]] = [app.peers[at] as Peer, app.peers.filter((_, each) => each !== at) as [Peer, Peer]]
   const worker = await startPeer(t, { join: await last.invite('worker') })
@@ -95,7 +95,7 @@ t.test('leave removes a manager or a worker permanently, but not the last manage
   await t.rejects(leader.leave({ tasks: 'keep' } as never), { code: 'ERR_SKEIN_INVALID_OPTION' })
   await leader.leave()
   t.equal(await leader.ended, undefined)
-  await voting(last, 2, 2)
+  await waitForVoters(last, 2, 2)
   await t.rejects(app.up(at), { code: 'ERR_SKEIN_REMOVED' })
   await second.leave()
   await t.rejects(last.leave(), { code: 'ERR_SKEIN_PRECONDITION', detail: { what: 'last manager' } })

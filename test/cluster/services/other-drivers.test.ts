@@ -18,7 +18,7 @@ const mounts = [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data'
 const digest = `sha256:${'a'.repeat(64)}`
 
 /** A driver whose tasks idle until they are stopped. `prepared` records the tasks that it received. */
-function waiting(name: string, abilities?: readonly DriverAbility[]): RuntimeDriver & { readonly prepared: Assigned[] } {
+function idleDriver(name: string, abilities?: readonly DriverAbility[]): RuntimeDriver & { readonly prepared: Assigned[] } {
   const inline = inlineDriver({ functions: { wait: async ({ signal }) => void (await once(signal, 'abort')) } })
   const prepared: Assigned[] = []
   const prepare: RuntimeDriver['prepare'] = (task, signal) => {
@@ -38,9 +38,13 @@ t.test('declared abilities decide where a task runs, and whether its image tag i
   await once(registry.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => void registry.close())
   const image = `127.0.0.1:${(registry.address() as AddressInfo).port}/web:1`
-  const [poor, rich, silent] = [waiting('pods', ['images']), waiting('pods', ['images', 'mounts']), waiting('silent')]
+  const [poor, rich, undeclared] = [
+    idleDriver('pods', ['images']),
+    idleDriver('pods', ['images', 'mounts']),
+    idleDriver('silent'),
+  ]
   const listen = '127.0.0.1:0'
-  const manager = await startPeer(t, { name: 'poor', listen, drivers: [poor, silent, waiting('plain', [])] })
+  const manager = await startPeer(t, { name: 'poor', listen, drivers: [poor, undeclared, idleDriver('plain', [])] })
   await eventually('level 5', async () => (await manager.nodes.get('poor')).description?.driverAbilities)
   const wait = { wait: true, deadlineMs: 60_000 }
   const update = { monitorMs: 1 }
@@ -48,7 +52,7 @@ t.test('declared abilities decide where a task runs, and whether its image tag i
   await manager.services.create({ name: 'web', task: { driver: 'pods', image }, update }, wait)
   t.equal(poor.prepared[0]?.spec.image, `${image}@${digest}`)
   await manager.services.create({ name: 'old', task: { driver: 'silent', image }, update }, wait)
-  t.equal(silent.prepared[0]?.spec.image, image, 'a driver that declares nothing gets the image as it was given')
+  t.equal(undeclared.prepared[0]?.spec.image, image, 'a driver that declares nothing gets the image as it was given')
 
   const text = `services: {app: {image: '${image}', x-skein-driver: pods, deploy: {update_config: {monitor: 1ms}}}}`
   await manager.stacks.deploy({ name: 'shop', text })
@@ -71,7 +75,7 @@ t.test('declared abilities decide where a task runs, and whether its image tag i
 })
 
 t.test('a remote driver states the size of its node, explains a delay, and gets only what it can run', async (t) => {
-  const plain = waiting('kubernetes', kubernetesAbilities)
+  const plain = idleDriver('kubernetes', kubernetesAbilities)
   const [delayed, mayStart] = [deferred<(reason: string) => void>(), deferred()]
   const remote: RuntimeDriver = {
     ...plain,
@@ -127,7 +131,7 @@ t.test('a remote driver states the size of its node, explains a delay, and gets 
 })
 
 t.test('a custom driver named kubernetes that declares no abilities is not treated as the built-in one', async (t) => {
-  const own = waiting('kubernetes')
+  const own = idleDriver('kubernetes')
   const peer = await startPeer(t, { drivers: [own] })
   const task = { driver: 'kubernetes', image: 'web', mounts, env: { UP: 'http://shop_app/' } }
   const text =
@@ -139,7 +143,7 @@ t.test('a custom driver named kubernetes that declares no abilities is not treat
 })
 
 t.test('an unknown ability is refused with the known ones', async (t) => {
-  await t.rejects(startPeer(t, { drivers: [waiting('typo', ['image' as DriverAbility])] }), /abilities: .*images, mounts/)
+  await t.rejects(startPeer(t, { drivers: [idleDriver('typo', ['image' as DriverAbility])] }), /abilities: .*images, mounts/)
 })
 
 t.test('a manager of 0.4.0 accepts a worker whose driver declares abilities', { skip: withoutRelease }, async (t) => {
@@ -147,7 +151,7 @@ t.test('a manager of 0.4.0 accepts a worker whose driver declares abilities', { 
   t.teardown(() => yard.close())
   const flags = ['--no-docker', '--listen', '127.0.0.1:0']
   const old = await yard.start('0.4.0', 'm1', '--invite', ...flags)
-  const drivers = [waiting('plain', [])]
+  const drivers = [idleDriver('plain', [])]
   const worker = await startPeer(t, { name: 'w1', dir: freshDir(t), join: old.ready.invite?.worker ?? '', drivers })
   await using client = await connect(old.ready.invite?.manager ?? '')
   await client.services.create({ name: 'fine', task: { driver: 'plain' }, update: { monitorMs: 1 } }, { wait: true })

@@ -20,7 +20,7 @@ const server = [
   'if (process.env.V === "bad") process.exit(1); require("http").createServer().listen(process.env.PORT)',
 ]
 const allow = ['10.0.0.0/8']
-const guard = (host: string): string => `--route-rm ${host} --route-add host=${host},allow=${allow}`
+const accessRuleFlags = (host: string): string => `--route-rm ${host} --route-add host=${host},allow=${allow}`
 const allowOf = async (name: string) => (await services.get(name)).spec.routes?.[0]?.allow
 
 async function skein(commandLine: string) {
@@ -30,7 +30,7 @@ async function skein(commandLine: string) {
 
 t.test('each rollback of a service prints its changes, without secret values', async (t) => {
   await services.create({ name: 'web', task: { command: server }, routes: [{ host: 'web.test' }] }, { wait: true })
-  await skein(`service update web --env-add V=hush ${guard('web.test')},request-header=Key:hush`)
+  await skein(`service update web --env-add V=hush ${accessRuleFlags('web.test')},request-header=Key:hush`)
   const warning = 'web: the guard allow comes off route web.test/'
   t.strictSame((await services.versions('web', { changes: true }))[1]?.warningsOnRollback, [warning])
   const { out, err } = await skein('service rollback web --format json')
@@ -38,7 +38,7 @@ t.test('each rollback of a service prints its changes, without secret values', a
   t.notMatch(err, 'hush')
   t.strictSame(JSON.parse(out).rollout.warnings, [warning])
 
-  t.match(await skein(`service update web --env-add V=bad ${guard('web.test')}`), {
+  t.match(await skein(`service update web --env-add V=bad ${accessRuleFlags('web.test')}`), {
     code: 3,
     err: /returns to version 3\n- env V/,
   })
@@ -48,19 +48,22 @@ t.test('each rollback of a service prints its changes, without secret values', a
   t.match(await skein('rollout abort web'), { code: 0, err: /- env V.*canary-promote/s })
 })
 
-t.test('a failed stack deploy keeps an access rule that was added later, and stack rollback removes it with a warning', async (t) => {
-  const deploy = (V: string) => {
-    const web = { command: server, environment: { V }, 'x-skein-routes': [{ host: 'shop.test' }] }
-    writeFileSync(join(dir, 'stack.yaml'), JSON.stringify({ services: { web } }))
-    return skein(`stack deploy -c ${join(dir, 'stack.yaml')} shop`)
-  }
-  t.match(await deploy('good'), { code: 0 })
-  await skein(`service update shop_web ${guard('shop.test')}`)
-  t.match(await deploy('bad'), { code: 3, err: /shop_web returns to version 1\n~ env V/ })
-  t.strictSame(await allowOf('shop_web'), allow)
-  t.match(await skein('stack rollback shop'), { code: 0, err: /guard allow comes off route shop.test.*shop_web: . route/s })
-  t.equal(await allowOf('shop_web'), undefined)
-})
+t.test(
+  'a failed stack deploy keeps an access rule that was added later, and stack rollback removes it with a warning',
+  async (t) => {
+    const deploy = (V: string) => {
+      const web = { command: server, environment: { V }, 'x-skein-routes': [{ host: 'shop.test' }] }
+      writeFileSync(join(dir, 'stack.yaml'), JSON.stringify({ services: { web } }))
+      return skein(`stack deploy -c ${join(dir, 'stack.yaml')} shop`)
+    }
+    t.match(await deploy('good'), { code: 0 })
+    await skein(`service update shop_web ${accessRuleFlags('shop.test')}`)
+    t.match(await deploy('bad'), { code: 3, err: /shop_web returns to version 1\n~ env V/ })
+    t.strictSame(await allowOf('shop_web'), allow)
+    t.match(await skein('stack rollback shop'), { code: 0, err: /guard allow comes off route shop.test.*shop_web: . route/s })
+    t.equal(await allowOf('shop_web'), undefined)
+  },
+)
 
 t.test("a drain's plan has a line for each step", async (t) => {
   const node = (await skein('node ls --quiet')).out.trim()

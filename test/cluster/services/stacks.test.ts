@@ -121,7 +121,7 @@ secrets: {key: {file: key.txt}}`
 })
 
 /** A manager in a child process, so that it can be killed. */
-const founder = `
+const firstManagerScript = `
 const { createPeer } = await import(process.argv[1])
 const peer = await createPeer({ dir: process.argv[2], availability: 'drain' })
 process.send(await peer.invite('manager'))
@@ -129,7 +129,7 @@ process.once('disconnect', () => process.exit())
 `
 
 t.test('a deploy goes on when the leader dies between two of its writes', { timeout: 180_000 }, async (t) => {
-  const args = ['--input-type=module', '-e', founder, import.meta.resolve('../../../lib/index.js'), freshDir(t)]
+  const args = ['--input-type=module', '-e', firstManagerScript, import.meta.resolve('../../../lib/index.js'), freshDir(t)]
   const leader = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   t.teardown(() => leader.kill('SIGKILL'))
   const [join] = (await once(leader, 'message')) as [string]

@@ -54,9 +54,9 @@ t.test(
   'a service that gave up gets new attempts with a scale or an update that changes nothing',
   { timeout: 60_000 },
   async (t) => {
-    let isMended = false
+    let isFixed = false
     const api = async ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
-      if (!isMended) throw new Error('the database is down')
+      if (!isFixed) throw new Error('the database is down')
       await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
     }
     const { services } = await startPeer(t, { name: 'm1', drivers: [inlineDriver({ functions: { api } })] })
@@ -64,7 +64,7 @@ t.test(
     const gaveUp = { code: 'ERR_SKEIN_TASKS_EXHAUSTED' }
     await t.rejects(services.create(spec, { wait: true }), gaveUp)
     await t.rejects(services.scale('api', 1, { wait: true }), gaveUp, 'it was tried again, and gave up again')
-    isMended = true
+    isFixed = true
     t.match(await services.update('api', (same) => same, { wait: true }), { running: 1 })
     const before = await services.get('api')
     t.match(await services.restart('api', { wait: true }), { running: 1 })

@@ -32,7 +32,7 @@ async function runningJob(cluster: Cluster) {
 }
 
 /** Flushes microtasks, so that pending calls are sent to the thread. Their responses would need a turn of the event loop. */
-async function sent(): Promise<void> {
+async function flushCalls(): Promise<void> {
   for (let step = 0; step < 100; step++) await Promise.resolve()
 }
 
@@ -65,7 +65,7 @@ t.test('a peer and a client whose event loop is blocked', async (t) => {
     const seen: boolean[] = []
     for (const signal of signals) signal.addEventListener('abort', () => seen.push(signals.every(({ aborted }) => aborted)))
     const evicted = peer.namespace('shop').duties.evict()
-    await sent()
+    await flushCalls()
     t.ok(blockUntil(() => lock.signal.aborted && job.signal.aborted))
     t.match(lock.signal.reason, { code: 'ERR_SKEIN_LEASE_LOST', message: /the cluster has ended it/ })
     t.same(seen, [true, true, true], 'no listener reads another signal of the lease as live')
@@ -75,7 +75,7 @@ t.test('a peer and a client whose event loop is blocked', async (t) => {
   await t.test('see a cancel', async (t) => {
     const { queue, job } = await runningJob(peer)
     const cancelled = queue.cancel(job.id)
-    await sent()
+    await flushCalls()
     t.ok(blockUntil(() => job.signal.aborted))
     await cancelled
   })

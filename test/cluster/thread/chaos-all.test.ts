@@ -4,10 +4,10 @@
  * with an unaborted signal.
  */
 import t from 'tap'
-import { faults, play } from './chaos.js'
+import { faults, runFaultSteps } from './chaos.js'
 
 const names = Object.keys(faults) as (keyof typeof faults)[]
 const steps = ['leader', 'lock', 'run-once'].flatMap((duty) => names.map((fault) => [fault, duty] as const))
 
 t.setTimeout(850_000)
-t.test('under every fault, no two holders read their signal as live', { timeout: 850_000 }, (t) => play(t, steps, 1))
+t.test('under every fault, no two holders read their signal as live', { timeout: 850_000 }, (t) => runFaultSteps(t, steps, 1))

@@ -3,9 +3,9 @@
  * event loop is blocked, and the signal of its leader callback must abort before another manager's callback starts.
  */
 import t from 'tap'
-import { play } from './chaos.js'
+import { runFaultSteps } from './chaos.js'
 
 t.setTimeout(300_000)
 t.test('a leader that is cut off during a block never overlaps with its successor', { timeout: 300_000 }, (t) =>
-  play(t, [['cut in a block', 'leader']], 0),
+  runFaultSteps(t, [['cut in a block', 'leader']], 0),
 )

@@ -42,7 +42,11 @@ export const faults = {
 } satisfies Record<string, Fault>
 
 /** Each step is a fault, and the name of the duty whose current holder it hits. */
-export async function play(t: Test, steps: readonly (readonly [keyof typeof faults, string])[], workers: number): Promise<void> {
+export async function runFaultSteps(
+  t: Test,
+  steps: readonly (readonly [keyof typeof faults, string])[],
+  workers: number,
+): Promise<void> {
   await using cluster = new AppProcesses<Commands>(undefined, { thread: true, hangMs })
   const { apps, history } = cluster
   await cluster.startManagers()

@@ -22,10 +22,10 @@ if (process.platform !== 'linux') {
 t.setTimeout(600_000)
 const slow = { timeout: 200_000 }
 const dir = mkdtempSync(join(tmpdir(), 'skein-canary-'))
-const doors = ['127.0.41.1', '127.0.41.2'] as const
+const nodeAddresses = ['127.0.41.1', '127.0.41.2'] as const
 const shared = { httpPort: await freePort(), httpsPort: await freePort(), logger: silentLogger }
-const a = await createPeer({ ...shared, name: 'a', listen: `${doors[0]}:0`, dir: join(dir, 'a') })
-const b = await createPeer({ ...shared, name: 'b', listen: `${doors[1]}:0`, join: await a.invite('worker') })
+const a = await createPeer({ ...shared, name: 'a', listen: `${nodeAddresses[0]}:0`, dir: join(dir, 'a') })
+const b = await createPeer({ ...shared, name: 'b', listen: `${nodeAddresses[1]}:0`, join: await a.invite('worker') })
 t.teardown(async () => {
   for (const peer of [b, a]) await peer.stop({ timeoutMs: 0 })
   rmSync(dir, { recursive: true, force: true })
@@ -72,29 +72,29 @@ services:
 async function responses(count: number): Promise<Record<string, number>> {
   const counts: Record<string, number> = {}
   for (let at = 0; at < count; at++) {
-    const { status, body } = await get(doors[at % 2] as string, `http://web.test:${shared.httpPort}/`)
+    const { status, body } = await get(nodeAddresses[at % 2] as string, `http://web.test:${shared.httpPort}/`)
     const key = status === 200 ? body : String(status)
     counts[key] = (counts[key] ?? 0) + 1
   }
   return counts
 }
 
-const response = (key: string) =>
+const waitUntilAllRespond = (key: string) =>
   eventually(`all answer ${key}`, async () => (await responses(6).catch(() => undefined))?.[key] === 6)
 const runningIds = async () =>
   (await a.tasks.list({ service: 'shop_web' })).items.filter(({ observed }) => observed === 'running').map(({ id }) => id)
 
 t.test('tasks that are not ready get no request, keep running, and say why', slow, async (t) => {
   t.has(await deploy('v1', '{ percent: 25 }'), { code: 0 })
-  await response('v1')
+  await waitUntilAllRespond('v1')
   const before = await runningIds()
   writeFileSync(join(dir, 'outage'), '')
   await eventually('none is ready', async () => (await a.services.get('shop_web')).ready === 0)
-  await response('503')
+  await waitUntilAllRespond('503')
   for (const commandLine of [
     'service ps shop_web --wide',
     'rollout status shop_web',
-    `why http://web.test:${shared.httpPort}/ --address ${doors[0]} --wide`,
+    `why http://web.test:${shared.httpPort}/ --address ${nodeAddresses[0]} --wide`,
   ])
     t.match((await skein(commandLine)).text, 'not ready: GET /ready answered 503', commandLine)
   for (const commandLine of ['service ls', 'status']) t.match((await skein(commandLine)).text, '2 not ready', commandLine)
@@ -102,27 +102,31 @@ t.test('tasks that are not ready get no request, keep running, and say why', slo
   const update = await skein('service update shop_web --env-add RELEASE=v2 --update-progress-deadline 2s')
   t.match(update, { code: 3, text: /was not ready within 2 s/ })
   rmSync(join(dir, 'outage'))
-  await response('v1')
+  await waitUntilAllRespond('v1')
   t.same(await runningIds(), before)
 })
 
-t.test('a deploy with a manual canary exits with 4, even with a dependent service, and the canary gets its share of requests', slow, async (t) => {
-  t.match(await deploy('v2', '{ percent: 25 }'), { code: 4, text: /skein rollout promote shop_web/ })
-  await eventually('the share is a quarter', async () => (await responses(40)).v2 === 10)
-  t.match(await skein('rollout status shop_web'), { code: 0, text: /canary +waiting: 1 replica, 25% of the requests/ })
-  await eventually(
-    'both proxies are counted',
-    async () => ((await a.services.get('shop_web')).rollout?.canary?.counts?.old.requests ?? 0) >= 30,
-  )
-  t.has(await skein('service scale shop_web=3'), { code: 0 })
-  const promotion = await skein('rollout promote shop_web')
-  t.equal(promotion.code, 0)
-  t.notMatch(promotion.text, 'blocked: promoted')
-  t.same(await responses(6), { v2: 6 })
-  t.has(await skein('rollout status --wait shop_worker'), { code: 0 })
-  t.has(await skein('stack rollback shop'), { code: 0 }, 'a rollback has no canary')
-  t.same(await responses(6), { v1: 6 })
-})
+t.test(
+  'a deploy with a manual canary exits with 4, even with a dependent service, and the canary gets its share of requests',
+  slow,
+  async (t) => {
+    t.match(await deploy('v2', '{ percent: 25 }'), { code: 4, text: /skein rollout promote shop_web/ })
+    await eventually('the share is a quarter', async () => (await responses(40)).v2 === 10)
+    t.match(await skein('rollout status shop_web'), { code: 0, text: /canary +waiting: 1 replica, 25% of the requests/ })
+    await eventually(
+      'both proxies are counted',
+      async () => ((await a.services.get('shop_web')).rollout?.canary?.counts?.old.requests ?? 0) >= 30,
+    )
+    t.has(await skein('service scale shop_web=3'), { code: 0 })
+    const promotion = await skein('rollout promote shop_web')
+    t.equal(promotion.code, 0)
+    t.notMatch(promotion.text, 'blocked: promoted')
+    t.same(await responses(6), { v2: 6 })
+    t.has(await skein('rollout status --wait shop_worker'), { code: 0 })
+    t.has(await skein('stack rollback shop'), { code: 0 }, 'a rollback has no canary')
+    t.same(await responses(6), { v1: 6 })
+  },
+)
 
 t.test('a canary that fails a third of its requests is rolled back', slow, async (t) => {
   let isOver = false
@@ -165,7 +169,9 @@ t.test('an open event stream counts as served, and a request that hangs as unans
   const counted = async () => (await a.services.get('shop_web')).rollout?.canary?.counts?.canary
   await eventually('the canary answers', async () => (await responses(1)).v5)
   const open = ['/events', '/hang'].map((path) =>
-    request({ host: doors[0], port: shared.httpPort, path, headers: { host: 'web.test' } }, (response) => response.resume())
+    request({ host: nodeAddresses[0], port: shared.httpPort, path, headers: { host: 'web.test' } }, (response) =>
+      response.resume(),
+    )
       .on('error', () => {})
       .end(),
   )

@@ -44,7 +44,7 @@ t.teardown(async () => {
 
 /** Far below the 30 s of a drain that waits, and far above what a drain without waiting takes. */
 const promptMs = 20_000
-type Way = { readonly host: string; readonly port?: number; readonly agent?: Agent; readonly name: string }
+type EntryPoint = { readonly host: string; readonly port?: number; readonly agent?: Agent; readonly name: string }
 
 async function serve(name: string, more: Partial<ServiceSpec> = {}) {
   const published = await freePort()
@@ -60,29 +60,29 @@ async function serve(name: string, more: Partial<ServiceSpec> = {}) {
           () => false,
         ),
       )
-  const by = (host: string): Way => ({ host, port: shared.httpPort, name })
-  const app: Way = { host: name, agent: b.endpoints.agent(), name }
-  return { near: by(near), far: by(far), app, tcp: (host: string): Way => ({ host, port: published, name }) }
+  const by = (host: string): EntryPoint => ({ host, port: shared.httpPort, name })
+  const app: EntryPoint = { host: name, agent: b.endpoints.agent(), name }
+  return { near: by(near), far: by(far), app, tcp: (host: string): EntryPoint => ({ host, port: published, name }) }
 }
 
-function send({ name, ...way }: Way, method: string, path: string, headers = {}) {
+function send({ name, ...way }: EntryPoint, method: string, path: string, headers = {}) {
   const sent = request({ agent: false, ...way, method, path, headers: { host: name, ...headers } }).on('error', () => undefined)
   sent.flushHeaders()
   return sent
 }
 
-async function upgrade(way: Way): Promise<Socket> {
+async function upgrade(way: EntryPoint): Promise<Socket> {
   const [, socket] = await once(send(way, 'GET', '/', { connection: 'upgrade', upgrade: 'echo' }).end(), 'upgrade')
   return (socket as Socket).on('error', () => undefined).resume()
 }
 
-async function subscribe(way: Way): Promise<Socket> {
+async function subscribe(way: EntryPoint): Promise<Socket> {
   const [response] = await once(send(way, 'GET', '/events').end(), 'response')
   return (response as IncomingMessage).resume().socket
 }
 
 /** Starts a request. Returns a function that finishes it and resolves to the response body. */
-async function beginRequest(way: Way): Promise<() => Promise<string>> {
+async function beginRequest(way: EntryPoint): Promise<() => Promise<string>> {
   const sent = send(way, 'POST', '/')
   const [response] = await once(sent, 'response')
   const reply = text(response).catch(String)

@@ -70,10 +70,10 @@ const raw = (response: string) => `/raw?${Buffer.from(closing(response), 'latin1
 const head = (path: string, more = '') => `POST ${path} HTTP/1.1\r\nHost: web.test\r\nConnection: close\r\n${more}\r\n`
 const post = (path: string, body: string) => head(path, `Content-Length: ${body.length}\r\n`) + body
 const counts = async () => JSON.parse((await get(near, `http://web.test:${httpPort}/counts`)).body)
-const name = Buffer.from('attachment; filename="報告 März"').toString('latin1')
+const nonAsciiValue = Buffer.from('attachment; filename="報告 März"').toString('latin1')
 
 /** Sends `first`, and `then` once something has arrived. Resolves with all that arrives, in Latin-1, and rejects after a reset. */
-async function talk(node: string, first: string, then?: string): Promise<string> {
+async function rawExchange(node: string, first: string, then?: string): Promise<string> {
   const socket = connect({ host: node, port: httpPort }).setEncoding('latin1')
   let received = ''
   socket.on('data', (chunk) => (received += chunk)).write(first, 'latin1')
@@ -86,25 +86,28 @@ for (const node of [near, far]) {
   await eventually('the route answers', async () => (await status(node)) === 200)
 
   t.test(`${node} passes the bytes of headers and trailers`, async (t) => {
-    const disposition = `Content-Length: 2\r\nContent-Disposition: ${name}\r\n`
-    t.match(await talk(node, head(raw(`HTTP/1.1 200 OK\r\n${disposition}\r\nok`))), `\r\nContent-Disposition: ${name}\r\n`)
-    t.match(await talk(node, `${head('/', disposition)}ok`), `|${name}|`)
-    t.match(await talk(node, head('/', `${disposition}Expect: 100-continue\r\n`), 'ok'), `|${name}|`)
-    const trailers = `2\r\nok\r\n0\r\nX-Sum: ${name}\r\nX-Real-IP: 192.0.2.1\r\n\r\n`
-    const echoed = await talk(node, head('/', 'Transfer-Encoding: chunked\r\n') + trailers)
-    t.match(echoed, `|ok|X-Sum|${name}`)
+    const disposition = `Content-Length: 2\r\nContent-Disposition: ${nonAsciiValue}\r\n`
+    t.match(
+      await rawExchange(node, head(raw(`HTTP/1.1 200 OK\r\n${disposition}\r\nok`))),
+      `\r\nContent-Disposition: ${nonAsciiValue}\r\n`,
+    )
+    t.match(await rawExchange(node, `${head('/', disposition)}ok`), `|${nonAsciiValue}|`)
+    t.match(await rawExchange(node, head('/', `${disposition}Expect: 100-continue\r\n`), 'ok'), `|${nonAsciiValue}|`)
+    const trailers = `2\r\nok\r\n0\r\nX-Sum: ${nonAsciiValue}\r\nX-Real-IP: 192.0.2.1\r\n\r\n`
+    const echoed = await rawExchange(node, head('/', 'Transfer-Encoding: chunked\r\n') + trailers)
+    t.match(echoed, `|ok|X-Sum|${nonAsciiValue}`)
     t.notMatch(echoed, '192.0.2.1')
-    t.equal((await talk(node, head('/many'))).match(/\r\nX-N: /g)?.length, 3_000)
+    t.equal((await rawExchange(node, head('/many'))).match(/\r\nX-N: /g)?.length, 3_000)
     const coded = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip, chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n'
-    t.match(await talk(node, head(raw(coded))), /^HTTP\/1.1 502/)
+    t.match(await rawExchange(node, head(raw(coded))), /^HTTP\/1.1 502/)
   })
 
   t.test(`${node} passes unusual responses to a request without a body`, async (t) => {
-    const request = (path: string) => talk(node, head(path).replace('POST', 'GET'))
+    const request = (path: string) => rawExchange(node, head(path).replace('POST', 'GET'))
     for (const [sent, expected] of [
       [
-        `200 ${name}\r\nContent-Length: 0\r\nContent-Disposition: ${name}\r\n\r\n`,
-        `200 ${name}\r\nContent-Disposition: ${name}\r\n`,
+        `200 ${nonAsciiValue}\r\nContent-Length: 0\r\nContent-Disposition: ${nonAsciiValue}\r\n\r\n`,
+        `200 ${nonAsciiValue}\r\nContent-Disposition: ${nonAsciiValue}\r\n`,
       ],
       ['200 OK\r\nA:\r\nB: 1\r\n\r\nuntil the end', /\r\nA: \r\nB: 1\r\n.*until the end\r\n0\r\n\r\n$/s],
       ['200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\nX-Sum: 1\r\n\r\n', /0\r\nX-Sum: 1\r\n\r\n$/],
@@ -120,27 +123,31 @@ for (const node of [near, far]) {
 
   t.test(`${node} passes interim responses, and asks for no body that is refused`, async (t) => {
     const hinted = raw('HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 204 No Content\r\n\r\n')
-    t.match(await talk(node, head(hinted)), /^HTTP\/1.1 103 Early Hints\r\nLink: <\/a>\r\n\r\nHTTP\/1.1 204/)
-    t.match(await talk(node, head(hinted).replace('HTTP/1.1', 'HTTP/1.0')), /^HTTP\/1.1 204/)
+    t.match(await rawExchange(node, head(hinted)), /^HTTP\/1.1 103 Early Hints\r\nLink: <\/a>\r\n\r\nHTTP\/1.1 204/)
+    t.match(await rawExchange(node, head(hinted).replace('HTTP/1.1', 'HTTP/1.0')), /^HTTP\/1.1 204/)
     const expecting = (length: number) => `Expect: 100-continue\r\nContent-Length: ${length}\r\n`
-    t.match(await talk(node, head('/small', expecting(5_000))), /^HTTP\/1.1 413/)
-    t.match(await talk(node, head(raw('HTTP/1.1 401 No\r\nContent-Length: 0\r\n\r\n'), expecting(2))), /^HTTP\/1.1 401/)
+    t.match(await rawExchange(node, head('/small', expecting(5_000))), /^HTTP\/1.1 413/)
+    t.match(await rawExchange(node, head(raw('HTTP/1.1 401 No\r\nContent-Length: 0\r\n\r\n'), expecting(2))), /^HTTP\/1.1 401/)
     for (const path of ['/', '/deaf'])
-      t.match(await talk(node, head(path, expecting(2)), 'ok'), /^HTTP\/1.1 100 Continue\r\n\r\nHTTP\/1.1 200.*\|ok/s, path)
+      t.match(
+        await rawExchange(node, head(path, expecting(2)), 'ok'),
+        /^HTTP\/1.1 100 Continue\r\n\r\nHTTP\/1.1 200.*\|ok/s,
+        path,
+      )
   })
 
   t.test(`${node} sends a small body once and whole, whenever it arrives`, async (t) => {
     for (const size of [1, 1_000, 65_536, 65_537]) {
-      const echoed = await talk(node, post('/unasked', '~'.repeat(size)))
+      const echoed = await rawExchange(node, post('/unasked', '~'.repeat(size)))
       t.match(echoed, /^HTTP\/1.1 200/, 'despite a status 100 that nobody asked for')
       t.equal(echoed.match(/~/g)?.length, size)
     }
-    t.match(await talk(node, post('/', 'with GET').replace('POST', 'GET')), '|with GET')
-    t.match(await talk(node, post('/', '').replace('POST', 'DELETE')), /\|content-length\|0/i)
+    t.match(await rawExchange(node, post('/', 'with GET').replace('POST', 'GET')), '|with GET')
+    t.match(await rawExchange(node, post('/', '').replace('POST', 'DELETE')), /\|content-length\|0/i)
     const { dropped } = await counts()
     for (const request of [post('/drop', 'ok'), post('/drop', ''), head('/drop')]) {
-      await talk(node, post('/', 'leaves a kept connection'))
-      t.match(await talk(node, request), /^HTTP\/1.1 502/)
+      await rawExchange(node, post('/', 'leaves a kept connection'))
+      t.match(await rawExchange(node, request), /^HTTP\/1.1 502/)
     }
     t.equal((await counts()).dropped, dropped + 3)
   })
@@ -170,7 +177,7 @@ for (const node of [near, far]) {
       [head('/', `${length}X: ${'x'.repeat(20_000)}\r\n`), '431'],
     ] as const) {
       const seen = new Set<string>()
-      for (let count = 0; count < 8; count++) seen.add((await talk(node, request + body)).slice(9, 12))
+      for (let count = 0; count < 8; count++) seen.add((await rawExchange(node, request + body)).slice(9, 12))
       t.same([...seen], [expected])
     }
   })

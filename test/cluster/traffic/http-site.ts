@@ -44,7 +44,7 @@ export const serves = (...args: Parameters<typeof get>) =>
 export const counted = (peer: Peer, name: string) =>
   eventually(`${name} is counted`, () => peer.metrics()[`skein_ingress_${name}_total`])
 /** Diagnoses a URL as `skein why` does, and returns the first step that fails, if any. */
-export const broken = async (url: string) => (await a.why(url, { address: far })).broken
+export const firstBrokenStep = async (url: string) => (await a.why(url, { address: far })).broken
 export const routes: Route[] = [{ host: 'web.test' }, { host: '*.apps.test', path: '/api', stripPath: true, bodyBytesMax: 10 }]
 export const addRoutes = (...more: Route[]) => a.services.update('web', (spec) => ({ ...spec, routes: [...routes, ...more] }))
 export const task = { ...webTask, health: { tcp: {}, timeoutMs: 60_000, startPeriodMs: 120_000, startIntervalMs: 100 } }

@@ -13,7 +13,22 @@ import { eventually } from '../../support/engine.js'
 import { converged, deploy } from '../../support/reach.js'
 import { selfSigned } from '../../support/self-signed.js'
 import { begin, get, sendRaw } from '../../support/web.js'
-import { a, addRoutes, b, broken, counted, far, http, httpPort, https, httpsPort, near, serves, task, web } from './http-site.js'
+import {
+  a,
+  addRoutes,
+  b,
+  counted,
+  far,
+  firstBrokenStep,
+  http,
+  httpPort,
+  https,
+  httpsPort,
+  near,
+  serves,
+  task,
+  web,
+} from './http-site.js'
 
 for (const node of [near, far]) {
   await serves(node, web())
@@ -66,7 +81,7 @@ t.test('a stopped service keeps its route and its access rules, and no wider rou
   await a.services.stop('shop', { wait: true })
   await eventually('the proxy knows the stop', async () => (await get(far, web('/shop'))).status === 503)
   t.equal((await get(far, web('/staff'))).status, 403)
-  t.match(await broken(web('/shop')), { text: /shop is stopped/ })
+  t.match(await firstBrokenStep(web('/shop')), { text: /shop is stopped/ })
   t.match(await a.services.get('shop'), { desired: 0 })
   await a.services.remove('shop', { wait: true })
 })
@@ -124,8 +139,8 @@ t.test('HTTPS takes its certificate from a secret', async (t) => {
   await t.rejects(get(far, https('web.test'), { ca }))
   await sendRaw(far, httpsPort, 'this is not a TLS hello')
   t.ok(await counted(b, 'failed_handshakes'))
-  t.equal(await broken(https('safe.test')), undefined)
-  t.equal((await broken(https('web.test')))?.step, 'certificate')
+  t.equal(await firstBrokenStep(https('safe.test')), undefined)
+  t.equal((await firstBrokenStep(https('web.test')))?.step, 'certificate')
   const { toMs } = validityOf(ca)
   t.match(certificateFault(ca, 'safe.test', toMs + 1), /expired/)
   t.equal(Math.round((toMs - renewalMs(ca)) / 3_600_000), 24, 'renewal is due with a third of the life left')
@@ -133,26 +148,30 @@ t.test('HTTPS takes its certificate from a secret', async (t) => {
 
 t.test('why reports an unreachable ACME server', async (t) => {
   await addRoutes({ host: 'early.test', tls: 'acme' })
-  t.ok(await eventually('the order fails', async () => (await broken(https('early.test')))?.text.includes('cannot be reached')))
+  t.ok(
+    await eventually('the order fails', async () =>
+      (await firstBrokenStep(https('early.test')))?.text.includes('cannot be reached'),
+    ),
+  )
   await addRoutes()
 })
 
 t.test('why names the first broken step', async (t) => {
-  t.equal(await broken(web()), undefined)
+  t.equal(await firstBrokenStep(web()), undefined)
   await t.rejects(a.why('ftp://web.test'), { code: 'ERR_SKEIN_INVALID_OPTION' })
-  t.match(await broken('http://web.test:81'), { step: 'listening node', text: `on port ${httpPort}` })
-  t.match(await broken(http('none.test')), { step: 'route' })
+  t.match(await firstBrokenStep('http://web.test:81'), { step: 'listening node', text: `on port ${httpPort}` })
+  t.match(await firstBrokenStep(http('none.test')), { step: 'route' })
   const deaf = { name: 'deaf', task: { command: ['sleep', '600'] }, update: { progressDeadlineMs: 1_000 } }
   await deploy(a, { ...deaf, mode: { replicas: 0 }, routes: [{ host: 'deaf.test' }] })
-  t.match(await broken(http('deaf.test')), { step: 'healthy task' })
+  t.match(await firstBrokenStep(http('deaf.test')), { step: 'healthy task' })
   await a.services.scale('deaf', 1)
   await t.rejects(converged(a, 'deaf'), { message: /^deaf does not serve its route: .*nobody listens/ })
-  t.match(await broken(http('deaf.test')), { step: 'port', text: /nobody listens.*\$PORT/ })
+  t.match(await firstBrokenStep(http('deaf.test')), { step: 'port', text: /nobody listens.*\$PORT/ })
   t.equal((await get(far, http('deaf.test'))).status, 503)
   await a.services.remove('deaf')
   const task = { command: ['sleep', '600'] }
   await a.services.create({ name: 'late', task, dependsOn: [{ service: 'absent' }], routes: [{ host: 'late.test' }] })
-  t.match(await broken(http('late.test')), { step: 'healthy task', text: /absent/ }, 'scaling would not help')
+  t.match(await firstBrokenStep(http('late.test')), { step: 'healthy task', text: /absent/ }, 'scaling would not help')
   await a.services.remove('late')
 })
 

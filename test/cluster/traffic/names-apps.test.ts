@@ -47,10 +47,10 @@ t.teardown(async () => {
   for (const peer of [app, manager]) await peer.stop({ timeoutMs: 0 })
 })
 const [agent, dispatcher] = [app.endpoints.agent(), app.endpoints.dispatcher()]
-const fetched = async (url: string, init: RequestInit = {}) => (await fetch(url, { ...init, dispatcher })).text()
-const got = async (url: string) => text((await once(get(url, { agent }), 'response'))[0])
+const viaDispatcher = async (url: string, init: RequestInit = {}) => (await fetch(url, { ...init, dispatcher })).text()
+const viaAgent = async (url: string) => text((await once(get(url, { agent }), 'response'))[0])
 const firstResponse = (name: string, path = '') =>
-  eventually(`${name} answers`, () => app.endpoints.pick(name) && got(`http://${name}/${path}`).catch(() => ''))
+  eventually(`${name} answers`, () => app.endpoints.pick(name) && viaAgent(`http://${name}/${path}`).catch(() => ''))
 
 await deploy(manager, {
   name: 'web',
@@ -67,14 +67,14 @@ t.test('pick rotates through the tasks, also on a node that receives no gossip a
       const two = [endpoints.pick('web'), endpoints.pick('web')]
       return two[0]?.task !== two[1]?.task && two.every((each) => each?.ports.length) && two
     })
-    for (const each of picked) t.equal(await fetched(`http://${each?.host}:${each?.ports[0]}/`), each?.task)
+    for (const each of picked) t.equal(await viaDispatcher(`http://${each?.host}:${each?.ports[0]}/`), each?.task)
     t.equal(endpoints.pick('nothing'), undefined)
   }
   t.throws(() => app.endpoints.pick(undefined as never), { code: 'ERR_SKEIN_INVALID_OPTION' })
 })
 
 t.test('agent and dispatcher balance each request over connections that they keep', async (t) => {
-  for (const request of [got, fetched]) {
+  for (const request of [viaAgent, viaDispatcher]) {
     const [tasks, ports] = [new Set<string>(), new Set<string>()]
     for (let count = 0; count < 40; count++) tasks.add(await request('http://web/'))
     for (let count = 0; count < 40; count++) ports.add(await request('http://web/port'))
@@ -85,12 +85,12 @@ t.test('agent and dispatcher balance each request over connections that they kee
 
 t.test('bodies, redirects, aborts, timeouts and upgrades work as with any server', async (t) => {
   const body = randomBytes(2 ** 21).toString('hex')
-  t.ok((await fetched('http://web/echo', { method: 'POST', body })) === body)
-  t.equal(await fetched('http://web/echo', { method: 'DELETE', body: new Blob(['hi']).stream(), duplex: 'half' }), 'hi')
-  t.equal(await fetched('http://web/', { method: 'HEAD' }), '')
-  t.match(await fetched('http://web/moved'), /\.\d\./)
+  t.ok((await viaDispatcher('http://web/echo', { method: 'POST', body })) === body)
+  t.equal(await viaDispatcher('http://web/echo', { method: 'DELETE', body: new Blob(['hi']).stream(), duplex: 'half' }), 'hi')
+  t.equal(await viaDispatcher('http://web/', { method: 'HEAD' }), '')
+  t.match(await viaDispatcher('http://web/moved'), /\.\d\./)
   for (const path of ['silent', 'endless'])
-    await t.rejects(fetched(`http://web/${path}`, { signal: AbortSignal.timeout(100) }), /abort/)
+    await t.rejects(viaDispatcher(`http://web/${path}`, { signal: AbortSignal.timeout(100) }), /abort/)
   const slow = get('http://web/silent', { agent, timeout: 20 })
   await once(slow, 'timeout')
   await once(slow.destroy(), 'error')
@@ -99,15 +99,15 @@ t.test('bodies, redirects, aborts, timeouts and upgrades work as with any server
 })
 
 t.test('a request that was sent is never repeated', async (t) => {
-  await t.rejects(fetched('http://web/drop'))
-  const counts = manager.endpoints.list({ service: 'web' }).map(({ ports }) => got(`http://127.0.0.1:${ports[0]}/dropped`))
+  await t.rejects(viaDispatcher('http://web/drop'))
+  const counts = manager.endpoints.list({ service: 'web' }).map(({ ports }) => viaAgent(`http://127.0.0.1:${ports[0]}/dropped`))
   t.same((await Promise.all(counts)).sort(), ['0', '1'])
 })
 
 t.test('services.hold makes requests wait, even on open keep-alive connections', async (t) => {
-  await Promise.all([got, fetched, got, fetched].map((request) => request('http://web/')))
+  await Promise.all([viaAgent, viaDispatcher, viaAgent, viaDispatcher].map((request) => request('http://web/')))
   await manager.services.hold('web')
-  const response = fetched('http://web/')
+  const response = viaDispatcher('http://web/')
   t.equal(await Promise.race([response, eventually('the request is held', () => app.metrics().skein_ingress_held_total)]), 1)
   await manager.services.release('web')
   t.match(await response, /\.\d\./)
@@ -116,7 +116,7 @@ t.test('services.hold makes requests wait, even on open keep-alive connections',
 t.test('no request fails during an update', async (t) => {
   let isOver = false
   const tasks = new Set<string>()
-  const load = [got, fetched, got, fetched].map(async (request) => {
+  const load = [viaAgent, viaDispatcher, viaAgent, viaDispatcher].map(async (request) => {
     while (!isOver || tasks.size < 4) tasks.add(await request('http://web/'))
   })
   await eventually('both tasks have answered', () => tasks.size === 2)
@@ -130,15 +130,15 @@ t.test('a task that refuses is passed over, and a port that no task has is an er
   await deploy(manager, { name: 'half', task: { command, env: { DEAF: '1' } }, ports: [{}], mode: { replicas: 2 }, placement })
   const task = await firstResponse('half')
   t.same(
-    new Set(await Promise.all(Array.from({ length: 20 }, () => fetched('http://half/', { method: 'POST' })))),
+    new Set(await Promise.all(Array.from({ length: 20 }, () => viaDispatcher('http://half/', { method: 'POST' })))),
     new Set([task]),
   )
-  await t.rejects(got('http://half:81/'), { code: 'ECONNREFUSED', message: /service half cannot be reached: .* no port 81/ })
+  await t.rejects(viaAgent('http://half:81/'), { code: 'ECONNREFUSED', message: /service half cannot be reached: .* no port 81/ })
 })
 
 t.test('address gives a local port for any protocol', async (t) => {
   const { host, port } = await app.endpoints.address('web')
-  t.match(await fetched(`http://${host}:${port}/`), /\.\d\./)
+  t.match(await viaDispatcher(`http://${host}:${port}/`), /\.\d\./)
   t.same(await app.endpoints.address('WEB'), { host, port })
   await t.rejects(app.endpoints.address('nothing'), { code: 'ERR_SKEIN_NOT_FOUND' })
   for (const bad of ['admin', 0, 1.5, 65_536])
@@ -159,12 +159,12 @@ t.test("SKEIN_SVC_ leads to the stack's own service, and outlasts the proxy", as
     cwd,
   })
   const env = JSON.parse(await firstResponse('web.shop', 'env'))
-  t.equal(await got(`http://${env.SKEIN_SVC_WEB}/`), env.SKEIN_TASK)
+  t.equal(await viaAgent(`http://${env.SKEIN_SVC_WEB}/`), env.SKEIN_TASK)
   t.equal(env.SKEIN_SVC_SHOP_FRONT, env.SKEIN_SVC_FRONT)
   const front = await firstResponse('shop_front')
-  t.equal(await got(`http://${env.SKEIN_SVC_FRONT_HTTP}/`), front)
+  t.equal(await viaAgent(`http://${env.SKEIN_SVC_FRONT_HTTP}/`), front)
   const pid = await eventually('the proxy reports', () => manager.metrics().skein_ingress_pid as number)
   process.kill(pid, 'SIGKILL')
   await eventually('a new proxy runs', () => (manager.metrics().skein_ingress_pid ?? pid) !== pid)
-  t.equal(await got(`http://${env.SKEIN_SVC_FRONT}/`), front)
+  t.equal(await viaAgent(`http://${env.SKEIN_SVC_FRONT}/`), front)
 })

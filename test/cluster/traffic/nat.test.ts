@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { connect, type Peer } from '../../../lib/index.js'
 import { freePort } from '../../support/ports.js'
-import { Laptop } from '../laptop.js'
+import { ChildProcessPeer } from '../laptop.js'
 import { createPeer, eventually, freshDir, startPeer } from '../support.js'
 
 t.setTimeout(240_000)
@@ -118,7 +118,7 @@ t.test('a killed worker that does not listen is detected within seconds', async 
   const first = await startPeer(t, { name: 'm1' })
   const join = await first.invite('worker')
   await Promise.all(['w1', 'w2'].map((name) => startPeer(t, { name, join })))
-  const laptop = await Laptop.start(t, { join, listen: 'none' })
+  const laptop = await ChildProcessPeer.start(t, { join, listen: 'none' })
   await eventually('it is ready', async () => (await first.nodes.get('laptop')).state === 'ready')
   laptop.kill()
   await eventually('it is down', async () => (await first.nodes.get('laptop')).state === 'down')

@@ -21,7 +21,7 @@ const options = { skip: process.platform !== 'linux' && 'proxies are kept only o
 t.setTimeout(300_000)
 
 t.test("a front door serves through its peer's restarts and upgrades", options, async (t) => {
-  const [home, door] = [t.testdir(), '127.0.40.2']
+  const [home, edgeAddress] = [t.testdir(), '127.0.40.2']
   const [port, httpPort] = [await freePort(), await freePort()]
   const manager = await createPeer({ name: 'back', listen: '127.0.40.1:0', httpPort, logger: silentLogger })
   t.teardown(() => manager.stop({ timeoutMs: 0 }))
@@ -32,7 +32,7 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
     deploy(manager, { name: 'web', placement, routes: [{ host: 'web' }], task: { command: [process.execPath, '-e', page] } }),
   ])
   const program = install(`${home}/software`)
-  const nodeFlags = ['--dir', `${home}/door`, '--listen', `${door}:${await freePort()}`, '--http-port', String(httpPort)]
+  const nodeFlags = ['--dir', `${home}/door`, '--listen', `${edgeAddress}:${await freePort()}`, '--http-port', String(httpPort)]
   const join = ['--join', await manager.invite('worker'), '--no-docker']
   const up = async (...flags: string[]) => {
     const child = spawn(process.execPath, [program, 'up', ...nodeFlags, ...join, ...flags], {
@@ -50,46 +50,51 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
   t.teardown(() => agent.destroy())
   // A POST, which neither Node nor the proxy repeats.
   const post = async () => {
-    const sent = request({ host: door, port: httpPort, agent, method: 'POST', headers: { host: 'web' } }).end()
+    const sent = request({ host: edgeAddress, port: httpPort, agent, method: 'POST', headers: { host: 'web' } }).end()
     return await text((await once(sent, 'response'))[0])
   }
 
-  let end = await up('--keep-tasks')
-  await eventually('the door is open', () => Promise.all([post(), requestTcp(door, port)]).catch(() => false))
+  let stopPeer = await up('--keep-tasks')
+  await eventually('the door is open', () => Promise.all([post(), requestTcp(edgeAddress, port)]).catch(() => false))
   const [first] = await eventually('the proxy is kept', () => proxies().length > 0 && proxies())
-  const held = await greet(door, port)
+  const held = await greet(edgeAddress, port)
   const failures: unknown[] = []
   const over = new AbortController()
-  const clients = [async () => (await post()) === 'page', () => requestTcp(door, port), () => requestUdp(door, port, ['x'])].map(
-    async (visit) => {
-      while (!over.signal.aborted) {
-        if (!(await visit().catch((error: unknown) => failures.push(error)))) failures.push('another page')
-        await sleep(10)
-      }
-    },
-  )
+  const clients = [
+    async () => (await post()) === 'page',
+    () => requestTcp(edgeAddress, port),
+    () => requestUdp(edgeAddress, port, ['x']),
+  ].map(async (visit) => {
+    while (!over.signal.aborted) {
+      if (!(await visit().catch((error: unknown) => failures.push(error)))) failures.push('another page')
+      await sleep(10)
+    }
+  })
   t.teardown(() => over.abort())
 
-  await end('SIGKILL')
-  end = await up('--keep-tasks')
+  await stopPeer('SIGKILL')
+  stopPeer = await up('--keep-tasks')
   t.same(proxies(), [first])
-  await end('SIGTERM')
+  await stopPeer('SIGTERM')
   install(`${home}/software`)
-  end = await up('--keep-tasks')
+  stopPeer = await up('--keep-tasks')
   t.equal(proxies().length, 2)
-  await end('SIGTERM')
-  end = await up()
+  await stopPeer('SIGTERM')
+  stopPeer = await up()
   over.abort()
   await Promise.all(clients)
   t.same(failures, [])
   t.equal(String(await exchange(held.socket, 'still here')), 'still here')
-  await end('SIGTERM')
+  await stopPeer('SIGTERM')
   t.same(proxies(), [], 'a peer without the option ends all proxies')
-  await t.rejects(requestTcp(door, port))
+  await t.rejects(requestTcp(edgeAddress, port))
 
-  end = await up('--keep-tasks')
-  await eventually('the door is open', async () => proxies().length > 0 && (await requestTcp(door, port).catch(() => false)))
-  await end('SIGTERM')
+  stopPeer = await up('--keep-tasks')
+  await eventually(
+    'the door is open',
+    async () => proxies().length > 0 && (await requestTcp(edgeAddress, port).catch(() => false)),
+  )
+  await stopPeer('SIGTERM')
   renameSync(`${home}/door`, `${home}/moved`)
   t.equal(await post(), 'page')
   rmSync(`${home}/moved`, { recursive: true })
@@ -97,7 +102,7 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
     eventually(
       'the proxy ends with its directory',
       () =>
-        requestTcp(door, port).then(
+        requestTcp(edgeAddress, port).then(
           () => false,
           () => true,
         ),

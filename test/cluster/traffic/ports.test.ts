@@ -46,7 +46,7 @@ const refuses = (host: string, port: number) =>
     ),
   )
 const tasksOf = async (name: string) => (await a.tasks.list()).items.filter(({ serviceName }) => serviceName === name)
-const proxyOf = (peer: Peer) => eventually('the proxy reports', () => peer.metrics().skein_ingress_pid as number | undefined)
+const proxyPidOf = (peer: Peer) => eventually('the proxy reports', () => peer.metrics().skein_ingress_pid as number | undefined)
 
 t.afterEach(async () => {
   for (const peer of workers.splice(2)) await peer.stop({ timeoutMs: 0 })
@@ -100,7 +100,7 @@ t.test('every node passes TCP and UDP to two replicas on one node', async (t) =>
     code: 'ERR_SKEIN_PORT_IN_USE',
     message: /taken by service web/,
   })
-  const proxy = await proxyOf(c)
+  const proxy = await proxyPidOf(c)
   await a.services.remove('web')
   await refuses(hostC, published)
   await eventually('the proxy has ended', () => c.metrics().skein_ingress_pid === undefined)
@@ -146,7 +146,7 @@ t.test('a draining task gets nothing new, and its stop signal waits for open con
   )
   await eventually(
     'the proxy has reported since',
-    async () => (await proxyOf(b)) && c.metrics().skein_ingress_open_connections === 2,
+    async () => (await proxyPidOf(b)) && c.metrics().skein_ingress_open_connections === 2,
   )
   for (const host of [...hosts, ...hosts, ...hosts]) t.not(await responds(host, published), task)
   for (const { socket } of open.values()) t.equal(String(await exchange(socket, 'still here')), 'still here')
@@ -158,7 +158,7 @@ t.test('a frozen ingress node does not hold up a drain, and a killed proxy comes
   await deploy(a, { name: 'frozen', placement: on(b), ports: [{ published }] })
   await responds(hostC, published)
   const { socket } = await greet(hostC, published)
-  const proxy = await proxyOf(c)
+  const proxy = await proxyPidOf(c)
   await eventually('the tunnel is counted', () => b.metrics().skein_ingress_tunnels)
   process.kill(proxy, 'SIGSTOP')
   try {

@@ -145,20 +145,23 @@ t.test('a route that prefers local tasks uses only those of the node that is ask
   }
 })
 
-t.test('a host with HTTP/2 turned off negotiates HTTP/1.1, and is not served on an HTTP/2 connection of another host', async (t) => {
-  const tls = (servername: string) => ({ host: far, port: httpsPort, servername, ca: pem, ALPNProtocols: ['h2', 'http/1.1'] })
-  for (const [host, protocol] of Object.entries({ 'old.test': 'http/1.1', 'two.test': 'h2' })) {
-    const socket = connectTls(tls(host))
-    await once(socket, 'secureConnect')
-    t.equal(socket.alpnProtocol, protocol)
-    socket.destroy()
-  }
-  t.equal((await get(far, `https://old.test:${httpsPort}/`, { ca: pem })).status, 200)
-  const session = connectHttp2(`https://${far}:${httpsPort}`, { createConnection: () => connectTls(tls('two.test')) })
-  t.teardown(() => session.destroy())
-  const [head] = await once(session.request({ ':authority': 'old.test' }).resume(), 'response')
-  t.equal(head[':status'], 421)
-})
+t.test(
+  'a host with HTTP/2 turned off negotiates HTTP/1.1, and is not served on an HTTP/2 connection of another host',
+  async (t) => {
+    const tls = (servername: string) => ({ host: far, port: httpsPort, servername, ca: pem, ALPNProtocols: ['h2', 'http/1.1'] })
+    for (const [host, protocol] of Object.entries({ 'old.test': 'http/1.1', 'two.test': 'h2' })) {
+      const socket = connectTls(tls(host))
+      await once(socket, 'secureConnect')
+      t.equal(socket.alpnProtocol, protocol)
+      socket.destroy()
+    }
+    t.equal((await get(far, `https://old.test:${httpsPort}/`, { ca: pem })).status, 200)
+    const session = connectHttp2(`https://${far}:${httpsPort}`, { createConnection: () => connectTls(tls('two.test')) })
+    t.teardown(() => session.destroy())
+    const [head] = await once(session.request({ ':authority': 'old.test' }).resume(), 'response')
+    t.equal(head[':status'], 421)
+  },
+)
 
 t.test('git 2.39 is sent to HTTP/1.1 before it pushes, and other clients are not', async (t) => {
   const createConnection = () =>
@@ -188,39 +191,45 @@ t.test('socket.io works on three replicas with the defaults of its server and it
   }
 })
 
-t.test('a rate limit applies before authentication, covers other spellings of the path, and keeps its counts through updates', async (t) => {
-  const [host, origin] = ['rate.test', 'http://app.test']
-  const login = (requests: number): Route => ({
-    host,
-    path: '/login',
-    rateLimit: { requests, periodMs: 86_400_000 },
-    basicAuth: { secret: 'users' },
-    cors: { origins: [origin], expose: ['X-A'] },
-  })
-  await a.services.create({ name: 'rate', task, routes: [{ host }], mode: { replicas: 0 } })
-  t.teardown(() => a.services.remove('rate'))
-  const setLimit = async (requests: number, mark: string) => {
-    const routes = [{ host: mark, redirectTo: host }, { host }, login(requests)]
-    await a.services.update('rate', (spec) => ({ ...spec, routes, task: { ...task, env: { mark } } }))
-    await eventually('the node has the update', async () => (await request(mark)).status === 308)
-  }
-  await setLimit(2, 'first.test')
-  for (const status of [401, 401, 429]) t.equal((await request(host, '/login')).status, status)
-  await setLimit(2, 'second.test')
-  t.match(await request(host, '/login', { origin }), {
-    status: 429,
-    headers: {
-      'retry-after': /^\d{5}$/,
-      'access-control-allow-origin': origin,
-      'access-control-expose-headers': 'X-A, Retry-After',
-    },
-  })
-  t.equal((await request(host, '//LOGIN')).status, 429)
-  t.equal((await request(host, '/login', { origin, 'access-control-request-method': 'PUT' }, { method: 'OPTIONS' })).status, 200)
-  t.match(JSON.stringify(await a.why(url(host, '/login'), { address: far })), '2 in 86400 s, and 2 at once')
-  await setLimit(3, 'third.test')
-  t.equal((await request(host, '/login')).status, 401, 'another limit begins anew')
-})
+t.test(
+  'a rate limit applies before authentication, covers other spellings of the path, and keeps its counts through updates',
+  async (t) => {
+    const [host, origin] = ['rate.test', 'http://app.test']
+    const login = (requests: number): Route => ({
+      host,
+      path: '/login',
+      rateLimit: { requests, periodMs: 86_400_000 },
+      basicAuth: { secret: 'users' },
+      cors: { origins: [origin], expose: ['X-A'] },
+    })
+    await a.services.create({ name: 'rate', task, routes: [{ host }], mode: { replicas: 0 } })
+    t.teardown(() => a.services.remove('rate'))
+    const setLimit = async (requests: number, mark: string) => {
+      const routes = [{ host: mark, redirectTo: host }, { host }, login(requests)]
+      await a.services.update('rate', (spec) => ({ ...spec, routes, task: { ...task, env: { mark } } }))
+      await eventually('the node has the update', async () => (await request(mark)).status === 308)
+    }
+    await setLimit(2, 'first.test')
+    for (const status of [401, 401, 429]) t.equal((await request(host, '/login')).status, status)
+    await setLimit(2, 'second.test')
+    t.match(await request(host, '/login', { origin }), {
+      status: 429,
+      headers: {
+        'retry-after': /^\d{5}$/,
+        'access-control-allow-origin': origin,
+        'access-control-expose-headers': 'X-A, Retry-After',
+      },
+    })
+    t.equal((await request(host, '//LOGIN')).status, 429)
+    t.equal(
+      (await request(host, '/login', { origin, 'access-control-request-method': 'PUT' }, { method: 'OPTIONS' })).status,
+      200,
+    )
+    t.match(JSON.stringify(await a.why(url(host, '/login'), { address: far })), '2 in 86400 s, and 2 at once')
+    await setLimit(3, 'third.test')
+    t.equal((await request(host, '/login')).status, 401, 'another limit begins anew')
+  },
+)
 
 t.test('basic auth takes bcrypt, apr1 and SHA-1, and tells the task only the checked user', async (t) => {
   const rejected = await request('basic.test')
@@ -274,9 +283,12 @@ t.test('forward auth relays a denial to the client and the user to the task, and
   const claims = { 'x-user': 'root', 'x-groups': 'admins', 'x-forwarded-uri': '/public', 'x-original-url': '/public' }
   const rejected = await get(far, url('sso.test', '/a?b'), { method: 'POST', headers: claims }, 'body')
   t.match(rejected, { status: 302, body: 'log in', headers: { location: '/login' } })
-  const question = JSON.parse(String(rejected.headers['x-seen']))
-  t.match(question, { 'x-forwarded-uri': '/a?b', 'x-forwarded-method': 'POST', 'x-forwarded-host': 'sso.test' })
-  t.same([question['x-user'], question['x-original-url'], question['content-length']], [undefined, undefined, undefined])
+  const authRequestHeaders = JSON.parse(String(rejected.headers['x-seen']))
+  t.match(authRequestHeaders, { 'x-forwarded-uri': '/a?b', 'x-forwarded-method': 'POST', 'x-forwarded-host': 'sso.test' })
+  t.same(
+    [authRequestHeaders['x-user'], authRequestHeaders['x-original-url'], authRequestHeaders['content-length']],
+    [undefined, undefined, undefined],
+  )
   const headers = { ...claims, cookie: 'session=good' }
   const { seen } = await get(far, url('sso.test'), { method: 'POST', headers }, 'body')
   t.same([seen.headers['x-user'], seen.headers['x-groups'], seen.headers['content-length']], ['ann', undefined, '4'])
@@ -347,7 +359,7 @@ t.test('options act on HTTP/2 alike, and gRPC is not compressed', async (t) => {
 })
 
 t.test('a basic auth secret is validated, cannot be removed while in use, and is rotated without replacing tasks', async (t) => {
-  const name = (secret: string) =>
+  const useSecret = (secret: string) =>
     a.services.update('web', (spec) => ({
       ...spec,
       routes: routes.map((route) => (route.basicAuth ? { ...route, basicAuth: { secret } } : route)),
@@ -356,11 +368,11 @@ t.test('a basic auth secret is validated, cannot be removed while in use, and is
     (await a.tasks.list({ service: 'web' })).items.flatMap(({ id, desired }) => (desired === 'running' ? id : []))
   const before = await taskIds()
   await a.secrets.create({ name: 'plain', data: 'ann:hunter2' })
-  await t.rejects(name('plain'), /^(?!.*hunter2).*in secret plain, entry 1 is not user:hash/)
-  await t.rejects(name('missing'), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await t.rejects(useSecret('plain'), /^(?!.*hunter2).*in secret plain, entry 1 is not user:hash/)
+  await t.rejects(useSecret('missing'), { code: 'ERR_SKEIN_NOT_FOUND' })
   await t.rejects(a.secrets.remove('users'), { code: 'ERR_SKEIN_PRECONDITION' })
   await a.secrets.create({ name: 'fewer', data: users.replace(/^sha:.*$/m, '') })
-  await name('fewer')
+  await useSecret('fewer')
   await eventually(
     'the removed user is refused',
     async () => (await request('basic.test', '/', basic('sha:pässword'))).status === 401,

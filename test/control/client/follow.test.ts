@@ -13,7 +13,7 @@ import { FakeTables, serviceOf, taskOf } from './tables.js'
 const converged = (service: string): Goal => ({ type: 'converged', service })
 
 /** Follows goals in the background and appends results to `messages`: `web reached`, `bad failed ERR_…`. */
-function following(tables: FakeTables, goals: readonly Goal[], o?: FollowOptions) {
+function followInBackground(tables: FakeTables, goals: readonly Goal[], o?: FollowOptions) {
   const messages: string[] = []
   const all: Followed[] = []
   const ended = (async () => {
@@ -38,7 +38,7 @@ t.test('several services are followed over one watch, and a failure hides none o
     taskOf('bad', 1, { observed: 'failed', exhausted: true }),
     taskOf('slow', 1, { observed: 'starting' }),
   ]
-  const { messages } = following(tables, ['web', 'bad', 'slow', 'gone'].map(converged))
+  const { messages } = followInBackground(tables, ['web', 'bad', 'slow', 'gone'].map(converged))
   await tables.pass(0)
   t.equal(tables.watches, 1)
   t.same(messages, ['web reached', 'bad failed ERR_SKEIN_TASKS_EXHAUSTED', 'gone failed ERR_SKEIN_NOT_FOUND'])
@@ -55,7 +55,7 @@ t.test('a service counts as converged once its tasks have run for the monitor pe
     tables.knowsPages = knowsPages
     tables.services = [serviceOf('web')]
     tables.tasks = [taskOf('web', 1, { updatedAt: new Date(tables.clock.wallMs()) })]
-    const { messages } = following(tables, [converged('web')])
+    const { messages } = followInBackground(tables, [converged('web')])
     await tables.pass(2_000)
     tables.tasks = [taskOf('web', 1, { observed: 'failed' })]
     await tables.pass(1_000)
@@ -75,7 +75,7 @@ t.test('a removal is complete when the last process has ended, also with a 0.1.0
     // A new service has reused the name.
     tables.services = [serviceOf('web', { id: 'id-new' })]
     tables.tasks = [taskOf('web', 1, { desired: 'remove' }), taskOf('web', 1, { service: 'id-new' })]
-    const { messages, all } = following(tables, [{ type: 'removed', service: 'id-web' }])
+    const { messages, all } = followInBackground(tables, [{ type: 'removed', service: 'id-web' }])
     await tables.pass(90_000)
     t.same(messages, [], 'a process that takes its time to stop is waited for')
     t.match(all.at(-1), { progress: { ending: [{ name: 'web.1', node: 'w1', state: 'running' }] } })
@@ -90,7 +90,7 @@ t.test('a node is drained when nothing runs on it; tasks of a node that is down 
   const w1 = { id: 'id-w1', name: 'w1', state: 'ready', availability: 'drain' } as const
   tables.nodes = [w1, { id: 'id-w2', name: 'w2', state: 'down', availability: 'drain' }]
   tables.tasks = [taskOf('web', 1), taskOf('web', 2, { node: 'id-w2', nodeName: 'w2' })]
-  const { messages, all } = following(tables, [
+  const { messages, all } = followInBackground(tables, [
     { type: 'drained', node: 'w1' },
     { type: 'drained', node: 'w2' },
   ])
@@ -105,7 +105,7 @@ t.test('a node is drained when nothing runs on it; tasks of a node that is down 
 t.test('without a timeout, follow waits until a minute passes without progress', async (t) => {
   const tables = new FakeTables()
   tables.services = [serviceOf('web', { desired: 3 })]
-  const { messages, all } = following(tables, [converged('web')])
+  const { messages, all } = followInBackground(tables, [converged('web')])
   for (let slot = 1; slot <= 2; slot++) {
     await tables.pass(50_000)
     tables.tasks = [...tables.tasks, taskOf('web', slot)]
@@ -123,7 +123,7 @@ t.test('an aborted wait rejects at once, and leaves no watch and no timer', asyn
   const tables = new FakeTables()
   tables.services = [serviceOf('web')]
   const stop = new AbortController()
-  const { ended } = following(tables, [converged('web')], { signal: stop.signal })
+  const { ended } = followInBackground(tables, [converged('web')], { signal: stop.signal })
   await tables.pass(0)
   stop.abort()
   await t.rejects(ended, { code: 'ERR_SKEIN_ABORTED' })
@@ -137,7 +137,7 @@ t.test('the pause after a slow poll does not delay the timeout', async (t) => {
   tables.tasks = [taskOf('web', 1, { observed: 'starting' })]
   tables.listsForMs = 2_000
   const beganMs = tables.clock.now()
-  const { messages } = following(tables, [converged('web')], { timeoutMs: 8_000 })
+  const { messages } = followInBackground(tables, [converged('web')], { timeoutMs: 8_000 })
   while (messages.length < 2) await tables.pass(100)
   t.same(messages, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
   t.ok(tables.clock.now() - beganMs <= 10_000, `after ${tables.clock.now() - beganMs} ms`)
@@ -146,7 +146,7 @@ t.test('the pause after a slow poll does not delay the timeout', async (t) => {
 t.test('an image pull extends the wait only while it makes progress', async (t) => {
   const tables = new FakeTables()
   tables.services = [serviceOf('web')]
-  const { messages } = following(tables, [converged('web')])
+  const { messages } = followInBackground(tables, [converged('web')])
   for (const megabytes of [1, 2, 3]) {
     tables.tasks = [taskOf('web', 1, { observed: 'preparing', why: `pulling web: ${megabytes} MB` })]
     await tables.pass(40_000)
@@ -161,7 +161,7 @@ t.test('a rollout whose task waits for its data does not extend the wait, and th
   const rollout = { phase: 'updating', specVersion: 1 } as NonNullable<Service['rollout']>
   tables.services = [{ ...serviceOf('db'), rollout }]
   tables.tasks = [taskOf('db', 1, { observed: 'preparing' })]
-  const { messages, all } = following(tables, [converged('db')])
+  const { messages, all } = followInBackground(tables, [converged('db')])
   for (let second = 0; second < 90; second++) await tables.pass(1_000)
   t.same(messages, [])
   tables.tasks = [taskOf('db', 1, { observed: 'preparing', why: `waits for its data: run skein volume bind` })]
@@ -175,7 +175,7 @@ t.test('the pause after a slow poll of many tasks ends when the goal is reached'
     const [tables, desired] = [new FakeTables(), 5_000]
     tables.services = [serviceOf('web', { desired })]
     tables.listsForMs = 2_500
-    const { messages } = following(tables, [converged('web')], { monitorMs })
+    const { messages } = followInBackground(tables, [converged('web')], { monitorMs })
     for (let step = 0; step < 20; step++) await tables.pass(100)
     t.equal(tables.requests.filter((method) => method !== 'services.get').length, 1, 'only the counts are polled meanwhile')
     const [runningMs, updatedAt] = [tables.clock.now(), new Date(tables.clock.wallMs())]

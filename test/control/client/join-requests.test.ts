@@ -18,7 +18,7 @@ const keys = await makeKeyPair()
 const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 const { certificate } = authority.credentials('worker', 'worker000001').state.own as OwnCertificate
-const taken = { certificate, trust: authority.trust, version: 1, name: 'w1', role: 'worker', managers: [] }
+const joinAccepted = { certificate, trust: authority.trust, version: 1, name: 'w1', role: 'worker', managers: [] }
 
 /**
  * Joins as w1 against a scripted manager.
@@ -39,7 +39,7 @@ async function joining(respond: (nowMs: number) => keyof typeof heldName | 'free
       if (addresses.length > 1 && requests % 2 === 1)
         throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask the other', { leader: undefined })
       const how = respond(clock.now())
-      if (how === 'free' || how === 'other') return taken
+      if (how === 'free' || how === 'other') return joinAccepted
       throw new SkeinError('ERR_SKEIN_PRECONDITION', 'w1 is not known to be gone', { what: heldName[how] })
     },
   }
@@ -117,7 +117,7 @@ t.test('every manager that a worker suggests is tried, because the first may be 
   const dial = async (address: string): Promise<unknown> => {
     dialled.push(address)
     if (address === 'w:1') return link('worker', named)
-    if (address === 'm3:1') return link('manager', taken)
+    if (address === 'm3:1') return link('manager', joinAccepted)
     throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'connection refused', { address })
   }
   t.match(await joinBy(dial, ['w:1'], new ManualClock({ wallStartMs: Date.now() })), { end: 'taken in', left: 0 })

@@ -169,7 +169,7 @@ t.test('a watch keeps reconnecting for as long as no manager is reachable', asyn
 })
 
 /** Every wait is over at once. */
-const instant = {
+const instantClock = {
   now: () => 0,
   wallMs: () => 0,
   every: () => () => undefined,
@@ -191,7 +191,7 @@ t.test('a client switches to another manager when its manager is demoted', async
     return Object.assign(link, { call, close: () => Object.assign(link, { isUp: false }) }) as unknown as Link
   })
   const choice = { link: async () => links.find(({ isUp }) => isUp) as Link, better: async () => false }
-  const deps = { clock: instant, random: () => 0.5, choice, stopping: new AbortController().signal }
+  const deps = { clock: instantClock, random: () => 0.5, choice, stopping: new AbortController().signal }
   t.equal(await new LinkCaller({ ...deps, isClient: true }).call('kv.put', put, head), 7)
   t.same(requests, ['m1', 'm2'])
   Object.assign(links[0] as Link, { isUp: true })
@@ -211,7 +211,7 @@ t.test('followed logs resume on another manager, and other logs are not retried'
     return { [Symbol.asyncIterator]: () => ({ next: async () => responses[at++]?.() }) }
   }
   const choice = { link: async () => ({ stream }) as unknown as Link, better: async () => false }
-  const caller = new LinkCaller({ clock: instant, random: () => 0.5, choice, stopping: new AbortController().signal })
+  const caller = new LinkCaller({ clock: instantClock, random: () => 0.5, choice, stopping: new AbortController().signal })
   const lines = caller.stream('logs', { service: 'web', follow: true, tail: 1 }, undefined)
   t.match([await lines.next(), await lines.next()], [{ value: { text: '50000' } }, { value: { text: '51000' } }])
   t.same(requests, [

@@ -14,7 +14,7 @@ type StatusResponse = { readonly leader: string | undefined; readonly reachable?
  * @param responses Each manager's status, or `nothing` if it does not respond.
  * @param faster The manager that a search for lower latency finds.
  */
-function choiceOf(responses: Record<string, StatusResponse>, faster = '') {
+function selectorOver(responses: Record<string, StatusResponse>, faster = '') {
   const dials: string[] = []
   const closed: string[] = []
   const linkTo = (node: string): Link => {
@@ -55,7 +55,7 @@ function choiceOf(responses: Record<string, StatusResponse>, faster = '') {
 }
 
 t.test('a manager that knows a leader is kept, and no other manager is asked', async (t) => {
-  const { choice, first, chosen, dials } = choiceOf({ m1: { leader: 'm2' }, m2: { leader: 'm2' } })
+  const { choice, first, chosen, dials } = selectorOver({ m1: { leader: 'm2' }, m2: { leader: 'm2' } })
   t.equal(await choice.better(first), false)
   t.equal(await chosen(), 'm1')
   t.same(dials, [])
@@ -63,7 +63,7 @@ t.test('a manager that knows a leader is kept, and no other manager is asked', a
 
 t.test('a manager that knows a leader takes the place of one that does not, for the next calls too', async (t) => {
   for (const m1 of ['nothing', { leader: undefined }, { leader: 'm1', reachable: 1 }] as const) {
-    const { choice, first, chosen, dials, closed } = choiceOf({ m1, m2: 'nothing', m3: { leader: 'm3' } })
+    const { choice, first, chosen, dials, closed } = selectorOver({ m1, m2: 'nothing', m3: { leader: 'm3' } })
     t.same(await Promise.all([choice.better(first), choice.better(first)]), [true, true])
     t.equal(await chosen(), 'm3')
     t.same(dials, ['m2', 'm3'], 'concurrent callers share one search')
@@ -73,14 +73,14 @@ t.test('a manager that knows a leader takes the place of one that does not, for 
 })
 
 t.test('if no manager knows a leader, the choice stays and no link leaks', async (t) => {
-  const { choice, first, chosen, closed } = choiceOf({ m1: { leader: undefined }, m2: 'nothing', m3: { leader: undefined } })
+  const { choice, first, chosen, closed } = selectorOver({ m1: { leader: undefined }, m2: 'nothing', m3: { leader: undefined } })
   t.equal(await choice.better(first), false)
   t.equal(await chosen(), 'm1')
   t.same(closed.sort(), ['m2', 'm3'])
 })
 
 t.test('a previously chosen link stays open and is reused, because streams may still run over it', async (t) => {
-  const { choice, first, responses, chosen, dials, closed } = choiceOf({
+  const { choice, first, responses, chosen, dials, closed } = selectorOver({
     m1: { leader: undefined },
     m2: { leader: 'm2' },
     m3: 'nothing',
@@ -109,7 +109,7 @@ t.test('a process that has stopped its links finds no better manager', async (t)
 })
 
 t.test('after a switch to a faster manager, calls in progress stay with the previous one until it fails', async (t) => {
-  const { choice, first, responses, chosen } = choiceOf({ m1: { leader: 'm2' }, m2: { leader: 'm2' } }, 'm2')
+  const { choice, first, responses, chosen } = selectorOver({ m1: { leader: 'm2' }, m2: { leader: 'm2' } }, 'm2')
   const reasons: string[] = []
   choice.onMove(({ reason }) => reasons.push(reason))
   choice.onResponse(first, 300)

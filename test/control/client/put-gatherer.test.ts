@@ -22,7 +22,7 @@ const busy = new SkeinError('ERR_SKEIN_BUSY', 'too many proposals', { limit: 'pr
  * A KV client that calls a manager's real handlers through a batcher. `faults` fails proposals by request id, and calls by
  * method.
  */
-async function manager(faults: Record<string, Error> = {}) {
+async function setUp(faults: Record<string, Error> = {}) {
   const [clock, sent] = [new ManualClock(), [] as string[]]
   const store: Store = await Store.open({
     clock,
@@ -52,7 +52,7 @@ async function manager(faults: Record<string, Error> = {}) {
 }
 
 t.test('concurrent puts share a call, and each gets its own version or error', async (t) => {
-  const { putAll, sent } = await manager()
+  const { putAll, sent } = await setUp()
   const rejected = { reason: { code: 'ERR_SKEIN_INVALID_OPTION', message: /^key: expected at least one/ } }
   t.match(await putAll('a', 'b', '', 'c'), [{ value: 3 }, { value: 4 }, rejected, { value: 6 }])
   t.same(sent, ['kv.puts'])
@@ -60,7 +60,7 @@ t.test('concurrent puts share a call, and each gets its own version or error', a
 })
 
 t.test('calls keep their order, and a reused buffer keeps each value', async (t) => {
-  const { kv, store } = await manager()
+  const { kv, store } = await setUp()
   const buffer = new Uint8Array(1)
   const put = (key: string, byte: number) => kv.put(key, buffer.fill(byte))
   await Promise.all([put('a', 1), put('b', 2), put('c', 3), kv.delete('c'), put('d', 4), put('e', 5), put('e', 6)])
@@ -71,17 +71,17 @@ t.test('calls keep their order, and a reused buffer keeps each value', async (t)
 t.test('a put is sent alone if it is large, conditional or abortable, or has a different timeout', async (t) => {
   const { signal } = new AbortController()
   for (const [value, o] of [['v'.repeat(2_000)], ['v', { ifVersion: 'absent' }], ['v', { signal }]] as const) {
-    const { kv, sent } = await manager()
+    const { kv, sent } = await setUp()
     await Promise.all(['a', 'b', 'c'].map((key) => kv.put(key, value, o)))
     t.same(sent, ['kv.put', 'kv.put', 'kv.put'])
   }
-  const { kv, sent } = await manager()
+  const { kv, sent } = await setUp()
   await Promise.all([100, 200, 300].map((deadlineMs) => kv.put('a', 'v', { deadlineMs })))
   t.same(sent, ['kv.put', 'kv.put', 'kv.put'])
 })
 
 t.test('any number of puts is split into batches that a manager accepts', async (t) => {
-  const { kv, sent } = await manager()
+  const { kv, sent } = await setUp()
   const versions = await Promise.all(Array.from({ length: 1_000 }, (_, at) => kv.put(`k${at}`, 'v')))
   t.ok(versions.every((version, at) => version === at + 3))
   t.equal(sent.length, 4)
@@ -91,18 +91,18 @@ t.test('any number of puts is split into batches that a manager accepts', async 
 })
 
 t.test('a partly written batch is never reported as refused', async (t) => {
-  const partly = await (await manager({ 'id c': busy })).putAll('a', 'b', 'c')
+  const partly = await (await setUp({ 'id c': busy })).putAll('a', 'b', 'c')
   const unknown = (requestId: string) => ({ reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', detail: { requestId } } })
   t.match(partly, [unknown('id a'), unknown('id b'), unknown('id c')])
-  const none = await (await manager({ 'id b': busy, 'id c': busy })).putAll('b', 'c')
+  const none = await (await setUp({ 'id b': busy, 'id c': busy })).putAll('b', 'c')
   t.match(none, [{ reason: { code: 'ERR_SKEIN_BUSY' } }, { reason: { code: 'ERR_SKEIN_BUSY' } }])
 })
 
-const old = new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'control.kv.puts' })
+const unknownMethod = new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'control.kv.puts' })
 
 t.test('a manager of an earlier release gets each put alone and in order, and is asked again after a minute', async (t) => {
-  const faults: Record<string, Error> = { 'kv.puts': old }
-  const { kv, putAll, sent, clock, store } = await manager(faults)
+  const faults: Record<string, Error> = { 'kv.puts': unknownMethod }
+  const { kv, putAll, sent, clock, store } = await setUp(faults)
   await Promise.all([putAll('a', 'b', 'c'), kv.delete('c')])
   t.same(sent.splice(0), ['kv.put', 'kv.put', 'kv.put', 'kv.delete'])
   t.equal(store.view().key('c'), undefined)
@@ -114,12 +114,15 @@ t.test('a manager of an earlier release gets each put alone and in order, and is
   t.same(sent, ['kv.puts'])
 })
 
-t.test('when a manager without kv.puts takes over, puts are resent singly, and a refusal leaves the outcome unknown', async (t) => {
-  const faults: Record<string, Error> = { 'id c': busy }
-  const { putAll } = await manager(faults)
-  faults['kv.puts'] = old
-  t.match(await putAll('a', 'b', 'c'), [{ value: 3 }, { value: 4 }, { reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN' } }])
-})
+t.test(
+  'when a manager without kv.puts takes over, puts are resent singly, and a refusal leaves the outcome unknown',
+  async (t) => {
+    const faults: Record<string, Error> = { 'id c': busy }
+    const { putAll } = await setUp(faults)
+    faults['kv.puts'] = unknownMethod
+    t.match(await putAll('a', 'b', 'c'), [{ value: 3 }, { value: 4 }, { reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN' } }])
+  },
+)
 
 t.test('a malformed batch is refused', async (t) => {
   const value = Uint8Array.of(1)
@@ -134,8 +137,8 @@ t.test('while a put awaits its response, the puts of separate callbacks share a 
     if (puts?.length !== 0) await responded.promise
     return puts?.map(() => 1) ?? 1
   }
-  const gatherer = new PutBatcher({ call } as unknown as ControlCaller, new ManualClock())
-  const put = (key: string) => gatherer.call('kv.put', { key, value: new Uint8Array() }, { requestId: key, deadlineMs: 1_000 })
+  const batcher = new PutBatcher({ call } as unknown as ControlCaller, new ManualClock())
+  const put = (key: string) => batcher.call('kv.put', { key, value: new Uint8Array() }, { requestId: key, deadlineMs: 1_000 })
   const puts = ['a', 'b', 'c', 'd', 'e'].map((key) => setImmediate(key).then(put))
   await setImmediate()
   await setImmediate()

@@ -7,7 +7,7 @@ t.test('a wait fails only for a rollout that concerns its caller', async (t) => 
   const back = { specVersion: 3, phase: 'rolled-back', rollback: { from: 2, to: 1, isAutomatic: true } }
   const requested = { ...back, rollback: { ...back.rollback, isAutomatic: false } }
   // Columns: the case, the service's rollout, the spec version that the caller waits for (if any), and the expected interruption.
-  for (const [what, rollout, awaited, setback] of [
+  for (const [what, rollout, awaited, expected] of [
     ['its own rollout', { specVersion: 2, phase: 'updating' }, 2, undefined],
     ['a later deploy', { specVersion: 3, phase: 'updating' }, 2, 'superseded'],
     ['a pause', { specVersion: 2, phase: 'paused' }, undefined, 'paused'],
@@ -19,5 +19,5 @@ t.test('a wait fails only for a rollout that concerns its caller', async (t) => 
     ['the rollback that it asked for', requested, 3, undefined],
     ['a rollback that another operator asked for', requested, 2, 'superseded'],
   ] as const)
-    t.equal(rolloutInterruptionOf({ rollout: rollout as Rollout }, awaited), setback, what)
+    t.equal(rolloutInterruptionOf({ rollout: rollout as Rollout }, awaited), expected, what)
 })

@@ -11,7 +11,7 @@ import { ManualClock } from '../../../lib/lab/testing/index.js'
 import type { Link, LinkPool } from '../../../lib/overlay/transport/index.js'
 
 /** A fake DNS resolver backed by a map. */
-function names(table: Map<string, readonly string[]>, requests: string[] = []) {
+function fakeLookup(table: Map<string, readonly string[]>, requests: string[] = []) {
   return async (host: string): Promise<readonly string[]> => {
     requests.push(host)
     const found = table.get(host)
@@ -25,7 +25,7 @@ t.test('a name expands to all its addresses, without duplicates', async (t) => {
     ['seeds.example', ['10.0.0.1', '10.0.0.2', '::1']],
     ['10.0.0.2', ['10.0.0.2']],
   ])
-  const seeds = new SeedResolver(['seeds.example:7946', '10.0.0.2:7946'], names(table), new ManualClock())
+  const seeds = new SeedResolver(['seeds.example:7946', '10.0.0.2:7946'], fakeLookup(table), new ManualClock())
   t.strictSame(await seeds.list(), ['10.0.0.1:7946', '10.0.0.2:7946', '[::1]:7946'])
 })
 
@@ -33,7 +33,7 @@ t.test('a name is cached for 15 s and keeps its addresses if the next lookup fai
   const clock = new ManualClock()
   const table = new Map<string, readonly string[]>([['seeds', ['10.0.0.1']]])
   const requests: string[] = []
-  const seeds = new SeedResolver(['seeds:1'], names(table, requests), clock)
+  const seeds = new SeedResolver(['seeds:1'], fakeLookup(table, requests), clock)
   t.strictSame(await seeds.list(), ['10.0.0.1:1'])
   table.set('seeds', ['10.0.0.9'])
   clock.advance(14_999)
@@ -49,7 +49,7 @@ t.test('a name is cached for 15 s and keeps its addresses if the next lookup fai
 
 t.test('an unresolved name is looked up on every attempt and reports the reason', async (t) => {
   const table = new Map<string, readonly string[]>()
-  const seeds = new SeedResolver(['soon:1'], names(table), new ManualClock())
+  const seeds = new SeedResolver(['soon:1'], fakeLookup(table), new ManualClock())
   t.strictSame(await seeds.list(), [])
   t.match(seeds.unknown, [{ messages: 'soon:1', why: /ENOTFOUND soon/ }])
   table.set('soon', ['10.0.0.1'])
@@ -134,7 +134,7 @@ t.test('a waiting caller is given the reason once', async (t) => {
 t.test('the final error lists each reason once with its addresses, including unresolved names', async (t) => {
   const seeds = new SeedResolver(
     ['a:1', 'b:1', 'gone:1'],
-    names(
+    fakeLookup(
       new Map([
         ['a', ['1.1.1.1']],
         ['b', ['2.2.2.2']],
@@ -188,7 +188,7 @@ t.test('an abort ends the wait for unresolved names, for DNS and for a response'
   const forever = async (): Promise<never> => await new Promise(() => undefined)
   const clock = new ManualClock()
   const waits: readonly [string, CallManagersOptions['addresses'], () => Promise<Link>][] = [
-    ['names that name nobody', new SeedResolver(['gone:1'], names(new Map()), clock), forever],
+    ['names that name nobody', new SeedResolver(['gone:1'], fakeLookup(new Map()), clock), forever],
     ['a name service', new SeedResolver(['slow:1'], forever, clock), forever],
     ['an answer', ['a:1'], async () => link(forever)],
   ]

@@ -129,9 +129,9 @@ t.test('under a new leader nodes are unknown until they register, or down after 
 })
 
 t.test('a heartbeat reply reports the age of the last quorum confirmation, and resets the node’s silence', async (t) => {
-  let isBehind = true
+  let hasQuorum = true
   const confirm = async (): Promise<void> => {
-    if (!isBehind) throw new Error('no quorum')
+    if (!hasQuorum) throw new Error('no quorum')
   }
   const { dispatcher, open, pass } = await setUp(undefined, undefined, 'refused', confirm)
   t.equal(dispatcher.silentMs(a), 0, 'a manager that does not lead reports no silence')
@@ -140,14 +140,14 @@ t.test('a heartbeat reply reports the age of the last quorum confirmation, and r
   t.equal(dispatcher.silentMs(b), 400)
   const { session } = await open(a, hello)
   await pass(2_000)
-  const sure = await dispatcher.beat(a, session)
-  t.ok((sure.ledAgoMs as number) < 1_000)
+  const withQuorum = await dispatcher.beat(a, session)
+  t.ok((withQuorum.ledAgoMs as number) < 1_000)
   t.equal(dispatcher.silentMs(a), 0)
-  isBehind = false
+  hasQuorum = false
   await pass(2_500)
   t.equal(dispatcher.silentMs(a), 2_500)
-  const unsure = await dispatcher.beat(a, session)
-  t.equal(unsure.ledAgoMs, (sure.ledAgoMs as number) + 2_500)
+  const withoutQuorum = await dispatcher.beat(a, session)
+  t.equal(withoutQuorum.ledAgoMs, (withQuorum.ledAgoMs as number) + 2_500)
   await t.rejects(dispatcher.beat(b, session), { code: 'ERR_SKEIN_SESSION_INVALID' })
   t.ok(dispatcher.silentMs(b) > 4_800, 'a refusal does not reset the silence')
   await dispatcher.stop()
@@ -203,29 +203,32 @@ t.test('a worker that sends no heartbeats is down after the pause tolerance, and
   t.equal(clock.pending, 0)
 })
 
-t.test('a new leader keeps nodes that membership reports alive, and marks down those that several members report as failed', async (t) => {
-  const members = new Map<string, MemberLiveness>([
-    [a, { state: 'alive', accusers: 0, isRefused: false, sinceMs: 0, heardMs: 0 }],
-    [b, { state: 'failed', accusers: 3, isRefused: false, sinceMs: 0, heardMs: -5_000 }],
-  ])
-  let notify = (): void => {}
-  const observe = (changed: () => void): (() => void) => {
-    notify = changed
-    return () => {}
-  }
-  const { dispatcher, states, pass, clock } = await setUp({ member: (node) => members.get(node), observe })
-  clock.advance(10_000)
-  dispatcher.start()
-  await pass(100)
-  t.same(states(), ['ready', 'unknown'])
-  members.set(b, { state: 'failed', accusers: 3, isRefused: false, sinceMs: clock.now(), heardMs: -5_000 })
-  notify()
-  await pass(2_800)
-  t.same(states(), ['ready', 'unknown'])
-  await pass(400)
-  t.same(states(), ['degraded', 'down'], 'a live node that does not register gets no new tasks')
-  await dispatcher.stop()
-})
+t.test(
+  'a new leader keeps nodes that membership reports alive, and marks down those that several members report as failed',
+  async (t) => {
+    const members = new Map<string, MemberLiveness>([
+      [a, { state: 'alive', accusers: 0, isRefused: false, sinceMs: 0, heardMs: 0 }],
+      [b, { state: 'failed', accusers: 3, isRefused: false, sinceMs: 0, heardMs: -5_000 }],
+    ])
+    let notify = (): void => {}
+    const observe = (changed: () => void): (() => void) => {
+      notify = changed
+      return () => {}
+    }
+    const { dispatcher, states, pass, clock } = await setUp({ member: (node) => members.get(node), observe })
+    clock.advance(10_000)
+    dispatcher.start()
+    await pass(100)
+    t.same(states(), ['ready', 'unknown'])
+    members.set(b, { state: 'failed', accusers: 3, isRefused: false, sinceMs: clock.now(), heardMs: -5_000 })
+    notify()
+    await pass(2_800)
+    t.same(states(), ['ready', 'unknown'])
+    await pass(400)
+    t.same(states(), ['degraded', 'down'], 'a live node that does not register gets no new tasks')
+    await dispatcher.stop()
+  },
+)
 
 for (const found of ['accepting', 'silent', 'local'] as const) {
   t.test(`a link that broke proves nothing when a dial finds the machine ${found}`, async (t) => {
@@ -309,8 +312,8 @@ t.test('an unknown or removed node gets no session', async (t) => {
   await submit({ op: 'node.remove', id: a })
   await t.rejects(dispatcher.beat(a, session), { code: 'ERR_SKEIN_SESSION_INVALID' })
   await t.rejects(open(a, hello), { code: 'ERR_SKEIN_REMOVED', detail: { node: a } })
-  const crooked = { ...hello, description: { ...description, pid: 'x' as unknown as number } }
-  await t.rejects(open(b, crooked), { code: 'ERR_SKEIN_INVALID_SPEC', detail: { path: 'description.pid' } })
+  const malformed = { ...hello, description: { ...description, pid: 'x' as unknown as number } }
+  await t.rejects(open(b, malformed), { code: 'ERR_SKEIN_INVALID_SPEC', detail: { path: 'description.pid' } })
   await dispatcher.stop()
 })
 
@@ -396,35 +399,38 @@ t.test('an assignment stream fails when its session or the leadership is lost, a
   await t.rejects(lost, { code: 'ERR_SKEIN_NOT_LEADER' })
 })
 
-t.test('reports are acknowledged once recorded, states only advance, and the worker is told to forget unknown tasks', async (t) => {
-  const { dispatcher, open, report, submit, view, log, pass } = await setUp()
-  dispatcher.start()
-  const { session } = await open(a, hello)
-  await open(b, hello)
-  await submit({ op: 'tasks.assign', tasks: [1, 2, 3], nodes: [a, a, b] })
-  await pass(100)
-  const id = 'service00001.1.1'
-  const response = await report(a, session, [
-    { id, state: 'running', message: 'up' },
-    { id: 'service00001.2.1', state: 'failed', message: 'x'.repeat(4000), exitCode: 3 },
-    { id: 'service00009.1.1', state: 'running', message: '' },
-    { id: 'nonsense', state: 'running', message: '' },
-  ])
-  t.same(response, { forget: ['service00009.1.1', 'nonsense'] })
-  t.match(view.taskById(id), { observed: 'running', message: 'up' })
-  t.match(view.taskById('service00001.2.1'), { observed: 'failed', exitCode: 3, message: /^x{300}$/ })
-  const before = log.length
-  t.same(await report(a, session, [{ id, state: 'starting', message: 'late' }]), { forget: [] })
-  t.equal(log.length, before, 'a duplicate report is not proposed')
+t.test(
+  'reports are acknowledged once recorded, states only advance, and the worker is told to forget unknown tasks',
+  async (t) => {
+    const { dispatcher, open, report, submit, view, log, pass } = await setUp()
+    dispatcher.start()
+    const { session } = await open(a, hello)
+    await open(b, hello)
+    await submit({ op: 'tasks.assign', tasks: [1, 2, 3], nodes: [a, a, b] })
+    await pass(100)
+    const id = 'service00001.1.1'
+    const response = await report(a, session, [
+      { id, state: 'running', message: 'up' },
+      { id: 'service00001.2.1', state: 'failed', message: 'x'.repeat(4000), exitCode: 3 },
+      { id: 'service00009.1.1', state: 'running', message: '' },
+      { id: 'nonsense', state: 'running', message: '' },
+    ])
+    t.same(response, { forget: ['service00009.1.1', 'nonsense'] })
+    t.match(view.taskById(id), { observed: 'running', message: 'up' })
+    t.match(view.taskById('service00001.2.1'), { observed: 'failed', exitCode: 3, message: /^x{300}$/ })
+    const before = log.length
+    t.same(await report(a, session, [{ id, state: 'starting', message: 'late' }]), { forget: [] })
+    t.equal(log.length, before, 'a duplicate report is not proposed')
 
-  const foreign = await report(a, session, [{ id: 'service00001.3.1', state: 'running', message: '' }])
-  t.same(foreign, { forget: ['service00001.3.1'] }, 'it is another node’s, and does not run here')
-  t.match(view.taskById('service00001.3.1'), { observed: 'assigned' })
-  for (const state of ['orphaned', 'remove', 'pending'] as const) {
-    await t.rejects(report(a, session, [{ id, state, message: '' }]), { code: 'ERR_SKEIN_BAD_MESSAGE' }, state)
-  }
-  await dispatcher.stop()
-})
+    const foreign = await report(a, session, [{ id: 'service00001.3.1', state: 'running', message: '' }])
+    t.same(foreign, { forget: ['service00001.3.1'] }, 'it is another node’s, and does not run here')
+    t.match(view.taskById('service00001.3.1'), { observed: 'assigned' })
+    for (const state of ['orphaned', 'remove', 'pending'] as const) {
+      await t.rejects(report(a, session, [{ id, state, message: '' }]), { code: 'ERR_SKEIN_BAD_MESSAGE' }, state)
+    }
+    await dispatcher.stop()
+  },
+)
 
 t.test('a returning node’s task reports are recorded before the node is marked ready', async (t) => {
   const { dispatcher, open, submit, store, view } = await setUp()

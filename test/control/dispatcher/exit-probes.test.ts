@@ -7,7 +7,7 @@ import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { type DialResult, ExitProbes } from '../../../lib/control/dispatcher/exit-probes.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 
-function setUp(found: DialResult | Deferred<DialResult>) {
+function setUp(dialResult: DialResult | Deferred<DialResult>) {
   const clock = new ManualClock()
   const dialled: string[] = []
   const refused: string[] = []
@@ -15,7 +15,7 @@ function setUp(found: DialResult | Deferred<DialResult>) {
     clock,
     dial: async (address) => {
       dialled.push(address)
-      return typeof found === 'string' ? found : await found.promise
+      return typeof dialResult === 'string' ? dialResult : await dialResult.promise
     },
     address: (node) => (node === 'unknown' ? undefined : `${node}:1`),
     refused: (node) => refused.push(node),

@@ -14,7 +14,7 @@ async function flush(): Promise<void> {
 }
 
 /** Starts a confirmation round every second. The test settles each round through `rounds`. */
-function begun(clock = new ManualClock()) {
+function startConfirming(clock = new ManualClock()) {
   const rounds: Deferred<void>[] = []
   const confirmation = new LeaderConfirmation({
     clock,
@@ -29,7 +29,7 @@ function begun(clock = new ManualClock()) {
 }
 
 t.test('a confirmation counts from the start of its round, not from the end', async (t) => {
-  const { clock, rounds, confirmation } = begun()
+  const { clock, rounds, confirmation } = startConfirming()
   t.equal(confirmation.agoMs(), undefined, 'not before the first')
   clock.advance(900)
   rounds[0]?.resolve()
@@ -47,7 +47,7 @@ t.test('a confirmation counts from the start of its round, not from the end', as
 })
 
 t.test('without a quorum the confirmation ages, and rounds are retried one at a time', async (t) => {
-  const { clock, rounds, confirmation } = begun()
+  const { clock, rounds, confirmation } = startConfirming()
   rounds[0]?.resolve()
   await flush()
   clock.advance(5_000)
@@ -62,7 +62,7 @@ t.test('without a quorum the confirmation ages, and rounds are retried one at a 
 
 t.test('a confirmation also ages while the machine is suspended', async (t) => {
   const clock = new SetClock()
-  const { rounds, confirmation } = begun(clock)
+  const { rounds, confirmation } = startConfirming(clock)
   rounds[0]?.resolve()
   await flush()
   clock.aheadMs = 3_600_000

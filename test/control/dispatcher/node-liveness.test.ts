@@ -75,7 +75,7 @@ function evaluate(nowMs: number, input: readonly NodeInput[], listenUntilMs = 0)
 const heldMessage = evaluate(4_000, [{ heardMs: 0 }, { heardMs: 0 }, {}]).changes[0]?.message ?? ''
 
 /** The decision on one node in a cluster whose other nodes are healthy. */
-function one(nowMs: number, input: NodeInput, listenUntilMs = 0): string {
+function stateAt(nowMs: number, input: NodeInput, listenUntilMs = 0): string {
   const well = Array.from({ length: 9 }, (): NodeInput => ({}))
   const { changes } = evaluate(nowMs, [input, ...well], listenUntilMs)
   return changes[0]?.state ?? input.state ?? 'ready'
@@ -83,19 +83,19 @@ function one(nowMs: number, input: NodeInput, listenUntilMs = 0): string {
 
 t.test('a stall of the leader does not count as contact from a node reported as failed', async (t) => {
   const failed = { state: 'failed', accusers: 2, sinceMs: 5_000, heardMs: 2_000 } as const
-  t.equal(one(14_000, { heardMs: 2_000, silentFromMs: 7_000, member: failed }), 'degraded')
-  t.equal(one(14_500, { heardMs: 2_000, silentFromMs: 7_000, member: failed }), 'down')
+  t.equal(stateAt(14_000, { heardMs: 2_000, silentFromMs: 7_000, member: failed }), 'degraded')
+  t.equal(stateAt(14_500, { heardMs: 2_000, silentFromMs: 7_000, member: failed }), 'down')
 })
 
 t.test('silence of 4 s degrades a worker and moves nothing; past 30 s it is down', async (t) => {
-  t.equal(one(2_999, { heardMs: 0 }), 'ready')
-  t.equal(one(3_000, { heardMs: 0 }), 'degraded')
-  t.equal(one(4_000, { heardMs: 0 }), 'degraded')
-  t.equal(one(29_999, { heardMs: 0 }), 'degraded')
-  t.equal(one(30_000, { heardMs: 0 }), 'down')
-  t.equal(one(4_100, { state: 'degraded', heardMs: 4_050 }), 'ready', 'and it is ready again when it is heard')
+  t.equal(stateAt(2_999, { heardMs: 0 }), 'ready')
+  t.equal(stateAt(3_000, { heardMs: 0 }), 'degraded')
+  t.equal(stateAt(4_000, { heardMs: 0 }), 'degraded')
+  t.equal(stateAt(29_999, { heardMs: 0 }), 'degraded')
+  t.equal(stateAt(30_000, { heardMs: 0 }), 'down')
+  t.equal(stateAt(4_100, { state: 'degraded', heardMs: 4_050 }), 'ready', 'and it is ready again when it is heard')
   t.equal(
-    one(4_000, { state: 'down', session: 'expected', heardMs: 0 }),
+    stateAt(4_000, { state: 'down', session: 'expected', heardMs: 0 }),
     'down',
     'one that is down is not made better by less silence',
   )
@@ -103,79 +103,82 @@ t.test('silence of 4 s degrades a worker and moves nothing; past 30 s it is down
 
 t.test('a broken link and a refused dial mark a node down within a second, unless it has made contact since', async (t) => {
   for (const ended of ['reset', 'refused', 'closed'] as const) {
-    t.equal(one(999, { heardMs: -500, ended, endedMs: 0 }), 'ready')
-    t.equal(one(1_000, { heardMs: -500, ended, endedMs: 0 }), 'down', ended)
-    t.equal(one(1_000, { heardMs: 10, ended, endedMs: 0 }), 'ready')
-    t.equal(one(2_999, { heardMs: 0, ended, endedMs: 0, isConfirmed: false }), 'ready', 'a broken link alone proves nothing')
-    t.equal(one(1_000, { heardMs: -500, ended, endedMs: 0, member: { heardMs: 600 } }), 'ready')
+    t.equal(stateAt(999, { heardMs: -500, ended, endedMs: 0 }), 'ready')
+    t.equal(stateAt(1_000, { heardMs: -500, ended, endedMs: 0 }), 'down', ended)
+    t.equal(stateAt(1_000, { heardMs: 10, ended, endedMs: 0 }), 'ready')
+    t.equal(stateAt(2_999, { heardMs: 0, ended, endedMs: 0, isConfirmed: false }), 'ready', 'a broken link alone proves nothing')
+    t.equal(stateAt(1_000, { heardMs: -500, ended, endedMs: 0, member: { heardMs: 600 } }), 'ready')
     t.equal(
-      one(1_000, { heardMs: -500, ended, endedMs: 0, member: { heardMs: -200 } }),
+      stateAt(1_000, { heardMs: -500, ended, endedMs: 0, member: { heardMs: -200 } }),
       'down',
       'contact before the link ended does not count',
     )
   }
-  for (const ended of ['silent', 'local'] as const) t.equal(one(2_000, { heardMs: 0, ended, endedMs: 500 }), 'ready', ended)
+  for (const ended of ['silent', 'local'] as const) t.equal(stateAt(2_000, { heardMs: 0, ended, endedMs: 500 }), 'ready', ended)
 })
 
 t.test('two accusers mark a node down after 7.5 s of silence; one accuser does not, even with a broken link', async (t) => {
   const failed = { state: 'failed', accusers: 2, sinceMs: 5_000, heardMs: 2_000 } as const
-  t.equal(one(9_499, { heardMs: 2_000, member: failed }), 'degraded')
-  t.equal(one(9_500, { heardMs: 2_000, member: failed }), 'down')
-  t.equal(one(9_500, { heardMs: 1_000, member: failed }), 'down')
-  t.equal(one(9_499, { heardMs: 1_000, member: failed }), 'degraded', 'a membership packet counts like a heartbeat')
+  t.equal(stateAt(9_499, { heardMs: 2_000, member: failed }), 'degraded')
+  t.equal(stateAt(9_500, { heardMs: 2_000, member: failed }), 'down')
+  t.equal(stateAt(9_500, { heardMs: 1_000, member: failed }), 'down')
+  t.equal(stateAt(9_499, { heardMs: 1_000, member: failed }), 'degraded', 'a membership packet counts like a heartbeat')
   const late = { ...failed, sinceMs: 12_000 }
-  t.equal(one(12_199, { heardMs: 2_000, member: late }), 'degraded')
+  t.equal(stateAt(12_199, { heardMs: 2_000, member: late }), 'degraded')
   t.equal(
-    one(12_200, { heardMs: 2_000, member: late }),
+    stateAt(12_200, { heardMs: 2_000, member: late }),
     'down',
     'in a large cluster the failure report arrives after a longer silence',
   )
-  t.equal(one(9_500, { heardMs: 2_000, member: { ...failed, accusers: 1 } }), 'degraded')
+  t.equal(stateAt(9_500, { heardMs: 2_000, member: { ...failed, accusers: 1 } }), 'degraded')
   t.equal(
-    one(9_500, { heardMs: 2_000, member: { ...failed, accusers: 1 }, ended: 'reset', endedMs: 4_000, isConfirmed: false }),
+    stateAt(9_500, { heardMs: 2_000, member: { ...failed, accusers: 1 }, ended: 'reset', endedMs: 4_000, isConfirmed: false }),
     'degraded',
   )
-  t.equal(one(8_000, { heardMs: 5_500, member: failed }), 'ready', 'the node made contact after the failure report')
+  t.equal(stateAt(8_000, { heardMs: 5_500, member: failed }), 'ready', 'the node made contact after the failure report')
 })
 
-t.test('a node that refused connections from two members is down at once, unless its link can still deliver a heartbeat', async (t) => {
-  const refused = { state: 'failed', accusers: 2, isRefused: true, sinceMs: 5_000, heardMs: 2_000 } as const
-  t.equal(one(5_000, { heardMs: 2_000, member: refused }), 'down')
-  t.equal(one(5_000, { heardMs: 4_800, member: refused, ended: 'reset', endedMs: 4_990 }), 'down', 'its link broke off too')
-  t.equal(one(5_900, { heardMs: 4_800, member: refused }), 'degraded', 'a node that can dial out and not be dialled')
-  t.equal(one(5_900, { heardMs: 5_800, member: refused }), 'ready', 'and its beat')
-  t.equal(one(6_300, { heardMs: 4_800, member: refused }), 'down')
-})
+t.test(
+  'a node that refused connections from two members is down at once, unless its link can still deliver a heartbeat',
+  async (t) => {
+    const refused = { state: 'failed', accusers: 2, isRefused: true, sinceMs: 5_000, heardMs: 2_000 } as const
+    t.equal(stateAt(5_000, { heardMs: 2_000, member: refused }), 'down')
+    t.equal(stateAt(5_000, { heardMs: 4_800, member: refused, ended: 'reset', endedMs: 4_990 }), 'down', 'its link broke off too')
+    t.equal(stateAt(5_900, { heardMs: 4_800, member: refused }), 'degraded', 'a node that can dial out and not be dialled')
+    t.equal(stateAt(5_900, { heardMs: 5_800, member: refused }), 'ready', 'and its beat')
+    t.equal(stateAt(6_300, { heardMs: 4_800, member: refused }), 'down')
+  },
+)
 
 t.test('a paused process is degraded at once, and its tasks are not moved before the tolerance', async (t) => {
   const member = { state: 'degraded', accusers: 3, sinceMs: 1_500, heardMs: 900 } as const
-  t.equal(one(1_500, { heardMs: 1_000, member }), 'degraded')
-  t.equal(one(26_000, { heardMs: 1_000, member }), 'degraded')
-  t.equal(one(31_000, { heardMs: 1_000, member }), 'down')
+  t.equal(stateAt(1_500, { heardMs: 1_000, member }), 'degraded')
+  t.equal(stateAt(26_000, { heardMs: 1_000, member }), 'degraded')
+  t.equal(stateAt(31_000, { heardMs: 1_000, member }), 'down')
 })
 
 t.test('a live member without a session is degraded rather than down', async (t) => {
   const heard = (heardMs: number): NodeInput => ({ session: 'expected', heardMs: 0, member: { heardMs } })
-  t.equal(one(2_000, heard(1_900)), 'ready', 'a new leader waits for it')
-  t.equal(one(5_000, heard(4_900)), 'degraded')
-  t.equal(one(200_000, heard(199_900)), 'degraded')
-  t.equal(one(300_000, heard(299_900)), 'down', 'but not for ever')
+  t.equal(stateAt(2_000, heard(1_900)), 'ready', 'a new leader waits for it')
+  t.equal(stateAt(5_000, heard(4_900)), 'degraded')
+  t.equal(stateAt(200_000, heard(199_900)), 'degraded')
+  t.equal(stateAt(300_000, heard(299_900)), 'down', 'but not for ever')
 })
 
 t.test(
   'after a leader change a node that has not registered is unknown, not down, for as long as it may be paused',
   async (t) => {
-    t.equal(one(29_000, { state: 'unknown', session: 'expected', heardMs: 0 }), 'unknown')
-    t.equal(one(30_000, { state: 'unknown', session: 'expected', heardMs: 0 }), 'down')
+    t.equal(stateAt(29_000, { state: 'unknown', session: 'expected', heardMs: 0 }), 'unknown')
+    t.equal(stateAt(30_000, { state: 'unknown', session: 'expected', heardMs: 0 }), 'down')
   },
 )
 
 t.test('a node that left is down at once', async (t) => {
   const left = { state: 'left', sinceMs: 950, heardMs: 940 } as const
-  t.equal(one(1_000, { heardMs: 900, ended: 'closed', endedMs: 960, member: left }), 'down')
-  t.equal(one(1_000, { heardMs: 900, session: 'expected', member: left }), 'down', 'also one without a session')
+  t.equal(stateAt(1_000, { heardMs: 900, ended: 'closed', endedMs: 960, member: left }), 'down')
+  t.equal(stateAt(1_000, { heardMs: 900, session: 'expected', member: left }), 'down', 'also one without a session')
   t.equal(
-    one(1_000, { heardMs: 980, member: { state: 'left', sinceMs: 950, heardMs: 940 } }),
+    stateAt(1_000, { heardMs: 980, member: { state: 'left', sinceMs: 950, heardMs: 940 } }),
     'ready',
     'unless it registered since',
   )
@@ -184,18 +187,18 @@ t.test('a node that left is down at once', async (t) => {
 t.test('a node reported as failed or left stays up while it sends heartbeats', async (t) => {
   for (const state of ['failed', 'left'] as const) {
     const member = { state, accusers: 5, isRefused: true, sinceMs: 3_000, heardMs: 2_000 }
-    t.not(one(3_500, { heardMs: 2_900, member }), 'down', `${state}: its next beat is waited for`)
-    t.equal(one(4_100, { heardMs: 4_000, member }), 'ready', `${state}: it came`)
-    t.equal(one(4_500, { heardMs: 2_900, member }), 'down', `${state}: it did not come`)
+    t.not(stateAt(3_500, { heardMs: 2_900, member }), 'down', `${state}: its next beat is waited for`)
+    t.equal(stateAt(4_100, { heardMs: 4_000, member }), 'ready', `${state}: it came`)
+    t.equal(stateAt(4_500, { heardMs: 2_900, member }), 'down', `${state}: it did not come`)
   }
 })
 
 t.test('after a stall the leader waits for heartbeats before judging nodes', async (t) => {
   const silent: NodeInput = { heardMs: 0 }
-  t.equal(one(40_000, silent, 41_000), 'ready')
-  t.equal(one(40_000, { heardMs: 0, ended: 'reset', endedMs: 100 }, 41_000), 'ready')
+  t.equal(stateAt(40_000, silent, 41_000), 'ready')
+  t.equal(stateAt(40_000, { heardMs: 0, ended: 'reset', endedMs: 100 }, 41_000), 'ready')
   t.equal(evaluate(40_000, [silent], 41_000).wakeAtMs, 41_000)
-  t.equal(one(41_000, silent, 41_000), 'down')
+  t.equal(stateAt(41_000, silent, 41_000), 'down')
 })
 
 t.test('when a third of the nodes stop responding together, none is marked down for a minute; then all are', async (t) => {
@@ -303,17 +306,17 @@ t.test('a failure report from before the term counts once the node has had time 
   for (const state of ['left', 'failed'] as const) {
     const member = { state, accusers: 2, isRefused: true, sinceMs: 9_000, heardMs: 8_000 }
     const input: NodeInput = { state: 'unknown', session: 'expected', heardMs: 10_000, member }
-    t.equal(one(12_900, input), 'unknown')
-    t.equal(one(14_000, input), 'down', state)
+    t.equal(stateAt(12_900, input), 'unknown')
+    t.equal(stateAt(14_000, input), 'down', state)
   }
 })
 
 t.test('a crash confirmed during the election counts at once, unless the node has made contact since', async (t) => {
   const member = { state: 'failed', accusers: 2, isRefused: true, sinceMs: 9_900, heardMs: 9_000 } as const
   const input: NodeInput = { state: 'unknown', session: 'expected', heardMs: 10_000, member }
-  t.equal(one(10_020, input), 'down')
-  t.equal(one(10_020, { ...input, member: { ...member, heardMs: 9_950 } }), 'unknown')
-  t.equal(one(10_020, { ...input, member: { ...member, isRefused: false } }), 'unknown')
+  t.equal(stateAt(10_020, input), 'down')
+  t.equal(stateAt(10_020, { ...input, member: { ...member, heardMs: 9_950 } }), 'unknown')
+  t.equal(stateAt(10_020, { ...input, member: { ...member, isRefused: false } }), 'unknown')
 })
 
 t.test(

@@ -66,7 +66,7 @@ t.test(
     const opened: number[] = []
     let rejections = 0
     let beats = 0
-    let lateBeats = 0
+    let rejectedBeats = 0
     /** Simulates an agent: retries registration at the given time, then sends heartbeats. */
     const due: { readonly id: string; readonly session: string | undefined; readonly atMs: number }[] = ids.map((id) => ({
       id,
@@ -79,7 +79,7 @@ t.test(
         beats++
         dispatcher.beat(id, session).then(
           ({ heartbeatMs }) => due.push({ id, session, atMs: clock.now() + heartbeatMs }),
-          () => lateBeats++,
+          () => rejectedBeats++,
         )
         return
       }
@@ -109,7 +109,7 @@ t.test(
     }
     t.ok((opened.at(-1) as number) < 34_000, 'and the bucket is used: it takes about 5,000 / 200 s')
     t.ok(rejections < 6 * workersTotal, `${rejections} refusals`)
-    t.equal(lateBeats, 0)
+    t.equal(rejectedBeats, 0)
     t.ok(beats > 10 * workersTotal)
     t.equal(down.size, 0)
     await dispatcher.stop()

@@ -50,12 +50,12 @@ t.test('the first status after an idle period is proposed at once, and later sta
 
 t.test('statuses with the same key are merged, and each reporter waits for the merged status', async (t) => {
   const { clock, batch, proposed, values } = make()
-  const under = batch.add([['x', 0]])
+  const inFlight = batch.add([['x', 0]])
   const two = [batch.add([['a', 5]]), batch.add([['a', 3]])]
   clock.advance(60)
   t.equal(proposed.length, 1, 'one proposal at a time')
   proposed[0]?.response.resolve()
-  await under
+  await inFlight
   await flush()
   t.same(values()[1], [5])
   proposed[1]?.response.resolve()

@@ -19,29 +19,32 @@ function add(tables: Tables, count: number, fieldsOf: (at: number) => Partial<Au
   applyCommand(tables, { requestId: String(index), atMs: 0, by: 'leader', ops: [{ op: 'audit.add', entries }] }, index)
 }
 
-t.test('a flood evicts only entries of its own kind, and a replica that starts from a snapshot evicts the same ones', async (t) => {
-  const tables = new Tables()
-  const sizeOf = (namespace?: string) => [...tables.audit.after(0, namespace)].length
-  add(tables, 500, () => ({ namespace: 'blog' }))
-  add(tables, 7, () => ({ namespace: 'shop' }))
-  add(tables, auditEntriesMax, () => ({ namespace: 'shop', error: 'ERR_SKEIN_FORBIDDEN' }))
-  t.same([sizeOf(), sizeOf('blog')], [auditEntriesMax, 500])
-  t.equal([...tables.audit.after(0, 'shop')].filter(({ error }) => error === undefined).length, 7)
+t.test(
+  'a flood evicts only entries of its own kind, and a replica that starts from a snapshot evicts the same ones',
+  async (t) => {
+    const tables = new Tables()
+    const sizeOf = (namespace?: string) => [...tables.audit.after(0, namespace)].length
+    add(tables, 500, () => ({ namespace: 'blog' }))
+    add(tables, 7, () => ({ namespace: 'shop' }))
+    add(tables, auditEntriesMax, () => ({ namespace: 'shop', error: 'ERR_SKEIN_FORBIDDEN' }))
+    t.same([sizeOf(), sizeOf('blog')], [auditEntriesMax, 500])
+    t.equal([...tables.audit.after(0, 'shop')].filter(({ error }) => error === undefined).length, 7)
 
-  const replica = await tablesFromChunks(
-    (async function* () {
-      yield* snapshotChunks(tables)
-    })(),
-  )
-  for (const each of [tables, replica]) add(each, auditEntriesMax, (at) => ({ namespace: `n${at % 250}` }))
-  t.ok(Buffer.concat([...snapshotChunks(tables)]).equals(Buffer.concat([...snapshotChunks(replica)])))
-  t.same(
-    [sizeOf(), sizeOf('n0')],
-    [auditEntriesMax, auditEntriesMax / 250],
-    'small groups go by age, so silent namespaces make room',
-  )
-  t.ok(auditEntriesMax / 250 < auditShare)
-})
+    const replica = await tablesFromChunks(
+      (async function* () {
+        yield* snapshotChunks(tables)
+      })(),
+    )
+    for (const each of [tables, replica]) add(each, auditEntriesMax, (at) => ({ namespace: `n${at % 250}` }))
+    t.ok(Buffer.concat([...snapshotChunks(tables)]).equals(Buffer.concat([...snapshotChunks(replica)])))
+    t.same(
+      [sizeOf(), sizeOf('n0')],
+      [auditEntriesMax, auditEntriesMax / 250],
+      'small groups go by age, so silent namespaces make room',
+    )
+    t.ok(auditEntriesMax / 250 < auditShare)
+  },
+)
 
 t.test('an entry contains no secret value that the caller sent', async (t) => {
   const secret = 'hunter2'
@@ -64,11 +67,11 @@ t.test('an entry contains no secret value that the caller sent', async (t) => {
       namespace: 'shop',
     })
 
-  const closed = new SkeinError('ERR_SKEIN_INVALID_SPEC', secret, { path: 'task.env', got: secret })
+  const invalidSpec = new SkeinError('ERR_SKEIN_INVALID_SPEC', secret, { path: 'task.env', got: secret })
   const rejection = (head: Parameters<typeof describeRejection>[3], error: Error) =>
     describeRejection(new Tables(), 'services.create', { spec }, head, error)
-  t.match(rejection({ principal }, closed), { detail: /^image nginx, task.env$/, error: closed.code })
-  t.equal(rejection({ principal: { role: 'operator' } }, closed), undefined, 'a typing mistake of an operator is no refusal')
+  t.match(rejection({ principal }, invalidSpec), { detail: /^image nginx, task.env$/, error: invalidSpec.code })
+  t.equal(rejection({ principal: { role: 'operator' } }, invalidSpec), undefined, 'a typing mistake of an operator is no refusal')
   const forbidden = new SkeinError('ERR_SKEIN_FORBIDDEN', '', { role: 'deployer', verb: '' })
   t.match(rejection({ principal, namespace: 'blog' }, forbidden), { namespace: 'shop', detail: /namespace blog/ })
 })

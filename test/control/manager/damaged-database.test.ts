@@ -58,7 +58,7 @@ function bytesOf({ store }: StoreReplica): string {
 const stateOf = (rows: readonly StoredTask[]): string => rows.map(({ report }) => `${report.id} ${report.state}`).join()
 
 /** Runs a manager that writes keys and tasks, then stops. Records every state of its tasks in `history`. */
-async function live(dir: string, name: string, history: Set<string>): Promise<string> {
+async function runManager(dir: string, name: string, history: Set<string>): Promise<string> {
   const opened = await open(dir)
   const { raft, store, tasks } = opened
   const leads = new Promise<void>((resolve) =>
@@ -135,9 +135,9 @@ t.test(
     const dir = join(t.testdir(), 'manager')
     const older = join(t.testdirName, 'older')
     const history = new Set([''])
-    await live(dir, '00000', history)
+    await runManager(dir, '00000', history)
     cpSync(join(dir, 'db'), older, { recursive: true })
-    const intact = { dir, history, bytes: await live(dir, '00001', history) }
+    const intact = { dir, history, bytes: await runManager(dir, '00001', history) }
     await check(t, intact, 'no damage', () => undefined)
     let pages = 0
     for (const name of readdirSync(join(dir, 'db')).filter((each) => !/^(LOCK|LOG)/.test(each))) {

@@ -45,7 +45,7 @@ function opsOf(commandBytes: number): Op[] {
 }
 
 /** Resolves when the store holds the key. */
-async function holds(store: Store, key: string): Promise<void> {
+async function waitForKey(store: Store, key: string): Promise<void> {
   if (store.view().key(key) !== undefined) return
   await new Promise<void>((resolve) => {
     const stop = store.onChange(() => {
@@ -77,14 +77,14 @@ t.test('the largest command is replicated and survives a restart, and one byte m
   const isComplete = (store: Store): boolean =>
     largest.every((op) => op.op === 'kv.put' && Buffer.from(op.value).equals(store.view().key(op.key)?.value ?? Buffer.alloc(0)))
   for (const [at, store] of stores) {
-    await holds(store, 'after')
+    await waitForKey(store, 'after')
     t.ok(isComplete(store), `peer ${at} has both values, byte for byte`)
   }
 
   for (const at of ids) await cluster.kill(at)
   for (const at of ids) stores.set(at, await start(cluster, at))
   for (const [at, store] of stores) {
-    await holds(store, 'after')
+    await waitForKey(store, 'after')
     t.ok(isComplete(store), `peer ${at} reads them from its log`)
   }
 })

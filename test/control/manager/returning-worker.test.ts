@@ -48,7 +48,7 @@ async function setUp(t: { teardown(action: () => unknown): void }) {
   const worker = async (id: string, storage = new MemoryStorage()) => {
     if (store.view().node(id) === undefined) await submit(...node(id))
     const driver = new FakeDriver()
-    let way = new AbortController()
+    let connection = new AbortController()
     let healed = deferred()
     healed.resolve()
     const agent = new Agent({
@@ -68,7 +68,7 @@ async function setUp(t: { teardown(action: () => unknown): void }) {
       random: seededRandom(2),
       connect: async () => {
         await healed.promise
-        return { api: dispatcher, closed: way.signal }
+        return { api: dispatcher, closed: connection.signal }
       },
     })
     await agent.start()
@@ -79,8 +79,8 @@ async function setUp(t: { teardown(action: () => unknown): void }) {
       starts: () => driver.calls.filter((call) => call.startsWith('start ')),
       cut: () => {
         healed = deferred()
-        way.abort()
-        way = new AbortController()
+        connection.abort()
+        connection = new AbortController()
       },
       heal: () => healed.resolve(),
       stop: async () => {

@@ -160,7 +160,7 @@ class Scenario {
         cluster.nowMs += event.ms
         break
       case 'cut':
-        this.#carryOut(runPlanner(planServices, cluster.tables, cluster.nowMs).ops.slice(0, event.ops))
+        this.#applyAndCheck(runPlanner(planServices, cluster.tables, cluster.nowMs).ops.slice(0, event.ops))
         return
       case 'slow':
         this.pass()
@@ -202,12 +202,12 @@ class Scenario {
     ]) {
       const ops = plan()
       busy ||= ops.length > 0
-      this.#carryOut(ops)
+      this.#applyAndCheck(ops)
       // A step of a rollout may allow the next one at once.
       for (let steps = 0; this.#hasRollouts && ops.length > 0 && steps < 4; steps++) {
         const next = plan()
         if (next.length === 0) break
-        this.#carryOut(next)
+        this.#applyAndCheck(next)
       }
       if (ops.length > 0) assert.deepEqual(plan(), [], 'a plan leaves nothing for its own second look')
     }
@@ -215,7 +215,7 @@ class Scenario {
     return busy
   }
 
-  #carryOut(ops: readonly Op[]): void {
+  #applyAndCheck(ops: readonly Op[]): void {
     for (const op of ops) this.#checkHandOver(op)
     if (ops.length > 0) this.cluster.apply(...ops)
     assert.deepEqual(brokenInvariants(this.cluster.tables), [])
@@ -255,7 +255,7 @@ class Scenario {
           !this.cluster.running(service.id).some((task) => task.slot === slot && task.specVersion === specVersion),
           `slot ${slot} has a task that runs, and waits for one on a node that is down`,
         )
-      const count = slots.size + this.#pausing(service.id, slots)
+      const count = slots.size + this.#countDelayedSlots(service.id, slots)
       const replicas = this.#desiredOf(service.id).replicas
       const mayHaveMore = this.cluster.nowMs < service.updatedAtMs + provenMs
       assert.ok(count === replicas || (count > replicas && mayHaveMore), `${count} slots, wished for are ${replicas}`)
@@ -263,11 +263,12 @@ class Scenario {
   }
 
   /** Empty slots whose last attempt ended during its restart delay. Their next task is created when that delay ends. */
-  #pausing(service: string, wished: ReadonlyMap<number, number>): number {
+  #countDelayedSlots(service: string, filledSlots: ReadonlyMap<number, number>): number {
     const last = new Map<number, Task>()
     for (const task of this.cluster.tasks(service)) if (task.desired !== 'remove') last.set(task.slot, task)
     return [...last.values()].filter(
-      ({ slot, observed, startAfterMs = 0 }) => !wished.has(slot) && isTerminal(observed) && startAfterMs > this.cluster.nowMs,
+      ({ slot, observed, startAfterMs = 0 }) =>
+        !filledSlots.has(slot) && isTerminal(observed) && startAfterMs > this.cluster.nowMs,
     ).length
   }
 
@@ -299,8 +300,8 @@ class Scenario {
       const hasNode = [...cluster.tables.nodes()].some(({ state }) => state === 'ready')
       assert.ok(!isUnderWay(rollout) || replicas === 0 || !hasNode, 'every rollout ends or pauses')
       if (isHeld) continue
-      const wished = cluster.meantToRun(service.id)
-      const waiting = wished.filter(({ observed }) => observed !== 'running')
+      const meantToRun = cluster.meantToRun(service.id)
+      const waiting = meantToRun.filter(({ observed }) => observed !== 'running')
       for (const task of waiting) {
         // A node that has not yet registered with a new leader keeps its tasks, whatever state they are in.
         if (task.node !== undefined) continue
@@ -310,10 +311,14 @@ class Scenario {
         (node) => node.state === 'ready' && node.availability === 'active' && (zone === undefined || node.labels.zone === zone),
       )
       if (open.length > 0 && cpus === 0 && maxPerNode === 0) {
-        assert.equal(wished.filter(({ node }) => node !== undefined).length, replicas, 'all are placed when nothing forbids it')
+        assert.equal(
+          meantToRun.filter(({ node }) => node !== undefined).length,
+          replicas,
+          'all are placed when nothing forbids it',
+        )
       }
       if (waiting.length > 0) continue
-      for (const task of wished) {
+      for (const task of meantToRun) {
         if (!isCurrent(cluster.tables, task)) {
           assert.deepEqual(
             this.#nodesFor(task),

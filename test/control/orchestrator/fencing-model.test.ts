@@ -72,19 +72,19 @@ interface Leader {
 
 const rate = fc.double({ min: 0.99, max: 1.01, noNaN: true })
 const span = (max: number) => fc.integer({ min: 0, max })
-const wayMs = fc.oneof(span(50), span(2_000), span(30_000))
+const latencyMs = fc.oneof(span(50), span(2_000), span(30_000))
 
 const scenario: fc.Arbitrary<Scenario> = fc.record({
   afterMs: fc.integer({ min: 5_000, max: 60_000 }),
   graceMs: fc.oneof(fc.constant(0), span(15_000)),
   workerRate: rate,
-  leaders: fc.array(fc.record({ gapMs: span(30_000), rate, roundMs: wayMs }), { minLength: 1, maxLength: 4 }),
+  leaders: fc.array(fc.record({ gapMs: span(30_000), rate, roundMs: latencyMs }), { minLength: 1, maxLength: 4 }),
   phases: fc.array(
     fc.record({
       forMs: span(30_000),
       before: fc.oneof(fc.constant(0), span(3)),
-      thereMs: wayMs,
-      backMs: wayMs,
+      thereMs: latencyMs,
+      backMs: latencyMs,
       passes: fc.constantFrom('all', 'all', 'words', 'nothing'),
     }),
     { maxLength: 6 },
@@ -108,24 +108,24 @@ async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scena
       stopsAtMs = clock.now() + graceMs / workerRate + 1_950
     },
   })
-  const led: Leader[] = []
+  const elected: Leader[] = []
   const begin = (own: number, roundMs: number): void => {
     const its = new DriftingClock(clock, own)
-    const nth = led.length + 1
+    const nth = elected.length + 1
     const confirmation = new LeaderConfirmation({
       clock: its,
       // A round succeeds if no newer leader existed when it began. Its replies may arrive late.
       confirm: () =>
         new Promise((resolve, reject) => {
-          const isLast = led.length === nth
+          const isLast = elected.length === nth
           clock.after(roundMs, () => (isLast ? resolve() : reject(new Error('another leads'))))
         }),
     })
-    led.push({ contacts: new NodeContacts(its), confirmation, sessions: new Set() })
+    elected.push({ contacts: new NodeContacts(its), confirmation, sessions: new Set() })
     confirmation.begin(1_000)
   }
   const arrive = (action: 'open' | 'beat', { before, backMs, passes }: Phase, sent: ReturnType<typeof momentOf>): void => {
-    const leader = led.at(-1 - before)
+    const leader = elected.at(-1 - before)
     if (leader === undefined) return
     if (action === 'beat' && !leader.sessions.has('worker')) return
     leader.contacts.recordResponse('worker')
@@ -146,7 +146,7 @@ async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scena
     atMs += gapMs + 1
   }
   // The task starts during an established session.
-  led[0]?.sessions.add('worker')
+  elected[0]?.sessions.add('worker')
   fence.confirmContact(momentOf(workerClock), 0)
   hasTask = true
   fence.check()
@@ -160,11 +160,11 @@ async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scena
   for (;;) {
     clock.advance(stepMs)
     for (let tick = 0; tick < 4; tick++) await Promise.resolve()
-    const leader = led.at(-1) as Leader
+    const leader = elected.at(-1) as Leader
     if (leader.contacts.silentMs('worker') >= waitMs) break
     assert(clock.now() < 600_000, 'at last another is started')
   }
-  for (const { confirmation } of led) confirmation.end()
+  for (const { confirmation } of elected) confirmation.end()
   fence.close()
   return { startedAtMs: clock.now(), overAtMs: stopsAtMs }
 }

@@ -13,9 +13,9 @@ import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
 const task = { command: ['x'], selfFenceAfterMs: 20_000, stopGraceMs: 1_000 }
 /** 20 s + 1 s on a clock that is 1% slow, measured on a clock that is 1% fast, plus 2 s for the kill. */
-const overAfterMs = 23_425
+const fenceWaitMs = 23_425
 
-interface Lone {
+interface SingleTaskCluster {
   readonly cluster: BenchCluster
   readonly web: string
   /** The service's only task, which is running. */
@@ -28,7 +28,7 @@ interface Lone {
   starts(): boolean
 }
 
-function lone(shape: ServiceShape = {}, taskHistory?: number): Lone {
+function singleTaskCluster(shape: ServiceShape = {}, taskHistory?: number): SingleTaskCluster {
   const cluster = new BenchCluster(taskHistory === undefined ? {} : { taskHistory })
   cluster.node('a')
   const web = cluster.service('web', { replicas: 1, task, ...shape })
@@ -55,50 +55,50 @@ function lone(shape: ServiceShape = {}, taskHistory?: number): Lone {
 }
 
 t.test('the wait covers the fence timeout, the grace period, clock drift and the kill', async (t) => {
-  t.equal(fencedAfterMs({ ...plainTask, stopGraceMs: 1_000 }, 20_000), overAfterMs)
+  t.equal(fencedAfterMs({ ...plainTask, stopGraceMs: 1_000 }, 20_000), fenceWaitMs)
   for (const [drift, own] of [
     [0.99, 1.01],
     [1, 1.01],
     [0.99, 1],
   ] as const)
-    t.ok(overAfterMs / own > 21_000 / drift, `the worker's clock at ${drift}, ours at ${own}`)
+    t.ok(fenceWaitMs / own > 21_000 / drift, `the worker's clock at ${drift}, ours at ${own}`)
 })
 
 t.test('the replacement of a task on a down node prepares early and starts when the fence expires', async (t) => {
-  const { cluster, web, node, cut, pass, starts } = lone()
+  const { cluster, web, node, cut, pass, starts } = singleTaskCluster()
   cut()
   cluster.nowMs += 8_000
   cluster.nodeState(node, 'down')
   cluster.settle()
   t.same(cluster.picture(web), ['1.1 running running', '1.2 ready ready'])
-  t.equal(cluster.wakeAtMs(), cluster.nowMs - 8_000 + overAfterMs, 'it knows when to look again')
-  pass(overAfterMs - 8_001)
+  t.equal(cluster.wakeAtMs(), cluster.nowMs - 8_000 + fenceWaitMs, 'it knows when to look again')
+  pass(fenceWaitMs - 8_001)
   t.notOk(starts())
   pass(1)
   t.ok(starts())
 })
 
 t.test('a task without self-fencing is replaced at once', async (t) => {
-  const { cluster, node, starts } = lone({ task: { command: ['x'] } })
+  const { cluster, node, starts } = singleTaskCluster({ task: { command: ['x'] } })
   cluster.nodeState(node, 'down')
   cluster.settle()
   t.ok(starts())
 })
 
 t.test('a new leader counts silence from the start of its term', async (t) => {
-  const { cluster, node, pass, starts } = lone()
+  const { cluster, node, pass, starts } = singleTaskCluster()
   cluster.nodeState(node, 'down')
-  pass(overAfterMs - 1)
+  pass(fenceWaitMs - 1)
   const beganAtMs = cluster.nowMs
   cluster.silence = () => cluster.nowMs - beganAtMs
-  pass(overAfterMs - 1)
+  pass(fenceWaitMs - 1)
   t.notOk(starts())
   pass(1)
   t.ok(starts())
 })
 
 t.test('a wall clock that is set ahead by a day starts nothing', async (t) => {
-  const { cluster, node, cut, starts } = lone()
+  const { cluster, node, cut, starts } = singleTaskCluster()
   cut()
   cluster.nodeState(node, 'down')
   cluster.settle()
@@ -110,7 +110,7 @@ t.test('a wall clock that is set ahead by a day starts nothing', async (t) => {
 })
 
 t.test('the node’s report that the task has stopped ends the wait', async (t) => {
-  const { cluster, node, first, cut, pass, starts } = lone({ restart: { delayMs: 0 } })
+  const { cluster, node, first, cut, pass, starts } = singleTaskCluster({ restart: { delayMs: 0 } })
   cut()
   cluster.nodeState(node, 'down')
   cluster.settle()
@@ -121,10 +121,10 @@ t.test('the node’s report that the task has stopped ends the wait', async (t) 
 })
 
 t.test('if the node returns before the fence expires, the task continues and its replacement is removed', async (t) => {
-  const { cluster, web, node, cut, pass } = lone()
+  const { cluster, web, node, cut, pass } = singleTaskCluster()
   cut()
   cluster.nodeState(node, 'down')
-  pass(overAfterMs - 1_000)
+  pass(fenceWaitMs - 1_000)
   cluster.silence = () => 0
   cluster.nodeState(node, 'ready')
   cluster.settle()
@@ -133,18 +133,18 @@ t.test('if the node returns before the fence expires, the task continues and its
 
 t.test('the same wait applies if the node is drained, or the service updated, while the node is unresponsive', async (t) => {
   for (const change of ['drain', 'update'] as const) {
-    const { cluster, web, node, cut, pass, starts } = lone()
+    const { cluster, web, node, cut, pass, starts } = singleTaskCluster()
     cut()
     cluster.nodeState(node, 'degraded')
     if (change === 'drain') cluster.apply({ op: 'node.update', id: node, availability: 'drain' })
     else cluster.update(web, { replicas: 1, task: { ...task, command: ['y'] } })
-    const isSilent = (task: Task): boolean => task.node !== node
+    const isOnOtherNode = (task: Task): boolean => task.node !== node
     cluster.plan()
-    for (let at = 0; at < overAfterMs - 1; at += 1_000) {
+    for (let at = 0; at < fenceWaitMs - 1; at += 1_000) {
       t.notOk(starts(), `${change} after ${at} ms`)
-      cluster.nowMs += Math.min(1_000, overAfterMs - 1 - at)
+      cluster.nowMs += Math.min(1_000, fenceWaitMs - 1 - at)
       cluster.plan()
-      cluster.obey(isSilent)
+      cluster.obey(isOnOtherNode)
       cluster.plan()
     }
     t.notOk(starts(), change)
@@ -156,7 +156,7 @@ t.test('the same wait applies if the node is drained, or the service updated, wh
 
 t.test('on a reachable node, only a self-fencing predecessor is waited for indefinitely', async (t) => {
   for (const isFenced of [true, false]) {
-    const { cluster, web, node, starts } = lone({ task: isFenced ? task : { command: ['x'], stopGraceMs: 1_000 } })
+    const { cluster, web, node, starts } = singleTaskCluster({ task: isFenced ? task : { command: ['x'], stopGraceMs: 1_000 } })
     cluster.apply({ op: 'node.update', id: node, availability: 'drain' })
     const obeys = (task: Task): boolean => task.node !== node
     cluster.plan()
@@ -174,12 +174,12 @@ t.test('on a reachable node, only a self-fencing predecessor is waited for indef
 
 t.test('the fence still applies after a forced node removal, whatever the history limit', async (t) => {
   for (const taskHistory of [undefined, 0]) {
-    const { cluster, node, cut, pass, starts } = lone({}, taskHistory)
+    const { cluster, node, cut, pass, starts } = singleTaskCluster({}, taskHistory)
     cut()
     cluster.nowMs += 5_000
     cluster.apply({ op: 'node.remove', id: node })
     cluster.settle()
-    for (const ms of [1_000, 10_000, overAfterMs - 16_001]) {
+    for (const ms of [1_000, 10_000, fenceWaitMs - 16_001]) {
       pass(ms)
       t.notOk(starts())
     }
@@ -189,7 +189,7 @@ t.test('the fence still applies after a forced node removal, whatever the histor
 })
 
 t.test('a slot that is scaled away and back waits for its earlier task', async (t) => {
-  const { cluster, web, node, cut, pass, starts } = lone()
+  const { cluster, web, node, cut, pass, starts } = singleTaskCluster()
   cut()
   cluster.nodeState(node, 'down')
   cluster.settle()
@@ -198,23 +198,23 @@ t.test('a slot that is scaled away and back waits for its earlier task', async (
   cluster.update(web, { replicas: 1, task })
   cluster.settle()
   t.notOk(starts())
-  pass(overAfterMs)
+  pass(fenceWaitMs)
   t.ok(starts())
 })
 
 t.test('fencing follows the task’s own spec version, not the current spec', async (t) => {
-  const { cluster, web, node, cut, pass, starts } = lone()
+  const { cluster, web, node, cut, pass, starts } = singleTaskCluster()
   cut()
   cluster.nodeState(node, 'down')
   cluster.update(web, { replicas: 1, task: { command: ['x'] } })
   cluster.settle()
   t.notOk(starts())
-  pass(overAfterMs)
+  pass(fenceWaitMs)
   t.ok(starts())
 })
 
 t.test('a self-fencing task on an unsuitable node is shut down rather than marked rejected', async (t) => {
-  const { cluster, web, node, first, starts } = lone({ placement: { constraints: ['node.labels.disk != hdd'] } })
+  const { cluster, web, node, first, starts } = singleTaskCluster({ placement: { constraints: ['node.labels.disk != hdd'] } })
   cluster.apply({ op: 'node.update', id: node, labels: { disk: 'hdd' } })
   const obeys = (task: Task): boolean => task.node !== node
   cluster.plan()
@@ -228,7 +228,7 @@ t.test('a self-fencing task on an unsuitable node is shut down rather than marke
 })
 
 t.test('a node that returns after more than a day does not block its former slots', async (t) => {
-  const { cluster, web, node, cut, pass } = lone()
+  const { cluster, web, node, cut, pass } = singleTaskCluster()
   cut()
   cluster.nodeState(node, 'down')
   for (let hour = 0; hour < 25; hour++) pass(3_600_000)

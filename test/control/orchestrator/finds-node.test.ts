@@ -10,7 +10,7 @@ import type { RestartPolicy } from '../../../lib/model/spec/service.js'
 import { isTerminal, type Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
-interface Demand {
+interface ServiceCase {
   readonly replicas: number
   /** Whether node i can run the service. Nodes beyond the list cannot. */
   readonly able: readonly boolean[]
@@ -19,7 +19,7 @@ interface Demand {
   readonly cpus: number
 }
 
-const demand = (restart: fc.Arbitrary<RestartPolicy>): fc.Arbitrary<Demand> =>
+const serviceCase = (restart: fc.Arbitrary<RestartPolicy>): fc.Arbitrary<ServiceCase> =>
   fc.record({
     replicas: fc.integer({ min: 1, max: 8 }),
     able: fc.array(fc.boolean(), { maxLength: 24 }),
@@ -28,13 +28,13 @@ const demand = (restart: fc.Arbitrary<RestartPolicy>): fc.Arbitrary<Demand> =>
     cpus: fc.constantFrom(0, 0, 1),
   })
 
-class Trial {
+class Scenario {
   readonly cluster = new BenchCluster()
   readonly nodes: readonly string[]
-  readonly services = new Map<string, Demand>()
+  readonly services = new Map<string, ServiceCase>()
   readonly #end: 'rejected' | 'failed'
 
-  constructor(nodes: number, demands: readonly Demand[], end: 'rejected' | 'failed') {
+  constructor(nodes: number, demands: readonly ServiceCase[], end: 'rejected' | 'failed') {
     this.#end = end
     this.nodes = Array.from({ length: nodes }, (_, index) =>
       this.cluster.node(`n${String(index).padStart(2, '0')}`, { cpus: 64, labels: { rack: `r${index % 3}` } }),
@@ -56,7 +56,7 @@ class Trial {
   }
 
   /** Ends every task on an unsuitable node, either by rejection or by an early failure. */
-  #endHopeless(): boolean {
+  #endMisplacedTasks(): boolean {
     const from = this.#end === 'rejected' ? 'assigned' : 'running'
     const hopeless = [...this.cluster.tables.tasks()].filter((task) => task.observed === from && !this.canRun(task))
     for (const task of hopeless) this.cluster.observe(task, this.#end)
@@ -69,7 +69,7 @@ class Trial {
     for (let round = 0; round < 5_000; round++) {
       const planned = cluster.pass().length > 0
       assert.deepEqual(cluster.planOnly(), [], 'planned twice, the second plan is empty')
-      if (this.#endHopeless() || cluster.obey((task) => this.#end === 'failed' || this.canRun(task)) || planned) continue
+      if (this.#endMisplacedTasks() || cluster.obey((task) => this.#end === 'failed' || this.canRun(task)) || planned) continue
       const wakeAtMs = cluster.wakeAtMs()
       if (wakeAtMs === undefined) return [...cluster.tables.tasks()].length
       cluster.nowMs = wakeAtMs
@@ -104,13 +104,17 @@ for (const [end, policy] of [
 ] as const) {
   t.test(`where some nodes end a service's tasks as ${end}, each replica finds a node that runs it`, async () => {
     fc.assert(
-      fc.property(fc.integer({ min: 1, max: 24 }), fc.array(demand(policy), { minLength: 1, maxLength: 3 }), (nodes, demands) => {
-        const feasible = demands.filter(({ able }) => able.slice(0, nodes).includes(true))
-        if (feasible.length === 0) return
-        const trial = new Trial(nodes, feasible, end)
-        trial.run()
-        trial.check()
-      }),
+      fc.property(
+        fc.integer({ min: 1, max: 24 }),
+        fc.array(serviceCase(policy), { minLength: 1, maxLength: 3 }),
+        (nodes, demands) => {
+          const feasible = demands.filter(({ able }) => able.slice(0, nodes).includes(true))
+          if (feasible.length === 0) return
+          const trial = new Scenario(nodes, feasible, end)
+          trial.run()
+          trial.check()
+        },
+      ),
       { numRuns: 150 },
     )
   })
@@ -122,7 +126,7 @@ t.test('a task that every node rejects is tried on each node, then as often as i
     [3, 2, 4],
     [3, 9, 9],
   ] as const) {
-    const trial = new Trial(
+    const trial = new Scenario(
       nodes,
       [{ replicas: 1, able: [], restart: { attemptsMax, delayMs: 100 }, spread: false, cpus: 0 }],
       'rejected',

@@ -14,7 +14,7 @@ import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 const newest = (cluster: BenchCluster, web: string): Task => cluster.inSlot(web, 1).at(-1) as Task
 
 /** Kills the task's node after `uptimeMs`. Returns the delay before the next attempt. */
-function die(cluster: BenchCluster, web: string, uptimeMs = 1_000): number {
+function killNode(cluster: BenchCluster, web: string, uptimeMs = 1_000): number {
   cluster.nowMs += uptimeMs
   cluster.nodeState(newest(cluster, web).node as string, 'down')
   const diedMs = cluster.nowMs
@@ -42,7 +42,7 @@ function quarantined(level: number, shape: ServiceShape = {}): { cluster: BenchC
   const web = cluster.service('web', { restart: { delayMs: 5_000 }, ...shape })
   cluster.settle()
   const first = newest(cluster, web).node as string
-  die(cluster, web)
+  killNode(cluster, web)
   cluster.nodeState(newest(cluster, web).node as string, 'down')
   cluster.settle()
   return { cluster, web, first }
@@ -53,7 +53,7 @@ t.test('a task that crashes its node is moved at once the first time, then with 
   for (const letter of 'abcdefghijklmnopq') cluster.node(letter)
   const web = cluster.service('web', { restart: { delayMs: 5_000 } })
   cluster.settle()
-  const waits = Array.from({ length: 8 }, () => die(cluster, web))
+  const waits = Array.from({ length: 8 }, () => killNode(cluster, web))
   t.same(waits, [0, 5_000, 10_000, 20_000, 40_000, 60_000, 60_000, 60_000])
   t.equal(newest(cluster, web).observed, 'running')
   t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '8 nodes died while they ran it')
@@ -88,7 +88,7 @@ t.test('nodes that die after a minute or more are no fault of the task', async (
   cluster.settle()
   for (let death = 0; death < 4; death++) {
     cluster.nowMs += 60_000
-    t.equal(die(cluster, web), 0)
+    t.equal(killNode(cluster, web), 0)
   }
   t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), undefined)
 })
@@ -137,9 +137,9 @@ t.test('two deaths that may be a coincidence keep a task off the last worker for
   const workers = cluster.nodes(3)
   const web = cluster.service('web', { restart: { delayMs: 5_000, attemptsMax: 2 } })
   cluster.settle()
-  t.same([die(cluster, web, 6_000), die(cluster, web)], [0, 30_000])
+  t.same([killNode(cluster, web, 6_000), killNode(cluster, web)], [0, 30_000])
   for (const worker of workers.slice(0, 2)) revive(cluster, worker)
-  t.equal(die(cluster, web), 60_000, 'the delay keeps growing after the nodes have returned')
+  t.equal(killNode(cluster, web), 60_000, 'the delay keeps growing after the nodes have returned')
   t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '3 nodes died while they ran it')
 })
 
@@ -154,7 +154,7 @@ for (const [what, nodes, attemptsMax, waits] of [
     const web = cluster.service('web', { restart: { delayMs: 5_000, attemptsMax } })
     cluster.settle()
     t.same(
-      waits.map(() => die(cluster, web)),
+      waits.map(() => killNode(cluster, web)),
       waits,
     )
     t.equal(newest(cluster, web).observed, 'running')
@@ -183,7 +183,7 @@ for (const level of [2, 3]) {
     const backMs = cluster.nowMs
     t.equal(nextStartMs(cluster, web) - backMs, 5_000)
     t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '2 nodes died while they ran it')
-    t.equal(die(cluster, web), 600_000, 'the evidence stays')
+    t.equal(killNode(cluster, web), 600_000, 'the evidence stays')
   })
 
   t.test(`a quarantine names its remedy, and a deploy without changes ends it, at level ${level}`, async (t) => {
@@ -212,7 +212,7 @@ t.test('nodes that are restarted use up no attempt, and the delay still grows', 
   cluster.settle()
   const waits = Array.from({ length: 8 }, () => {
     const node = newest(cluster, web).node as string
-    const waitMs = die(cluster, web)
+    const waitMs = killNode(cluster, web)
     revive(cluster, node)
     return waitMs
   })
@@ -230,7 +230,7 @@ for (const [what, replicas, uptimeMs] of [
     const web = cluster.service('web', { replicas })
     cluster.settle()
     cluster.nowMs += uptimeMs
-    t.same([die(cluster, web), die(cluster, web), die(cluster, web)], [0, 0, 5_000])
+    t.same([killNode(cluster, web), killNode(cluster, web), killNode(cluster, web)], [0, 0, 5_000])
     t.equal(cluster.running(web).length, replicas)
   })
 }

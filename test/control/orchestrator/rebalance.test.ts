@@ -13,7 +13,7 @@ import { idOf, PlacementSimulation, reserving } from '../../scheduler/placement-
 import type { ServiceShape } from './bench-cluster.js'
 
 const id = idOf('web')
-const policy = { placement: { rebalance: true } }
+const automatic = { placement: { rebalance: true } }
 
 /** All tasks of `web` run on `a`, and `b` has just joined. */
 function lopsided(shape: ServiceShape = {}): PlacementSimulation {
@@ -69,7 +69,7 @@ t.test('services that are tied to their nodes or bin-packed are not moved, and t
     [{ mode: { job: { completions: 4, parallel: 4 } } }, /job/],
   ]
   for (const [shape, why] of cases) {
-    const sim = lopsided({ ...policy, ...shape })
+    const sim = lopsided({ ...automatic, ...shape })
     sim.pause(60_000)
     t.match(planOf(sim), { count: 0, why })
     t.equal(recordOf(sim), undefined)
@@ -115,7 +115,7 @@ t.test('an update takes over from a rebalance, and a scale-down does not fail it
 })
 
 t.test('automatic rebalancing waits before it uses a new node, and four times as long after each further loss', async (t) => {
-  const sim = lopsided(policy)
+  const sim = lopsided(automatic)
   for (const waitMs of [15_000, 15_000, 60_000, 240_000]) {
     sim.pause(waitMs - 1)
     t.equal(sim.where('web'), 'a a a a')
@@ -128,7 +128,7 @@ t.test('automatic rebalancing waits before it uses a new node, and four times as
 })
 
 t.test('automatic rebalancing pauses for ten minutes after a failed move', async (t) => {
-  const sim = lopsided(policy)
+  const sim = lopsided(automatic)
   sim.nowMs += 15_000
   sim.plan()
   sim.observe(sim.inSlot(id, 4).at(-1)!, 'rejected')

@@ -15,7 +15,7 @@ import { BenchCluster } from './bench-cluster.js'
 import { VirtualClock } from './virtual-clock.js'
 
 /** A reconciler over real tables. Its commands are applied unless the test sets `onSubmit`. */
-class Bench {
+class ReconcilerHarness {
   readonly cluster = new BenchCluster()
   readonly clock = new VirtualClock()
   readonly submitted: (readonly Op[])[] = []
@@ -65,7 +65,7 @@ class Bench {
 }
 
 t.test('nothing is planned until the leader has caught up, even if catching up needs retries', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   bench.cluster.nodes(2)
   const requests: Deferred<void>[] = []
   bench.caughtUp = () => {
@@ -91,7 +91,7 @@ t.test('nothing is planned until the leader has caught up, even if catching up n
 })
 
 t.test('a reconciler that is stopped before it has caught up ends, and has planned nothing', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   bench.cluster.nodes(1)
   bench.cluster.service('web')
   bench.caughtUp = () => deferred().promise
@@ -102,7 +102,7 @@ t.test('a reconciler that is stopped before it has caught up ends, and has plann
 })
 
 t.test('the reconciler creates and places a service’s tasks, then sleeps', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   bench.cluster.nodes(3)
   const web = bench.cluster.service('web', { replicas: 3 })
   await bench.start()
@@ -120,7 +120,7 @@ t.test('the reconciler creates and places a service’s tasks, then sleeps', asy
 })
 
 t.test('an idle reconciler plans once a minute', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   bench.cluster.nodes(3)
   bench.cluster.service('web', { replicas: 3 })
   await bench.start()
@@ -136,7 +136,7 @@ t.test('an idle reconciler plans once a minute', async (t) => {
 })
 
 t.test('a burst of changes wakes the reconciler once', async (t) => {
-  const bench = await new Bench().start()
+  const bench = await new ReconcilerHarness().start()
   await bench.clock.advance(10)
   let passes = 0
   bench.view = () => {
@@ -150,7 +150,7 @@ t.test('a burst of changes wakes the reconciler once', async (t) => {
 })
 
 t.test('the reconciler wakes when a delay ends', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   bench.cluster.nodes(1)
   const web = bench.cluster.service('web', { restart: { delayMs: 5_000 } })
   await bench.start()
@@ -165,7 +165,7 @@ t.test('the reconciler wakes when a delay ends', async (t) => {
 })
 
 t.test('one command is under way at a time', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   bench.cluster.nodes(1)
   for (const name of ['a', 'b', 'c']) bench.cluster.service(name, { replicas: 4_000 })
   let open: Deferred<unknown> | undefined
@@ -194,7 +194,7 @@ for (const [name, fail] of [
   ['a command that is refused', () => Promise.resolve({ ok: false, code: 'ERR_SKEIN_NOT_FOUND', message: 'no quorum' })],
 ] as const) {
   t.test(`after ${name} the reconciler backs off and plans again`, async (t) => {
-    const bench = new Bench()
+    const bench = new ReconcilerHarness()
     bench.cluster.nodes(1)
     const web = bench.cluster.service('web')
     bench.onSubmit = fail
@@ -215,7 +215,7 @@ for (const [name, fail] of [
 }
 
 t.test('after stop nothing runs, fires or listens, even with a command under way', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   bench.cluster.nodes(1)
   bench.cluster.service('web')
   bench.onSubmit = () => new Promise(() => undefined)
@@ -232,17 +232,17 @@ t.test('after stop nothing runs, fires or listens, even with a command under way
 })
 
 t.test('the reconciler can be stopped while asleep or before it starts', async (t) => {
-  const bench = await new Bench().start()
+  const bench = await new ReconcilerHarness().start()
   await bench.clock.advance(10)
   await bench.reconciler.stop()
   t.equal(bench.clock.timers, 0)
-  const unused = new Bench()
+  const unused = new ReconcilerHarness()
   await unused.reconciler.stop()
   t.throws(() => unused.reconciler.start(), /started once/)
 })
 
 t.test('an error in a planner stops the loop, and is logged and reported through `ended`', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   bench.view = () => {
     throw new Error('broken invariant')
   }
@@ -254,7 +254,7 @@ t.test('an error in a planner stops the loop, and is logged and reported through
 })
 
 t.test('the reconciler reports why a task is pending until the task is placed', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   const node = bench.cluster.node('n', { labels: { disk: 'hdd' } })
   const web = bench.cluster.service('web', { placement: { constraints: ['node.labels.disk == ssd'] } })
   await bench.start()
@@ -271,7 +271,7 @@ t.test('the reconciler reports why a task is pending until the task is placed', 
 })
 
 t.test('a long plan yields to the event loop every 8 ms', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   for (const letter of 'abcdefghijklmnopqrst') bench.cluster.service(letter, { replicas: 0 })
   // Looking at a service takes 3 ms here.
   const slow = new Proxy(bench.cluster.tables, {
@@ -295,7 +295,7 @@ t.test('a long plan yields to the event loop every 8 ms', async (t) => {
 })
 
 t.test('the next leader goes on where the last one stopped', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   bench.cluster.nodes(2)
   const web = bench.cluster.service('web', { replicas: 2 })
   let left = 1
@@ -319,7 +319,7 @@ t.test('the next leader goes on where the last one stopped', async (t) => {
 })
 
 t.test('after a command with an unknown outcome the reconciler catches up, so no slot is filled twice', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   bench.cluster.nodes(2)
   const web = bench.cluster.service('web', { replicas: 1 })
   let inTheLog: readonly Op[] = []
@@ -341,7 +341,7 @@ t.test('after a command with an unknown outcome the reconciler catches up, so no
 
 t.test('a restarted cluster spreads its tasks again, and waits only briefly for missing nodes', async (t) => {
   for (const isOneAway of [false, true]) {
-    const bench = new Bench()
+    const bench = new ReconcilerHarness()
     const nodes = bench.cluster.nodes(3)
     for (const id of nodes) bench.cluster.nodeState(id, 'down')
     const web = bench.cluster.service('web', { replicas: 6 })
@@ -362,7 +362,7 @@ t.test('a restarted cluster spreads its tasks again, and waits only briefly for 
 })
 
 t.test('a leader that finds most nodes up waits for none', async (t) => {
-  const bench = new Bench()
+  const bench = new ReconcilerHarness()
   const nodes = bench.cluster.nodes(3)
   bench.cluster.nodeState(nodes[0] as string, 'down')
   const web = bench.cluster.service('web', { replicas: 2 })

@@ -9,7 +9,7 @@ import type { Task, TaskState } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
 
 /** Ends the task `uptimeMs` after each start. Returns the delays between each end and the next start. */
-function pauses(restart: RestartPolicy, uptimes: readonly number[], end: TaskState = 'failed', latencyMs = 0): number[] {
+function restartDelays(restart: RestartPolicy, uptimes: readonly number[], end: TaskState = 'failed', latencyMs = 0): number[] {
   const cluster = new BenchCluster()
   cluster.nodes(1)
   const web = cluster.service('web', { restart })
@@ -27,27 +27,27 @@ function pauses(restart: RestartPolicy, uptimes: readonly number[], end: TaskSta
 const times = (count: number, ms: number): number[] => Array.from({ length: count }, () => ms)
 
 t.test('without attemptsMax, delays double up to a minute, and reset after a minute of running', async (t) => {
-  t.same(pauses({}, times(6, 100)), [5_000, 10_000, 20_000, 40_000, 60_000, 60_000])
-  t.same(pauses({}, [100, 100, 60_000, 100]), [5_000, 10_000, 5_000, 10_000])
-  t.same(pauses({ delayMs: 1_000 }, times(8, 59_000)), [1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000])
+  t.same(restartDelays({}, times(6, 100)), [5_000, 10_000, 20_000, 40_000, 60_000, 60_000])
+  t.same(restartDelays({}, [100, 100, 60_000, 100]), [5_000, 10_000, 5_000, 10_000])
+  t.same(restartDelays({ delayMs: 1_000 }, times(8, 59_000)), [1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000])
 })
 
 t.test('delays are never below the configured delay', async (t) => {
-  t.same(pauses({ delayMs: 300_000 }, times(3, 100)), [300_000, 300_000, 300_000])
-  t.same(pauses({ delayMs: 45_000 }, times(3, 100)), [45_000, 60_000, 60_000])
+  t.same(restartDelays({ delayMs: 300_000 }, times(3, 100)), [300_000, 300_000, 300_000])
+  t.same(restartDelays({ delayMs: 45_000 }, times(3, 100)), [45_000, 60_000, 60_000])
 })
 
 t.test('a delay of 0 grows too, so that a crash loop cannot fill the log', async (t) => {
-  t.same(pauses({ delayMs: 0 }, times(5, 10)), [0, 100, 200, 400, 800])
+  t.same(restartDelays({ delayMs: 0 }, times(5, 10)), [0, 100, 200, 400, 800])
 })
 
 t.test('the delay is constant with attemptsMax, and after a task that completed', async (t) => {
-  t.same(pauses({ delayMs: 1_000, attemptsMax: 9 }, times(4, 100)), times(4, 1_000))
-  t.same(pauses({ delayMs: 1_000 }, times(4, 100), 'complete'), times(4, 1_000))
+  t.same(restartDelays({ delayMs: 1_000, attemptsMax: 9 }, times(4, 100)), times(4, 1_000))
+  t.same(restartDelays({ delayMs: 1_000 }, times(4, 100), 'complete'), times(4, 1_000))
 })
 
 t.test('delays grow as well where planning is slow, and under each new leader', async (t) => {
-  t.same(pauses({ delayMs: 1_000 }, times(5, 100), 'failed', 300), [1_000, 2_000, 4_000, 8_000, 16_000])
+  t.same(restartDelays({ delayMs: 1_000 }, times(5, 100), 'failed', 300), [1_000, 2_000, 4_000, 8_000, 16_000])
 })
 
 t.test('after a rejection, a task starts as soon as it is prepared', async (t) => {

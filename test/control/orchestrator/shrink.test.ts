@@ -57,10 +57,10 @@ t.test('a scale-down does not wait where there is nothing to choose', async (t) 
 })
 
 /** The progress that a client waiting for the service would see. */
-function outlookOf({ tables }: BenchCluster, id: string): ReturnType<typeof progressOfService> {
+function clientProgressOf({ tables }: BenchCluster, id: string): ReturnType<typeof progressOfService> {
   const service = tables.service(id)
   assert.ok(service !== undefined)
-  const lights = {
+  const presentContext = {
     leaderNode: () => undefined,
     raftRole: () => undefined,
     load: () => undefined,
@@ -71,7 +71,7 @@ function outlookOf({ tables }: BenchCluster, id: string): ReturnType<typeof prog
       return end?.task.handle === task.handle ? end.kind : undefined
     },
   }
-  const tasks = [...tables.tasksOfService(id)].map((task) => presentTask(tables, task, lights))
+  const tasks = [...tables.tasksOfService(id)].map((task) => presentTask(tables, task, presentContext))
   return progressOfService(presentService(tables, service), tasks)
 }
 
@@ -108,13 +108,13 @@ t.test('a scale-down at any moment keeps the slots that run well, and reports no
           if (again.length > 0) cluster.apply(...again)
           isScaled = true
         }
-        if (isScaled) assert.equal(outlookOf(cluster, web).exhausted, undefined)
+        if (isScaled) assert.equal(clientProgressOf(cluster, web).exhausted, undefined)
         cluster.settle()
         for (const task of cluster.running(web))
           if (isBad(task.slot) && cluster.nowMs >= task.observedAtMs + uptimeMs) cluster.observe(task, 'failed')
-        if (isScaled) assert.equal(outlookOf(cluster, web).exhausted, undefined)
+        if (isScaled) assert.equal(clientProgressOf(cluster, web).exhausted, undefined)
         cluster.nowMs += stepMs
-        idleSteps = isScaled && outlookOf(cluster, web).isReached ? idleSteps + 1 : 0
+        idleSteps = isScaled && clientProgressOf(cluster, web).isReached ? idleSteps + 1 : 0
         assert.ok(cluster.nowMs < beganMs + scaledAtMs + 20_000, 'it comes to its end')
       }
       assert.deepEqual(slots(cluster.running(web)), goodSlots)

@@ -12,7 +12,7 @@ import { startingReason } from '../../../lib/model/spec/health.js'
 import { JobCluster } from './job-cluster.js'
 
 const preDeploy = { command: ['migrate'] }
-const jobIn = (cluster: JobCluster): string => cluster.tables.serviceByName('web-pre-deploy')?.id ?? 'none'
+const preDeployJobOf = (cluster: JobCluster): string => cluster.tables.serviceByName('web-pre-deploy')?.id ?? 'none'
 const commandsOf = (cluster: JobCluster, id: string): unknown[] =>
   cluster.running(id).flatMap(({ specVersion }) => cluster.tables.spec(id, specVersion)?.task.command)
 
@@ -89,20 +89,20 @@ await t.test('the pre-deploy task runs once for each version, and its failure re
   const cluster = new JobCluster()
   const web = cluster.service('web', { preDeploy })
   cluster.settle()
-  t.same([cluster.tasks(web), commandsOf(cluster, jobIn(cluster))], [[], ['migrate']])
-  cluster.end(jobIn(cluster), 'complete')
+  t.same([cluster.tasks(web), commandsOf(cluster, preDeployJobOf(cluster))], [[], ['migrate']])
+  cluster.end(preDeployJobOf(cluster), 'complete')
   for (const replicas of [0, 2]) {
     cluster.update(web, { preDeploy, replicas })
     cluster.settleWithin()
   }
-  t.same([jobIn(cluster), cluster.running(web).length], ['none', 2])
+  t.same([preDeployJobOf(cluster), cluster.running(web).length], ['none', 2])
   const before = cluster.picture(web)
   cluster.update(web, { preDeploy, replicas: 2, task: { command: ['new'] } })
   cluster.settle()
-  cluster.end(jobIn(cluster), 'failed')
+  cluster.end(preDeployJobOf(cluster), 'failed')
   cluster.settleWithin()
   t.same(cluster.picture(web), before)
-  t.same(cluster.picture(jobIn(cluster)), ['1.1 shutdown failed'])
+  t.same(cluster.picture(preDeployJobOf(cluster)), ['1.1 shutdown failed'])
 })
 
 await t.test('a pre-deploy task that takes too long fails, and the same deploy tries again', async (t) => {
@@ -113,7 +113,7 @@ await t.test('a pre-deploy task that takes too long fails, and the same deploy t
   t.match(cluster.present(web).why, /pre-deploy task failed: did not end within 300000 ms/)
   cluster.apply(...retryFailedOps(cluster.tables, web))
   cluster.settle()
-  cluster.end(jobIn(cluster), 'complete')
+  cluster.end(preDeployJobOf(cluster), 'complete')
   t.equal(cluster.running(web).length, 1)
 })
 
@@ -124,8 +124,8 @@ await t.test('a second deploy lets the running pre-deploy task end before it sta
   cluster.update(web, { preDeploy: { command: ['second'] }, task: { command: ['new'] } })
   cluster.settle()
   for (const command of ['migrate', 'second']) {
-    t.same([commandsOf(cluster, jobIn(cluster)), cluster.tables.taskCount()], [[command], 1])
-    cluster.end(jobIn(cluster), 'complete')
+    t.same([commandsOf(cluster, preDeployJobOf(cluster)), cluster.tables.taskCount()], [[command], 1])
+    cluster.end(preDeployJobOf(cluster), 'complete')
   }
   t.same(commandsOf(cluster, web), ['new'])
 })

@@ -60,7 +60,7 @@ function unready(sim: RolloutSimulation, ...slots: readonly number[]): RolloutSi
 
 t.test('evaluateStops stops unready tasks first, and keeps the last working task', async (t) => {
   // Columns: the spec, the unready slots, the slots that should stop, and those that are allowed to, in order.
-  for (const [shape, out, requested, going] of [
+  for (const [shape, unreadySlots, requested, going] of [
     [{}, [], [1, 2], [1, 2]],
     [{}, [2], [1, 2], [2, 1]],
     [{}, [2, 3], [1, 2], [2]],
@@ -70,10 +70,10 @@ t.test('evaluateStops stops unready tasks first, and keeps the last working task
     [{ availability: { minRunning: 2 } }, [], [1, 2], [1]],
     [{ availability: { minRunning: 2 } }, [3], [1, 3], [3]],
   ] as const) {
-    const sim = unready(simWith(shape), ...out)
+    const sim = unready(simWith(shape), ...unreadySlots)
     const candidates = requested.map((slot) => taskIn(sim, slot))
     const decision = evaluateStops(new TaskRanking(sim.tables, sim.web, sim.nowMs, instantReports), candidates, 'replace')
-    t.same(slotsOf(decision.going), going, JSON.stringify([shape, out, requested]))
+    t.same(slotsOf(decision.going), going, JSON.stringify([shape, unreadySlots, requested]))
     t.equal(decision.reason === undefined, going.length === requested.length)
   }
 })

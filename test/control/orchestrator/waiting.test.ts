@@ -9,7 +9,7 @@ import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
 /** Starts one task on node a and leaves node b free, to examine why the task's successor waits. */
-function lone(shape: ServiceShape) {
+function singleTaskCluster(shape: ServiceShape) {
   const cluster = new BenchCluster()
   const node = cluster.node('a')
   const web = cluster.service('web', { replicas: 1, ...shape })
@@ -24,11 +24,11 @@ function lone(shape: ServiceShape) {
 }
 
 t.test('a task that runs waits for nothing', async (t) => {
-  t.equal(lone({}).reported(), undefined)
+  t.equal(singleTaskCluster({}).reported(), undefined)
 })
 
 t.test('a task in a restart delay reports the remaining time', async (t) => {
-  const { cluster, first, reported } = lone({ restart: { delayMs: 9_000 } })
+  const { cluster, first, reported } = singleTaskCluster({ restart: { delayMs: 9_000 } })
   cluster.observe(first, 'failed')
   cluster.settle()
   t.equal(reported(), 'waits 9 s after the attempt before it')
@@ -40,7 +40,9 @@ t.test('a task in a restart delay reports the remaining time', async (t) => {
 })
 
 t.test('a task reports a predecessor that may still run on an unreachable node', async (t) => {
-  const { cluster, node, first, reported } = lone({ task: { command: ['x'], selfFenceAfterMs: 20_000, stopGraceMs: 1_000 } })
+  const { cluster, node, first, reported } = singleTaskCluster({
+    task: { command: ['x'], selfFenceAfterMs: 20_000, stopGraceMs: 1_000 },
+  })
   let silentMs = 8_000
   cluster.silence = (id) => (id === node ? silentMs : 0)
   cluster.nodeState(node, 'down')
@@ -54,7 +56,7 @@ t.test('a task reports a predecessor that may still run on an unreachable node',
 })
 
 t.test('a task reports a predecessor that is still stopping', async (t) => {
-  const { cluster, web, first, reported } = lone({})
+  const { cluster, web, first, reported } = singleTaskCluster({})
   cluster.update(web, { replicas: 1, task: { command: ['y'] } })
   cluster.plan()
   cluster.obey((task) => task.handle !== first.handle)
@@ -63,7 +65,7 @@ t.test('a task reports a predecessor that is still stopping', async (t) => {
 })
 
 t.test('a delay does not hide that a task waits for its data', async (t) => {
-  const { cluster, web, first, reported } = lone({ restart: { delayMs: 9_000 } })
+  const { cluster, web, first, reported } = singleTaskCluster({ restart: { delayMs: 9_000 } })
   cluster.observe(first, 'failed')
   cluster.plan()
   const next = cluster.tasks(web).at(-1) as Task

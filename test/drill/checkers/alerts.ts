@@ -4,14 +4,14 @@
  */
 import type { Host } from '../site/host.js'
 import type { Alert } from './anomalies.js'
-import { alertOf, type Listed } from './problems.js'
+import { alertOf, type ListedProblem } from './problems.js'
 
 export class AlertReader {
   readonly #names = new Map<string, string>()
 
   /** Returns `no list` for release 0.4.0, which does not list problems. */
-  async read(desk: Host): Promise<readonly Alert[] | 'no list' | 'no response'> {
-    const status = await query<{ problems?: readonly Listed[] }>(desk, 'status')
+  async read(host: Host): Promise<readonly Alert[] | 'no list' | 'no response'> {
+    const status = await query<{ problems?: readonly ListedProblem[] }>(host, 'status')
     if (status?.problems === undefined) return status === undefined ? 'no response' : 'no list'
     const { problems } = status
     const ids = {
@@ -20,14 +20,14 @@ export class AlertReader {
     }
     for (const resource of ['node', 'service'] as const) {
       if (ids[resource].every((id) => this.#names.has(id))) continue
-      const list = await query<{ items: readonly { id: string; name: string }[] }>(desk, resource, 'ls')
+      const list = await query<{ items: readonly { id: string; name: string }[] }>(host, resource, 'ls')
       for (const { id, name } of list?.items ?? []) this.#names.set(id, name)
     }
     return problems.map((each) => alertOf(each, this.#names))
   }
 }
 
-async function query<T>(desk: Host, ...args: readonly string[]): Promise<T | undefined> {
-  const { code, stdout } = await desk.run(['skein', ...args, '--format', 'json', '--timeout', '20s'])
+async function query<T>(host: Host, ...args: readonly string[]): Promise<T | undefined> {
+  const { code, stdout } = await host.run(['skein', ...args, '--format', 'json', '--timeout', '20s'])
   return code === 0 ? (JSON.parse(stdout) as T) : undefined
 }

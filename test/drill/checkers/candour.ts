@@ -11,14 +11,14 @@ import { type Door, shopHost } from './clients.js'
  * The commands that an operator runs to diagnose a failing request, in order. `doctor` is last, because it starts containers on
  * every host.
  */
-export function questionsOn(errand: Errand, door: Door): readonly (readonly string[])[] {
+export function diagnosticCommandsFor(errand: Errand, door: Door): readonly (readonly string[])[] {
   const store = { order: [['why', 'tcp://db.shop:5432']], cart: [['why', 'tcp://cache.shop:6379']], page: [], socket: [] }
   return [['why', `http://${shopHost}/api/version`, '--address', door.address], ...store[errand], ['status'], ['doctor']]
 }
 
 /** The lines of a command that report a problem. */
-export async function complaintsOf(desk: Host, args: readonly string[]): Promise<readonly string[]> {
-  const { stdout, stderr } = await desk.run(['skein', ...args, '--wide', '--timeout', '20s'])
+export async function complaintsOf(host: Host, args: readonly string[]): Promise<readonly string[]> {
+  const { stdout, stderr } = await host.run(['skein', ...args, '--wide', '--timeout', '20s'])
   const lines = [...stdout.split('\n').filter((line) => /[✖○]|^(warning|broken)/.test(line)), ...stderr.split('\n')]
   // The warning about an old Node version names every host, and explains no outage.
   return lines.filter((line) => line.trim() !== '' && !line.includes('not checked') && !line.startsWith('○ runtime'))

@@ -11,9 +11,9 @@ import type { HostName } from '../steps.js'
 import { BrokenPromise, secondsOf, type Transcript, timeOf } from '../transcript.js'
 import { AlertReader } from './alerts.js'
 import { errands, roleOf } from './anomalies.js'
-import { complaintsOf, namesCause, questionsOn } from './candour.js'
+import { complaintsOf, diagnosticCommandsFor, namesCause } from './candour.js'
 import { Client, type Door } from './clients.js'
-import { findOverdue, type Typed } from './commands.js'
+import { findOverdue, type IssuedCommand } from './commands.js'
 import { nameOf, runningOn } from './containers.js'
 import { DataChecker } from './data.js'
 import { Journal } from './journal.js'
@@ -23,7 +23,7 @@ import { type Failure, needsOf, RequestChecker } from './requests.js'
 
 const checkIntervalMs = 1_000
 /** skein must name the cause of an outage that lasts longer than this. */
-const candourMs = 10_000
+const alertWithinMs = 10_000
 /** How long a task's connections may drain; see docs/guides/ports.md. */
 const drainMs = 30_000
 
@@ -31,7 +31,7 @@ export class DrillChecker {
   readonly journal = new Journal(() => performance.now())
   readonly requests = new RequestChecker(this.journal)
   readonly alerts = new AlertReader()
-  readonly openCommands = new Set<Typed>()
+  readonly openCommands = new Set<IssuedCommand>()
   readonly data: DataChecker
   /** Since when the clients keep their WebSockets open. Undefined while they replace them. */
   holdsSocketsSinceMs: number | undefined
@@ -57,7 +57,7 @@ export class DrillChecker {
   /** Resolves after `close`, and rejects as soon as a guarantee is violated. */
   async watch(): Promise<void> {
     const { signal } = this.#closing
-    await Promise.all([...this.#clients.map((client) => client.run(signal)), this.#watchEngines(), this.#watchCandour()])
+    await Promise.all([...this.#clients.map((client) => client.run(signal)), this.#watchEngines(), this.#watchAlerting()])
   }
 
   close(): void {
@@ -115,35 +115,36 @@ export class DrillChecker {
   /**
    * Checks that skein names the cause of each long gap, one gap at a time. One response counts for all gaps whose cause it names.
    */
-  async #watchCandour(): Promise<void> {
+  async #watchAlerting(): Promise<void> {
     const explained = new Set<number | undefined>()
-    const isOpen = ({ failure }: Client): boolean =>
+    const isUnexplained = ({ failure }: Client): boolean =>
       failure !== undefined &&
-      failure.endMs - failure.gapStartMs > candourMs &&
+      failure.endMs - failure.gapStartMs > alertWithinMs &&
       !explained.has(failure.gapStartMs) &&
       !this.journal.excuse('unexplained outage', { isStarting: false, door: failure.door }, `${failure.gapStartMs}`)
     for (; !this.#closing.signal.aborted; await sleep(checkIntervalMs)) {
-      const client = this.#clients.find(isOpen)
-      const desk = this.#hosts.find(({ name }) => this.journal.disturbances.every(({ host }) => host !== name))
-      if (client === undefined || desk === undefined) continue
-      const listed = await this.alerts.read(desk)
+      const client = this.#clients.find(isUnexplained)
+      const healthyHost = this.#hosts.find(({ name }) => this.journal.disturbances.every(({ host }) => host !== name))
+      if (client === undefined || healthyHost === undefined) continue
+      const listed = await this.alerts.read(healthyHost)
       const alerts = typeof listed === 'string' ? [] : listed
-      this.#transcript.record([`    ${desk.name}$ skein status`, ...alerts.map(({ text }) => `✖ ${text}`)].join('\n'))
+      this.#transcript.record([`    ${healthyHost.name}$ skein status`, ...alerts.map(({ text }) => `✖ ${text}`)].join('\n'))
       for (const { errand, failure } of this.#clients)
         if (alerts.some((each) => explains(each, { needs: needsOf(errand) }, this.journal.disturbances)))
           explained.add(failure?.gapStartMs)
-      for (const args of listed === 'no list' ? questionsOn(client.errand, client.door) : []) {
-        if (!isOpen(client)) break
-        const complaints = await complaintsOf(desk, args)
-        this.#transcript.record(`    ${desk.name}$ skein ${args.join(' ')}\n${complaints.join('\n')}`)
+      for (const args of listed === 'no list' ? diagnosticCommandsFor(client.errand, client.door) : []) {
+        if (!isUnexplained(client)) break
+        const complaints = await complaintsOf(healthyHost, args)
+        this.#transcript.record(`    ${healthyHost.name}$ skein ${args.join(' ')}\n${complaints.join('\n')}`)
         for (const { errand, failure } of this.#clients)
           if (namesCause(complaints, errand, this.journal.disturbances)) explained.add(failure?.gapStartMs)
       }
-      if (!isOpen(client)) continue
+      if (!isUnexplained(client)) continue
       // The commands may have seen a cluster that had just recovered. Only a later request can tell.
       const requestedMs = performance.now()
-      while (isOpen(client) && (client.failure?.startMs ?? 0) < requestedMs + 2 * checkIntervalMs) await sleep(checkIntervalMs)
-      if (isOpen(client))
+      while (isUnexplained(client) && (client.failure?.startMs ?? 0) < requestedMs + 2 * checkIntervalMs)
+        await sleep(checkIntervalMs)
+      if (isUnexplained(client))
         throw new BrokenPromise(
           'candour',
           `${client.errand} through ${client.door.name} has failed for over 10 s, and skein does not name the cause`,

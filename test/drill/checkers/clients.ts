@@ -20,7 +20,7 @@ const timeoutMs = 6_000
 /** Twelve clients at this pace leave two cores enough time for three hosts. */
 const pauseMs = 250
 
-const visitMs = 3_000
+const socketLifetimeMs = 3_000
 
 export interface Door {
   readonly name: HostName
@@ -28,7 +28,7 @@ export interface Door {
 }
 
 /** Receives a client's results. The ledgers record the writes that the shop has acknowledged. */
-export interface Witness {
+export interface ClientObserver {
   readonly ledgers: Readonly<Record<'order' | 'cart', Ledger>>
   /** Whether a WebSocket stays open for ever, or is replaced after a few seconds. */
   holdsSockets(): boolean
@@ -46,15 +46,15 @@ export class Client {
   /** The start of the first success after the last failure. */
   wellSinceMs = Infinity
   successes = 0
-  readonly #witness: Witness
+  readonly #observer: ClientObserver
   readonly #agent = new Agent({ keepAlive: true })
   #socket: WebSocket | undefined
   #socketSinceMs = 0
 
-  constructor(door: Door, errand: Errand, witness: Witness) {
+  constructor(door: Door, errand: Errand, observer: ClientObserver) {
     this.door = door
     this.errand = errand
-    this.#witness = witness
+    this.#observer = observer
   }
 
   /** Sends requests until the signal aborts. Rejects with `BrokenPromise` if one of the drill's guarantees is violated. */
@@ -68,7 +68,7 @@ export class Client {
         this.#fail(startMs, error as Error)
         continue
       }
-      if (this.failure !== undefined) this.#witness.recovered(this.failure)
+      if (this.failure !== undefined) this.#observer.recovered(this.failure)
       this.failure = undefined
       this.wellSinceMs = Math.min(this.wellSinceMs, startMs)
       this.successes++
@@ -82,14 +82,14 @@ export class Client {
     const gapStartMs = this.failure?.gapStartMs ?? startMs
     this.failure = { door: this.door.name, errand: this.errand, startMs, endMs: performance.now(), gapStartMs, text }
     this.wellSinceMs = Infinity
-    this.#witness.failed(this.failure)
+    this.#observer.failed(this.failure)
   }
 
   async #doErrand(): Promise<void> {
     const { errand } = this
     if (errand === 'socket') return await this.#ping()
     if (errand === 'page') return expect(200, await sendHttp(this.door, 'GET', '/api/version', this.#agent))
-    const ledger = this.#witness.ledgers[errand]
+    const ledger = this.#observer.ledgers[errand]
     const id = ledger.nextId()
     expect(201, await sendHttp(this.door, 'PUT', `/api/${errand}s/${id}`, this.#agent))
     ledger.acknowledge(id)
@@ -105,8 +105,8 @@ export class Client {
   /** A closed WebSocket is no failure if a new one opens at once, as every deploy closes them. */
   async #ping(): Promise<void> {
     const signal = AbortSignal.timeout(timeoutMs)
-    if (!this.#witness.holdsSockets() && performance.now() - this.#socketSinceMs > visitMs) this.#socket?.close()
-    else if (this.#socket?.readyState === WebSocket.CLOSED && this.failure === undefined) this.#witness.lostSocket(this.door)
+    if (!this.#observer.holdsSockets() && performance.now() - this.#socketSinceMs > socketLifetimeMs) this.#socket?.close()
+    else if (this.#socket?.readyState === WebSocket.CLOSED && this.failure === undefined) this.#observer.lostSocket(this.door)
     try {
       if (this.#socket?.readyState !== WebSocket.OPEN) {
         this.#socket = new WebSocket(`ws://${this.door.address}/api/live`, { headers: { host: shopHost } })

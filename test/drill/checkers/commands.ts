@@ -9,23 +9,23 @@ import type { Journal } from './journal.js'
  * A command's time limit, from its start or from the last repair of a fault. It allows for five replicas that each drain for 30
  * s.
  */
-const commandMs = 300_000
+const commandTimeoutMs = 300_000
 
-export interface Typed extends Pick<FailedCommand, 'startMs' | 'precondition'> {
+export interface IssuedCommand extends Pick<FailedCommand, 'startMs' | 'precondition'> {
   /** The arguments after `skein`. */
   readonly line: string
 }
 
-export function findOverdue(open: Iterable<Typed>, { nowMs, repairedMs }: Journal): string | undefined {
-  const overdue = [...open].find(({ startMs }) => nowMs > Math.max(startMs, repairedMs) + commandMs)
-  return overdue && `skein ${overdue.line} has not ended after ${commandMs / 1_000} s without a fault`
+export function findOverdue(open: Iterable<IssuedCommand>, { nowMs, repairedMs }: Journal): string | undefined {
+  const overdue = [...open].find(({ startMs }) => nowMs > Math.max(startMs, repairedMs) + commandTimeoutMs)
+  return overdue && `skein ${overdue.line} has not ended after ${commandTimeoutMs / 1_000} s without a fault`
 }
 
 /**
  * Records the end of a command, and describes it if it is an unexpected failure.
  * @param code Undefined after a success.
  */
-export function checkExit({ line, ...typed }: Typed, code: string | undefined, journal: Journal): string | undefined {
+export function checkExit({ line, ...typed }: IssuedCommand, code: string | undefined, journal: Journal): string | undefined {
   const [resource = '', subcommand, volume] = line.split(' ')
   const store = resource === 'volume' ? (volume === 'shop_db-data' ? 'db' : 'cache') : undefined
   if (store !== undefined) journal.record(`${subcommand} ${store}`, code === undefined ? 'succeeded' : 'failed')

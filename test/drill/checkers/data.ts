@@ -6,7 +6,7 @@
 import type { Host } from '../site/host.js'
 import { BrokenPromise } from '../transcript.js'
 import type { DataOwners } from './anomalies.js'
-import { exec, nameOf, type Placed, runningOn } from './containers.js'
+import { exec, type HostContainer, nameOf, runningOn } from './containers.js'
 import { Ledger } from './ledger.js'
 
 export class DataChecker {
@@ -30,7 +30,7 @@ export class DataChecker {
   }
 
   /** Checks the containers that run now. */
-  async check(running: readonly Placed[]): Promise<void> {
+  async check(running: readonly HostContainer[]): Promise<void> {
     for (const [errand, service] of [
       ['order', 'db'],
       ['cart', 'cache'],
@@ -55,7 +55,7 @@ export class DataChecker {
 
   /** Compares everything that was acknowledged with what the database and the cache hold. Both must run. */
   async audit(): Promise<void> {
-    const owed = { orders: this.ledgers.order.ids, carts: this.ledgers.cart.ids }
+    const acknowledged = { orders: this.ledgers.order.ids, carts: this.ledgers.cart.ids }
     const orders = await this.#query('db', (db) => query(db, 'select id from orders'))
     const carts = await this.#query('cache', (cache) => exec(cache, 'redis-cli', '--raw', 'keys', 'cart:*'))
     for (const [what, held] of [
@@ -64,8 +64,9 @@ export class DataChecker {
     ] as const) {
       if (held === undefined) throw new BrokenPromise('data', `the ${what} cannot be read`)
       const ids = new Set(held.split('\n'))
-      const lost = owed[what].filter((id) => !ids.has(id))
-      if (lost.length > 0) throw new BrokenPromise('data', `${lost.length} of ${owed[what].length} acknowledged ${what} are gone`)
+      const lost = acknowledged[what].filter((id) => !ids.has(id))
+      if (lost.length > 0)
+        throw new BrokenPromise('data', `${lost.length} of ${acknowledged[what].length} acknowledged ${what} are gone`)
     }
   }
 
@@ -75,12 +76,15 @@ export class DataChecker {
     return count === undefined ? undefined : Number(count)
   }
 
-  async #query(service: string, question: (container: Placed) => Promise<string | undefined>): Promise<string | undefined> {
+  async #query(
+    service: string,
+    question: (container: HostContainer) => Promise<string | undefined>,
+  ): Promise<string | undefined> {
     const container = (await runningOn(this.#hosts)).find((each) => each.service === service)
     return container && (await question(container))
   }
 }
 
-function query(db: Placed, sql: string): Promise<string | undefined> {
+function query(db: HostContainer, sql: string): Promise<string | undefined> {
   return exec(db, 'psql', '-U', 'shop', '-Atc', sql)
 }

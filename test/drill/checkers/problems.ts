@@ -6,7 +6,7 @@ import { type Alert, type Disturbance, type Outage, roleOf } from './anomalies.j
 import type { Journal } from './journal.js'
 
 /** A problem as `skein status` prints it in JSON. */
-export interface Listed {
+export interface ListedProblem {
   readonly id: string
   readonly kind: string
   readonly severity: string
@@ -21,7 +21,7 @@ export interface Listed {
 export type Moment = 'after a step' | 'at the end'
 
 /** @param names The names of services and nodes, by id. */
-export function alertOf(listed: Listed, names: ReadonlyMap<string, string>): Alert {
+export function alertOf(listed: ListedProblem, names: ReadonlyMap<string, string>): Alert {
   const { id, kind, severity, service, node, affects = [] } = listed
   const roleById = (each: string): string => roleOf(names.get(each) ?? each)
   return {

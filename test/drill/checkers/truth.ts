@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import type { Shop } from '../operator/shop.js'
 import type { Host } from '../site/host.js'
 import { sendHttp } from './clients.js'
-import { exec, nameOf, type Placed, runningOn } from './containers.js'
+import { exec, type HostContainer, nameOf, runningOn } from './containers.js'
 
 /** Describes the first difference between the hosts and `shop`, or returns undefined. */
 export async function findDifference(shop: Shop, hosts: readonly Host[]): Promise<string | undefined> {
@@ -15,14 +15,14 @@ export async function findDifference(shop: Shop, hosts: readonly Host[]): Promis
     const count = running.filter((each) => each.service === service).length
     if (count !== replicas) return `${service} has ${count} containers, not ${replicas}`
   }
-  return (await findStranger(shop, running)) ?? (await findWrongDoor(shop, hosts))
+  return (await findUnexpectedContainer(shop, running)) ?? (await findWrongResponse(shop, hosts))
 }
 
 /**
  * Describes the first container that does not match `shop`, or returns undefined. A fault may remove a container at any moment,
  * so missing and unresponsive containers are ignored.
  */
-export async function findStranger(shop: Shop, running: readonly Placed[]): Promise<string | undefined> {
+export async function findUnexpectedContainer(shop: Shop, running: readonly HostContainer[]): Promise<string | undefined> {
   for (const container of running) {
     const { service, labels } = container
     if (service === 'report' || service.endsWith('-pre-deploy')) continue
@@ -38,7 +38,7 @@ export async function findStranger(shop: Shop, running: readonly Placed[]): Prom
   return undefined
 }
 
-async function findWrongDoor(shop: Shop, hosts: readonly Host[]): Promise<string | undefined> {
+async function findWrongResponse(shop: Shop, hosts: readonly Host[]): Promise<string | undefined> {
   for (const host of hosts) {
     const { status, body } = await sendHttp(host, 'GET', '/api/version').catch((error: Error) => ({
       status: 0,

@@ -3,13 +3,13 @@
  * of Docker Hub's. It has busybox, the users, and a `run-as` script to switch user.
  */
 import { type Files, run, script } from './layer.js'
-import type { Settings } from './registry.js'
+import type { ImageSettings } from './registry.js'
 
 export interface StandIn {
   /** The files of this machine whose shared libraries the image needs. */
   readonly programs: readonly string[]
   readonly files: Files
-  readonly settings: Settings
+  readonly settings: ImageSettings
 }
 
 export const searchPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'

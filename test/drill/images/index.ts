@@ -13,7 +13,7 @@ import { nginx } from './nginx.js'
 import { node } from './node.js'
 import { postgres, postgresVersion } from './postgres.js'
 import { redis } from './redis.js'
-import { Registry, type Stored } from './registry.js'
+import { Registry, type StoredBlob } from './registry.js'
 import { appFiles, type Behaviour, publicNames, releaseOf } from './shop.js'
 
 export interface ShopImages {
@@ -44,7 +44,7 @@ export async function publishImages(registry: string, scratchDir: string): Promi
   const common = await librariesOf([setpriv, ...nginx.programs, ...node.programs])
   const base = upload('base', { ...(await baseFiles()), ...copies(common) })
 
-  async function publish(reference: string, { programs, files, settings }: StandIn): Promise<Stored[]> {
+  async function publish(reference: string, { programs, files, settings }: StandIn): Promise<StoredBlob[]> {
     const [name, tag = 'latest'] = reference.split(':')
     const repository = `library/${name}`
     const libraries = (await librariesOf(programs)).filter((path) => !common.includes(path))

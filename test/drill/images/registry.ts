@@ -3,14 +3,14 @@ import { createHash } from 'node:crypto'
 import { request } from 'node:http'
 
 /** Content that the registry holds in `repository`. */
-export interface Stored {
+export interface StoredBlob {
   readonly repository: string
   readonly digest: string
   readonly size: number
 }
 
 /** The `config` of an image, under the names of the OCI image specification. */
-export interface Settings {
+export interface ImageSettings {
   readonly Env: readonly string[]
   readonly Entrypoint?: readonly string[]
   readonly Cmd: readonly string[]
@@ -30,7 +30,7 @@ export class Registry {
     this.#address = address
   }
 
-  async upload(repository: string, content: Buffer): Promise<Stored> {
+  async upload(repository: string, content: Buffer): Promise<StoredBlob> {
     const digest = `sha256:${createHash('sha256').update(content).digest('hex')}`
     const target = new URL(await this.#send('POST', `/v2/${repository}/blobs/uploads/`, 202), `http://${this.#address}`)
     target.searchParams.set('digest', digest)
@@ -39,7 +39,7 @@ export class Registry {
   }
 
   /** The layers must be uncompressed, so that their digests are also their diff ids. */
-  async putImage(repository: string, tag: string, layers: readonly Stored[], settings: Settings): Promise<void> {
+  async putImage(repository: string, tag: string, layers: readonly StoredBlob[], settings: ImageSettings): Promise<void> {
     for (const { digest, repository: from } of layers)
       if (from !== repository) await this.#send('POST', `/v2/${repository}/blobs/uploads/?mount=${digest}&from=${from}`, 201)
     const created = new Date().toISOString()

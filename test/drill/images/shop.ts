@@ -8,7 +8,7 @@ import { parse } from 'yaml'
 import { projectDir } from '../site/software.js'
 import { type Files, writeEntry } from './layer.js'
 import { node } from './node.js'
-import type { Settings } from './registry.js'
+import type { ImageSettings } from './registry.js'
 
 export type Behaviour = 'good' | 'crashing' | 'never-healthy' | 'slow' | 'faulty'
 
@@ -67,7 +67,7 @@ export function appFiles(): Files {
 }
 
 /** The last layer of a release, and its settings. Only the default command runs the prelude, so jobs are not affected. */
-export function releaseOf(name: string, behaviour: Behaviour): { files: Files; settings: Settings } {
+export function releaseOf(name: string, behaviour: Behaviour): { files: Files; settings: ImageSettings } {
   const files = { '/app/VERSION': { text: `${name}\n` } }
   const settings = {
     ...node.settings,

@@ -23,7 +23,7 @@ export async function autoscale(operator: Operator): Promise<() => Promise<void>
     const failure = { door: door.name, startMs, gapStartMs: startMs, endMs: performance.now(), text: `${status} ${body.trim()}` }
     if (status !== 200) operator.checker.requests.failed({ ...failure, errand: 'kiosk' })
   }
-  const has = (wanted: number, meanwhile?: () => Promise<unknown>): Promise<void> =>
+  const waitForContainers = (wanted: number, meanwhile?: () => Promise<unknown>): Promise<void> =>
     operator.waitUntil(`the kiosk has ${wanted} containers`, async () => {
       await meanwhile?.()
       const { length } = (await runningOn(hosts)).filter(({ service }) => service === 'kiosk')
@@ -37,8 +37,8 @@ export async function autoscale(operator: Operator): Promise<() => Promise<void>
   const visitors = hosts.map(async (door) => {
     for (; !over.signal.aborted; await sleep(200)) await visit(door)
   })
-  await Promise.all([has(3).finally(() => over.abort()), ...visitors])
-  await has(0)
-  await has(1, () => visit(operator.desk))
+  await Promise.all([waitForContainers(3).finally(() => over.abort()), ...visitors])
+  await waitForContainers(0)
+  await waitForContainers(1, () => visit(operator.desk))
   return async () => void (await operator.insist(['service', 'rm', 'kiosk']))
 }

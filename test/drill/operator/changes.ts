@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { roleOf } from '../checkers/anomalies.js'
 import { sendHttp } from '../checkers/clients.js'
 import { runningOn } from '../checkers/containers.js'
-import { findDifference, findStranger, replicasOf } from '../checkers/truth.js'
+import { findDifference, findUnexpectedContainer, replicasOf } from '../checkers/truth.js'
 import { canaryHost } from '../images/shop.js'
 import type { Output } from '../site/boot.js'
 import type { Host } from '../site/host.js'
@@ -136,8 +136,8 @@ function isExcused({ checker: { journal } }: Operator, hosts: readonly string[])
 async function findUnexcused(operator: Operator, shop: Shop): Promise<string | undefined> {
   const running = await runningOn(operator.site.hosts)
   for (const container of running) {
-    const stranger = await findStranger(shop, [container])
-    if (stranger !== undefined && !isExcused(operator, [container.host.name])) return stranger
+    const unexpectedContainer = await findUnexpectedContainer(shop, [container])
+    if (unexpectedContainer !== undefined && !isExcused(operator, [container.host.name])) return unexpectedContainer
   }
   for (const [service, replicas] of Object.entries(replicasOf(shop))) {
     const { length } = running.filter((each) => each.service === service)
@@ -165,9 +165,9 @@ async function deployBad(operator: Operator, next: Shop, ...flags: readonly stri
  */
 async function deployFaulty(operator: Operator, next: Shop): Promise<FollowUp> {
   const over = new AbortController()
-  const visit = async (door: Host): Promise<void> => {
+  const visit = async (host: Host): Promise<void> => {
     for (; !over.signal.aborted; await sleep(100))
-      await sendHttp(door, 'GET', '/api/version', false, canaryHost).catch(() => undefined)
+      await sendHttp(host, 'GET', '/api/version', false, canaryHost).catch(() => undefined)
   }
   const visitors = Promise.all(operator.site.hosts.map(visit))
   const followUp = await deployBad(operator, next).finally(() => over.abort())

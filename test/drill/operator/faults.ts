@@ -41,9 +41,9 @@ export async function playFault(operator: Operator, fault: Fault, scene: Scene):
   await queued
 }
 
-type Loss = Exclude<Fault['kind'], 'registry-away' | 'restart-peer'>
+type HostFaultKind = Exclude<Fault['kind'], 'registry-away' | 'restart-peer'>
 
-async function damageAndRepair(operator: Operator, kind: Loss, host: Host, outage: () => Promise<void>): Promise<void> {
+async function damageAndRepair(operator: Operator, kind: HostFaultKind, host: Host, outage: () => Promise<void>): Promise<void> {
   switch (kind) {
     case 'restart-engine':
       await host.stopEngine()

@@ -15,18 +15,18 @@ const offSite = 'file:///srv'
  * Work to run once the cluster has recovered. It must wait, because a command that a fault interrupts leaves its transfer
  * running.
  */
-type Rest = () => Promise<void>
+type AfterRecovery = () => Promise<void>
 
 export async function moveData(
   operator: Operator,
   service: 'db' | 'cache',
   { losesDisk }: { readonly losesDisk: boolean },
-): Promise<Rest> {
+): Promise<AfterRecovery> {
   const { checker } = operator
-  const errand = service === 'db' ? 'order' : 'cart'
+  const dataKind = service === 'db' ? 'order' : 'cart'
   const { owners, targets } = checker.data
-  const to = hostAfter(owners[errand])
-  targets[errand] = to
+  const to = hostAfter(owners[dataKind])
+  targets[dataKind] = to
   checker.journal.recordHost(service, to)
   const repaired = checker.journal.disturb(service)
   const output = await operator.skein(['volume', 'move', service === 'db' ? database : `${shopDir}/data`, '--to', to])
@@ -34,13 +34,13 @@ export async function moveData(
     repaired()
     // The receiver may be destroyed before the checker has seen the task there. The data then starts on another host.
     if (!losesDisk)
-      await operator.waitUntil(`${service} runs on ${to}`, () => (owners[errand] === to ? undefined : 'it does not'))
+      await operator.waitUntil(`${service} runs on ${to}`, () => (owners[dataKind] === to ? undefined : 'it does not'))
   }
   const followUp = async (): Promise<void> => {
     await tidyUp(operator)
     repaired()
     await operator.waitUntil('the shop answers', () => checker.findUnserved())
-    delete targets[errand]
+    delete targets[dataKind]
     // An earlier backup names the data's old node.
     await saveCluster(operator)
   }
@@ -55,14 +55,14 @@ export async function restoreCopy(
   operator: Operator,
   { losesDisk }: { readonly losesDisk: boolean },
   way: 'copy' | 'off-site',
-): Promise<Rest> {
+): Promise<AfterRecovery> {
   const { checker } = operator
   const ledger = checker.data.ledgers.order
   const [orders, owner = ''] = [ledger.ids, checker.data.owners.order]
   const followUp = (): Promise<void> => tidyUp(operator)
   // The database is paused too briefly for a request to fail.
-  const taking = way === 'copy' ? ['volume', 'copy', database] : ['backup', '--to', offSite]
-  const copied = await operator.skein(taking, withPassphrase)
+  const saveArgs = way === 'copy' ? ['volume', 'copy', database] : ['backup', '--to', offSite]
+  const copied = await operator.skein(saveArgs, withPassphrase)
   if (copied.code !== 0 || losesDisk) return followUp
   ledger.isLost = true
   const from = way === 'copy' ? [] : ['--from', offSite]

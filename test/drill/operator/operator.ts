@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { complaintsOf } from '../checkers/candour.js'
 import type { DrillChecker } from '../checkers/checker.js'
 import { shopHost } from '../checkers/clients.js'
-import { checkExit, failureCode, migrationReason, type Typed } from '../checkers/commands.js'
+import { checkExit, failureCode, type IssuedCommand, migrationReason } from '../checkers/commands.js'
 import type { ShopImages } from '../images/index.js'
 import { writeSources } from '../images/shop.js'
 import type { Output } from '../site/boot.js'
@@ -95,7 +95,7 @@ export class Operator {
     this.shop = shop
   }
 
-  async deploy(shop: Shop, flags: readonly string[] = [], precondition?: Typed['precondition']): Promise<Output> {
+  async deploy(shop: Shop, flags: readonly string[] = [], precondition?: IssuedCommand['precondition']): Promise<Output> {
     const { image, build } = shop.app
     const isBuilding = build !== undefined && !this.built.has(image)
     checkOut(shop, this.desk)
@@ -107,7 +107,7 @@ export class Operator {
   }
 
   /** Runs a command that must end, and may fail only with a code that an exception lists. */
-  async skein(args: readonly string[], options?: HostRunOptions, precondition?: Typed['precondition']): Promise<Output> {
+  async skein(args: readonly string[], options?: HostRunOptions, precondition?: IssuedCommand['precondition']): Promise<Output> {
     const { journal, openCommands } = this.checker
     const typed = { line: args.join(' '), precondition, startMs: performance.now() }
     openCommands.add(typed)
@@ -127,7 +127,7 @@ export class Operator {
    * Checks that a command succeeded, or failed in an allowed way.
    * @throws BrokenPromise
    */
-  checkExit(typed: Typed, code: string | undefined): void {
+  checkExit(typed: IssuedCommand, code: string | undefined): void {
     const unexpected = checkExit(typed, code, this.checker.journal)
     if (unexpected !== undefined) throw new BrokenPromise('progress', unexpected)
   }

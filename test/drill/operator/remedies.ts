@@ -51,27 +51,27 @@ async function recoverIfAlone(operator: Operator): Promise<void> {
 }
 
 /** Restarts the services whose data was destroyed. The cache starts empty, and the database is loaded from the last dump. */
-export async function replaceData(operator: Operator, lost: readonly Stored[]): Promise<void> {
+export async function replaceData(operator: Operator, lost: readonly DataKind[]): Promise<void> {
   await Promise.all(lost.map((errand) => waitForData(operator, errand)))
   if (lost.includes('cart')) operator.checker.data.ledgers.cart.recover([])
   if (lost.includes('order')) await loadDump(operator)
 }
 
 /** `order` is the database's data, and `cart` is the cache's. */
-type Stored = 'order' | 'cart'
+type DataKind = 'order' | 'cart'
 
 /**
  * Waits until the database or the cache runs, and meanwhile runs the `volume bind` or `volume move` that `skein task why`
  * suggests. `--empty` is used only for destroyed data.
  */
-export async function waitForData(operator: Operator, errand: Stored): Promise<void> {
+export async function waitForData(operator: Operator, dataKind: DataKind): Promise<void> {
   const { data } = operator.checker
-  const { isLost } = data.ledgers[errand]
-  const service = errand === 'order' ? 'db' : 'cache'
-  let isAdvised = false
+  const { isLost } = data.ledgers[dataKind]
+  const service = dataKind === 'order' ? 'db' : 'cache'
+  let hasFollowedAdvice = false
   await operator.waitUntil(`${service} runs`, async () => {
     if ((await runningOn(operator.site.hosts)).some((each) => each.service === service)) return undefined
-    if (isAdvised) return 'the remedy did not help'
+    if (hasFollowedAdvice) return 'the remedy did not help'
     const advice = (await operator.desk.run(['skein', 'task', 'why', `shop_${service}.1`, '--wide'])).stdout
     const [back] = isLost ? [] : commandsIn(advice, 'volume move')
     const command =
@@ -83,7 +83,8 @@ export async function waitForData(operator: Operator, errand: Stored): Promise<v
     operator.transcript.record(`    skein says: ${advice.split('\n')[0]}`)
     if (isLost && service === 'db') data.acceptEmptyDatabase()
     // skein prints the placeholder NODE if it cannot tell which node has the data.
-    isAdvised = (await operator.skein(command.map((word) => (word === 'NODE' ? (data.owners[errand] ?? word) : word)))).code === 0
+    hasFollowedAdvice =
+      (await operator.skein(command.map((word) => (word === 'NODE' ? (data.owners[dataKind] ?? word) : word)))).code === 0
     return 'the remedy failed'
   })
 }

@@ -10,7 +10,7 @@ import type { Operator } from './operator.js'
 import { waitForData } from './remedies.js'
 
 /** The desk's peer starts alone, on an empty or a restored directory. The others join it. */
-export async function found(operator: Operator): Promise<void> {
+export async function bootstrapCluster(operator: Operator): Promise<void> {
   const { desk, site } = operator
   desk.join = undefined
   desk.peer.start()
@@ -23,7 +23,7 @@ export async function found(operator: Operator): Promise<void> {
   await operator.waitForCluster()
 }
 
-const previousLevel = 4
+const previousFeatureLevel = 4
 
 /**
  * Upgrades one peer at a time, as in docs/guides/upgrade.md. Release 0.4.0 waits 30 s for a WebSocket when it stops, so each stop
@@ -49,7 +49,7 @@ export async function upgrade(operator: Operator): Promise<void> {
   }
   await operator.waitUntil('the level has risen', async () => {
     const { level } = (await operator.read<{ level?: number }>('status')) ?? {}
-    return level !== undefined && level > previousLevel ? undefined : `it is ${level}`
+    return level !== undefined && level > previousFeatureLevel ? undefined : `it is ${level}`
   })
   await operator.insist(['service', 'update', 'shop_cache', '--constraint-rm', constraint])
 }
@@ -73,7 +73,7 @@ export async function restore(operator: Operator): Promise<void> {
   operator.earlierApps = [...backup.earlierApps]
   operator.mayBeRolledBack = true
   checker.journal.record('deploy app', backup.isRolledBack ? 'failed' : 'succeeded')
-  await found(operator)
+  await bootstrapCluster(operator)
   await Promise.all([waitForData(operator, 'order'), waitForData(operator, 'cart')])
   repaired()
 }

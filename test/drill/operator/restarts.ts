@@ -11,15 +11,15 @@ import type { Operator } from './operator.js'
 
 export async function restartPeer(operator: Operator, host: Host, end: PeerEnd, isOverlapped: boolean): Promise<void> {
   const isSeamless = end !== 'stop-tasks' && !isOverlapped
-  await setKeeping(operator, [host], end !== 'stop-tasks')
+  await setKeepTasks(operator, [host], end !== 'stop-tasks')
   const play = (): Promise<void> => (end === 'crash' ? crash(operator, host) : restart(operator, host))
-  await (isSeamless ? seamlessly(operator, play) : excused(operator, host, play))
+  await (isSeamless ? seamlessly(operator, play) : withOutageAllowed(operator, host, play))
 }
 
 /** Upgrades between two builds of this release, as in docs/guides/upgrade.md. */
 export async function upgradeBuild(operator: Operator): Promise<void> {
   const { hosts } = operator.site
-  await setKeeping(operator, hosts, true)
+  await setKeepTasks(operator, hosts, true)
   await seamlessly(operator, async () => {
     for (const host of hosts) {
       host.release = host.release === 'current' ? 'rebuilt' : 'current'
@@ -30,15 +30,15 @@ export async function upgradeBuild(operator: Operator): Promise<void> {
 }
 
 /** `--keep-tasks` is a start-up flag, so each peer that runs with the other setting is restarted. */
-async function setKeeping(operator: Operator, hosts: readonly Host[], keepsTasks: boolean): Promise<void> {
+async function setKeepTasks(operator: Operator, hosts: readonly Host[], keepsTasks: boolean): Promise<void> {
   for (const host of hosts.filter((each) => each.keepsTasks !== keepsTasks)) {
-    await excused(operator, host, () => restart(operator, host, keepsTasks))
+    await withOutageAllowed(operator, host, () => restart(operator, host, keepsTasks))
     await operator.waitForCluster()
     await operator.waitUntil('the shop answers', () => operator.checker.findUnserved())
   }
 }
 
-async function excused({ checker }: Operator, host: Host, work: () => Promise<void>): Promise<void> {
+async function withOutageAllowed({ checker }: Operator, host: Host, work: () => Promise<void>): Promise<void> {
   const repaired = checker.journal.disturb('peer', host.name, 'restart-peer')
   await work()
   repaired()

@@ -13,7 +13,7 @@ const stack = 'services:\n  cache:\n    image: redis:7-alpine\n    command: [red
 
 export async function hostTenant(operator: Operator): Promise<() => Promise<void>> {
   const name = `team${operator.nextEdit()}`
-  const key = await moveIn(operator, name)
+  const key = await setUpTenant(operator, name)
   return async () => {
     if (key !== undefined) await fillDisk(operator, name, key)
     if (key !== undefined) await probeIsolation(operator, name, key)
@@ -24,7 +24,7 @@ export async function hostTenant(operator: Operator): Promise<() => Promise<void
 }
 
 /** Resolves with the team's access key, or with undefined if a command failed. The team's stack is also called `shop`. */
-async function moveIn(operator: Operator, name: string): Promise<string | undefined> {
+async function setUpTenant(operator: Operator, name: string): Promise<string | undefined> {
   if ((await operator.skein(['namespace', 'create', name, '--quota', 'tasks=1'])).code !== 0) return undefined
   const { code, stdout } = await operator.skein(['access', 'create', 'ci', '--role', 'deployer', '--namespace', name])
   if (code !== 0) return undefined

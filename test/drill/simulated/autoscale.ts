@@ -18,7 +18,7 @@ export async function autoscale(operator: Operator): Promise<void> {
   const { journal } = sim.checker
   const { services } = terminal.cluster
   const count = (): number => sim.containers().filter((each) => each.program.role === 'kiosk' && isRunning(each)).length
-  const has = (wanted: number, perSecond: number): Promise<void> => {
+  const awaitReplicasAtLoad = (wanted: number, perSecond: number): Promise<void> => {
     sim.record(`the kiosk gets ${perSecond} requests a second`)
     return operator.until(async () => {
       sim.kiosk = { perSecond, visitedAtMs: perSecond + sim.kiosk.perSecond > 0 ? sim.time.nowMs : sim.kiosk.visitedAtMs }
@@ -38,9 +38,9 @@ export async function autoscale(operator: Operator): Promise<void> {
     })
   }
   await operator.insist(() => terminal.call('service create', () => services.create(spec), 'ERR_SKEIN_ALREADY_EXISTS'))
-  await has(3, 30)
-  await has(0, 0)
-  await has(1, 1)
+  await awaitReplicasAtLoad(3, 30)
+  await awaitReplicasAtLoad(0, 0)
+  await awaitReplicasAtLoad(1, 1)
   await operator.insist(() =>
     terminal.call('service rm', () => services.remove(spec.name, { wait: true }), 'ERR_SKEIN_NOT_FOUND'),
   )

@@ -18,7 +18,7 @@ const reactionMs = 5_000
 export async function watchCandour(sim: DrillSimulation, cluster: Cluster): Promise<never> {
   const { time, checker } = sim
   const { journal, service } = checker
-  const isAway = (role: Server): boolean => time.nowMs - (service.gaps.get(role) ?? time.nowMs) > timeoutMs - reactionMs
+  const isUnavailable = (role: Server): boolean => time.nowMs - (service.gaps.get(role) ?? time.nowMs) > timeoutMs - reactionMs
   const isExplained = (role: Server, alerts: readonly Alert[]): boolean => {
     if (alerts.some((each) => explains(each, { needs: [role] }, journal.disturbances))) return true
     const isStarting = sim.containers().some(({ program, state }) => program.role === role && state === 'starting')
@@ -27,9 +27,9 @@ export async function watchCandour(sim: DrillSimulation, cluster: Cluster): Prom
   const unexplainedSince = new Map<Server, number>()
   for (; ; await pause(time.clock, unexplainedSince.size > 0 ? 500 : reactionMs)) {
     for (const role of servers) {
-      const alerts = isAway(role) ? await readAlerts(sim, cluster) : undefined
+      const alerts = isUnavailable(role) ? await readAlerts(sim, cluster) : undefined
       const sinceMs = unexplainedSince.get(role) ?? time.nowMs
-      if (alerts === undefined || !isAway(role) || isExplained(role, alerts)) unexplainedSince.delete(role)
+      if (alerts === undefined || !isUnavailable(role) || isExplained(role, alerts)) unexplainedSince.delete(role)
       else if (time.nowMs - sinceMs < reactionMs) unexplainedSince.set(role, sinceMs)
       else
         checker.breaks(

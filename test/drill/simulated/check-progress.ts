@@ -7,13 +7,13 @@ import type { DeployFlags } from '../../../lib/frontends/cli/commands/stacks/sta
 import { jsonFailure } from '../../../lib/frontends/cli/failure.js'
 import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
 import type { Task } from '../../../lib/protocol/contract/tasks.js'
-import { checkExit, failureCode, findOverdue, migrationReason, type Typed } from '../checkers/commands.js'
+import { checkExit, failureCode, findOverdue, type IssuedCommand, migrationReason } from '../checkers/commands.js'
 import type { DrillSimulation } from './simulation.js'
 import { type Outcome, Terminal } from './terminal.js'
 
 export class CheckedTerminal extends Terminal {
   readonly #sim: DrillSimulation
-  readonly #open = new Set<Typed>()
+  readonly #open = new Set<IssuedCommand>()
 
   constructor(sim: DrillSimulation) {
     super(sim)
@@ -24,11 +24,11 @@ export class CheckedTerminal extends Terminal {
     })
   }
 
-  override run(line: string, precondition?: Typed['precondition']): Promise<Outcome> {
+  override run(line: string, precondition?: IssuedCommand['precondition']): Promise<Outcome> {
     return this.#check(line, () => super.run(line), precondition)
   }
 
-  override deploy(stack: Stack, flags: DeployFlags, precondition?: Typed['precondition']): Promise<Outcome> {
+  override deploy(stack: Stack, flags: DeployFlags, precondition?: IssuedCommand['precondition']): Promise<Outcome> {
     return this.#check('stack deploy', () => super.deploy(stack, flags), precondition)
   }
 
@@ -48,7 +48,7 @@ export class CheckedTerminal extends Terminal {
     })
   }
 
-  async #check(line: string, command: () => Promise<Outcome>, precondition?: Typed['precondition']): Promise<Outcome> {
+  async #check(line: string, command: () => Promise<Outcome>, precondition?: IssuedCommand['precondition']): Promise<Outcome> {
     const { checker, time } = this.#sim
     const typed = { line, precondition, startMs: time.nowMs }
     this.#open.add(typed)

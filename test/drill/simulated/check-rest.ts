@@ -4,7 +4,7 @@
  * must leave nothing behind.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { runs } from './check-truth.js'
+import { matchesWanted } from './check-truth.js'
 import { isRunning } from './engine.js'
 import type { Operator } from './operator.js'
 import { servers } from './programs.js'
@@ -15,7 +15,7 @@ import type { Site } from './site.js'
 const quietMs = 5_000
 
 /** Returns undefined if all three peers have a session, vote and are ready. Otherwise describes what is missing. */
-export function clusterUnrest({ hosts, leader }: Site): string | undefined {
+export function whyClusterUnsettled({ hosts, leader }: Site): string | undefined {
   const absent = hosts.find(({ peer }) => !peer?.isServing)
   if (absent !== undefined) return `the peer of ${absent.name} has no session`
   const manager = leader?.peer?.manager
@@ -30,10 +30,10 @@ export function clusterUnrest({ hosts, leader }: Site): string | undefined {
  * Describes how the running containers differ from `wanted`. After a failed command, `wanted` is undefined, and each service only
  * needs one healthy container.
  */
-export function shopUnrest(sim: DrillSimulation, wanted: Files | undefined): string | undefined {
+export function whyShopUnsettled(sim: DrillSimulation, wanted: Files | undefined): string | undefined {
   for (const role of servers) {
     const all = sim.containers().filter((each) => each.program.role === role && isRunning(each))
-    const fit = all.filter((each) => each.state === 'healthy' && (wanted === undefined || runs(each, wanted[role])))
+    const fit = all.filter((each) => each.state === 'healthy' && (wanted === undefined || matchesWanted(each, wanted[role])))
     const isRight = wanted === undefined ? fit.length > 0 : fit.length === all.length && fit.length === wanted[role].replicas
     if (!isRight)
       return `${role} runs as [${all.map(({ program, state }) => `${program.name} ${program.version} ${state}`).join(', ')}]`

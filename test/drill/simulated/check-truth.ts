@@ -7,7 +7,7 @@ import type { Wanted } from './shop.js'
 import type { DrillSimulation } from './simulation.js'
 import type { Outcome } from './terminal.js'
 
-export function runs({ program }: Container, { name, version, secret, label }: Wanted): boolean {
+export function matchesWanted({ program }: Container, { name, version, secret, label }: Wanted): boolean {
   const settings = program.settings.split(' ')
   return program.name === name && program.version === version && [secret, label].every((each) => !each || settings.includes(each))
 }
@@ -30,9 +30,9 @@ export async function checkCommand(
     checker.journal.excuse('wrong containers', { hosts: [checker.service.hostOf.get(container) ?? ''], startMs }) !== undefined
   for (const each of isDone ? wanted : []) {
     if (each.version.endsWith('faulty')) checker.breaks('truth', `the canary ${each.version} was promoted`)
-    const { length } = healthy().filter((container) => runs(container, each))
+    const { length } = healthy().filter((container) => matchesWanted(container, each))
     const lost = [...before, ...sim.healed.slice(from)].filter(
-      (container) => runs(container, each) && container.state !== 'healthy',
+      (container) => matchesWanted(container, each) && container.state !== 'healthy',
     )
     if (length < each.replicas && length + lost.filter(isExcused).length < each.replicas)
       checker.breaks('truth', `the command succeeded with ${length} of ${each.replicas} healthy ${each.name} ${each.version}`)

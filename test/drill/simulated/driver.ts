@@ -25,14 +25,14 @@ import { unitOf } from './unit.js'
 /** Begins the name of a volume that the engine deletes with its container. */
 const anonymousPrefix = 'anonymous-'
 
-export class PretendedDriver implements RuntimeDriver {
+export class SimulatedDriver implements RuntimeDriver {
   readonly name = 'docker'
   readonly store: EngineStore
   readonly #sim: Site
   readonly #host: Host
   readonly #clock: Clock
   readonly #leader: EngineStoreHost
-  readonly #isOld: boolean
+  readonly #isPreviousRelease: boolean
   readonly #layers: Layers
   /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
   readonly #tasks = new Set<string>()
@@ -47,11 +47,11 @@ export class PretendedDriver implements RuntimeDriver {
     this.#clock = clock
     this.#leader = leader
     this.#layers = new Layers(host.engine, leader.node)
-    this.#isOld = host.release === 'previous'
+    this.#isPreviousRelease = host.release === 'previous'
     const fetchImage: TransferParts['fetchImage'] = ({ spec, withVolumes }, signal) =>
       this.#pull(spec.image ?? '', signal).then(
         () =>
-          withVolumes && !this.#isOld
+          withVolumes && !this.#isPreviousRelease
             ? [sim.programOf({ spec, secrets: new Map() } as unknown as Assigned).volumePath ?? []].flat()
             : null,
         (error: Error) => Promise.reject(new SkeinError('ERR_SKEIN_TASK_REJECTED', error.message, { task: '' })),
@@ -108,7 +108,8 @@ export class PretendedDriver implements RuntimeDriver {
     const isAnonymous = mount?.type === 'volume' && source === undefined && paths.length === 0
     const mayRequest =
       (source ?? paths[0]) !== undefined || ((isAnonymous || task.hasSlotVolumes) && this.#host.release === 'present')
-    const { existing = [], volumes = {} } = mayRequest && !this.#isOld ? await this.#admitted(task, paths, signal) : {}
+    const { existing = [], volumes = {} } =
+      mayRequest && !this.#isPreviousRelease ? await this.#awaitAdmission(task, paths, signal) : {}
     await pauseOrThrow(this.#clock, this.#sim.takesMs(20, 300), signal)
     this.#rejectDuringFault()
     if (existing.some((path) => !engine.data.has(path))) throw new Error('bind source path does not exist')
@@ -127,7 +128,7 @@ export class PretendedDriver implements RuntimeDriver {
       program,
       source: attached?.source ?? (isAnonymous ? anonymousPrefix + task.id : source),
     }
-    return this.#unit(engine.create(info, this.#isOld ? undefined : this.#leader.cluster, labels))
+    return this.#unit(engine.create(info, this.#isPreviousRelease ? undefined : this.#leader.cluster, labels))
   }
 
   async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
@@ -154,7 +155,7 @@ export class PretendedDriver implements RuntimeDriver {
   }
 
   /** Polls the leader until it allows the task to use its volumes on this node. */
-  async #admitted({ id }: Assigned, paths: readonly string[], signal: AbortSignal) {
+  async #awaitAdmission({ id }: Assigned, paths: readonly string[], signal: AbortSignal) {
     for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, 2_000)) {
       try {
         const admission = await this.#leader.admit(id, paths, signal)

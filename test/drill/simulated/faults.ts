@@ -9,7 +9,7 @@ import type { Operator } from './operator.js'
 import { interrupt } from './outages.js'
 import { joinAgain, restoreCluster } from './renewals.js'
 
-export async function inflict(operator: Operator, fault: Fault, host: Host): Promise<void> {
+export async function injectFault(operator: Operator, fault: Fault, host: Host): Promise<void> {
   const { sim } = operator
   if (fault.kind !== 'reinstall') return await interrupt(sim, fault, host)
   const repair = host.cutPower()
@@ -28,9 +28,9 @@ async function replaceNode(operator: Operator, host: Host): Promise<void> {
   const { sim, terminal } = operator
   const { engine } = host
   // A second reinstall of the same host takes the work over.
-  const isDue = (): boolean => host.engine === engine && host.directory === undefined
+  const needsReplacing = (): boolean => host.engine === engine && host.directory === undefined
   await operator.until(async () => {
-    if (!isDue()) return undefined
+    if (!needsReplacing()) return undefined
     const lost = sim.hosts.filter(({ directory }) => directory === undefined)
     if (restoring.has(operator) || (lost.length > 1 && sim.leader === undefined)) {
       if (!restoring.has(operator)) {
@@ -38,11 +38,12 @@ async function replaceNode(operator: Operator, host: Host): Promise<void> {
         await restoreCluster(operator)
         restoring.delete(operator)
       }
-      return isDue() ? 'two managers are lost' : undefined
+      return needsReplacing() ? 'two managers are lost' : undefined
     }
     const { isDone, error } = await terminal.run(`node rm ${host.name}`)
     if (restoring.has(operator)) return 'the restore joins the host'
-    if (isDue() && (isDone || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) && (await joinAgain(operator, host))) return undefined
+    if (needsReplacing() && (isDone || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) && (await joinAgain(operator, host)))
+      return undefined
     await operator.sleep(2_000)
     return `${host.name} cannot be replaced`
   })

@@ -28,7 +28,11 @@ export async function clusterKeys(count: number): Promise<PlannedFounder[]> {
 }
 
 /** Bootstraps a cluster of three managers. Its feature level then rises to that of their release. */
-export function found({ hosts, time }: Site, { cluster, dataKey, access, keys }: PlannedFounder, idRandom = time.random): void {
+export function bootstrapCluster(
+  { hosts, time }: Site,
+  { cluster, dataKey, access, keys }: PlannedFounder,
+  idRandom = time.random,
+): void {
   const members = shuffle(time.random, hosts).map(({ name, address }, at) => {
     const id = makeId(idRandom)
     const subject = { cluster, role: 'manager', id } as const

@@ -7,7 +7,7 @@ import t from 'tap'
 import { watchSeeds } from '../../support/failed-cases.js'
 
 /** The seeds run in a process of their own, because tap's hooks on promises and the source maps slow them down. */
-export function holdSeeds(first: number, last: number): void {
+export function testDrillSeeds(first: number, last: number): void {
   const timeout = 1_790_000
   t.setTimeout(timeout)
   t.test(`seeds ${first} to ${last} break no promise`, { timeout }, async (t) => {

@@ -61,7 +61,7 @@ export class Host {
   /** Resolves, once the process has ended, with the function that lets the peer start again. */
   async stopPeer(tasks: Tasks): Promise<() => void> {
     const { peer } = this
-    const allow = this.#hold('peer', () => this.startPeer())
+    const allow = this.#block('peer', () => this.startPeer())
     if (peer === undefined) return allow
     this.#stopped ??= new Promise<void>((resolve) => {
       this.#killed = resolve
@@ -77,7 +77,7 @@ export class Host {
 
   /** This and the next three methods each inject a fault, and return the function that repairs it. */
   killPeer(): () => void {
-    const allowPeer = this.#hold('peer', () => this.startPeer())
+    const allowPeer = this.#block('peer', () => this.startPeer())
     this.peer?.end('reset')
     this.peer = undefined
     this.#killed()
@@ -86,11 +86,11 @@ export class Host {
 
   stopEngine(): () => void {
     this.engine.halt()
-    return this.#hold('engine', () => this.engine.resume())
+    return this.#block('engine', () => this.engine.resume())
   }
 
   fillDisk(): () => void {
-    const repair = this.#hold('disk', () => this.engine.changed())
+    const repair = this.#block('disk', () => this.engine.changed())
     this.engine.changed()
     return repair
   }
@@ -111,7 +111,7 @@ export class Host {
     this.engine.halt()
   }
 
-  #hold(part: 'peer' | 'engine' | 'disk', freed: () => void): () => void {
+  #block(part: 'peer' | 'engine' | 'disk', freed: () => void): () => void {
     this.#blockers[part]++
     return () => {
       if (--this.#blockers[part] === 0) freed()

@@ -9,9 +9,9 @@ import type { Step } from '../steps.js'
 import { drawYear } from '../year.js'
 import { backUp } from './changes.js'
 import { watchCandour } from './check-candour.js'
-import { checkEnd, clusterUnrest } from './check-rest.js'
+import { checkEnd, whyClusterUnsettled } from './check-rest.js'
 import type { Broken } from './checker.js'
-import { clusterKeys, found } from './founding.js'
+import { bootstrapCluster, clusterKeys } from './founding.js'
 import { Mailroom } from './mailroom.js'
 import { Operator } from './operator.js'
 import { firstFiles, loadShop } from './shop.js'
@@ -19,7 +19,7 @@ import { withCollectableSignals } from './signals.js'
 import { simplerYears } from './simpler-years.js'
 import { DrillSimulation } from './simulation.js'
 
-export interface Played {
+export interface DrillResult {
   readonly steps: readonly Step[]
   /** The steps, the commands and what the engines did, each with its virtual time in seconds. */
   readonly story: readonly string[]
@@ -32,7 +32,7 @@ export interface Played {
 const serially = limitConcurrency(1)
 
 /** The same seed and steps give the same event log. Without `steps`, they are generated from the seed. */
-export function simulate({ seed, steps = yearOf(seed) }: { seed: number; steps?: readonly Step[] }): Promise<Played> {
+export function simulate({ seed, steps = yearOf(seed) }: { seed: number; steps?: readonly Step[] }): Promise<DrillResult> {
   return serially(() => withCollectableSignals(() => playInSimulation(new DrillSimulation(seed), steps, seed % 5 === 0)))
 }
 
@@ -51,14 +51,14 @@ export function yearOf(seed: number): readonly Step[] {
   return Array.from({ length: seed % 10 === 0 ? 8 : 2 + (seed % 3) }, () => year.next().value)
 }
 
-async function playInSimulation(sim: DrillSimulation, steps: readonly Step[], hasJobs: boolean): Promise<Played> {
+async function playInSimulation(sim: DrillSimulation, steps: readonly Step[], hasJobs: boolean): Promise<DrillResult> {
   const { time, checker } = sim
   await loadShop()
   const [keys, ...spareKeys] = await clusterKeys(steps.length + 1)
   const escaped = (error: unknown): void => checker.escaped(error)
   process.on('unhandledRejection', escaped)
   try {
-    if (keys !== undefined) found(sim, keys)
+    if (keys !== undefined) bootstrapCluster(sim, keys)
     const operator = new Operator(sim, spareKeys)
     const played = Promise.race([
       playYear(operator, steps, hasJobs),
@@ -83,7 +83,7 @@ async function playYear(operator: Operator, steps: readonly Step[], hasJobs: boo
     if (steps[0]?.action.kind === 'upgrade') host.release = 'previous'
     host.startPeer()
   }
-  await operator.until(() => clusterUnrest(sim))
+  await operator.until(() => whyClusterUnsettled(sim))
   await operator.deploy(firstFiles)
   await backUp(operator)
   sim.time.clock.every(1_000, () => sim.checker.check())

@@ -57,7 +57,7 @@ export class Mailroom {
     )
     await this.#promote(untilDone)
     await play()
-    await operator.until(() => this.#unrest().catch(String))
+    await operator.until(() => this.#findUnfinishedJobs().catch(String))
     for (const { id } of [...jobs, edited!])
       if ((await this.#queue.get(id))?.state !== 'completed' && !sim.checker.journal.excuse('lost job', { startMs }))
         sim.checker.breaks('data', `the acknowledged job ${id} is lost`)
@@ -80,7 +80,7 @@ export class Mailroom {
     })
   }
 
-  async #unrest(): Promise<string | undefined> {
+  async #findUnfinishedJobs(): Promise<string | undefined> {
     const { sim, terminal } = this.#operator
     const { counts } = await this.#queue.status()
     if (counts.waiting + counts.delayed + counts.blocked + counts.active > 0) return `jobs are left: ${JSON.stringify(counts)}`

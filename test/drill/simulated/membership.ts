@@ -16,7 +16,7 @@ interface Watched {
 
 type Process = { readonly hasLeft: boolean } | undefined
 
-export class PretendedMembership<Far extends Process> implements MembershipView {
+export class SimulatedMembership<Far extends Process> implements MembershipView {
   readonly #time: Time
   readonly #network: Network<Far>
   readonly #clock: Clock
@@ -44,10 +44,10 @@ export class PretendedMembership<Far extends Process> implements MembershipView 
   /** Updates the members' states from the network. Call it whenever the network changes. */
   check(): void {
     const nowMs = this.#clock.now()
-    const heard = this.#network.sockets.filter(
+    const reachable = this.#network.sockets.filter(
       ({ host, owner }) => owner !== undefined && !owner.hasLeft && this.#network.reaches(this.#host, host),
     )
-    for (const socket of heard) {
+    for (const socket of reachable) {
       const was = this.#watched.get(socket.node)
       if (was?.isHeard) continue
       for (const cancel of was?.cancels ?? []) cancel()
@@ -56,7 +56,7 @@ export class PretendedMembership<Far extends Process> implements MembershipView 
       this.#clock.after(1, () => this.#notify())
     }
     for (const watched of this.#watched.values()) {
-      if (!watched.isHeard || heard.includes(watched.socket)) continue
+      if (!watched.isHeard || reachable.includes(watched.socket)) continue
       watched.isHeard = false
       watched.member = { ...watched.member, heardMs: nowMs }
       const hasLeft = watched.socket.owner?.hasLeft && this.#network.reaches(this.#host, watched.host)

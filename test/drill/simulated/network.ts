@@ -109,14 +109,14 @@ export class Network<Far> {
     const timeOut = (): void => {
       for (const link of links) link.end('silent')
     }
-    const links = Link.pair(this.#end(one, other, timeOut), this.#end(other, one, timeOut))
+    const links = Link.pair(this.#linkEndDeps(one, other, timeOut), this.#linkEndDeps(other, one, timeOut))
     one.links.set(other.node, links[0])
     other.links.set(one.node, links[1])
     one.linkChanged(other, undefined)
     other.linkChanged(one, undefined)
   }
 
-  #end(near: Socket<Far>, far: Socket<Far>, timeOut: () => void): SimLinkDeps<Far> {
+  #linkEndDeps(near: Socket<Far>, far: Socket<Far>, timeOut: () => void): SimLinkDeps<Far> {
     const { clock } = this.#time
     const queue: (() => void)[] = []
     let cancelTimeOut: (() => void) | undefined

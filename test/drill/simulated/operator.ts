@@ -23,9 +23,9 @@ import {
 import { backUp, change } from './changes.js'
 import { readAlerts } from './check-candour.js'
 import { CheckedTerminal } from './check-progress.js'
-import { clusterUnrest, shopUnrest } from './check-rest.js'
+import { whyClusterUnsettled, whyShopUnsettled } from './check-rest.js'
 import { checkCommand, isBad } from './check-truth.js'
-import { inflict } from './faults.js'
+import { injectFault } from './faults.js'
 import type { Host } from './host.js'
 import { renew } from './renewals.js'
 import { type Files, firstFiles, stackOf } from './shop.js'
@@ -103,7 +103,7 @@ export class Operator {
 
   /** Waits until the cluster and the shop have converged. From then on, earlier faults no longer excuse a failure. */
   async settle(): Promise<void> {
-    await this.until(() => clusterUnrest(this.sim) ?? shopUnrest(this.sim, this.wanted))
+    await this.until(() => whyClusterUnsettled(this.sim) ?? whyShopUnsettled(this.sim, this.wanted))
     this.sim.checker.journal.declareCalm()
     if (this.wanted !== undefined) await this.awaitEmptyList('after a step')
   }
@@ -141,15 +141,15 @@ export class Operator {
   async attend(): Promise<never> {
     for (; ; await this.sleep(attendEveryMs)) {
       for (const role of ['db', 'cache'] as const)
-        if (this.sim.checker.service.gaps.has(role) && clusterUnrest(this.sim) === undefined) await this.#followAdvice(role)
+        if (this.sim.checker.service.gaps.has(role) && whyClusterUnsettled(this.sim) === undefined) await this.#followAdvice(role)
     }
   }
 
   /** Polls until `findBlocker` returns undefined instead of a reason to keep waiting. A timeout fails the run. */
-  async until(unrest: () => string | undefined | Promise<string | undefined>): Promise<void> {
+  async until(findBlocker: () => string | undefined | Promise<string | undefined>): Promise<void> {
     const { time, checker } = this.sim
     for (const endMs = time.nowMs + timeoutMs; ; await this.sleep(pollIntervalMs)) {
-      const message = await unrest()
+      const message = await findBlocker()
       if (message === undefined) return
       if (time.nowMs > endMs) checker.breaks('rest', `after ${timeoutMs / 1_000} s, ${message}`)
     }
@@ -171,7 +171,7 @@ export class Operator {
     if (!isFault(action)) return await change(this, action)
     const host = this.hostOf('host' in action ? action.host : 'h1')
     this.sim.record(`FAULT ${formatAction('host' in action ? { ...action, host: host.name } : action)}`)
-    const work = () => inflict(this, action, host)
+    const work = () => injectFault(this, action, host)
     if (action.kind === 'registry-away') await this.disturbing(['registry', undefined, action.kind], work)
     else if (action.kind !== 'restart-peer') await this.disturbing(['host', host.name, action.kind], work)
     else if (action.tasks !== 'keep-tasks' || this.#isOverlapped) await this.disturbing(['peer', host.name, action.kind], work)

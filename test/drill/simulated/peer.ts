@@ -17,9 +17,9 @@ import { Agent, type AgentLink } from '../../../lib/runtime/agent/agent.js'
 import { DiskWatch } from '../../../lib/runtime/agent/stored/disk-watch.js'
 import { callerOver } from './caller.js'
 import { type Directory, raftDir } from './directory.js'
-import { PretendedDriver } from './driver.js'
+import { SimulatedDriver } from './driver.js'
 import type { Host } from './host.js'
-import { PretendedMembership } from './membership.js'
+import { SimulatedMembership } from './membership.js'
 import { PeerLinks } from './peer-links.js'
 import type { Site, SiteProxy } from './site.js'
 import { type StallingClock, stallingClock } from './stalling-clock.js'
@@ -39,9 +39,9 @@ export class Peer {
   readonly #host: Host
   readonly #directory: Directory
   readonly #clock: ProcessClock
-  readonly #driver: PretendedDriver
+  readonly #driver: SimulatedDriver
   readonly #caller: OwnCaller
-  readonly #membership: PretendedMembership<Peer | undefined>
+  readonly #membership: SimulatedMembership<Peer | undefined>
   readonly #stopping = new AbortController()
   readonly #ended = deferred<void>()
   #manager: Manager | undefined
@@ -61,11 +61,11 @@ export class Peer {
     this.#clock = clock
     this.workerClock = stallingClock(clock)
     this.links = new PeerLinks(sim.network, { host: host.name, node, clock, owner: this })
-    this.#membership = new PretendedMembership(sim.time, sim.network, this.links)
+    this.#membership = new SimulatedMembership(sim.time, sim.network, this.links)
     const relay = callerOver(this.links, sim.time.random, stopping)
     const caller = new OwnCaller({ clock, manager: () => this.#manager, relay, stopping })
     this.#caller = caller
-    this.#driver = new PretendedDriver(
+    this.#driver = new SimulatedDriver(
       sim,
       host,
       this.workerClock,

@@ -9,7 +9,7 @@ import type { ProxyRequest, ProxyResponse } from '../../../lib/protocol/contract
 import type { StoreView } from '../../../lib/protocol/store/view.js'
 import type { DrillSimulation } from './simulation.js'
 
-export class PretendedProxy {
+export class SimulatedProxy {
   readonly #sim: DrillSimulation
   readonly #view: () => StoreView
   readonly #counter: string

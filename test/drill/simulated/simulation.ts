@@ -7,7 +7,7 @@ import type { HostName } from '../steps.js'
 import { SimulationChecker } from './checker.js'
 import type { Peer } from './peer.js'
 import { type Behaviour, behaviourOf, type Program, programOf, type Server } from './programs.js'
-import { PretendedProxy } from './proxy.js'
+import { SimulatedProxy } from './proxy.js'
 import { Site, type SiteProxy } from './site.js'
 
 export class DrillSimulation extends Site {
@@ -35,7 +35,7 @@ export class DrillSimulation extends Site {
   }
 
   proxyOf(peer: Peer): SiteProxy {
-    return new PretendedProxy(this, () => peer.manager.store.view())
+    return new SimulatedProxy(this, () => peer.manager.store.view())
   }
 
   requestsPerSecond(): number {

@@ -19,7 +19,7 @@ import type { Behaviour, Program } from './programs.js'
 import { Time } from './time.js'
 
 /** What the hosts report to a checker. */
-export interface Witness {
+export interface SiteObserver {
   /** Called just before a container starts on this data. */
   mounted(engine: Engine, container: Container, data: Data): void
   /** Called whenever a container or a cable changes. */
@@ -47,7 +47,7 @@ export abstract class Site {
   readonly pace: Pace
   readonly network: Network<Far>
   readonly hosts: readonly Host[]
-  abstract readonly checker: Witness
+  abstract readonly checker: SiteObserver
   readonly story: string[] = []
   /** Every container that has become healthy, in that order. */
   readonly healed: Container[] = []

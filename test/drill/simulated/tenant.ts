@@ -4,7 +4,7 @@
  */
 import { callerIn } from '../../../lib/control/client/namespaces.js'
 import { clusterOver } from '../../support/cluster-over.js'
-import { clusterUnrest } from './check-rest.js'
+import { whyClusterUnsettled } from './check-rest.js'
 import type { Operator } from './operator.js'
 
 const spec = { name: 'shop_db', mode: { replicas: 0 }, task: { image: 'registry.test/postgres:v0' } }
@@ -14,15 +14,15 @@ export async function hostTenant(operator: Operator, name: string): Promise<void
   const { namespaces } = terminal.cluster
   const team = clusterOver(callerIn(name, terminal.caller), sim.time.clock)
   /** Repeats a call until it is done. An earlier attempt may have done it already. */
-  const insist = (call: () => Promise<unknown>, done?: 'ERR_SKEIN_ALREADY_EXISTS' | 'ERR_SKEIN_NOT_FOUND') =>
+  const retryUntilDone = (call: () => Promise<unknown>, done?: 'ERR_SKEIN_ALREADY_EXISTS' | 'ERR_SKEIN_NOT_FOUND') =>
     operator.insist(() => terminal.call(`namespace ${name}`, call, done))
-  const moveIn = async (): Promise<void> => {
+  const setUpTenant = async (): Promise<void> => {
     await namespaces.get(name).catch(() => namespaces.create({ name }))
     await team.services.create(spec)
   }
-  await insist(moveIn, 'ERR_SKEIN_ALREADY_EXISTS')
-  await operator.until(() => clusterUnrest(sim))
-  await insist(async () => {
+  await retryUntilDone(setUpTenant, 'ERR_SKEIN_ALREADY_EXISTS')
+  await operator.until(() => whyClusterUnsettled(sim))
+  await retryUntilDone(async () => {
     const { items, stale } = await team.services.list()
     if (!stale && items.some(({ namespace }) => namespace !== name))
       sim.checker.breaks('wall', "the team sees the shop's services")
@@ -31,6 +31,6 @@ export async function hostTenant(operator: Operator, name: string): Promise<void
     if (!stale && actions.length > 0 && actions.includes('services.create') !== (items.length === 1))
       sim.checker.breaks('wall', 'the audit trail and the services differ')
   }, 'ERR_SKEIN_NOT_FOUND')
-  await insist(() => team.services.remove(spec.name), 'ERR_SKEIN_NOT_FOUND')
-  await insist(() => namespaces.remove(name), 'ERR_SKEIN_NOT_FOUND')
+  await retryUntilDone(() => team.services.remove(spec.name), 'ERR_SKEIN_NOT_FOUND')
+  await retryUntilDone(() => namespaces.remove(name), 'ERR_SKEIN_NOT_FOUND')
 }

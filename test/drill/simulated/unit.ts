@@ -26,7 +26,7 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     parts.release()
     ended.resolve(end)
   }
-  const away = (): Error => new SkeinError('ERR_SKEIN_UNREACHABLE', engineLost, { address: engine.host })
+  const engineLostError = (): Error => new SkeinError('ERR_SKEIN_UNREACHABLE', engineLost, { address: engine.host })
   void container.exit.promise.then(async (code) => {
     const untilMs = clock.now() + containerWaitMs
     do await pause(clock, engine.isUp && !engine.isFrozen ? 20 : 250)
@@ -59,7 +59,7 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     remove: stop,
     async *logs() {},
     async exec([command], options) {
-      if (!engine.isUp) throw away()
+      if (!engine.isUp) throw engineLostError()
       if (container.isUnreached || (engine.isFrozen && options.isProbe))
         throw classifyExecError(new Error('error dialing backend'), engine.host, options)
       if (options.backupKey !== undefined) return await printBackup(options)

@@ -4,7 +4,7 @@
  */
 import { chownSync, existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { eventually, frugalGo } from '../../support/engine.js'
+import { eventually, lowCpuGoEnv } from '../../support/engine.js'
 import { accounts, UnitFile } from '../../support/unit-file.js'
 import type { HostName } from '../steps.js'
 import { Boot, type Output, type RunOptions } from './boot.js'
@@ -58,7 +58,7 @@ export class Host {
       ...times,
       logFile: join(logDir, `${name}-engine.log`),
       finalCodes: [],
-      spawn: () => this.#booted.spawn([...dockerd, `--group=${accounts.docker}`], { env: frugalGo }),
+      spawn: () => this.#booted.spawn([...dockerd, `--group=${accounts.docker}`], { env: lowCpuGoEnv }),
     })
     this.peer = new Daemon({
       ...times,

@@ -29,13 +29,13 @@ import { command, commands } from '../../protocol/store/commands.js'
 
 const nowMs = Date.UTC(2026, 0, 1)
 const key = { salt: new Uint8Array(16).fill(7), key: makeSealKey() }
-const marked = (data: Uint8Array): Uint8Array => Buffer.concat([Buffer.from('sealed anew '), data])
+const fakeEncrypt = (data: Uint8Array): Uint8Array => Buffer.concat([Buffer.from('sealed anew '), data])
 const certificate = { key: 'key', root: 'root', notAfterMs: nowMs + 1 }
 
 function founder(): RestoringManager {
   const node = { id: 'founder00001', name: 'founder', raftId: 9, certificate }
   const cluster = { cluster: 'newcluster01', access: someAccess }
-  return { ...cluster, node, sealSecret: (_, data) => marked(data), nowMs: nowMs + 60_000, random: seededRandom(1) }
+  return { ...cluster, node, sealSecret: (_, data) => fakeEncrypt(data), nowMs: nowMs + 60_000, random: seededRandom(1) }
 }
 
 function bytesOf(tables: Tables, level = releaseLevel): Buffer {
@@ -85,7 +85,7 @@ function operatorSettingsOf({ labels, availability, isOwnAvailability }: Node): 
 }
 
 t.test('a restore preserves the contents, with versions above all those of the old cluster', async (t) => {
-  const found = command('found', [
+  const bootstrap = command('found', [
     {
       op: 'cluster.found',
       id: 'oldcluster01',
@@ -96,9 +96,9 @@ t.test('a restore preserves the contents, with versions above all those of the o
   await fc.assert(
     fc.asyncProperty(commands, fc.integer({ min: 1, max: 5_000 }), async (all, cutBytes) => {
       const old = new Tables()
-      for (const [at, each] of [found, ...all].entries()) applyCommand(old, each, at + 1)
+      for (const [at, each] of [bootstrap, ...all].entries()) applyCommand(old, each, at + 1)
       const now = restored(bytesOf(old), { cutBytes })
-      deepStrictEqual(contentsOf(now), contentsOf(old, marked))
+      deepStrictEqual(contentsOf(now), contentsOf(old, fakeEncrypt))
       deepStrictEqual(brokenInvariants(now), [])
       deepStrictEqual(now.cluster?.restoredFrom, ['oldcluster01'])
       const [before, after] = [versionsOf(old), versionsOf(now)]
@@ -245,14 +245,14 @@ t.test('pieces cannot be exchanged, left out, or taken from another backup with 
   const tables = new Tables()
   for (const at of [1, 2, 3])
     applyCommand(tables, command(`${at}`, [{ op: 'kv.put', key: `k${at}`, value: new Uint8Array(150_000) }]), at)
-  const cut = (index: number): Uint8Array[] => [
+  const piecesAt = (index: number): Uint8Array[] => [
     ...backupBytes(
       { cluster: { id: 'oldcluster01' }, index, rows: tables.rows(), nowMs, openSecret: () => new Uint8Array() },
       key,
     ),
   ]
-  const [head, check, one, two, three, end] = cut(3) as [Buffer, Buffer, Buffer, Buffer, Buffer, Buffer]
-  const otherOne = cut(4)[2] as Buffer
+  const [head, check, one, two, three, end] = piecesAt(3) as [Buffer, Buffer, Buffer, Buffer, Buffer, Buffer]
+  const otherOne = piecesAt(4)[2] as Buffer
   const forged = [
     [head, check, two, one, three, end],
     [head, check, one, three, end],

@@ -13,11 +13,11 @@ import type { TaskResponse } from '../../../lib/protocol/contract/peers/task-acc
 import { archiveEnd, headerOf, paddingOf } from '../../../lib/runtime/files/tar.js'
 import { readTar } from '../../../lib/runtime/files/tar-reader.js'
 
-const top: VolumeDirectory = { path: '', holds: 'files', mode: 0o750, uid: 70, gid: 70 }
+const volumeRoot: VolumeDirectory = { path: '', holds: 'files', mode: 0o750, uid: 70, gid: 70 }
 const plain = { mode: 0o600, sizeBytes: 0, modifiedMs: 0 }
 const file = (path: string) => [headerOf({ ...plain, path, type: 'file', sizeBytes: 4 }), Buffer.from('rows'), paddingOf(4)]
-const ownTop = headerOf({ ...plain, path: './', type: 'directory' })
-const stored = (parts: readonly Buffer[], directories = [top]) =>
+const rootHeader = headerOf({ ...plain, path: './', type: 'directory' })
+const stored = (parts: readonly Buffer[], directories = [volumeRoot]) =>
   buffer(storedArchive(Readable.from(parts), directories, 0, { onWarning() {}, onMarker() {} }))
 const output = (stream: 'stdout' | 'stderr', text: string): TaskResponse => ({ type: 'output', stream, data: Buffer.from(text) })
 const exit = (code: number): TaskResponse => ({ type: 'exit', code })
@@ -30,21 +30,21 @@ async function restored(bytes: Buffer): Promise<readonly string[]> {
 }
 
 t.test("an archive or a dump file is restored below the volume's own directories", async (t) => {
-  for (const start of [[], [ownTop]])
+  for (const start of [[], [rootHeader]])
     t.same(await restored(await stored([...start, ...file('a'), archiveEnd])), ['. 70 750', './a 0 600 rows'])
   const parts = [...file('a'), headerOf({ ...plain, path: 'b', type: 'hard-link', link: 'a' }), archiveEnd]
-  t.same(await restored(await stored(parts, [top, { ...top, path: 'pg', uid: 71 }])), [
+  t.same(await restored(await stored(parts, [volumeRoot, { ...volumeRoot, path: 'pg', uid: 71 }])), [
     '. 70 750',
     './pg 71 750',
     './pg/a 0 600 rows',
     './pg/b 0 600 ./pg/a',
   ])
-  const dump = await buffer(storedFile(Readable.from([Buffer.from('one\ntwo')]), 'in/dump.sql', top, 0))
+  const dump = await buffer(storedFile(Readable.from([Buffer.from('one\ntwo')]), 'in/dump.sql', volumeRoot, 0))
   t.same(await restored(dump), ['. 70 750', './in 70 750', './in/dump.sql 70 640 one\ntwo'])
 })
 
 t.test('a restore reports a dump file before the first byte is read', async (t) => {
-  const dump = await buffer(storedFile(Readable.from([Buffer.from('rows')]), 'dump.sql', top, 0))
+  const dump = await buffer(storedFile(Readable.from([Buffer.from('rows')]), 'dump.sql', volumeRoot, 0))
   const files: string[] = []
   for (const bytes of [dump, await stored([...file('a'), archiveEnd])])
     await restoredArchive(Readable.from([bytes]), bytes.length, (name) => files.push(name)).next()
@@ -56,8 +56,8 @@ t.test('an archive that a restore would refuse fails the backup', async (t) => {
   await t.rejects(stored([Buffer.alloc(2_000, 'insert into')]), /damaged/)
   await t.rejects(stored([...file('../a'), archiveEnd]), /outside/)
   await t.rejects(stored([...file('a'), archiveEnd, ...file('b'), archiveEnd]), /goes on after/)
-  await t.rejects(stored([ownTop, archiveEnd]), /empty/)
-  t.same(await restored(await stored([ownTop, archiveEnd], [{ ...top, holds: 'nothing' }])), ['. 70 750'])
+  await t.rejects(stored([rootHeader, archiveEnd]), /empty/)
+  t.same(await restored(await stored([rootHeader, archiveEnd], [{ ...volumeRoot, holds: 'nothing' }])), ['. 70 750'])
 })
 
 t.test('a command must print something, stay within its size, and exit with 0', async (t) => {
@@ -105,7 +105,7 @@ t.test("an archive's topmost database marker is reported with its place in the v
   const accented = Buffer.from('dätä/PG_VERSION').toString('latin1')
   const parts = ['base/1/PG_VERSION', accented, 'base/2/PG_VERSION', 'MANIFEST-1', 'PG_VERSION.old'].flatMap(file)
   const listener = { onWarning() {}, onMarker: (path: string) => void markers.push(path) }
-  await buffer(storedArchive(Readable.from([...parts, archiveEnd]), [top, { ...top, path: 'pg' }], 0, listener))
+  await buffer(storedArchive(Readable.from([...parts, archiveEnd]), [volumeRoot, { ...volumeRoot, path: 'pg' }], 0, listener))
   t.equal(markers.at(-1), 'pg/dätä/PG_VERSION')
 })
 

@@ -19,7 +19,7 @@ import { makeSealKey } from '../../../lib/protocol/security/index.js'
 const random = seededRandom(1)
 const below = (bound: number): number => Math.floor(random() * bound)
 
-async function* cut(bytes: Buffer): AsyncGenerator<Uint8Array> {
+async function* randomChunks(bytes: Buffer): AsyncGenerator<Uint8Array> {
   for (let at = 0, length = 0; at < bytes.length; at += length) {
     length = 1 + below(random() < 0.5 ? 40 : 2 * pieceBytes)
     yield bytes.subarray(at, at + length)
@@ -35,7 +35,7 @@ t.test('decryption can start at any piece, however the bytes are chunked, and de
     )
     const sealed = Buffer.concat(pieces)
     async function* opened(bytes: Buffer, first = 0): AsyncGenerator<Uint8Array> {
-      for await (const piece of openPieces(sealing, first, cut(bytes))) yield piece.plain
+      for await (const piece of openPieces(sealing, first, randomChunks(bytes))) yield piece.plain
     }
     t.equal(sealed.length, sealedSizeOf(sizeBytes))
     for (const first of pieces.keys())

@@ -46,7 +46,7 @@ export class Simulation {
   /** The app's database, and the newest version of each row whose cache entry has been deleted. */
   readonly #rows = new Map<string, { version: number; invalidated: number }>()
   #leader: Leader
-  #moment = 0
+  #logicalTime = 0
 
   constructor(seed: number, bug?: Bug) {
     this.#random = seededRandom(seed)
@@ -141,7 +141,7 @@ export class Simulation {
   }
 
   async #useKey(cache: Cache<number>): Promise<void> {
-    const [key, choice, begin] = [`key${Math.floor(this.#random() * 2)}`, this.#random(), ++this.#moment]
+    const [key, choice, begin] = [`key${Math.floor(this.#random() * 2)}`, this.#random(), ++this.#logicalTime]
     if (choice < 0.6) return this.#check(await cache.get(key), begin)
     const write: Write = { key, begin, end: Number.POSITIVE_INFINITY, isResolved: false }
     const [value, o] = [this.#writes.push(write) - 1, { deadlineMs: choice < 0.7 ? 200 : 3_000 }]
@@ -150,7 +150,7 @@ export class Simulation {
       else if (!(await cache.set(key, value, o))) this.counts.setsAsDeletes++
       write.isResolved = true
     } finally {
-      write.end = Math.min(write.end, ++this.#moment)
+      write.end = Math.min(write.end, ++this.#logicalTime)
     }
   }
 
@@ -161,7 +161,7 @@ export class Simulation {
   #check(value: number | undefined, readBegin: number): void {
     if (value === undefined) return
     const source = this.#writes[value] as Write & { seen?: number }
-    source.seen ??= ++this.#moment
+    source.seen ??= ++this.#logicalTime
     const since = Math.min(source.end, source.seen)
     this.counts.hits++
     if (

@@ -8,7 +8,7 @@ import { counterPrefix, type JobHistoryEvent, jobViolations, runJobs } from './j
 import { SimCluster } from './sim-cluster.js'
 import { playFaults } from './sim-faults.js'
 
-async function simulate(seed: number, rate?: number) {
+async function simulate(seed: number, clockRate?: number) {
   // Even seeds use feature level 8, from which the leader takes jobs early.
   const cluster = await SimCluster.open(seed, seed % 2 === 0 ? 8 : 6)
   const [history, stopped] = [[] as JobHistoryEvent[], new AbortController()]
@@ -22,7 +22,7 @@ async function simulate(seed: number, rate?: number) {
       const queue = createQueue<number>({ duties: app.duties, queues: undefined as never }, 'jobs')
       return runJobs(queue, { ...recorder, clock, self: app.id + starts++ })
     },
-    rate,
+    clockRate,
   )
   stopped.abort()
   const view = cluster.harness.store.view()

@@ -7,7 +7,7 @@ import { type HolderEvent, idleSince, runWorkload, violations } from './history.
 import { SimCluster } from './sim-cluster.js'
 import { playFaults } from './sim-faults.js'
 
-async function simulate(seed: number, rate?: number) {
+async function simulate(seed: number, clockRate?: number) {
   const cluster = await SimCluster.open(seed)
   const history: HolderEvent[] = []
   const { signal: stopped } = new AbortController()
@@ -17,7 +17,7 @@ async function simulate(seed: number, rate?: number) {
     nowMs: () => cluster.nowMs,
     record: (event: HolderEvent) => void history.push(event),
   }
-  await playFaults(cluster, ({ app, clock }) => runWorkload(app, { ...recorder, clock }), rate)
+  await playFaults(cluster, ({ app, clock }) => runWorkload(app, { ...recorder, clock }), clockRate)
   await cluster.run(10_000)
   return { history, harness: cluster.harness, idle: idleSince(history, cluster.nowMs - 2_000) }
 }

@@ -9,7 +9,7 @@ import { unknownOutcome } from '../../../lib/protocol/contract/control.js'
 import { SimCluster } from './sim-cluster.js'
 
 /** Starts processes a and b, with a holding the lock x. `takeoverMs` measures how long b takes to acquire it. */
-async function held(network: 'up' | 'nat' = 'up') {
+async function withHeldLock(network: 'up' | 'nat' = 'up') {
   const cluster = await SimCluster.open()
   const [a, b] = [cluster.start('a'), cluster.start('b')]
   a.network = network
@@ -24,7 +24,7 @@ async function held(network: 'up' | 'nat' = 'up') {
 }
 
 t.test('renewals write nothing, and a process without locks has no lease and no timer', async (t) => {
-  const { cluster, lock } = await held()
+  const { cluster, lock } = await withHeldLock()
   const { log, clock, store } = cluster.harness
   const entries = log.length
   await cluster.run(40_000)
@@ -36,7 +36,7 @@ t.test('renewals write nothing, and a process without locks has no lease and no 
 
 t.test('a killed holder is replaced within a second, also if it restarts at once', async (t) => {
   for (const restarts of [false, true]) {
-    const { cluster, a, takeoverMs } = await held()
+    const { cluster, a, takeoverMs } = await withHeldLock()
     a.kill()
     if (restarts) void cluster.start('a').app.locks.acquire('y')
     t.ok((await takeoverMs()) < 1_000)
@@ -44,21 +44,21 @@ t.test('a killed holder is replaced within a second, also if it restarts at once
 })
 
 t.test('a paused holder keeps its whole lease, and sees the abort before any timer runs', async (t) => {
-  const { a, lock, takeoverMs } = await held()
+  const { a, lock, takeoverMs } = await withHeldLock()
   a.pause()
   t.ok((await takeoverMs()) > 9_500)
   t.throws(() => lock.signal.throwIfAborted(), { code: 'ERR_SKEIN_LEASE_LOST' })
 })
 
 t.test('a holder behind NAT keeps its lease, although connections to it are refused', async (t) => {
-  const { a, takeoverMs } = await held('nat')
+  const { a, takeoverMs } = await withHeldLock('nat')
   a.pause()
   a.breakLink()
   t.ok((await takeoverMs()) > 9_500)
 })
 
 t.test('a holder that a firewall rejected for only a moment gives up before the next holder begins', async (t) => {
-  const { a, lock, takeoverMs } = await held()
+  const { a, lock, takeoverMs } = await withHeldLock()
   a.network = 'rejected'
   a.breakLink()
   a.clock.after(100, () => Object.assign(a, { network: 'cut' }))
@@ -67,7 +67,7 @@ t.test('a holder that a firewall rejected for only a moment gives up before the 
 })
 
 t.test('a lock that its holder gave up during an outage is free as soon as the managers return', async (t) => {
-  const { cluster, a, lock, takeoverMs } = await held()
+  const { cluster, a, lock, takeoverMs } = await withHeldLock()
   a.network = 'rejected'
   a.breakLink()
   void cluster.leader.controller.stop()
@@ -79,7 +79,7 @@ t.test('a lock that its holder gave up during an outage is free as soon as the m
 })
 
 t.test('a grant that its stream lost is sent again', async (t) => {
-  const { cluster, b, lock } = await held()
+  const { cluster, b, lock } = await withHeldLock()
   const waiting = b.app.locks.acquire('x')
   await cluster.run(200)
   b.network = 'cut'
@@ -90,7 +90,7 @@ t.test('a grant that its stream lost is sent again', async (t) => {
 })
 
 t.test('a waiter that times out, aborts or stops leaves the queue', async (t) => {
-  const { cluster, a, b } = await held()
+  const { cluster, a, b } = await withHeldLock()
   const timedOut = { code: 'ERR_SKEIN_TIMEOUT', message: /^lock x: .*raise waitMs/ }
   for (const waitMs of [0, 300]) await t.rejects(cluster.settle(b.app.locks.acquire('x', { waitMs })), timedOut)
   const cancel = new AbortController()
@@ -103,13 +103,13 @@ t.test('a waiter that times out, aborts or stops leaves the queue', async (t) =>
 })
 
 t.test('an unanswered acquire is a timeout, because its outcome is known', async (t) => {
-  const { cluster, b } = await held()
+  const { cluster, b } = await withHeldLock()
   Object.assign(b, { network: 'cut', silence: unknownOutcome('leases.open', 'id', undefined) })
   await t.rejects(cluster.settle(b.app.locks.acquire('y')), { code: 'ERR_SKEIN_TIMEOUT', message: /^lock y: .*majority/ })
 })
 
 t.test('calls of one process get the lock in the order in which they were made, whatever their leases', async (t) => {
-  const { cluster, a } = await held()
+  const { cluster, a } = await withHeldLock()
   const order: number[] = []
   const calls = Array.from({ length: 30 }, async (_, at) => {
     await using _lock = await a.app.locks.acquire('y', at % 3 === 0 ? { leaseMs: 7_000 } : {})
@@ -120,7 +120,7 @@ t.test('calls of one process get the lock in the order in which they were made, 
 })
 
 t.test('a cluster recovery ends the locks that were held before it', async (t) => {
-  const { cluster, lock } = await held()
+  const { cluster, lock } = await withHeldLock()
   const manager = { id: 'r', name: 'r', role: 'manager', availability: 'active', labels: {}, address: '', raftId: 1 } as const
   await cluster.harness.submit({ op: 'node.create', ...manager }, { op: 'cluster.recover', keep: 'r' })
   await cluster.run(2_100)
@@ -128,7 +128,7 @@ t.test('a cluster recovery ends the locks that were held before it', async (t) =
 })
 
 t.test('bad input is refused with the name and the remedy', async (t) => {
-  const { cluster, a, b } = await held()
+  const { cluster, a, b } = await withHeldLock()
   a.app.singleton('taken', () => undefined)
   await cluster.run(100)
   const cases: readonly [string, object, RegExp][] = [
@@ -157,7 +157,7 @@ t.test('a number in place of the options causes a warning that names the likely 
 })
 
 t.test('a stop aborts the signal of a held lock, and the next holder waits for the release', async (t) => {
-  const { cluster, a, lock, takeoverMs } = await held()
+  const { cluster, a, lock, takeoverMs } = await withHeldLock()
   a.clock.after(3_000, () => void lock.release())
   const stopped = a.coordinator.stop()
   t.match(lock.signal.reason, { code: 'ERR_SKEIN_STOPPED' })
@@ -169,7 +169,7 @@ t.test('a stop aborts the signal of a held lock, and the next holder waits for t
 })
 
 t.test('a lock that is never released delays a stop by 5 s, with a warning', async (t) => {
-  const { a, takeoverMs } = await held()
+  const { a, takeoverMs } = await withHeldLock()
   void a.coordinator.stop()
   const tookMs = await takeoverMs()
   t.ok(tookMs >= 5_000 && tookMs < 5_200, String(tookMs))
@@ -191,7 +191,7 @@ t.test('work that a stop has aborted may still take a lock to finish', async (t)
 })
 
 t.test('a held lock and an unresponsive cluster give different results', async (t) => {
-  const { cluster, b } = await held()
+  const { cluster, b } = await withHeldLock()
   const { locks } = b.app
   t.equal(await cluster.settle(locks.tryAcquire('x')), undefined)
   t.equal(await cluster.settle(locks.tryAcquire('x', { waitMs: 300 })), undefined)
@@ -207,7 +207,7 @@ t.test('a held lock and an unresponsive cluster give different results', async (
 })
 
 t.test('in a burst of locks the excess waits in order, and a request that was given up is never sent', async (t) => {
-  const { cluster, b } = await held()
+  const { cluster, b } = await withHeldLock()
   await cluster.settle(b.app.locks.acquire('opens the lease'))
   const entries = cluster.harness.log.length
   const burst = Array.from({ length: 1_500 }, (_, at) => b.app.locks.acquire(`lock-${at}`))
@@ -226,17 +226,20 @@ t.test('in a burst of locks the excess waits in order, and a request that was gi
   t.equal(cluster.harness.log.length - entries, 1_500)
 })
 
-t.test('time spent queued behind a burst does not cause a timeout, but an unresponsive cluster still fails every call', async (t) => {
-  const { cluster, b } = await held()
-  await cluster.settle(b.app.locks.acquire('opens the lease'))
-  const burst = (name: string) =>
-    Promise.allSettled(Array.from({ length: 1_100 }, (_, at) => b.app.locks.acquire(`${name}-${at}`)))
-  const { handlers } = cluster.leader
-  const slowly: (typeof handlers)['claims.ask'] = (request, head) =>
-    pause(b.clock, 3_000).then(() => handlers['claims.ask'](request, head))
-  b.stuckWith = { ...cluster.leader, handlers: { ...handlers, 'claims.ask': slowly } }
-  b.responseTimeoutMs = 5_000
-  t.ok((await cluster.settle(burst('slow'))).every(({ status }) => status === 'fulfilled'))
-  b.network = 'cut'
-  t.ok((await cluster.settle(burst('cut'))).every(({ status }) => status === 'rejected'))
-})
+t.test(
+  'time spent queued behind a burst does not cause a timeout, but an unresponsive cluster still fails every call',
+  async (t) => {
+    const { cluster, b } = await withHeldLock()
+    await cluster.settle(b.app.locks.acquire('opens the lease'))
+    const burst = (name: string) =>
+      Promise.allSettled(Array.from({ length: 1_100 }, (_, at) => b.app.locks.acquire(`${name}-${at}`)))
+    const { handlers } = cluster.leader
+    const slowly: (typeof handlers)['claims.ask'] = (request, head) =>
+      pause(b.clock, 3_000).then(() => handlers['claims.ask'](request, head))
+    b.stuckWith = { ...cluster.leader, handlers: { ...handlers, 'claims.ask': slowly } }
+    b.responseTimeoutMs = 5_000
+    t.ok((await cluster.settle(burst('slow'))).every(({ status }) => status === 'fulfilled'))
+    b.network = 'cut'
+    t.ok((await cluster.settle(burst('cut'))).every(({ status }) => status === 'rejected'))
+  },
+)

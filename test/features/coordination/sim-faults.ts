@@ -10,10 +10,10 @@ import type { SimCluster, SimProcess } from './sim-cluster.js'
 export async function playFaults(cluster: SimCluster, workload: (process: SimProcess) => unknown, rate?: number): Promise<void> {
   const { random, processes } = cluster
   const ids = ['a', 'b', 'c', 'd']
-  const unborn = ['e', 'f', 'g', 'h']
+  const unusedIds = ['e', 'f', 'g', 'h']
   const start = (id: string): void => void workload(cluster.start(id, rate ?? 0.97 + random() * 0.06))
   const add = (): void => {
-    const id = unborn.shift() as string
+    const id = unusedIds.shift() as string
     ids.push(id)
     start(id)
   }
@@ -22,7 +22,7 @@ export async function playFaults(cluster: SimCluster, workload: (process: SimPro
     ids.splice(ids.indexOf(id), 1)
     processes.get(id)?.kill()
     processes.delete(id)
-    unborn.push(id)
+    unusedIds.push(id)
   }
   let term = 0
   const elect = (): (() => void) => {

@@ -13,7 +13,7 @@ import { clusterOfThree } from '../../scheduler/data-cluster.js'
 const digest = `sha256:${'a'.repeat(64)}`
 const image = 'registry.test/web:1'
 
-for (const [title, delaysMs, questions] of [
+for (const [title, delaysMs, expectedRequests] of [
   ['one engine is asked if it responds', [100], 1],
   ['the next engine is asked if a node becomes unresponsive', [600_000, 100], 2],
   ['a slow registry keeps its whole time', [18_000, 18_000, 18_000], 3],
@@ -30,5 +30,5 @@ for (const [title, delaysMs, questions] of [
     const deps = { store: { view } as never, engines, clock, logger: silentLogger, openSecret: () => new Uint8Array() }
     const found = findImagePin(deps, { name: 'web', task: { image } }, { namespace: 'default', deadlineMs: 60_000 })
     await clock.advance(30_000)
-    t.strictSame([(await found).spec.task.image, requests], [`${image}@${digest}`, questions])
+    t.strictSame([(await found).spec.task.image, requests], [`${image}@${digest}`, expectedRequests])
   })

@@ -43,16 +43,16 @@ t.test('references are normalized, and malformed ones are refused', async (t) =>
 })
 
 t.test('a pin comes from the registry, else from the engines, and changes only with the image', async (t) => {
-  const away = { type: 'unreachable', why: '' } as const
+  const unreachable = { type: 'unreachable', why: '' } as const
   const pulled = new Map([['a', { id: 'i', digest: 'old' }]])
   t.same(choosePin('x', { type: 'found', digest: 'new' }, pulled), { image: 'x@new' })
-  t.same(choosePin('x', away, pulled), { image: 'x@old' })
-  t.same(choosePin('x', away, pulled, { image: 'x@old' }), { image: 'x@old' })
-  t.same(choosePin('x', away, pulled, { image: `x@${digest}` }), { image: `x@${digest}` }, 'no downgrade')
+  t.same(choosePin('x', unreachable, pulled), { image: 'x@old' })
+  t.same(choosePin('x', unreachable, pulled, { image: 'x@old' }), { image: 'x@old' })
+  t.same(choosePin('x', unreachable, pulled, { image: `x@${digest}` }), { image: `x@${digest}` }, 'no downgrade')
   t.equal(choosePin('x', { type: 'missing', why: '' }, pulled, { image: `x@${digest}` }), undefined, 'the tag was deleted')
-  t.same(choosePin('x', away, new Map(), {}, digest), { image: `x@${digest}` }, 'another service has the tag')
-  t.equal(choosePin('x', away, new Map([['a', {}]])), undefined)
-  t.same(choosePin('x', away, pulled, { image: 'x' }, digest), { image: 'x' }, 'a pin would only restart what runs')
+  t.same(choosePin('x', unreachable, new Map(), {}, digest), { image: `x@${digest}` }, 'another service has the tag')
+  t.equal(choosePin('x', unreachable, new Map([['a', {}]])), undefined)
+  t.same(choosePin('x', unreachable, pulled, { image: 'x' }, digest), { image: 'x' }, 'a pin would only restart what runs')
   const local = choosePin('x', undefined, new Map(Object.entries({ a: { id: 'i' }, b: {} })))
   t.same(local?.localImage?.ids, { a: 'i', b: '' })
   t.same(choosePin('x', undefined, new Map(Object.entries({ a: { id: 'i' }, c: {} })), local), local, 'nodes came and went')

@@ -14,7 +14,7 @@ function texts(keys: readonly string[]): Texts {
 }
 
 /** Every entry point that accepts user-defined keys. */
-const doors: Readonly<Record<string, (texts: Texts) => unknown>> = {
+const entryPoints: Readonly<Record<string, (texts: Texts) => unknown>> = {
   'networks.create': (labels) => readParams('networks.create', { name: 'a', labels }).labels,
   'configs.create': (labels) => readParams('configs.create', { name: 'a', data: new Uint8Array(1), labels }).labels,
   'nodes.label': (labels) => readParams('nodes.label', { ref: 'a', labels }).labels,
@@ -28,8 +28,8 @@ const doors: Readonly<Record<string, (texts: Texts) => unknown>> = {
 
 const names = ['constructor', 'prototype', 'toString', 'hasOwnProperty', 'valueOf', 'a', 'zone']
 
-for (const [door, take] of Object.entries(doors)) {
-  t.test(`${door}: keys with names of JavaScript's own are kept as any other`, (t) => {
+for (const [entryPoint, take] of Object.entries(entryPoints)) {
+  t.test(`${entryPoint}: keys with names of JavaScript's own are kept as any other`, (t) => {
     fc.assert(
       fc.property(fc.uniqueArray(fc.constantFrom(...names)), (keys) => {
         t.strictSame(Object.entries(take(texts(keys)) as Texts), Object.entries(texts(keys)))
@@ -39,7 +39,7 @@ for (const [door, take] of Object.entries(doors)) {
     t.end()
   })
 
-  t.test(`${door}: __proto__ is refused by name, not left out`, (t) => {
+  t.test(`${entryPoint}: __proto__ is refused by name, not left out`, (t) => {
     for (const keys of [['__proto__'], ['a', '__proto__', 'b']])
       t.throws(() => take(texts(keys)), { code: /^ERR_SKEIN_INVALID_/, message: /__proto__/ })
     t.end()

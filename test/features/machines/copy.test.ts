@@ -21,7 +21,7 @@ import { codec, Ledger } from './ledger.js'
 const name = 'ledger'
 const wait = { deadlineMs: 60_000 }
 
-function host(store: Store, clock: ManualClock, machine = new Ledger()) {
+function startReplica(store: Store, clock: ManualClock, machine = new Ledger()) {
   const own = new OwnMachines({ clock, logger: silentLogger, isManager: () => true })
   own.add(name, machine)
   const attach = (store: Store) => own.attach({ store, confirm: async () => undefined })
@@ -33,7 +33,7 @@ async function leader() {
   const { store, clock, log, submit } = await openHarness()
   await submit(found, { op: 'cluster.level', level: 4 })
   await submit({ op: 'machine.open', name })
-  const own = host(store, clock)
+  const own = startReplica(store, clock)
   const append = (to: string, amount = 1) => submit({ op: 'machine.append', name, data: codec.encode({ to, amount }) })
   /** Takes a snapshot and stores its piece. Returns the function that makes it the current checkpoint. */
   const capture = async () => {
@@ -51,7 +51,7 @@ t.test('every replica applies each command once, whatever happens to its tables'
     const lead = await leader()
     const open = () => Store.open({ clock: lead.clock, random: seededRandom(2) })
     let store = await open()
-    const follower = host(store, lead.clock)
+    const follower = startReplica(store, lead.clock)
     const send = () => {
       for (let index = store.appliedIndex + 1; index <= lead.log.length; index++)
         store.apply(lead.log[index - 1] as Uint8Array, { index, term: 1 })
@@ -102,7 +102,7 @@ t.test('chunks keep their boundaries across pieces', async (t) => {
 
 t.test('a leader whose first checkpoint was lost starts from that of the next leader', async (t) => {
   const next = await leader()
-  const deposed = host(next.store, next.clock)
+  const deposed = startReplica(next.store, next.clock)
   deposed.machine.balances.set('ada', 100)
   await deposed.copy.capture(wait)
   await (await next.capture())()
@@ -157,13 +157,13 @@ t.test('an app that overwrites its bytes does not change the tables', async (t) 
   vandal.restore = async (chunks) => {
     for await (const chunk of chunks) new Uint8Array(chunk.buffer).fill(0)
   }
-  await host(lead.store, lead.clock, vandal).current()
-  t.equal((await host(lead.store, lead.clock).current()).get('ada'), 2)
+  await startReplica(lead.store, lead.clock, vandal).current()
+  t.equal((await startReplica(lead.store, lead.clock).current()).get('ada'), 2)
 })
 
 t.test('a replica that cannot decode a command stops, until a checkpoint takes it past the command', async (t) => {
   const lead = await leader()
-  const old = host(lead.store, lead.clock)
+  const old = startReplica(lead.store, lead.clock)
   old.machine.codec.decode = () => JSON.parse('')
   await lead.append('ada')
   await t.rejects(old.current(), { message: /codec.decode threw for the command at index 3/, detail: { step: 'decode' } })

@@ -6,8 +6,8 @@ import t from 'tap'
 import { type MachineCopyState, nextStep } from '../../../lib/features/machines/next-step.js'
 import type { MachineRecord } from '../../../lib/model/apps/machine.js'
 
-const bare = { id: 10, lastIndex: 30 } as MachineRecord
-const saved = { ...bare, checkpoint: { id: 'c', index: 20 } } as MachineRecord
+const withoutCheckpoint = { id: 10, lastIndex: 30 } as MachineRecord
+const withCheckpoint = { ...withoutCheckpoint, checkpoint: { id: 'c', index: 20 } } as MachineRecord
 const fresh: MachineCopyState = { position: undefined, failed: undefined }
 const at = (index: number, id = 10): MachineCopyState => ({ position: { id, index }, failed: undefined })
 
@@ -15,18 +15,24 @@ t.test('the next step follows from the position and the record', async (t) => {
   // Each row has a title, the replica's state, the machine's stored record, the version of the tables, and the expected step.
   const cases: readonly (readonly [string, MachineCopyState, MachineRecord | undefined, number, object])[] = [
     ['no record yet', fresh, undefined, 5, { type: 'rest', index: 0 }],
-    ['a new object starts from the checkpoint', fresh, saved, 40, { type: 'restore' }],
-    ['without a checkpoint it starts as it is', fresh, bare, 40, { type: 'apply', index: 10 }],
-    ['behind the checkpoint', at(19), saved, 40, { type: 'restore' }],
-    ['at the checkpoint', at(20), saved, 40, { type: 'apply', index: 20 }],
-    ['at the end', at(30), saved, 40, { type: 'rest', index: 30 }],
+    ['a new object starts from the checkpoint', fresh, withCheckpoint, 40, { type: 'restore' }],
+    ['without a checkpoint it starts as it is', fresh, withoutCheckpoint, 40, { type: 'apply', index: 10 }],
+    ['behind the checkpoint', at(19), withCheckpoint, 40, { type: 'restore' }],
+    ['at the checkpoint', at(20), withCheckpoint, 40, { type: 'apply', index: 20 }],
+    ['at the end', at(30), withCheckpoint, 40, { type: 'rest', index: 30 }],
     ['ahead of the tables', at(30), undefined, 29, { type: 'rest', index: 30 }],
     ['removed', at(30), undefined, 40, { type: 'halt', reason: 'removed' }],
-    ['created again, without a checkpoint', at(8, 5), bare, 40, { type: 'halt', reason: 'removed' }],
-    ['created again', at(8, 5), saved, 40, { type: 'restore' }],
-    ['failed with this checkpoint', { ...at(25), failed: { checkpoint: 'c' } }, saved, 40, { type: 'halt', reason: 'failed' }],
-    ['failed with an older checkpoint', { ...at(25), failed: { checkpoint: 'b' } }, saved, 40, { type: 'restore' }],
-    ['failed, and ahead of the tables', { ...at(25), failed: { checkpoint: 'd' } }, saved, 24, { type: 'halt' }],
+    ['created again, without a checkpoint', at(8, 5), withoutCheckpoint, 40, { type: 'halt', reason: 'removed' }],
+    ['created again', at(8, 5), withCheckpoint, 40, { type: 'restore' }],
+    [
+      'failed with this checkpoint',
+      { ...at(25), failed: { checkpoint: 'c' } },
+      withCheckpoint,
+      40,
+      { type: 'halt', reason: 'failed' },
+    ],
+    ['failed with an older checkpoint', { ...at(25), failed: { checkpoint: 'b' } }, withCheckpoint, 40, { type: 'restore' }],
+    ['failed, and ahead of the tables', { ...at(25), failed: { checkpoint: 'd' } }, withCheckpoint, 24, { type: 'halt' }],
   ]
   for (const [name, state, record, version, step] of cases) t.match(nextStep(state, record, version), step, name)
 })

@@ -25,7 +25,7 @@ import { mounting } from '../../scheduler/data-cluster.js'
 import { features, findAll, problemContextOf } from './problem-context.js'
 
 const dayMs = 86_400_000
-const site = { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] }
+const withRoute = { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] }
 const web = (first = 'v1', shape = {}) => new RolloutSimulation({ replicas: 1, ...shape }, { level: 5, first })
 const loaded = (more: Partial<ReportedLoad>) => ({ load: () => ({ cpu: 0, memoryFreeBytes: 0, lagMs: 0, ...more }) })
 
@@ -33,7 +33,7 @@ const loaded = (more: Partial<ReportedLoad>) => ({ load: () => ({ cpu: 0, memory
  * Acts as a new leader that inherits this problem as already sent to the webhook. The returned function runs one check, and
  * describes the problem's state.
  */
-function follow(cluster: BenchCluster, id: string) {
+function trackProblem(cluster: BenchCluster, id: string) {
   const open = new OpenProblems(features.endings)
   const record = { id, kind: 'tasks', severity: 'warning', title: id, sinceMs: cluster.nowMs }
   cluster.tables.write({ kind: 'notice', key: id, record })
@@ -59,16 +59,16 @@ t.test('a problem whose subject was removed is closed, not recovered', async (t)
     'host/x/disks ports/x/http duty/a/x queue/dead/a/x certificate/acme/x volume/x/move blobs/a/lost disk/x/y namespace/a/x'
   const sim = web()
   for (const id of [...topics.split(' ').map((topic) => `${topic}/x`), ...others.split(' '), 'volume/x/unmeasured'])
-    t.match(follow(sim, id)(), /^closed: /, id)
+    t.match(trackProblem(sim, id)(), /^closed: /, id)
   sim.deploy('v1', { replicas: 0 }).run(5_000)
   for (const topic of ['tasks', 'reach', 'route', 'rollout'])
-    t.equal(follow(sim, `${topic}/${sim.id}`)(), 'closed: the service was scaled to 0')
+    t.equal(trackProblem(sim, `${topic}/${sim.id}`)(), 'closed: the service was scaled to 0')
 })
 
 t.test('a full disk is unknown while its node is down, and a drain closes both', async (t) => {
   const sim = web()
   const { id } = sim.named('n2')
-  const [disk, node] = [follow(sim, `host/${id}/disks`), follow(sim, `node/${id}`)]
+  const [disk, node] = [trackProblem(sim, `host/${id}/disks`), trackProblem(sim, `node/${id}`)]
   t.equal(disk(loaded({ diskFreeBytes: 1 })), 'bad')
   t.match(disk(), /^unknown: n2 has not reported/)
   t.equal(disk(loaded({ diskFreeBytes: 2 ** 40 })), 'recovered')
@@ -78,11 +78,11 @@ t.test('a full disk is unknown while its node is down, and a drain closes both',
   t.match(lastingList(sim), { length: 1, 0: { kind: 'node', detail: /last known: host/ } })
   t.match(disk({ nowMs: sim.nowMs + dayMs }), /^closed: nothing has been known for a day/)
   sim.drain('n2').run(10_000)
-  t.same([follow(sim, `host/${id}/disks`)(), node()], Array(2).fill('closed: n2 is down, and drained'))
+  t.same([trackProblem(sim, `host/${id}/disks`)(), node()], Array(2).fill('closed: n2 is down, and drained'))
 })
 
 t.test('a route with little traffic is judged by its most recent requests', async (t) => {
-  const sim = web('v1', site)
+  const sim = web('v1', withRoute)
   // Each word lists the requests of one second: x fails, o succeeds, h arrives and hangs, a is abandoned, and w opens a
   // WebSocket.
   for (const [text, agoMs, outcome] of [
@@ -116,13 +116,13 @@ t.test('a route with little traffic is judged by its most recent requests', asyn
         if (traffic) last = withTraffic(last, traffic, 1, sim.nowMs - agoMs)
       }
     }
-    t.match(follow(sim, `route/${sim.id}`)({ lastRequestsOf: () => last }), outcome, `${text}, ${agoMs} ms ago`)
+    t.match(trackProblem(sim, `route/${sim.id}`)({ lastRequestsOf: () => last }), outcome, `${text}, ${agoMs} ms ago`)
   }
 })
 
 t.test('after a night without requests, the problem stays unknown until enough requests have succeeded', async (t) => {
-  const sim = web('v1', site)
-  const check = follow(sim, `route/${sim.id}`)
+  const sim = web('v1', withRoute)
+  const check = trackProblem(sim, `route/${sim.id}`)
   const served = { ...noTraffic, requestsPerSecond: 1 }
   let last = withTraffic(undefined, { ...served, errorsPerSecond: 1 }, 5, sim.nowMs - dayMs / 2)
   for (const outcome of [/^unknown/, /^unknown/, /^recovered/]) {
@@ -146,7 +146,7 @@ function probed(shape: object) {
       },
     },
   })
-  const check = follow(sim, `listener/${sim.id}`)
+  const check = trackProblem(sim, `listener/${sim.id}`)
   async function after(seconds: number, response: object): Promise<string> {
     state.response = response
     for (let second = 0; second < seconds; second++) {
@@ -160,14 +160,14 @@ function probed(shape: object) {
 const rejection = { problem: 'nobody listens' }
 
 t.test('a service that stops listening is listed even without traffic, until a task accepts connections', async (t) => {
-  const { after, state } = probed(site)
+  const { after, state } = probed(withRoute)
   t.equal(await after(30, {}), 'recovered')
   t.equal(state.probes, 2)
   t.equal(await after(3, rejection), 'recovered', 'a short gap is no problem')
   t.equal(await after(5, rejection), 'bad')
   t.match(await after(5, { ...rejection, isUnknown: true }), /^unknown/)
   t.equal(await after(5, {}), 'recovered')
-  t.match(await probed({ ...site, autoscale: { min: 0, max: 1, requestsPerSecond: 1 } }).after(10, rejection), /^closed/)
+  t.match(await probed({ ...withRoute, autoscale: { min: 0, max: 1, requestsPerSecond: 1 } }).after(10, rejection), /^closed/)
 })
 
 t.test('a port without a route is probed only from a failed connection until the first success', async (t) => {
@@ -183,14 +183,14 @@ t.test('a port without a route is probed only from a failed connection until the
 t.test('datagrams that briefly get through NAT do not end the problem', async (t) => {
   const sim = web()
   const { id: to, address } = sim.named('n2')
-  const [check, passing] = [follow(sim, `host/${to}/datagrams`), loaded({ datagrams: true })]
+  const [check, passing] = [trackProblem(sim, `host/${to}/datagrams`), loaded({ datagrams: true })]
   t.match(check({ ...passing, dialOf: () => ({ from: '', to, address, fault: 'no answer' }) }), /^unknown/)
   t.equal(check({ ...passing, dialOf: () => ({ from: '', to, address }) }), 'recovered')
 })
 
 t.test('a task that has crashed repeatedly must run for a minute to count as recovered', async (t) => {
   const sim = web()
-  const check = follow(sim, `tasks/${sim.id}`)
+  const check = trackProblem(sim, `tasks/${sim.id}`)
   for (let crashes = 0; crashes < 3; crashes++) {
     for (const task of sim.running(sim.id)) sim.observe(task, 'failed')
     while (sim.running(sim.id).length === 0) sim.run(250)
@@ -198,7 +198,7 @@ t.test('a task that has crashed repeatedly must run for a minute to count as rec
   t.equal(check(), 'bad')
   t.match(lastingList(sim), [{ crash: { service: sim.id, task: `${sim.id}.1.3`, at: Date } }])
   sim.run(25_000)
-  t.match([check(), follow(sim, `tasks/${sim.id}`)()], [/^unknown/, /^unknown/])
+  t.match([check(), trackProblem(sim, `tasks/${sim.id}`)()], [/^unknown/, /^unknown/])
   sim.run(35_000)
   t.equal(check(), 'recovered')
 })
@@ -206,7 +206,7 @@ t.test('a task that has crashed repeatedly must run for a minute to count as rec
 t.test('a service without ports that exits with 0 at every start never counts as recovered', async (t) => {
   const sim = web('exits').run(20_000)
   while (sim.running(sim.id).length > 0) sim.run(100)
-  const check = follow(sim, `tasks/${sim.id}`)
+  const check = trackProblem(sim, `tasks/${sim.id}`)
   const results = new Set(Array.from({ length: 200 }, () => sim.run(100) && check().split(':')[0]))
   t.same([...results].sort(), ['bad', 'unknown'])
 })
@@ -214,8 +214,8 @@ t.test('a service without ports that exits with 0 at every start never counts as
 t.test('a site is listed when no task serves, or no node listens', async (t) => {
   const titles = (...args: Parameters<typeof lastingList>) =>
     lastingList(...args).map((each) => `${each.severity}: ${each.title}`)
-  t.same(titles(web('exits', { ...site, restart: { when: 'on-failure' } })), ['critical: web has no task serving traffic'])
-  const sim = web('v1', site)
+  t.same(titles(web('exits', { ...withRoute, restart: { when: 'on-failure' } })), ['critical: web has no task serving traffic'])
+  const sim = web('v1', withRoute)
   const { id } = sim.named('n1')
   const [taken, off] = [false, true].map((isIntended) => [{ name: 'http', why: 'why', isIntended }])
   const nodes = (first = taken, others: typeof taken = undefined) => ({
@@ -229,7 +229,8 @@ t.test('a site is listed when no task serves, or no node listens', async (t) => 
   t.same(titles(sim, nodes(taken, off), false), ['critical: No node accepts traffic for web'])
   t.same(titles(sim, nodes(off, off)), ['critical: No node accepts traffic for web'])
   t.same(titles(sim, nodes([], off)), [])
-  const results = (problem: string) => [{}, nodes(off), nodes([])].map((context) => follow(sim, problem)(context).split(':')[0])
+  const results = (problem: string) =>
+    [{}, nodes(off), nodes([])].map((context) => trackProblem(sim, problem)(context).split(':')[0])
   t.same(results(`ports/${id}/http`), ['unknown', 'closed', 'recovered'])
   t.same(results(`reach/${sim.id}`), ['unknown', 'unknown', 'recovered'])
 })
@@ -238,7 +239,7 @@ t.test('a failed update has recovered only when a later one is complete', async 
   const sim = web()
     .deploy('missing', { update: { onFailure: 'rollback' } })
     .run(60_000)
-  const check = follow(sim, `rollout/${sim.id}`)
+  const check = trackProblem(sim, `rollout/${sim.id}`)
   t.same(
     [check(), sim.deploy('v2').run(100) && check(), sim.run(60_000) && check()],
     ['bad', 'unknown: a rollout is in progress', 'recovered'],
@@ -254,11 +255,11 @@ t.test('a duty or a job has recovered only when a run succeeds', async (t) => {
   ] as const) {
     const runs = outcomes.map((outcome): WorkRun => ({ ticket: 't', node: 'c', fence: 1, startedMs: 0, outcome }))
     cluster.tables.write({ kind: 'duty', key: 'a/b', record: { name: 'a/b', kind: 'schedule', sinceMs: 0, runs, started: [] } })
-    t.equal(follow(cluster, 'duty/default/a/b')(), response)
+    t.equal(trackProblem(cluster, 'duty/default/a/b')(), response)
   }
   const id = cluster.service('report', { mode: { job: {} } })
   cluster.after(1_000)
-  const check = follow(cluster, `job/${id}`)
+  const check = trackProblem(cluster, `job/${id}`)
   t.match(check(), /^unknown/)
   cluster.end(id, 'complete')
   t.equal(check(), 'recovered')
@@ -272,7 +273,7 @@ t.test('a new leader does not mistake a pending order, or a certificate that is 
     ['secret', 'valid', /^recovered/],
   ] as const)
     t.match(
-      follow(sim, 'certificate/acme/a.test')({ certificates: [{ host: 'a.test', service: 'web', source, state }] }),
+      trackProblem(sim, 'certificate/acme/a.test')({ certificates: [{ host: 'a.test', service: 'web', source, state }] }),
       response,
     )
 })
@@ -306,7 +307,7 @@ t.test('a failed move or snapshot has recovered only when another one completes'
       ...counts,
     }
     sim.tables.write({ kind: 'transfer', key: 'c', record })
-    t.equal(follow(sim, id)({ nowMs: sim.nowMs + 600_000 }), response, `${id} ${phase}`)
+    t.equal(trackProblem(sim, id)({ nowMs: sim.nowMs + 600_000 }), response, `${id} ${phase}`)
   }
 })
 
@@ -346,7 +347,7 @@ t.test('an overloaded node is listed instead of its disk and its firewall', asyn
   t.match(listAfter(120_000, symptoms(40, 120)), { length: 1, 0: { id: `lag/${id}`, severity: 'warning' } })
   t.match(listAfter(60_000, symptoms(200, 5)), { length: 1, 0: { id: `dial/${id}`, remedy: /^event loop lag/ } })
   t.match(listAfter(30_000, symptoms(10)), [{ remedy: /faster disk/ }, { remedy: /^open port/ }])
-  const lag = follow(sim, `lag/${id}`)
+  const lag = trackProblem(sim, `lag/${id}`)
   t.match(
     [200, 70, 10].map((ms) => lag(symptoms(ms, 5))),
     ['bad', /^unknown/, 'recovered'],
@@ -370,7 +371,7 @@ t.test('three crashes within a day are listed until they age out or the service 
   const quarterMs = 900_000
   for (const [what, sim, count] of [
     ['a leak', crashing(3, quarterMs), 1],
-    ['a server that exits with 0', crashing(3, quarterMs, 'complete', site), 1],
+    ['a server that exits with 0', crashing(3, quarterMs, 'complete', withRoute), 1],
     ['work that repeats on purpose', crashing(3, quarterMs, 'complete'), 0],
     ['two crashes of many replicas', crashing(2, quarterMs, 'failed', { replicas: 5 }), 0],
     ['failed starts', crashing(3, 25_000), 0],
@@ -384,7 +385,7 @@ t.test('three crashes within a day are listed until they age out or the service 
     )
   const sim = crashing(5, quarterMs)
   t.match(lastingList(sim), [{ severity: 'warning', detail: /^web.1 crashed 5 times in 65 min/, crash: { service: sim.id } }])
-  const check = follow(sim, `crashes/${sim.id}`)
+  const check = trackProblem(sim, `crashes/${sim.id}`)
   t.same([check(), check({ nowMs: sim.nowMs + dayMs }), check()], ['bad', 'recovered', 'bad'])
   sim.deploy('v2').run(60_000)
   t.equal(check(), 'closed: the service was updated or restarted')

@@ -26,8 +26,8 @@ function listOf(
 }
 
 const titlesOf = (...args: Parameters<typeof listOf>) => listOf(...args).map(({ severity, title }) => `${severity}: ${title}`)
-const five = { level: 5 }
-const web = (replicas: number, first = 'v1', shape = {}) => new RolloutSimulation({ replicas, ...shape }, { ...five, first })
+const atLevel5 = { level: 5 }
+const web = (replicas: number, first = 'v1', shape = {}) => new RolloutSimulation({ replicas, ...shape }, { ...atLevel5, first })
 
 t.test('a healthy service raises no problem at any moment of an update, scaling or a drain', async (t) => {
   const sim = web(6)

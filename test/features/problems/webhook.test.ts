@@ -26,7 +26,7 @@ function problem(id: string, more: Partial<Problem> = {}): Problem {
 }
 
 /** A leader, its store and a receiver, in steps of a second. */
-class Scene {
+class WebhookHarness {
   readonly received: string[] = []
   attempts = 0
   isReceiverUp = true
@@ -34,10 +34,10 @@ class Scene {
   severity: Problem['severity'] = 'warning'
   readonly #clock = new ManualClock()
   readonly #notices = new Map<string, SentAlert>()
-  #announcer = this.#elected()
+  #announcer = this.#newAnnouncer()
 
   elect(): void {
-    this.#announcer = this.#elected()
+    this.#announcer = this.#newAnnouncer()
   }
 
   /** Advances time while the `listed` problems exist. The `folded` ones exist too, but are merged into another entry. */
@@ -52,7 +52,7 @@ class Scene {
     }
   }
 
-  #elected(): WebhookAnnouncer {
+  #newAnnouncer(): WebhookAnnouncer {
     return new WebhookAnnouncer({
       clock: this.#clock,
       noticeStore: {
@@ -74,7 +74,7 @@ class Scene {
 }
 
 t.test('a brief problem is not sent, and lasting ones share a message', async (t) => {
-  const scene = new Scene()
+  const scene = new WebhookHarness()
   await scene.pass(9, ['brief'])
   await scene.pass(60, ['a', 'b'])
   await scene.pass(60, [], ['b'])
@@ -82,7 +82,7 @@ t.test('a brief problem is not sent, and lasting ones share a message', async (t
 })
 
 t.test('a warning that turns critical is sent again, once', async (t) => {
-  const scene = new Scene()
+  const scene = new WebhookHarness()
   for (const [severity, seconds, expected] of [
     ['warning', 30, '+a'],
     ['critical', 5, '+a'],
@@ -105,7 +105,7 @@ t.test('a problem that flaps for an hour costs a few messages', async (t) => {
     [15, 4],
     [60, 8],
   ] as const) {
-    const scene = new Scene()
+    const scene = new WebhookHarness()
     for (let passed = 0; passed < 3_600; passed += 2 * periodSeconds) {
       await scene.pass(periodSeconds, ['a'])
       await scene.pass(periodSeconds)
@@ -117,7 +117,7 @@ t.test('a problem that flaps for an hour costs a few messages', async (t) => {
 })
 
 t.test('a receiver that is down is tried about once a minute, and then learns what it has missed', async (t) => {
-  const scene = new Scene()
+  const scene = new WebhookHarness()
   scene.isReceiverUp = false
   await scene.pass(30, ['a'])
   await scene.pass(600)
@@ -134,7 +134,7 @@ t.test('a receiver that is down is tried about once a minute, and then learns wh
 })
 
 t.test('a delivery that cannot be recorded is not repeated', async (t) => {
-  const scene = new Scene()
+  const scene = new WebhookHarness()
   scene.isStoreUp = false
   await scene.pass(30, ['a'])
   scene.isStoreUp = true
@@ -149,7 +149,7 @@ t.test('through elections and outages, each beginning is followed by exactly one
     maxLength: 12,
   })
   const holds = fc.asyncProperty(phases, async (all) => {
-    const scene = new Scene()
+    const scene = new WebhookHarness()
     for (const { seconds, listed, isUp, isElected } of all) {
       if (isElected) scene.elect()
       scene.isReceiverUp = isUp
@@ -188,15 +188,18 @@ t.test('a task’s output cannot inject chat markup, and a long message is trunc
   t.same([events.length, events[0].problem.detail], [50, detail])
 })
 
-t.test('a problem that closes without recovering is sent with its reason and no check mark, and otherwise the same fields', async (t) => {
-  const end = { type: 'ended', notice: noticeOf(problem('a')), absentForMs: 0 } as const
-  const { text, events } = JSON.parse(
-    messageOfChanges([end, { ...end, reason: 'gone' }], { cluster: 'c', manager: 'm', wallMs: 0 }),
-  )
-  t.match(text, /^✅ Ended: a\n⚪ Closed: a \(gone\)\n/)
-  t.strictSame(Object.keys(events[0]), ['type', 'problem', 'endedAt'])
-  t.strictSame(events[1], { ...events[0], reason: 'gone' })
-})
+t.test(
+  'a problem that closes without recovering is sent with its reason and no check mark, and otherwise the same fields',
+  async (t) => {
+    const end = { type: 'ended', notice: noticeOf(problem('a')), absentForMs: 0 } as const
+    const { text, events } = JSON.parse(
+      messageOfChanges([end, { ...end, reason: 'gone' }], { cluster: 'c', manager: 'm', wallMs: 0 }),
+    )
+    t.match(text, /^✅ Ended: a\n⚪ Closed: a \(gone\)\n/)
+    t.strictSame(Object.keys(events[0]), ['type', 'problem', 'endedAt'])
+    t.strictSame(events[1], { ...events[0], reason: 'gone' })
+  },
+)
 
 async function receiver(t: Test, listener: RequestListener): Promise<string> {
   const server = createServer(listener).listen(0, '127.0.0.1')

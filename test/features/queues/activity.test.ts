@@ -149,15 +149,15 @@ t.test('a reader that falls behind is told of the gap, and a stop ends its loop'
 })
 
 t.test('the namespace with the most notes loses its oldest', async (t) => {
-  const board = new ActivityStore()
+  const activityStore = new ActivityStore()
   const jobOf = (namespace: string, id: number) =>
     ({ queue: keyIn(namespace, 'q'), id: `${id}`, tries: { attempt: 1 } }) as JobRecord
   const note = { id: '', turn: '', updates: 0, lines: ['x'.repeat(16_000)], logged: 1 }
-  board.write(jobOf('default', 0), note)
-  board.write(jobOf('quiet', 0), note)
-  for (let id = 0; id < 2_000; id++) board.write(jobOf('loud', id), note)
+  activityStore.write(jobOf('default', 0), note)
+  activityStore.write(jobOf('quiet', 0), note)
+  for (let id = 0; id < 2_000; id++) activityStore.write(jobOf('loud', id), note)
   const retained = [jobOf('default', 0), jobOf('quiet', 0), jobOf('loud', 900), jobOf('loud', 1_000)].map(
-    (job) => board.logsOf(job).length,
+    (job) => activityStore.logsOf(job).length,
   )
   t.strictSame(retained, [1, 1, 0, 1])
 })

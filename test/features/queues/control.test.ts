@@ -149,7 +149,7 @@ t.test('a rate limit applies across workers and a restart of the managers, and w
 for (const level of [5, 6])
   t.test(`onFailed hears of each kind of failure, and which is the last, at level ${level}`, async (t) => {
     const { cluster, a, queue, ofA, jobOf } = await open(level)
-    const heard: string[] = []
+    const reported: string[] = []
     const handlers: Record<string, (job: Job) => unknown> = {
       a: function formatAddress() {
         throw new TypeError('no street')
@@ -161,14 +161,14 @@ for (const level of [5, 6])
     }
     ofA.work((job) => handlers[job.id]!(job), {
       onFailed({ message }, { data, attempt, isDead }) {
-        heard.push(`${data}${attempt} ${isDead} ${message.slice(0, 9)}`)
+        reported.push(`${data}${attempt} ${isDead} ${message.slice(0, 9)}`)
         throw new Error('a broken hook')
       },
     })
     await cluster.settle(queue.addMany(jobsOf('abcde', { attemptsMax: 2, backoffMs: 0, timeoutMs: 100 })))
     await cluster.run(1_500)
     const twice = (id: string, text: string) => [`${id}1 false ${text}`, `${id}2 true ${text}`]
-    t.same(heard.sort(), [...twice('a', 'no street'), 'b1 true never', ...twice('c', 'the attem'), ...twice('d', 'the check')])
+    t.same(reported.sort(), [...twice('a', 'no street'), 'b1 true never', ...twice('c', 'the attem'), ...twice('d', 'the check')])
     t.match(a.warnings.join(), /onFailed threw: a broken hook.*the job is dead/)
     t.same(
       (await jobOf('a')).errors.map(({ stack = '' }) => stack.includes('formatAddress')),
@@ -252,27 +252,33 @@ t.test('each attempt begins in the async context of work()', async (t) => {
   t.same(await cluster.settle(Promise.all(jobs.map((job) => job.result()))), Array(4).fill('worker'))
 })
 
-t.test('a cancelled handler that hangs frees its slot and is listed as a problem, and a forced cancel unblocks its group', async (t) => {
-  const { cluster, queue, ofA, jobOf } = await open()
-  const { store } = cluster.harness
-  const problems = (laterMs: number) =>
-    Array.from(
-      findQueues({
-        view: store.view(),
-        nowMs: store.time.now() + laterMs,
-        workersOf: () => 1,
-        hasBlockedWorker: () => false,
-      } as never),
-      ({ id }) => id,
-    )
-  ofA.work(({ id }) => (id === 'a' ? deferred().promise : id))
-  await cluster.settle(queue.addMany([...jobsOf('ab', { group: 'g' }), ...jobsOf('c')]))
-  await cluster.run(300)
-  await cluster.settle(Promise.all([queue.cancel('a'), queue.result('c')]))
-  t.same([(await jobOf('b')).state, problems(0), problems(30_000)], ['blocked', [], ['queue/hung/default/q']])
-  t.same(await cluster.settle(Promise.all([queue.cancel('a', { force: true, requestId: 'r' }), queue.result('b')])), [true, 'b'])
-  t.same(problems(30_000), [])
-})
+t.test(
+  'a cancelled handler that hangs frees its slot and is listed as a problem, and a forced cancel unblocks its group',
+  async (t) => {
+    const { cluster, queue, ofA, jobOf } = await open()
+    const { store } = cluster.harness
+    const problems = (laterMs: number) =>
+      Array.from(
+        findQueues({
+          view: store.view(),
+          nowMs: store.time.now() + laterMs,
+          workersOf: () => 1,
+          hasBlockedWorker: () => false,
+        } as never),
+        ({ id }) => id,
+      )
+    ofA.work(({ id }) => (id === 'a' ? deferred().promise : id))
+    await cluster.settle(queue.addMany([...jobsOf('ab', { group: 'g' }), ...jobsOf('c')]))
+    await cluster.run(300)
+    await cluster.settle(Promise.all([queue.cancel('a'), queue.result('c')]))
+    t.same([(await jobOf('b')).state, problems(0), problems(30_000)], ['blocked', [], ['queue/hung/default/q']])
+    t.same(await cluster.settle(Promise.all([queue.cancel('a', { force: true, requestId: 'r' }), queue.result('b')])), [
+      true,
+      'b',
+    ])
+    t.same(problems(30_000), [])
+  },
+)
 
 t.test('event loop blocking is charged to the handler that returns from it, or else to all in equal shares', async (t) => {
   let nowMs = 0
@@ -293,7 +299,7 @@ t.test(
   'a failure after a lost lease keeps its stack, ends the job if it is final, and tells onFailed of the death',
   async (t) => {
     const { cluster, a, queue, ofA, jobOf } = await open()
-    const heard: string[] = []
+    const reported: string[] = []
     async function render({ id }: Job) {
       await pause(a.clock, 100)
       a.network = 'cut'
@@ -301,10 +307,10 @@ t.test(
       a.network = 'up'
       throw id === 'a' ? new FinalError('bad page') : new Error('bad page')
     }
-    ofA.work(render, { leaseMs: 2_000, onFailed: (_, { id, isDead }) => heard.push(`${id} ${isDead}`) })
+    ofA.work(render, { leaseMs: 2_000, onFailed: (_, { id, isDead }) => reported.push(`${id} ${isDead}`) })
     await cluster.settle(queue.addMany(jobsOf('ab', { attemptsMax: 1, group: 'g' })))
     await cluster.run(25_000)
-    t.same(heard, ['a true', 'b false', 'b false', 'b true'])
+    t.same(reported, ['a true', 'b false', 'b false', 'b true'])
     for (const id of 'ab') t.match((await jobOf(id)).errors.at(-1), { node: 'a', message: 'bad page', stack: /at render/ })
     t.hasStrict((await cluster.settle(queue.status())).totals, { dead: 2, lost: 4, failed: 1 })
   },

@@ -9,7 +9,7 @@ import t from 'tap'
 import { open } from './support.js'
 
 /** Starts two workers that have each run one job. `a` has been idle longer. */
-async function waiting(level = 8, options = {}) {
+async function withIdleWorkers(level = 8, options = {}) {
   const fixture = await open(level)
   const { cluster, queue, ofA, ofB } = fixture
   const starts: { by: string; id: string; attempt: number; atMs: number }[] = []
@@ -37,7 +37,7 @@ async function waiting(level = 8, options = {}) {
 }
 
 t.test('a job costs three Raft log entries, as it does when the worker asks', async (t) => {
-  const { cluster, queue, starts } = await waiting()
+  const { cluster, queue, starts } = await withIdleWorkers()
   const entries = cluster.harness.log.length
   await cluster.settle(queue.add(1))
   await cluster.run(1_000)
@@ -47,7 +47,7 @@ t.test('a job costs three Raft log entries, as it does when the worker asks', as
 
 t.test('an unresponsive worker delays a job no longer than without early takes, and costs it no attempt', async (t) => {
   const delayAt = async (level: number): Promise<number> => {
-    const { cluster, queue, a, starts, jobOf } = await waiting(level)
+    const { cluster, queue, a, starts, jobOf } = await withIdleWorkers(level)
     a.pause()
     const addedMs = cluster.nowMs
     await cluster.settle(queue.add(1, { id: 'job', attemptsMax: 1 }))
@@ -64,7 +64,7 @@ t.test('an unresponsive worker delays a job no longer than without early takes, 
 
 t.test('a job is not lost with the lease of an unresponsive worker, whenever it is added', async (t) => {
   for (let afterMs = 0; afterMs < 2_400; afterMs += 60) {
-    const { cluster, queue, a, starts, jobOf } = await waiting(8, { leaseMs: 2_000 })
+    const { cluster, queue, a, starts, jobOf } = await withIdleWorkers(8, { leaseMs: 2_000 })
     a.network = 'cut'
     await cluster.run(afterMs)
     await cluster.settle(queue.add(1, { id: 'job' }))
@@ -74,7 +74,7 @@ t.test('a job is not lost with the lease of an unresponsive worker, whenever it 
 })
 
 t.test('a worker that was slow gets its job if no other has taken it', async (t) => {
-  const { cluster, a, workerOfB, starts, stateOf, addUntilTaken } = await waiting()
+  const { cluster, a, workerOfB, starts, stateOf, addUntilTaken } = await withIdleWorkers()
   await cluster.settle(workerOfB.stop())
   a.pause()
   await addUntilTaken('job')
@@ -86,7 +86,7 @@ t.test('a worker that was slow gets its job if no other has taken it', async (t)
 })
 
 t.test('the next leader tells a worker of the job that was taken for it', async (t) => {
-  const { cluster, a, starts, addUntilTaken } = await waiting()
+  const { cluster, a, starts, addUntilTaken } = await withIdleWorkers()
   a.network = 'cut'
   await addUntilTaken('job')
   const { leader } = cluster
@@ -100,7 +100,7 @@ t.test('the next leader tells a worker of the job that was taken for it', async 
 })
 
 t.test('a worker that stops hands the job back, although its lease lives on and the leader has changed', async (t) => {
-  const { cluster, a, ofA, workerOfA, starts, stateOf, addUntilTaken } = await waiting()
+  const { cluster, a, ofA, workerOfA, starts, stateOf, addUntilTaken } = await withIdleWorkers()
   await cluster.settle(a.app.locks.acquire('keeps the lease'))
   a.network = 'cut'
   await addUntilTaken('job')
@@ -118,7 +118,7 @@ t.test('a worker that stops hands the job back, although its lease lives on and 
 })
 
 t.test("an unresponsive worker uses up none of a queue's rate limit", async (t) => {
-  const { cluster, queue, a, starts } = await waiting()
+  const { cluster, queue, a, starts } = await withIdleWorkers()
   await cluster.settle(queue.configure({ rateMax: 1, rateWindowMs: 60_000 }))
   a.pause()
   await cluster.settle(queue.add(1))
@@ -133,7 +133,7 @@ for (const [call, state] of [
   ['pause', 'waiting'],
 ] as const)
   t.test(`${call} finds a job waiting that its worker has not collected`, async (t) => {
-    const { cluster, queue, a, starts, stateOf, addUntilTaken } = await waiting()
+    const { cluster, queue, a, starts, stateOf, addUntilTaken } = await withIdleWorkers()
     a.pause()
     await addUntilTaken('job')
     const calls = {
@@ -150,7 +150,7 @@ for (const [call, state] of [
 
 t.test('a worker that is killed delays a job no longer than it does without early takes', async (t) => {
   const delayAt = async (level: number): Promise<number> => {
-    const { cluster, queue, a, starts } = await waiting(level)
+    const { cluster, queue, a, starts } = await withIdleWorkers(level)
     a.pause()
     await cluster.settle(queue.add(1))
     a.kill()

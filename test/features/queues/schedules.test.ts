@@ -12,7 +12,7 @@ import { open } from './support.js'
 
 const dayMs = 86_400_000
 
-async function working() {
+async function withWorker() {
   const all = await open(8)
   const { cluster, queue, ofA } = all
   const ran: { readonly dueMs: number; readonly data: unknown }[] = []
@@ -23,7 +23,7 @@ async function working() {
 }
 
 t.test('an interval keeps its phase when its data changes, and outlives its creator and a snapshot', async (t) => {
-  const { cluster, queue, ofB, b, ran, first } = await working()
+  const { cluster, queue, ofB, b, ran, first } = await withWorker()
   const { isNew, nextAt } = await cluster.settle(ofB.schedule('poll', 'old', { everyMs: 2_000 }))
   await cluster.run(2_500)
   const again = await cluster.settle(ofB.schedule('poll', 'new', { everyMs: 2_000 }))
@@ -44,7 +44,7 @@ t.test('an interval keeps its phase when its data changes, and outlives its crea
 })
 
 t.test('runsMax finishes a schedule until it is raised or the timing changes', async (t) => {
-  const { cluster, queue, ran, first } = await working()
+  const { cluster, queue, ran, first } = await withWorker()
   for (const [o, total] of [
     [{ everyMs: 1_000, runsMax: 2 }, 2],
     [{ everyMs: 1_000, runsMax: 2 }, 2],
@@ -81,7 +81,7 @@ t.test(
 
 for (const timing of [{ cron: '* * * * * *', timezone: 'Europe/Berlin' }, { everyMs: 1_000 }]) {
   t.test(`${JSON.stringify(timing)}: missed times collapse into one job`, async (t) => {
-    const { cluster, queue, ran } = await working()
+    const { cluster, queue, ran } = await withWorker()
     const dueMs = (await cluster.settle(queue.schedule('s', null, timing))).nextAt!.getTime()
     cluster.wallShiftMs = 60_000
     await cluster.run(2_500)
@@ -93,7 +93,7 @@ for (const timing of [{ cron: '* * * * * *', timezone: 'Europe/Berlin' }, { ever
 
   for (const aheadMs of [10_000, dayMs])
     t.test(`${JSON.stringify(timing)}: goes on after a clock that was ${aheadMs} ms ahead, and repeats no time`, async (t) => {
-      const { cluster, queue, ran } = await working()
+      const { cluster, queue, ran } = await withWorker()
       await cluster.settle(queue.schedule('s', null, timing))
       await cluster.run(2_000)
       cluster.wallShiftMs = aheadMs
@@ -111,7 +111,7 @@ for (const timing of [{ cron: '* * * * * *', timezone: 'Europe/Berlin' }, { ever
 }
 
 t.test('a schedule that was created under a wrong clock is planned again', async (t) => {
-  const { cluster, queue, ran } = await working()
+  const { cluster, queue, ran } = await withWorker()
   cluster.wallShiftMs = 365 * dayMs
   await cluster.settle(queue.schedule('s', null, { cron: '*/5 * * * * *', runsMax: 1 }))
   cluster.wallShiftMs = 0
@@ -120,7 +120,7 @@ t.test('a schedule that was created under a wrong clock is planned again', async
 })
 
 t.test('a full store delays the job and raises a problem, and an unknown time zone stops no other schedule', async (t) => {
-  const { cluster, queue, ran, first } = await working()
+  const { cluster, queue, ran, first } = await withWorker()
   const view = cluster.harness.store.view()
   const problems = () => [...findQueues({ view, workersOf: () => 1, hasBlockedWorker: () => false } as never)]
   const { nextAt } = await cluster.settle(queue.schedule('s', null, { everyMs: 1_000, runsMax: 1 }))

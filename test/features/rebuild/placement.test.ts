@@ -18,7 +18,7 @@ import { sourceOf } from '../../../lib/model/data/volume.js'
 import { BenchCluster, type NodeShape, type ServiceShape } from '../../control/orchestrator/bench-cluster.js'
 import { mounting } from '../../scheduler/data-cluster.js'
 
-interface Scene {
+interface RebuildScenario {
   readonly nodes: Readonly<Record<string, NodeShape & Partial<RebuildHost>>>
   readonly services?: Readonly<Record<string, ServiceShape>>
   /** The node that each volume or directory was on. */
@@ -28,7 +28,7 @@ interface Scene {
   readonly started?: readonly string[]
 }
 
-function rebuilt({ nodes, services = {}, lost, archives: special = {}, started }: Scene) {
+function rebuilt({ nodes, services = {}, lost, archives: special = {}, started }: RebuildScenario) {
   const cluster = new BenchCluster({ level: 6 })
   const { tables } = cluster
   assert(tables.cluster)
@@ -61,7 +61,7 @@ const reserving = (source: string): ServiceShape => ({
 })
 
 /** Each row has a title, the scenario, and for each volume the expected node or the reason why it has none. */
-const cases: readonly (readonly [string, Scene, Readonly<Record<string, string | RegExp>>])[] = [
+const cases: readonly (readonly [string, RebuildScenario, Readonly<Record<string, string | RegExp>>])[] = [
   [
     'a node gets the data of its name',
     { nodes: { h2: {}, n1: {} }, lost: { va: 'h1', vb: 'h2', vc: 'h2' } },
@@ -210,7 +210,7 @@ t.test('a plan respects space and paths, and every task runs once all its data i
     minKeys: 1,
   })
   let [placed, waiting] = [0, 0]
-  const holds = (shapes: readonly { sources: string[]; replicas: number }[], machines: Scene['nodes']): void => {
+  const holds = (shapes: readonly { sources: string[]; replicas: number }[], machines: RebuildScenario['nodes']): void => {
     const services = Object.fromEntries(shapes.map(({ sources, replicas }, at) => [`s${at}`, mounting(replicas, sources)]))
     const old = new BenchCluster({ level: 6 })
     old.nodes(3, { drivers: ['docker'], supports: 6 })

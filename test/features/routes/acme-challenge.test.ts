@@ -6,15 +6,15 @@ import t from 'tap'
 import { evaluateChallenge } from '../../../lib/features/routes/acme-challenge.js'
 
 const confirms = { node: { id: 'a', state: 'ready' } } as const
-const deaf = { ...confirms, problem: 'its port is taken' }
+const notListening = { ...confirms, problem: 'its port is taken' }
 const down = { node: { id: 'b', state: 'down' }, problem: 'it is down' } as const
 const restarted = { ...down, node: { id: 'leader', state: 'down' } } as const
 
 t.test('a challenge counts as published only once a node has confirmed it', async (t) => {
   for (const [responses, first, late] of [
     [[confirms, down], 'published', 'published'],
-    [[confirms, deaf], 'again', 'published'],
-    [[deaf, down], 'again', 'failed'],
+    [[confirms, notListening], 'again', 'published'],
+    [[notListening, down], 'again', 'failed'],
     [[confirms, restarted], 'again', 'published'],
     [[restarted], 'again', 'again'],
   ] as const)

@@ -86,19 +86,19 @@ t.test('the controller obeys Retry-After, even after the service is updated, and
   } as unknown as AcmeDeps)
   t.teardown(() => controller.loop.stop())
   /** An order holds a timer too, so a round is over only when no order is open. */
-  const pass = async (ms: number, expected: number): Promise<void> => {
+  const advance = async (ms: number, expected: number): Promise<void> => {
     clock.advance(ms)
     await eventually('the round is over', () => failures >= expected && clock.pending === 1)
     t.same([failures, requests], [expected, expected])
   }
   controller.loop.start()
-  await pass(0, 1)
+  await advance(0, 1)
   t.match(controller.failureOf('a.test'), /status 429: too many/)
   service.specVersion++
-  await pass(hourMs, 1)
+  await advance(hourMs, 1)
   rejection = { status: 503, 'retry-after': '' }
-  await pass(hourMs, 2)
-  await pass(pauseAfter(2), 3)
+  await advance(hourMs, 2)
+  await advance(pauseAfter(2), 3)
 })
 
 t.test('a namespace that has used its quota of ACME orders waits, and delays no other host', async (t) => {
@@ -119,15 +119,15 @@ t.test('a namespace that has used its quota of ACME orders waits, and delays no 
     failed: () => undefined,
   } as unknown as AcmeDeps)
   t.teardown(() => controller.loop.stop())
-  const pass = async (ms: number, count: number): Promise<readonly unknown[]> => {
+  const advance = async (ms: number, count: number): Promise<readonly unknown[]> => {
     clock.advance(ms)
     await eventually('the round is over', () => ordered.length >= count && clock.pending === 1)
     return ordered.splice(0)
   }
   controller.loop.start()
-  t.same(await pass(0, 2), ['a.test', 'own.test'])
-  t.same(await pass(1_000, 1), ['b.test'])
-  t.same(await pass(hourMs, 1), ['own.test'])
+  t.same(await advance(0, 2), ['a.test', 'own.test'])
+  t.same(await advance(1_000, 1), ['b.test'])
+  t.same(await advance(hourMs, 1), ['own.test'])
   t.match(controller.failureOf('c.test'), /namespace shop has used its quota acmeOrders/)
-  t.same(await pass(2 * hourMs, 2), ['a.test', 'own.test'])
+  t.same(await advance(2 * hourMs, 2), ['a.test', 'own.test'])
 })

@@ -6,15 +6,15 @@ import t from 'tap'
 import { doomedVolumes } from '../../../lib/features/stacks/remove/doomed-volumes.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 
-const own = { [stackLabel]: 'shop' }
+const stackLabels = { [stackLabel]: 'shop' }
 const volume = (name: string, labels = {}, services: string[] = []) => ({ name, services, copies: [{ labels }] }) as never
 const volumes = [
-  volume('shop_data', own, ['shop_db']),
+  volume('shop_data', stackLabels, ['shop_db']),
   volume('adopted', {}, ['shop_db']),
-  volume('shop_slot-2', own),
-  volume('shop_former', own),
-  volume('shop_kept', own, ['shop_db']),
-  volume('shop_shared', own, ['shop_db', 'blog_web']),
+  volume('shop_slot-2', stackLabels),
+  volume('shop_former', stackLabels),
+  volume('shop_kept', stackLabels, ['shop_db']),
+  volume('shop_shared', stackLabels, ['shop_db', 'blog_web']),
   volume('shop_staging_data', { [stackLabel]: 'shop_staging' }),
   volume('shop_slot-x'),
   volume('/srv/shop@shop_db.1', {}, ['shop_db']),
@@ -23,7 +23,7 @@ const mounts = [
   ...['shop_data', 'adopted', 'shop_shared', 'shop_slot-{{.Task.Slot}}'].map((source) => ({
     type: 'volume',
     source,
-    labels: own,
+    labels: stackLabels,
   })),
   { type: 'volume', source: 'shop_kept' },
   { type: 'bind', source: '/srv/shop' },
@@ -55,19 +55,27 @@ t.test('each volume that is kept is reported', async (t) => {
   )
 })
 
-t.test('a pre-deploy job protects no volume, an external declaration does, and a volume on an unresponsive node is reported as unseen', async (t) => {
-  const mount = (source: string, labels?: object) => ({ type: 'volume', source, labels })
-  const specs = [
-    { name: 'shop_old', task: { mounts: [mount('shop_data', own)] } },
-    { name: 'shop_db', task: { mounts: [mount('shop_data'), mount('shop_files', own), mount('slot-{{.Task.Slot}}', own)] } },
-  ] as never
-  const silent = (name: string) => ({ name, services: [], copies: [] }) as never
-  const listed = [
-    volume('shop_data', own),
-    volume('shop_files', own, ['shop_db-pre-deploy']),
-    silent('slot-2'),
-    silent('blog_data'),
-  ]
-  const { doomed, unseen } = doomedVolumes(listed, [{ stack: 'shop', specs, jobs: ['shop_db-pre-deploy'], isEntireStack: true }])
-  t.strictSame([doomed.map(({ name }) => name), unseen], [['shop_files'], ['slot-2']])
-})
+t.test(
+  'a pre-deploy job protects no volume, an external declaration does, and a volume on an unresponsive node is reported as unseen',
+  async (t) => {
+    const mount = (source: string, labels?: object) => ({ type: 'volume', source, labels })
+    const specs = [
+      { name: 'shop_old', task: { mounts: [mount('shop_data', stackLabels)] } },
+      {
+        name: 'shop_db',
+        task: { mounts: [mount('shop_data'), mount('shop_files', stackLabels), mount('slot-{{.Task.Slot}}', stackLabels)] },
+      },
+    ] as never
+    const unreportedVolume = (name: string) => ({ name, services: [], copies: [] }) as never
+    const listed = [
+      volume('shop_data', stackLabels),
+      volume('shop_files', stackLabels, ['shop_db-pre-deploy']),
+      unreportedVolume('slot-2'),
+      unreportedVolume('blog_data'),
+    ]
+    const { doomed, unseen } = doomedVolumes(listed, [
+      { stack: 'shop', specs, jobs: ['shop_db-pre-deploy'], isEntireStack: true },
+    ])
+    t.strictSame([doomed.map(({ name }) => name), unseen], [['shop_files'], ['slot-2']])
+  },
+)

@@ -52,15 +52,15 @@ function host(name: string, more: Partial<SurveyedHost> = {}): SurveyedHost {
  * The cluster before the deploy. `running` holds the stack's current specs. `volumes` holds the bindings, which record the node
  * that has a volume or a directory (named `PATH@SERVICE.SLOT`).
  */
-const siteOf = (more: Partial<ModeContext> = {}): ModeContext => ({
+const contextOf = (more: Partial<ModeContext> = {}): ModeContext => ({
   hosts: [host('h1'), host('h2', { isCaller: true })],
   running: [],
   volumes: [],
   ...more,
 })
-const composed = (stack: Stack, site = siteOf()) => inComposeMode(stack, site, chooseStackHost(stack, site, '/srv/app'))
+const composed = (stack: Stack, site = contextOf()) => inComposeMode(stack, site, chooseStackHost(stack, site, '/srv/app'))
 const specOf = async (web: object, site?: ModeContext) => composed(await load(web), site).services[0] as ServiceSpec
-const hidden = (message: RegExp) => ({ detail: { reason: 'data-would-be-hidden' }, message })
+const hiddenDataError = (message: RegExp) => ({ detail: { reason: 'data-would-be-hidden' }, message })
 
 t.test("a service gets Compose's defaults, and the same rules list its differences", async (t) => {
   const stack = await load({ ports: ['8080:80'], volumes: ['./data:/data', '/srv/new:/new'], healthcheck: { test: 'true' } })
@@ -72,14 +72,14 @@ t.test("a service gets Compose's defaults, and the same rules list its differenc
     restart: { when: 'none' },
     task: { health: { reportOnly: true }, container: { aliases: { app_default: ['web', 'app-web-1'] } } },
   })
-  const topics = (of: Stack, final = of.services, site = siteOf()) =>
+  const topics = (of: Stack, final = of.services, site = contextOf()) =>
     differencesOf(of, site, final)
       .map(({ topic }) => topic)
       .join()
   t.equal(topics(stack, [{ name: 'app_web', task: {} }]), 'folders,missing-folders,node,ports,restart,health,names')
   t.equal(topics(stack, services), '')
   const named = await load({ restart: 'always', container_name: 'web' })
-  t.equal(topics(named, named.services, siteOf({ hosts: [host('h1')] })), 'container-name')
+  t.equal(topics(named, named.services, contextOf({ hosts: [host('h1')] })), 'container-name')
   t.equal(topics(named, composed(named).services), 'container-name')
 })
 
@@ -92,7 +92,7 @@ t.test('explicit settings win', async (t) => {
     { ports: [{ target: 80, 'x-skein-proxy-protocol': 'v2' }] },
   ])
     t.not(portsOf(await specOf(web))[0]?.mode, 'host', JSON.stringify(web))
-  const scaled = siteOf({ running: [{ ...(await specOf({ ports })), mode: { replicas: 3 } }] })
+  const scaled = contextOf({ running: [{ ...(await specOf({ ports })), mode: { replicas: 3 } }] })
   t.not(portsOf(await specOf({ ports }, scaled))[0]?.mode, 'host')
   const placement = { constraints: ['node.name == h1'] }
   const placed = composed(await load({ restart: 'always', volumes: ['./data:/data'], deploy: { placement } }))
@@ -114,13 +114,13 @@ t.test('only a path that is missing at its first use may be created without a bi
   ]
   const first = await specOf(
     { volumes },
-    siteOf({ hosts: [host('h2', { isCaller: true, present: ['/srv/app/conf', '/srv/old'] })] }),
+    contextOf({ hosts: [host('h2', { isCaller: true, present: ['/srv/app/conf', '/srv/old'] })] }),
   )
   t.strictSame(
     bindsOf(first).flatMap(({ source, createSource }) => (createSource ? source : [])),
     ['/srv/new'],
   )
-  t.strictSame(await specOf({ volumes }, siteOf({ running: [first] })), first, 'also after they have vanished')
+  t.strictSame(await specOf({ volumes }, contextOf({ running: [first] })), first, 'also after they have vanished')
 })
 
 t.test('the mode comes from the option, the file or the running stack', async (t) => {
@@ -147,14 +147,17 @@ t.test('the mode comes from the option, the file or the running stack', async (t
 
 t.test('a stack stays with its node and its data', async (t) => {
   const stack = await load({ volumes: ['db:/db'] })
-  const hostIn = (site: Partial<ModeContext>) => chooseStackHost(stack, siteOf(site), '/srv/app').host.name
+  const hostIn = (site: Partial<ModeContext>) => chooseStackHost(stack, contextOf(site), '/srv/app').host.name
   t.equal(hostIn({ hosts: [host('h1', { isCaller: true }), host('h2')], running: [await specOf({})] }), 'h2')
   t.equal(hostIn({ hosts: [host('h1'), host('h2', { tasks: 9, present: ['app_db'] })] }), 'h2')
   const volumes = [{ name: 'app_db', nodeName: 'h1' }]
   t.equal(hostIn({ volumes }), 'h1', 'a removed stack follows its moved volume, wherever it is deployed from')
-  t.throws(() => hostIn({ volumes, running: stack.services }), hidden(/skein volume move app_db --to h2/))
+  t.throws(() => hostIn({ volumes, running: stack.services }), hiddenDataError(/skein volume move app_db --to h2/))
   const ran = [{ service: 'app_web', hasImageData: true }]
-  t.throws(() => hostIn({ hosts: [host('h1', { ran }), host('h2', { isCaller: true })] }), hidden(/VOLUME of app_web is on h1/))
+  t.throws(
+    () => hostIn({ hosts: [host('h1', { ran }), host('h2', { isCaller: true })] }),
+    hiddenDataError(/VOLUME of app_web is on h1/),
+  )
 })
 
 t.test('a directory that a stack no longer mounts does not hold it on a node', async (t) => {
@@ -162,32 +165,35 @@ t.test('a directory that a stack no longer mounts does not hold it on a node', a
     { name: '/srv/app/data@app_web.1', nodeName: 'h1' },
     { name: '/old/app/data@app_web.1', nodeName: 'h2' },
   ]
-  t.equal(chooseStackHost(await load({ volumes: ['./data:/data'] }), siteOf({ volumes }), '/srv/app').host.name, 'h1')
+  t.equal(chooseStackHost(await load({ volumes: ['./data:/data'] }), contextOf({ volumes }), '/srv/app').host.name, 'h1')
 })
 
-t.test('data in a relative directory counts when deploying from another machine, even if an absolute directory matches', async (t) => {
-  const volumes = [
-    { name: '/var/uploads@app_web.1', nodeName: 'h1' },
-    { name: '/opt/app/data@app_web.1', nodeName: 'h2' },
-  ]
-  const stack = await load({ volumes: ['./data:/data', '/var/uploads:/uploads'] })
-  t.throws(() => chooseStackHost(stack, siteOf({ volumes }), '/srv/app'), hidden(/away from its data/))
-})
+t.test(
+  'data in a relative directory counts when deploying from another machine, even if an absolute directory matches',
+  async (t) => {
+    const volumes = [
+      { name: '/var/uploads@app_web.1', nodeName: 'h1' },
+      { name: '/opt/app/data@app_web.1', nodeName: 'h2' },
+    ]
+    const stack = await load({ volumes: ['./data:/data', '/var/uploads:/uploads'] })
+    t.throws(() => chooseStackHost(stack, contextOf({ volumes }), '/srv/app'), hiddenDataError(/away from its data/))
+  },
+)
 
 t.test('a change of mode that would hide data is rejected', async (t) => {
   const stack = composed(await load({ volumes: ['./data:/data'] }))
   const copy = { name: '/skein-files/app/data@app_web.1', nodeName: 'h2' }
-  t.throws(() => rejectStaleFolders(stack, siteOf({ volumes: [copy] })), hidden(/skein volume export .* \.\/data/))
-  t.doesNotThrow(() => rejectStaleFolders(stack, siteOf({ volumes: [{ ...copy, isUnchanged: true }] })))
+  t.throws(() => rejectStaleFolders(stack, contextOf({ volumes: [copy] })), hiddenDataError(/skein volume export .* \.\/data/))
+  t.doesNotThrow(() => rejectStaleFolders(stack, contextOf({ volumes: [{ ...copy, isUnchanged: true }] })))
   const sent: ServiceSpec = {
     name: 'app_web',
     task: { image: 'web', mounts: [{ type: 'files', source: './data', target: '/data', copy: 'app/data' }] },
   }
-  t.throws(() => rejectSwitchedData('app', [sent], siteOf({ running: stack.services })), hidden(/\/srv\/app\/data/))
+  t.throws(() => rejectSwitchedData('app', [sent], contextOf({ running: stack.services })), hiddenDataError(/\/srv\/app\/data/))
   const loose = await load({ volumes: ['/srv/db:/db'] })
   t.throws(
-    () => rejectSwitchedData('app', loose.services, siteOf({ running: composed(loose).services })),
-    hidden(/without its \/srv\/db/),
+    () => rejectSwitchedData('app', loose.services, contextOf({ running: composed(loose).services })),
+    hiddenDataError(/without its \/srv\/db/),
   )
 })
 
@@ -195,12 +201,12 @@ t.test("another machine's paths never replace the node's, and new data avoids te
   const volumes = ['./data:/data', './data/logs:/logs:ro', './conf:/conf:ro']
   const stack = await load({ volumes }, '/tmp/ci')
   t.strictSame(
-    projectRedirects(stack, siteOf({ running: [await specOf({ volumes: volumes.slice(0, 1) })] }), '/srv/app').map(
+    projectRedirects(stack, contextOf({ running: [await specOf({ volumes: volumes.slice(0, 1) })] }), '/srv/app').map(
       ({ to }) => to,
     ),
     ['/srv/app/data', '/srv/app/data/logs'],
   )
-  const moved = (site: Partial<ModeContext>) => durableRedirects(stack, siteOf(site), undefined).map(({ to }) => to)
+  const moved = (site: Partial<ModeContext>) => durableRedirects(stack, contextOf(site), undefined).map(({ to }) => to)
   t.strictSame(moved({}), ['/var/lib/skein-data/app/data', '/var/lib/skein-data/app/data/logs'])
   t.strictSame(moved({ running: stack.services }), [])
   t.strictSame(moved({ volumes: [{ name: '/tmp/ci/data@app_web.1', nodeName: 'h1' }] }), [])

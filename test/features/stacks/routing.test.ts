@@ -7,7 +7,7 @@ import { loadStackText } from '../../../lib/features/stacks/compose/index.js'
 import { routingHints } from '../../../lib/features/stacks/routing/hints.js'
 
 const load = (services: object, networks?: object) => loadStackText(JSON.stringify({ services, networks }), { stack: 'shop' })
-const three = (image: string, more?: object) => ({ db: { image, deploy: { replicas: 3 }, ...more } })
+const threeReplicas = (image: string, more?: object) => ({ db: { image, deploy: { replicas: 3 }, ...more } })
 const web = { web: { image: 'nginx' } }
 
 async function hints(services: object, networks?: object, routed: readonly string[] = []): Promise<string> {
@@ -30,14 +30,14 @@ t.test('x-skein-routed is rejected with an invalid value or incompatible network
 t.test('several members of a clustered server are recognised by image or command', async (t) => {
   const cases = {
     NATS: { a: { image: 'nats:2' }, b: { image: 'box', command: '/usr/sbin/nats-server --routes nats://a' } },
-    etcd: three('box', { command: ['sh', '-ec', 'IP=$$(hostname -i); exec gosu app etcd --name a'] }),
-    Patroni: three('registry.test:5000/zalando/spilo-16:3.2-p1'),
-    Redis: three('redis:7', { command: '--cluster-enabled yes' }),
-    Valkey: three('bitnami/valkey-sentinel'),
-    RabbitMQ: three(`rabbitmq:3-management@sha256:${'0'.repeat(64)}`, { deploy: { mode: 'global' } }),
-    MongoDB: three('mongo', { command: 'mongod --replSet rs0' }),
-    Galera: three('mariadb', { command: '--wsrep-on=ON' }),
-    MinIO: three('minio/minio', { command: 'server http://minio{1...4}/data' }),
+    etcd: threeReplicas('box', { command: ['sh', '-ec', 'IP=$$(hostname -i); exec gosu app etcd --name a'] }),
+    Patroni: threeReplicas('registry.test:5000/zalando/spilo-16:3.2-p1'),
+    Redis: threeReplicas('redis:7', { command: '--cluster-enabled yes' }),
+    Valkey: threeReplicas('bitnami/valkey-sentinel'),
+    RabbitMQ: threeReplicas(`rabbitmq:3-management@sha256:${'0'.repeat(64)}`, { deploy: { mode: 'global' } }),
+    MongoDB: threeReplicas('mongo', { command: 'mongod --replSet rs0' }),
+    Galera: threeReplicas('mariadb', { command: '--wsrep-on=ON' }),
+    MinIO: threeReplicas('minio/minio', { command: 'server http://minio{1...4}/data' }),
   }
   for (const [server, services] of Object.entries(cases))
     t.match(await hints(services), new RegExp(`^.* of ${server} .*--routed$`))
@@ -45,10 +45,10 @@ t.test('several members of a clustered server are recognised by image or command
 
 t.test('single servers, their clients and independent instances get no hint', async (t) => {
   const cases = [
-    three('nginx'),
-    three('app', { command: 'wait-for etcd 2379', environment: { BROKER: 'nats' } }),
-    three('nats', { network_mode: 'host' }),
-    three('nats', { deploy: { replicas: 3, placement: { constraints: ['node.hostname == h1'] } } }),
+    threeReplicas('nginx'),
+    threeReplicas('app', { command: 'wait-for etcd 2379', environment: { BROKER: 'nats' } }),
+    threeReplicas('nats', { network_mode: 'host' }),
+    threeReplicas('nats', { deploy: { replicas: 3, placement: { constraints: ['node.hostname == h1'] } } }),
     { cache: { image: 'redis' }, queue: { image: 'redis' } },
     {
       kafka: { image: 'apache/kafka' },
@@ -63,22 +63,22 @@ t.test('single servers, their clients and independent instances get no hint', as
 t.test('overlay and dnsrr get a hint until routing is explicitly turned on or off', async (t) => {
   const dnsrr = { deploy: { replicas: 3, endpoint_mode: 'dnsrr' } }
   t.match(await hints(web, { default: { driver: 'overlay' } }), /^network shop_default: .*--routed$/)
-  t.match(await hints(three('app', dnsrr)), /^shop_db: .*dnsrr.*--routed$/)
-  t.match(await hints(three('nats'), { default: { external: true, name: 'bus' } }), /network create --routed$/)
-  t.equal(await hints(three('nats', dnsrr), { default: { driver: 'overlay', 'x-skein-routed': false } }), '')
-  t.match(await hints(three('nats'), {}, ['shop_default']), /set `deploy.endpoint_mode: dnsrr`$/)
-  t.equal(await hints(three('nats', dnsrr), { default: { driver: 'overlay' } }, ['shop_default']), '')
+  t.match(await hints(threeReplicas('app', dnsrr)), /^shop_db: .*dnsrr.*--routed$/)
+  t.match(await hints(threeReplicas('nats'), { default: { external: true, name: 'bus' } }), /network create --routed$/)
+  t.equal(await hints(threeReplicas('nats', dnsrr), { default: { driver: 'overlay', 'x-skein-routed': false } }), '')
+  t.match(await hints(threeReplicas('nats'), {}, ['shop_default']), /set `deploy.endpoint_mode: dnsrr`$/)
+  t.equal(await hints(threeReplicas('nats', dnsrr), { default: { driver: 'overlay' } }, ['shop_default']), '')
 })
 
 t.test('a hint is new when a server gets its second member', async (t) => {
-  const stack = await load(three('nats'))
+  const stack = await load(threeReplicas('nats'))
   const after = (replicas: number) =>
     routingHints(stack, [], new Map(stack.services.map((spec) => [spec.name, { ...spec, mode: { replicas } }])))
   t.match([after(1), after(2)], [[{ isNew: true }], [{ isNew: false }]])
 })
 
 t.test('routed replicas are warned of an unrouted network', async (t) => {
-  const stack = await load(three('box', { networks: ['a', 'b'] }), { a: { name: 'a' }, b: { name: 'b' } })
+  const stack = await load(threeReplicas('box', { networks: ['a', 'b'] }), { a: { name: 'a' }, b: { name: 'b' } })
   t.match(routingHints(stack, ['a'], new Map()), [{ text: /its address on b works only within one node/ }])
   t.same(routingHints(stack, ['a', 'b'], new Map()), [])
 })

@@ -4,22 +4,22 @@ import { storageWarnings } from '../../../lib/features/stacks/storage-warnings.j
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 
 const [noVolume, noHostname] = [/has no volume/, /set `hostname`/]
-const at = (target: string) => ({ mounts: [{ type: 'volume', source: 'data', target }] as const })
+const volumeAt = (target: string) => ({ mounts: [{ type: 'volume', source: 'data', target }] as const })
 /** Each row is a task spec, followed by the warnings that it should get. */
 const cases: readonly (readonly [ServiceSpec['task'], ...RegExp[]])[] = [
   [{ image: 'redis:8' }, noVolume],
-  [{ image: 'registry.test/valkey/valkey', ...at('/usr/local/etc/valkey') }, noVolume],
-  [{ image: 'postgres:17', ...at('/docker-entrypoint-initdb.d') }, noVolume],
+  [{ image: 'registry.test/valkey/valkey', ...volumeAt('/usr/local/etc/valkey') }, noVolume],
+  [{ image: 'postgres:17', ...volumeAt('/docker-entrypoint-initdb.d') }, noVolume],
   [{ image: 'redis', command: ['--save', '', '--appendonly', 'yes'] }, noVolume],
   [{ image: 'redis', command: ['redis-server', '--save', ''] }],
   [{ image: 'redis', command: ['redis-cli', 'monitor'] }],
-  [{ image: 'redis', ...at('/data') }],
+  [{ image: 'redis', ...volumeAt('/data') }],
   [{ image: 'redis', mounts: [{ type: 'tmpfs', target: '/data' }] }],
   [{ image: 'nginx' }],
   [{ image: 'rabbitmq:4-management' }, noVolume, noHostname],
-  [{ image: 'rabbitmq', ...at('/var/lib/rabbitmq') }, noHostname],
-  [{ image: 'rabbitmq', ...at('/var/lib/rabbitmq'), container: { hostname: 'mq' } }],
-  [{ image: 'rabbitmq', ...at('/var/lib/rabbitmq'), env: { RABBITMQ_NODENAME: 'rabbit@localhost' } }],
+  [{ image: 'rabbitmq', ...volumeAt('/var/lib/rabbitmq') }, noHostname],
+  [{ image: 'rabbitmq', ...volumeAt('/var/lib/rabbitmq'), container: { hostname: 'mq' } }],
+  [{ image: 'rabbitmq', ...volumeAt('/var/lib/rabbitmq'), env: { RABBITMQ_NODENAME: 'rabbit@localhost' } }],
 ]
 
 t.test('only a server whose data a new container would lose gets a warning', async (t) => {

@@ -19,7 +19,7 @@ import { ProxyTraffic } from '../../../lib/runtime/ingress/peer/proxy-traffic.js
 type Changed = { readonly owner: string; readonly key: string }
 
 /** A fake gossip table, whose changes reach all observers at once. */
-function table<T>() {
+function gossipTable<T>() {
   const [rows, observers] = [new Map<string, Changed & { value: T | undefined }>(), new Set<(row: Changed) => void>()]
   const put = (owner: string, key: string, value: T | undefined): void => {
     rows.set(`${owner} ${key}`, { owner, key, value })
@@ -43,9 +43,9 @@ function table<T>() {
  * Two nodes that report every second. Set `a.web` or `a.api` to the requests per second on node `a`, and `a.isSilent` to stop its
  * reports.
  */
-function town() {
+function simulateCluster() {
   const clock = new ManualClock({ wallStartMs: 1_800_000_000_000 })
-  const [rows, meters] = [table<UsageRow>(), table<MeterRow>()]
+  const [rows, meters] = [gossipTable<UsageRow>(), gossipTable<MeterRow>()]
   const nodes = ['a', 'b'].map((id) => ({ id, name: id, role: 'manager', state: 'ready' }))
   const services = ['web', 'api'].map((id) => ({ id, createdAtMs: 0, spec: { name: id } }))
   const view = () =>
@@ -92,7 +92,7 @@ function town() {
 }
 
 t.test('a tripled load shows fully in the sums after two reports', async (t) => {
-  const { clock, startManager, a, b } = town()
+  const { clock, startManager, a, b } = simulateCluster()
   const { usage } = startManager('a')
   t.equal(usage.of('web').unreportedNodes, 2)
   a.web = b.web = 10
@@ -104,7 +104,7 @@ t.test('a tripled load shows fully in the sums after two reports', async (t) => 
 })
 
 t.test('the figures of an unresponsive node are dropped, and it counts as unreported until it is down', async (t) => {
-  const { clock, nodes, startManager, a, b } = town()
+  const { clock, nodes, startManager, a, b } = simulateCluster()
   const { usage } = startManager('a')
   a.web = b.web = 10
   clock.advance(5_000)
@@ -117,7 +117,7 @@ t.test('the figures of an unresponsive node are dropped, and it counts as unrepo
 })
 
 t.test('the history counts every request, sums services, keeps gaps, and drops points older than an hour', async (t) => {
-  const { clock, startManager, a, b } = town()
+  const { clock, startManager, a, b } = simulateCluster()
   const { usage, history } = startManager('a')
   clock.advance(13_000)
   a.api = 7
@@ -155,7 +155,7 @@ t.test('the history counts every request, sums services, keeps gaps, and drops p
 })
 
 t.test('a restarted manager returns the history of another manager', async (t) => {
-  const { clock, startManager, a } = town()
+  const { clock, startManager, a } = simulateCluster()
   const other = startManager('b')
   a.web = 5
   clock.advance(60_000)
@@ -209,7 +209,7 @@ t.test('the failures of a cron job or singleton count until it runs successfully
 })
 
 t.test('a removed service stays in the history of its own namespace, also on a manager that starts later', async (t) => {
-  const { clock, services, startManager, a } = town()
+  const { clock, services, startManager, a } = simulateCluster()
   const first = startManager('a')
   a.web = 10
   clock.advance(40_000)

@@ -35,7 +35,7 @@ const finish = (id: string): Op => ({ op: 'transfer.finish', id, pass: 1, marks:
  * Three nodes. `db` (volumes `rows` and `wal`) and `web` (`uploads`) run on `home`. Snapshots are 1 GiB, and go to `far` by
  * default.
  */
-function site({ level = 7, keep = 24 } = {}) {
+function setUp({ level = 7, keep = 24 } = {}) {
   const cluster = new BenchCluster({ level })
   const { tables } = cluster
   const nodeNamed = (nodeName: string) => ({ node: cluster.node(nodeName, { drivers: ['docker'], supports: 7 }), nodeName })
@@ -83,7 +83,7 @@ function site({ level = 7, keep = 24 } = {}) {
 }
 
 t.test('a volume lists its snapshots and the backups that hold it, newest first', async (t) => {
-  const { cluster, tables, snapshot, backUp, ids } = site()
+  const { cluster, tables, snapshot, backUp, ids } = setUp()
   const good = { run: 'of-0.6.0', target: 'T', atMs: cluster.nowMs, sizeBytes: 1 }
   cluster.apply({ op: 'backups.record', history: { good, saved: [checksumOf({ binding: 'rows' })] } })
   snapshot('snap')
@@ -99,7 +99,7 @@ t.test('a volume lists its snapshots and the backups that hold it, newest first'
 })
 
 t.test('the hint for a task on a lost node names a backup, unless a snapshot is newer', async (t) => {
-  const { cluster, tables, db, snapshot, backUp } = site()
+  const { cluster, tables, db, snapshot, backUp } = setUp()
   const task = cluster.tasks(db)[0] as Task
   const node = (id: string) => (id === task.node ? { ...tables.node(id), state: 'down' } : tables.node(id))
   const view = new Proxy(tables, { get: (target, key) => (key === 'node' ? node : Reflect.get(target, key)) })
@@ -113,7 +113,7 @@ t.test('the hint for a task on a lost node names a backup, unless a snapshot is 
 })
 
 t.test("an image's VOLUME is a problem while backups are taken, until a volume covers it", async (t) => {
-  const { cluster, tables, backUp, problems } = site()
+  const { cluster, tables, backUp, problems } = setUp()
   const socket = { type: 'bind', source: '/run/docker.sock', target: '/run/docker.sock' } as const
   const id = cluster.service('pg', { replicas: 1, task: { image: 'pg', mounts: [socket] } })
   cluster.apply({ op: 'service.imagePaths', id, image: 'pg', paths: ['/pgdata/'] })
@@ -129,7 +129,7 @@ t.test("an image's VOLUME is a problem while backups are taken, until a volume c
 })
 
 t.test('a long pause is one problem that names the backup modes, until a later pause is short', async (t) => {
-  const { cluster, begin, backUp, problems } = site()
+  const { cluster, begin, backUp, problems } = setUp()
   for (const pausedMs of [4_999, 12_300, 80]) {
     const { id } = begin(`snap-${pausedMs}`)
     cluster.apply({ op: 'transfer.paused', id, pausedMs }, finish(id))
@@ -140,34 +140,37 @@ t.test('a long pause is one problem that names the backup modes, until a later p
   }
 })
 
-t.test('only the oldest scheduled snapshots of that volume on that node are deleted, and only if that frees enough', async (t) => {
-  const { tables, third, begin, snapshot } = site()
-  snapshot('abcdef012345', { isManual: true })
-  snapshot('other', { names: ['uploads'] })
-  snapshot('elsewhere', { to: third })
-  for (const id of ['a', 'b', 'c']) snapshot(id)
-  const transfer = begin('new')
-  for (const [stage, wanted, deleted, lacking] of [
-    ['complete', -1, '', 0],
-    ['complete', 0.5, 'a', 0],
-    ['complete', 3, 'a,b,c', 0],
-    ['complete', 4, '', 4],
-    ['incomplete', 2, 'a,b', 0],
-    ['incomplete', 3, '', 3],
-  ] as const) {
-    const plan = planSpace(tables, transfer, stage, wanted * gib)
-    t.same([plan.deleted.map(({ id }) => id).join(), plan.lackingBytes / gib], [deleted, lacking], `${stage} ${wanted}`)
-  }
-})
+t.test(
+  'only the oldest scheduled snapshots of that volume on that node are deleted, and only if that frees enough',
+  async (t) => {
+    const { tables, third, begin, snapshot } = setUp()
+    snapshot('abcdef012345', { isManual: true })
+    snapshot('other', { names: ['uploads'] })
+    snapshot('elsewhere', { to: third })
+    for (const id of ['a', 'b', 'c']) snapshot(id)
+    const transfer = begin('new')
+    for (const [stage, wanted, deleted, lacking] of [
+      ['complete', -1, '', 0],
+      ['complete', 0.5, 'a', 0],
+      ['complete', 3, 'a,b,c', 0],
+      ['complete', 4, '', 4],
+      ['incomplete', 2, 'a,b', 0],
+      ['incomplete', 3, '', 3],
+    ] as const) {
+      const plan = planSpace(tables, transfer, stage, wanted * gib)
+      t.same([plan.deleted.map(({ id }) => id).join(), plan.lackingBytes / gib], [deleted, lacking], `${stage} ${wanted}`)
+    }
+  },
+)
 
 t.test('the space of a snapshot that `keep` removes counts as free', async (t) => {
-  const { tables, begin, snapshot } = site({ keep: 2 })
+  const { tables, begin, snapshot } = setUp({ keep: 2 })
   for (const id of ['a', 'b']) snapshot(id)
   t.same(planSpace(tables, begin('new'), 'complete', gib), { deleted: [], lackingBytes: 0 })
 })
 
 t.test('on a full disk a snapshot frees space for itself and then for its restore, and a problem reports it', async (t) => {
-  const { cluster, db, begin, snapshot, depsWith, ids, problems } = site()
+  const { cluster, db, begin, snapshot, depsWith, ids, problems } = setUp()
   for (const id of ['a', 'b', 'c']) snapshot(id)
   const transfer = begin('new')
   t.equal(await makeSpace(depsWith(0, 2 * gib), transfer, signal), false, 'another disk was full')
@@ -182,7 +185,7 @@ t.test('on a full disk a snapshot frees space for itself and then for its restor
 
 t.test('a manual snapshot, and a cluster below feature level 7, delete nothing for space', async (t) => {
   for (const level of [6, 7]) {
-    const { begin, snapshot, depsWith } = site({ level })
+    const { begin, snapshot, depsWith } = setUp({ level })
     for (const id of ['aaaaaaaaaaaa', 'bbbbbbbbbbbb']) snapshot(id)
     const transfer = begin('new', { isManual: level === 7 })
     t.equal(await makeSpace(depsWith(0, gib / 2), transfer, signal), false)
@@ -191,7 +194,7 @@ t.test('a manual snapshot, and a cluster below feature level 7, delete nothing f
 })
 
 t.test("a snapshot on its data's node leaves a fifth of the disk free, or is skipped", async (t) => {
-  const { cluster, home, begin, snapshot, depsWith, ids, problems } = site()
+  const { cluster, home, begin, snapshot, depsWith, ids, problems } = setUp()
   for (const id of ['old', 'newest']) snapshot(id, { to: home })
   const next = begin('next', { to: home })
   // The node reports its free space without a reserve of a quarter GiB.

@@ -10,7 +10,7 @@ import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { clusterOfThree } from '../../scheduler/data-cluster.js'
 
 /** Describes a copy of `rows-1`, for a service that mounts `source` at /lib/db and whose image has the VOLUME `declared`. */
-function seen(source: string, declared: string, slots = [1]) {
+function innerVolumesAndWarnings(source: string, declared: string, slots = [1]) {
   const mounts = [{ type: 'volume', source, target: '/lib/db/' } as const]
   const { resolved: spec } = resolveServiceSpec({ name: 'db', task: { image: 'db', mounts } })
   const users = slots.map((slot) => ({ service: 's', slot, spec, declared: [declared] }))
@@ -19,11 +19,11 @@ function seen(source: string, declared: string, slots = [1]) {
 }
 
 t.test('a VOLUME of the image is copied with the mount around it, or is named in a warning', async (t) => {
-  t.equal(seen('rows-1', '/lib/db'), '')
-  t.equal(seen('rows-1', '/lib/db/data'), 's.1 data')
-  t.equal(seen('rows-{{.Task.Slot}}', '/lib/db/data', [1, 2]), 's.1 data')
-  t.match(seen('rows-1', '/lib/db/data', [1, 2]), /^db: the image's VOLUME \/lib\/db\/data is left out/)
-  t.match(seen('rows-1', '/lib/db2'), /^db: the image's VOLUME \/lib\/db2 is left out/)
+  t.equal(innerVolumesAndWarnings('rows-1', '/lib/db'), '')
+  t.equal(innerVolumesAndWarnings('rows-1', '/lib/db/data'), 's.1 data')
+  t.equal(innerVolumesAndWarnings('rows-{{.Task.Slot}}', '/lib/db/data', [1, 2]), 's.1 data')
+  t.match(innerVolumesAndWarnings('rows-1', '/lib/db/data', [1, 2]), /^db: the image's VOLUME \/lib\/db\/data is left out/)
+  t.match(innerVolumesAndWarnings('rows-1', '/lib/db2'), /^db: the image's VOLUME \/lib\/db2 is left out/)
 })
 
 t.test('a VOLUME with the backup mode skip causes no warning', async (t) => {

@@ -15,7 +15,7 @@ import { mounting } from '../../scheduler/data-cluster.js'
 const create = { op: 'namespace.create', id: 'team00000000', name: 'team', labels: {} } as const
 const scope = 'skein-ns.team.team00000000.'
 
-function site() {
+function setUp() {
   const cluster = new BenchCluster({ level: 6 })
   const [a = '', b = ''] = cluster.nodes(2, { drivers: ['docker'], supports: 6 })
   cluster.apply(create)
@@ -31,7 +31,7 @@ function site() {
 }
 
 t.test('a small change writes nothing, an unknown size keeps the last one, and a removed volume stops counting', async (t) => {
-  const { a, report, used } = site()
+  const { a, report, used } = setUp()
   const name = `${scope}rows`
   t.same(
     [1_000, 1_005, undefined].map((size) => report(a, [], { [name]: size })),
@@ -43,7 +43,7 @@ t.test('a small change writes nothing, an unknown size keeps the last one, and a
 })
 
 t.test('moved, shared and nested data counts once, and unbound data on each node that is up', async (t) => {
-  const { cluster, a, b, report, bind, used } = site()
+  const { cluster, a, b, report, bind, used } = setUp()
   const [rows, cache] = [`${scope}rows`, `${scope}cache`]
   const names = [rows, `/d@${scope}x.1`, `/d@${scope}x.2`, `/d/e@${scope}y.1`]
   for (const name of names) bind(name, a)
@@ -61,7 +61,7 @@ t.test('the quota needs level 6', async (t) => {
 })
 
 t.test('data that a quota cannot count is a problem', async (t) => {
-  const { cluster, a, report, bind } = site()
+  const { cluster, a, report, bind } = setUp()
   const titles = () => Array.from(findUnmeasured({ view: cluster.tables } as unknown as ProblemContext), ({ title }) => title)
   const name = `${scope}rows`
   bind(name, a)
@@ -73,7 +73,7 @@ t.test('data that a quota cannot count is a problem', async (t) => {
 })
 
 t.test('over the quota, neither an idle task nor the first size of old data stops a service', async (t) => {
-  const { cluster } = site()
+  const { cluster } = setUp()
   const [id, source] = ['web000000000', `${scope}rows`]
   cluster.apply(
     { op: 'namespace.update', name: 'team', labels: {}, settings: { quota: { volumeBytes: 1 } } },

@@ -3,23 +3,23 @@ import t from 'tap'
 import { nextRecord, recordOf } from '../../../lib/frontends/adapters/session-record.js'
 import { ttlMsMax } from '../../../lib/model/apps/kv.js'
 
-const at = (nowMs: number, maxAge: number, data = {}, cookie = {}) =>
+const recordAt = (nowMs: number, maxAge: number, data = {}, cookie = {}) =>
   recordOf('id', { cookie: { originalMaxAge: maxAge, expires: new Date(nowMs + maxAge), ...cookie }, ...data }, 5, nowMs)
 
 t.test('a stored session is rewritten only for a change, or after a tenth of its lifetime', async (t) => {
-  const stored = at(10_000, 1_000)
+  const stored = recordAt(10_000, 1_000)
   // Columns: the case, the session to save, and the expiry that is written, or undefined if nothing is written.
   const cases = [
-    ['just before a tenth', at(10_099, 1_000), undefined],
-    ['at a tenth', at(10_100, 1_000), 11_100],
-    ['a lifetime that has drifted by a millisecond', at(10_000, 999), undefined],
-    ['a process whose clock is behind', at(9_500, 1_000), undefined],
-    ['changed data', at(10_001, 1_000, { a: 1 }), 11_001],
-    ['changed data from a request that began long ago', at(0, 1_000, { a: 1 }), 11_000],
-    ['a changed setting of the cookie', at(10_001, 1_000, {}, { path: '/a' }), 11_001],
-    ['a longer lifetime', at(10_000, 9_000), 19_000],
-    ['a shorter lifetime', at(10_000, 100), 10_100],
-    ['no lifetime left', at(10_000, 0), 10_000],
+    ['just before a tenth', recordAt(10_099, 1_000), undefined],
+    ['at a tenth', recordAt(10_100, 1_000), 11_100],
+    ['a lifetime that has drifted by a millisecond', recordAt(10_000, 999), undefined],
+    ['a process whose clock is behind', recordAt(9_500, 1_000), undefined],
+    ['changed data', recordAt(10_001, 1_000, { a: 1 }), 11_001],
+    ['changed data from a request that began long ago', recordAt(0, 1_000, { a: 1 }), 11_000],
+    ['a changed setting of the cookie', recordAt(10_001, 1_000, {}, { path: '/a' }), 11_001],
+    ['a longer lifetime', recordAt(10_000, 9_000), 19_000],
+    ['a shorter lifetime', recordAt(10_000, 100), 10_100],
+    ['no lifetime left', recordAt(10_000, 0), 10_000],
   ] as const
   for (const [name, input, endMs] of cases) t.equal(nextRecord(stored, input)?.endMs, endMs, name)
 })

@@ -72,7 +72,7 @@ configs:
   shared: {external: true}
 `
 
-function shop(
+function depsWithStackFile(
   t: { testdir(files: { readonly 'stack.yaml': string }): string },
   ...configs: FakeDeps['state']['configs']
 ): FakeDeps {
@@ -82,23 +82,23 @@ function shop(
 }
 
 const writes = (deps: FakeDeps) => deps.state.calls.filter(({ method }) => /create|replace|update|remove/.test(method))
-const own = { [namespaceLabel]: 'shop' }
+const stackLabels = { [namespaceLabel]: 'shop' }
 
 t.test('a deploy creates the configs of the file before its services', async (t) => {
-  const deps = shop(t, config('shared', 'x'))
+  const deps = depsWithStackFile(t, config('shared', 'x'))
   t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 0, deps.err())
   t.match(writes(deps), [
-    { method: 'configs.create', args: ['shop_app', 'listen 80;', own] },
+    { method: 'configs.create', args: ['shop_app', 'listen 80;', stackLabels] },
     { method: 'services.create', args: [{ task: { configs: [{ config: 'shop_app', target: 'app' }, 'shared'] } }] },
   ])
   t.match(deps.out(), /^\+ config shop_app created\n\+ shop_web created\n/)
 })
 
 t.test('a matching config is left unchanged, and a config with different labels is relabelled', async (t) => {
-  const same = shop(t, config('shared', 'x'), config('shop_app', 'listen 80;', own))
+  const same = depsWithStackFile(t, config('shared', 'x'), config('shop_app', 'listen 80;', stackLabels))
   t.equal(await run(same, 'stack deploy -c stack.yaml shop'), 0, same.err())
   t.match(writes(same), [{ method: 'services.create' }])
-  const labelled = shop(t, config('shared', 'x'), config('shop_app', 'listen 80;', { ...own, old: 'x' }))
+  const labelled = depsWithStackFile(t, config('shared', 'x'), config('shop_app', 'listen 80;', { ...stackLabels, old: 'x' }))
   t.equal(await run(labelled, 'stack deploy -c stack.yaml shop'), 0, labelled.err())
   t.match(writes(labelled)[0], { method: 'configs.update', args: ['id-shop_app', { labels: { old: null } }] })
   t.match(labelled.out(), /^~ config shop_app updated\n/)
@@ -107,10 +107,13 @@ t.test('a matching config is left unchanged, and a config with different labels 
 t.test('a deploy changes nothing if a config has another owner, or is external and missing', async (t) => {
   const cases = [
     [[config('shared', 'x'), config('shop_app', 'listen 80;')], /config shop_app is there, and not of this stack/],
-    [[config('shop_app', 'listen 80;', own)], /shop_web: the cluster has no config shared; create it with `skein config create/],
+    [
+      [config('shop_app', 'listen 80;', stackLabels)],
+      /shop_web: the cluster has no config shared; create it with `skein config create/,
+    ],
   ] as const
   for (const [configs, message] of cases) {
-    const deps = shop(t, ...configs)
+    const deps = depsWithStackFile(t, ...configs)
     t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 1)
     t.match(deps.err(), message)
     t.strictSame(writes(deps), [])
@@ -118,8 +121,8 @@ t.test('a deploy changes nothing if a config has another owner, or is external a
 })
 
 t.test('stack rm removes configs after services, even if the stack has only configs', async (t) => {
-  const deps = shop(t, config('shared', 'x'), config('shop_app', 'x', own))
-  const spec = { name: 'shop_web', labels: own, task: { command: ['node'] } }
+  const deps = depsWithStackFile(t, config('shared', 'x'), config('shop_app', 'x', stackLabels))
+  const spec = { name: 'shop_web', labels: stackLabels, task: { command: ['node'] } }
   deps.state.services = [fakeService('shop_web', { spec })]
   t.equal(await run(deps, 'stack rm -y shop'), 0, deps.err())
   t.equal(deps.out(), '- shop_web removed\n- config shop_app removed\n✔ shop_web: its processes have exited\n')
@@ -127,7 +130,7 @@ t.test('stack rm removes configs after services, even if the stack has only conf
     deps.state.configs.map(({ name }) => name),
     ['shared'],
   )
-  const half = shop(t, config('shop_app', 'x', own))
+  const half = depsWithStackFile(t, config('shop_app', 'x', stackLabels))
   t.equal(await run(half, 'stack rm shop --format json'), 0, half.err())
   t.same(JSON.parse(half.out()), { removed: [], configsRemoved: ['shop_app'], networksRemoved: [] })
 })

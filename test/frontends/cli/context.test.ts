@@ -15,7 +15,7 @@ const HOME = t.testdir()
 const file = join(HOME, '.config/skein/contexts.json')
 
 /** Runs a command line against a fake cluster, and asserts that no access key is printed. `urls` lists what it connected to. */
-async function ran(line: string, env: Readonly<Record<string, string>> = {}) {
+async function runCommand(line: string, env: Readonly<Record<string, string>> = {}) {
   const deps = fakeDeps({ env: { HOME, ...env }, readStdin: async () => Buffer.from(`${test}\n`) })
   const code = await run(deps, line)
   const text = deps.out() + deps.err()
@@ -24,13 +24,13 @@ async function ran(line: string, env: Readonly<Record<string, string>> = {}) {
 }
 
 t.test('contexts are stored in a file that only its owner can read', async (t) => {
-  t.match(await ran(`context add prod ${prod} --namespace shop`), { code: 0 })
-  t.match(await ran('context add test'), { code: 0 })
+  t.match(await runCommand(`context add prod ${prod} --namespace shop`), { code: 0 })
+  t.match(await runCommand('context add test'), { code: 0 })
   t.equal(statSync(file).mode & 0o777, 0o600)
-  t.match(await ran('service ls'), { code: 2, text: /no cluster to talk to/ })
-  t.match(await ran('context use prod'), { code: 0 })
-  t.match(await ran('context ls'), { text: /prod \* +access key +shop +10.0.0.1:7470\ntest +access key +10.0.0.2:7470/ })
-  t.match(await ran('context ls --format json'), { text: /"name":"prod","current":true/ })
+  t.match(await runCommand('service ls'), { code: 2, text: /no cluster to talk to/ })
+  t.match(await runCommand('context use prod'), { code: 0 })
+  t.match(await runCommand('context ls'), { text: /prod \* +access key +shop +10.0.0.1:7470\ntest +access key +10.0.0.2:7470/ })
+  t.match(await runCommand('context ls --format json'), { text: /"name":"prod","current":true/ })
 })
 
 t.test('flags win over variables, and variables over the context in use', async (t) => {
@@ -44,30 +44,30 @@ t.test('flags win over variables, and variables over the context in use', async 
     ['--connect flag --context prod', {}, 'flag', []],
   ] as const
   for (const [flags, env, url, namespaces] of cases) {
-    const got = await ran(`service ls ${flags}`, env)
+    const got = await runCommand(`service ls ${flags}`, env)
     t.strictSame([got.urls, got.namespaces], [[url], namespaces], flags + JSON.stringify(env))
   }
-  for (const got of [await ran('service ls --dir x'), await ran('service ls', { SKEIN_DIR: 'x' })])
+  for (const got of [await runCommand('service ls --dir x'), await runCommand('service ls', { SKEIN_DIR: 'x' })])
     t.match(got, { text: /x\/control.json/ })
 })
 
 t.test('bad input changes nothing, and no error shows a key', async (t) => {
   const before = readFileSync(file, 'utf8')
-  t.match(await ran(`context add prod ${test}`), { code: 1, text: /--force/ })
-  t.match(await ran(`context add ${prod} prod`), { code: 2, text: /expected a name/ })
-  t.match(await ran(`context add typo ${prod.replace(/-(\w)(\w{53})@/, (_, a, b) => `-${a === '1' ? 2 : 1}${b}@`)}`), {
+  t.match(await runCommand(`context add prod ${test}`), { code: 1, text: /--force/ })
+  t.match(await runCommand(`context add ${prod} prod`), { code: 2, text: /expected a name/ })
+  t.match(await runCommand(`context add typo ${prod.replace(/-(\w)(\w{53})@/, (_, a, b) => `-${a === '1' ? 2 : 1}${b}@`)}`), {
     code: 2,
     text: /mistyped/,
   })
-  t.match(await ran('context use none'), { code: 2, text: /none named none/ })
-  t.match(await ran('context rm test none'), { code: 2 })
+  t.match(await runCommand('context use none'), { code: 2, text: /none named none/ })
+  t.match(await runCommand('context rm test none'), { code: 2 })
   for (const variable of ['SKEIN_CONTEXT', 'SKEIN_CONNECT'])
-    t.match(await ran('service ls', { [variable]: '' }), { code: 2, urls: { length: 0 } })
+    t.match(await runCommand('service ls', { [variable]: '' }), { code: 2, urls: { length: 0 } })
   t.equal(readFileSync(file, 'utf8'), before)
-  t.match(await ran('context rm prod'), { code: 0 })
-  t.match(await ran('service ls'), { code: 2, text: /no cluster to talk to/ })
+  t.match(await runCommand('context rm prod'), { code: 0 })
+  t.match(await runCommand('service ls'), { code: 2, text: /no cluster to talk to/ })
   writeFileSync(file, before.replace('"skein:', 'skein:'))
-  t.match(await ran('service ls'), { code: 1, text: /contexts.json: it is not a list of contexts/ })
+  t.match(await runCommand('service ls'), { code: 1, text: /contexts.json: it is not a list of contexts/ })
 })
 
 t.test('concurrent commands lose no context, and an abandoned lock is taken over', async (t) => {
@@ -84,5 +84,5 @@ t.test('concurrent commands lose no context, and an abandoned lock is taken over
   t.strictSame(await Promise.all(['a', 'b', 'c'].map((name) => add(name, 0))), [0, 0, 0])
   writeFileSync(join(env.XDG_CONFIG_HOME, 'skein/contexts.json.lock'), '')
   await add('d', 5_000)
-  t.equal((await ran('context ls -q', env)).text, 'a\nb\nc\nd\n')
+  t.equal((await runCommand('context ls -q', env)).text, 'a\nb\nc\nd\n')
 })

@@ -19,13 +19,13 @@ const dayMs = 86_400_000
 const mebibyte = 1024 ** 2
 const release = { version: '0.2.0', level: 2 }
 
-function well(more: Partial<NodeLoad> = {}): NodeLoad {
+function healthyLoad(more: Partial<NodeLoad> = {}): NodeLoad {
   const machine = { cpu: 0.1, memoryFreeBytes: 1e9, lagMs: 1, diskFreeBytes: 50 * 1024 * mebibyte }
   return { ...machine, datagrams: true, certificateEnds: new Date(epochMs + 60 * dayMs), clockAheadMs: 20, ...more }
 }
 
 function nodeOf(name: string, more: Partial<Node> = {}): Node {
-  const node = fakeNode(name, { load: well({ ...(name.startsWith('m') && { syncMs: 3 }) }) })
+  const node = fakeNode(name, { load: healthyLoad({ ...(name.startsWith('m') && { syncMs: 3 }) }) })
   const { description = node.description, ...rest } = more
   return { ...node, description: description && { software: release, ...description }, ...rest }
 }
@@ -33,7 +33,7 @@ function nodeOf(name: string, more: Partial<Node> = {}): Node {
 const [m1, m2, m3] = [nodeOf('m1', { leader: true, raft: 'leader' }), nodeOf('m2'), nodeOf('m3')]
 const w1 = nodeOf('w1', { role: 'worker', raft: undefined })
 const firstRelease = { ...fakeNode('old').description, software: { version: '0.1.0', level: 1 } } as Node['description']
-const busyOnly: NodeLoad = { cpu: 0.1, memoryFreeBytes: 1e9, lagMs: 1 }
+const minimalLoad: NodeLoad = { cpu: 0.1, memoryFreeBytes: 1e9, lagMs: 1 }
 
 function contextWith(nodes: readonly Node[], more: Partial<DoctorContext> = {}, reachable = 3, voters = 3): DoctorContext {
   const state = fakeState()
@@ -65,7 +65,7 @@ function dialsAmong(nodes: readonly Node[], ...closed: readonly string[]) {
 }
 
 const all = [m1, m2, m3, w1]
-const withLoad = (node: Node, load: Partial<NodeLoad>): Node => ({ ...node, load: well(load) })
+const withLoad = (node: Node, load: Partial<NodeLoad>): Node => ({ ...node, load: healthyLoad(load) })
 const down = { state: 'down', load: undefined } as const
 
 t.test('findings are classified as fine, watch or stop', async (t) => {
@@ -112,7 +112,7 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
     ['one just came', contextWith([m1, m2, m3, { ...w1, load: undefined }]), 'nodes', 'watch', /w1 is yet to report: try again/],
     [
       'one of release 0.1.0',
-      contextWith([m1, m2, m3, { ...w1, description: firstRelease, load: busyOnly }]),
+      contextWith([m1, m2, m3, { ...w1, description: firstRelease, load: minimalLoad }]),
       'nodes',
       'watch',
       /w1 is on a release .* manually/,
@@ -166,7 +166,7 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
     ['one is hours ahead', contextWith([m1, withLoad(m2, { clockAheadMs: 3 * 3_600_000 })]), 'clocks', 'stop', /m2 is 3 h ahead/],
     [
       'one is not known yet',
-      contextWith([m1, { ...m2, load: { ...busyOnly, certificateEnds: new Date(epochMs + 60 * dayMs) } }]),
+      contextWith([m1, { ...m2, load: { ...minimalLoad, certificateEnds: new Date(epochMs + 60 * dayMs) } }]),
       'clocks',
       'watch',
       /not compared yet with m2: try again/,
@@ -182,7 +182,7 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
       'watch',
       /blocked at w1: open UDP port 7946/,
     ],
-    ['nobody says whether they pass', contextWith([{ ...m1, load: busyOnly }]), 'datagrams', 'watch', /not known of any node/],
+    ['nobody says whether they pass', contextWith([{ ...m1, load: minimalLoad }]), 'datagrams', 'watch', /not known of any node/],
     ['room on all disks', contextWith(all), 'disks', 'fine', /^at least 50 GiB free$/],
     [
       'little room',
@@ -200,7 +200,7 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
       'stop',
       /w1/,
     ],
-    ['nobody says', contextWith([{ ...m1, load: busyOnly }]), 'disks', 'watch', /not known of any node/],
+    ['nobody says', contextWith([{ ...m1, load: minimalLoad }]), 'disks', 'watch', /not known of any node/],
   ]
   for (const [what, context, check, state, message] of rows) {
     const found = findSafety(context).find((finding) => finding.check === check) as Finding
@@ -282,22 +282,22 @@ t.test('doctor exits 1 when no manager may stop, and 0 for the one that is alrea
 })
 
 t.test('doctor considers which nodes can connect to each other, and reports what it has not checked as unknown', async (t) => {
-  const apart = dialsAmong(all, 'm2 m3', 'm3 m2')
-  const tied = dialsAmong(all, 'w1 m2', 'w1 m3')
+  const managersCutOff = dialsAmong(all, 'm2 m3', 'm3 m2')
+  const onlyReachesM1 = dialsAmong(all, 'w1 m2', 'w1 m3')
   const older = { why: 'older', remedy: 'upgrade', isLasting: true }
-  const silent = [m1, m2, m3, { ...w1, load: undefined }]
+  const withUnreportedWorker = [m1, m2, m3, { ...w1, load: undefined }]
   const behindNat = [m1, m2, m3, withLoad(w1, { datagrams: false })]
   const rows: readonly (readonly [Partial<DoctorContext>, Check, string, RegExp])[] = [
-    [{ dials: apart }, 'quorum', 'stop', /m2 and m3 cannot dial each other: open port 7946/],
-    [{ dials: apart, next: m1.id }, 'quorum', 'stop', /m2 and m3/],
-    [{ dials: apart, next: m2.id }, 'quorum', 'fine', /3 of 3/],
-    [{ dials: apart, next: w1.id }, 'quorum', 'fine', /3 of 3/],
+    [{ dials: managersCutOff }, 'quorum', 'stop', /m2 and m3 cannot dial each other: open port 7946/],
+    [{ dials: managersCutOff, next: m1.id }, 'quorum', 'stop', /m2 and m3/],
+    [{ dials: managersCutOff, next: m2.id }, 'quorum', 'fine', /3 of 3/],
+    [{ dials: managersCutOff, next: w1.id }, 'quorum', 'fine', /3 of 3/],
     [{ dials: dialsAmong(all, 'm1 m3', 'm2 m3') }, 'quorum', 'fine', /3 of 3/],
-    [{ dials: { ...apart, dials: [] } }, 'quorum', 'stop unknown', /not checked .*: try again/],
+    [{ dials: { ...managersCutOff, dials: [] } }, 'quorum', 'stop unknown', /not checked .*: try again/],
     [{ dials: older }, 'quorum', 'watch unknown', /not checked/],
     [{ dials: { ...older, isLasting: false } }, 'quorum', 'stop unknown', /not checked/],
-    [{ dials: tied, next: m1.id }, 'addresses', 'stop', /^w1 cannot connect to any manager except m1/],
-    [{ dials: tied, next: m2.id }, 'addresses', 'watch', /^m2 cannot be reached at \S+ \(by w1\)/],
+    [{ dials: onlyReachesM1, next: m1.id }, 'addresses', 'stop', /^w1 cannot connect to any manager except m1/],
+    [{ dials: onlyReachesM1, next: m2.id }, 'addresses', 'watch', /^m2 cannot be reached at \S+ \(by w1\)/],
     [{ dials: { ...dialsAmong(all), untried: [w1.id] } }, 'addresses', 'watch unknown', /w1/],
     [{ dials: dialsAmong(all, 'm1 w1'), nodes: behindNat }, 'datagrams', 'watch', /TCP is closed too/],
     [
@@ -312,8 +312,8 @@ t.test('doctor considers which nodes can connect to each other, and reports what
       'stop',
       /^w1 cannot open a new connection to any manager.*MTU(?!.*except)/s,
     ],
-    [{ nodes: silent }, 'disks', 'watch unknown', /not known of w1/],
-    [{ nodes: silent }, 'log', 'fine', /3 ms/],
+    [{ nodes: withUnreportedWorker }, 'disks', 'watch unknown', /not known of w1/],
+    [{ nodes: withUnreportedWorker }, 'log', 'fine', /3 ms/],
     [{ isStale: true }, 'nodes', 'watch unknown', /without a leader/],
   ]
   for (const [more, check, state, message] of rows) {

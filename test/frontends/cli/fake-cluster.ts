@@ -175,7 +175,7 @@ function needsPeers(): never {
 }
 
 /** Fails like a manager that is too old to have the method. For example, the fake keeps no stack history, like release 0.4.0. */
-async function tooOld(): Promise<never> {
+async function unknownMethod(): Promise<never> {
   throw new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'releases' })
 }
 
@@ -194,7 +194,7 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
     ...faked,
     ...workflowsOver(deps, faked.services),
     ...stacksClient(deps),
-    doctor: (o) => diagnose(deps, o, { ...cluster, transfers: tooOld }),
+    doctor: (o) => diagnose(deps, o, { ...cluster, transfers: unknownMethod }),
     namespace(name) {
       state.namespacesRequested.push(name)
       return fakeCluster(state, clock) as ReturnType<Cluster['namespace']>
@@ -214,8 +214,8 @@ function fakeCaller(state: FakeState): ControlCaller {
       // The fake has no registry, so every tag stays as it is.
       if (method === 'images.pin' && 'spec' in params) return params.spec as never
       if (method === 'volumes.reserve') return null as never
-      if (method === 'nodes.dials') return (state.dials ?? tooOld()) as never
-      if (/^(releases\.|stacks\.|volumes\.(list|copies)|blobs\.check|backups\.status)/.test(method)) return await tooOld()
+      if (method === 'nodes.dials') return (state.dials ?? unknownMethod()) as never
+      if (/^(releases\.|stacks\.|volumes\.(list|copies)|blobs\.check|backups\.status)/.test(method)) return await unknownMethod()
       if (method.startsWith('queues.')) return await unmeasured()
       throw new Error(`the fake cluster has no ${method}`)
     },
@@ -248,8 +248,8 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     access: { create: needsPeers, list: needsPeers, self: needsPeers, revoke: needsPeers },
     audit: needsPeers,
     namespaces: {
-      contents: tooOld,
-      check: async () => tooOld(),
+      contents: unknownMethod,
+      check: async () => unknownMethod(),
       create: needsPeers,
       get: needsPeers,
       list: needsPeers,

@@ -11,9 +11,9 @@ import { fakeDeps, run } from './fake-deps.js'
 
 const program = await buildProgram(fakeDeps(), () => undefined)
 
-function below(command: Command): Command[] {
+function visibleDescendants(command: Command): Command[] {
   const displayed = command.createHelp().visibleCommands(command)
-  return command.commands.filter((each) => displayed.includes(each)).flatMap((each) => [each, ...below(each)])
+  return command.commands.filter((each) => displayed.includes(each)).flatMap((each) => [each, ...visibleDescendants(each)])
 }
 
 t.test('--help fits a screen, and names every command once', async (t) => {
@@ -27,8 +27,9 @@ t.test('--help fits a screen, and names every command once', async (t) => {
 })
 
 t.test('every command has an example, and its parser accepts that', async (t) => {
-  for (const command of below(program)) t.ok(examplesOf(command).length, `${command.parent?.name()} ${command.name()}`)
-  for (const line of new Set(below(program).flatMap(examplesOf))) {
+  for (const command of visibleDescendants(program))
+    t.ok(examplesOf(command).length, `${command.parent?.name()} ${command.name()}`)
+  for (const line of new Set(visibleDescendants(program).flatMap(examplesOf))) {
     const split = splitWords(line.replace(/ [<>] .*/, ''))
     const args = split.ok ? split.words.slice(1) : []
     const parser = await buildProgram(fakeDeps(), () => undefined, args[0])
@@ -46,8 +47,8 @@ t.test('every command has an example, and its parser accepts that', async (t) =>
 })
 
 t.test('a mistyped command or flag suggests the nearest', async (t) => {
-  const slips = { serivce: 'service', 'node drian': 'drain', 'service logs web --folow': '--follow', 'up --lisen x': '--listen' }
-  for (const [typed, meant] of Object.entries(slips)) {
+  const typos = { serivce: 'service', 'node drian': 'drain', 'service logs web --folow': '--follow', 'up --lisen x': '--listen' }
+  for (const [typed, meant] of Object.entries(typos)) {
     const deps = fakeDeps()
     t.equal(await run(deps, typed), 2)
     t.match(deps.err(), `Did you mean ${meant}?`)

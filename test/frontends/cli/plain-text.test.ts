@@ -9,35 +9,35 @@ import { escapeControls, visibleJson, visibleMessage } from '../../../lib/base/t
 import { fakeNode } from './fake-cluster.js'
 import { fakeDeps, run } from './fake-deps.js'
 
-const text = 'a\x1b[2Jb\x9b\r\nFORGED\u202e'
-const raw = /[^\P{Cc}\n\t]|\u202e|^FORGED/mu
+const hostileText = 'a\x1b[2Jb\x9b\r\nFORGED\u202e'
+const unescaped = /[^\P{Cc}\n\t]|\u202e|^FORGED/mu
 const entryOf = (value: string) => ({ value: Buffer.from(value), version: 1 })
 
 t.test('no command prints a control character or a forged line from user input', async (t) => {
-  const cwd = t.testdir({ 's.yml': `services:\n  a:\n    command: x\n    ${visibleJson(JSON.stringify(text))}: 1\n` })
+  const cwd = t.testdir({ 's.yml': `services:\n  a:\n    command: x\n    ${visibleJson(JSON.stringify(hostileText))}: 1\n` })
   const deps = fakeDeps({ cwd })
   deps.state.nodes.push(fakeNode('m1'))
-  deps.state.kv.set(text, entryOf(text))
+  deps.state.kv.set(hostileText, entryOf(hostileText))
   for (const [line, ...args] of [
-    ['service create -d --name old --', 'sh', text],
+    ['service create -d --name old --', 'sh', hostileText],
     ['service inspect old'],
     ['service update old -d -- true'],
-    ['service create -d --name', text, '--', 'x'],
-    ['service inspect', text],
-    ['service create --replicas', text],
-    ['node label m1', `note=${text}`],
-    ['kv put', text, 'value'],
+    ['service create -d --name', hostileText, '--', 'x'],
+    ['service inspect', hostileText],
+    ['service create --replicas', hostileText],
+    ['node label m1', `note=${hostileText}`],
+    ['kv put', hostileText, 'value'],
     ['kv ls --quiet'],
     ['kv ls --format json'],
-    ['kv rm', text],
+    ['kv rm', hostileText],
     ['stack config -c s.yml demo'],
-    ['', text],
+    ['', hostileText],
   ] as const) {
     const [out, err] = [deps.out().length, deps.err().length]
     await run(deps, line, ...args)
     const printed = deps.out().slice(out) + deps.err().slice(err)
     if (line !== 'service create -d --name old --') t.match(printed, 'FORGED', `${line} shows the text`)
-    t.notMatch(printed, raw, line)
+    t.notMatch(printed, unescaped, line)
   }
 })
 

@@ -7,7 +7,7 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import { fakeNode, fakeService, fakeTask } from './fake-cluster.js'
 import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 
-function fullDeps(): FakeDeps {
+function populatedDeps(): FakeDeps {
   const deps = fakeDeps()
   deps.clock.advance(4_000)
   deps.state.nodes = [
@@ -87,14 +87,14 @@ problems ✔ none
     ],
   ]
   for (const [line, expected] of cases) {
-    const deps = fullDeps()
+    const deps = populatedDeps()
     t.equal(await run(deps, line), 0, line)
     t.equal(deps.out(), expected, line)
   }
 })
 
 t.test('task why gives each reason once, with its count of nodes, and what was tried before', async (t) => {
-  const deps = fullDeps()
+  const deps = populatedDeps()
   deps.state.why = {
     text: 'shop_web.2 is pending: no suitable node: 4 nodes lack CPU; 1 node drained',
     placement: {
@@ -150,7 +150,7 @@ t.test('with --format json stdout is exactly one JSON value, whatever the comman
     'kv rm a',
   ]
   for (const line of lines) {
-    const deps = fullDeps()
+    const deps = populatedDeps()
     t.equal(await run(deps, `--format json ${line}`), 0, line)
     const value: unknown = JSON.parse(deps.out())
     t.equal(typeof value, 'object', line)
@@ -158,14 +158,14 @@ t.test('with --format json stdout is exactly one JSON value, whatever the comman
 })
 
 t.test('a list in JSON is the API response, and in JSON lines has one item per line', async (t) => {
-  const json = fullDeps()
+  const json = populatedDeps()
   await run(json, 'service ls --format json')
   t.match(JSON.parse(json.out()), {
     items: [{ name: 'shop_web', createdAt: '2026-01-31T12:00:00.000Z' }, { name: 'lone' }],
     version: 7,
     stale: false,
   })
-  const lines = fullDeps()
+  const lines = populatedDeps()
   await run(lines, '--format jsonl service ls')
   t.strictSame(
     lines
@@ -178,7 +178,7 @@ t.test('a list in JSON is the API response, and in JSON lines has one item per l
 })
 
 t.test('kv values in JSON are text, or base64 when they are not UTF-8', async (t) => {
-  const deps = fullDeps()
+  const deps = populatedDeps()
   deps.state.kv.set('bytes', { value: new Uint8Array([0xff, 0x00]), version: 6 })
   await run(deps, 'kv ls --format json')
   t.match(JSON.parse(deps.out()), {
@@ -190,7 +190,7 @@ t.test('kv values in JSON are text, or base64 when they are not UTF-8', async (t
 })
 
 t.test('a kv value in JSON keeps its byte order mark', async (t) => {
-  const deps = fullDeps()
+  const deps = populatedDeps()
   deps.state.kv.set('a', { value: Buffer.from('\uFEFFid,name'), version: 6 })
   await run(deps, 'kv ls --format json')
   t.equal(JSON.parse(deps.out()).items[0].value, '\uFEFFid,name')
@@ -198,13 +198,13 @@ t.test('a kv value in JSON keeps its byte order mark', async (t) => {
 
 t.test('a response from a manager without a quorum is marked as stale on stderr and in JSON', async (t) => {
   for (const format of ['table', 'json', 'jsonl']) {
-    const deps = fullDeps()
+    const deps = populatedDeps()
     deps.state.stale = true
     t.equal(await run(deps, `node ls --format ${format}`), 0)
     t.equal(deps.err(), '(stale: this manager has no quorum)\n')
     if (format !== 'table') t.match(deps.out(), /"stale":true/)
   }
-  const status = fullDeps()
+  const status = populatedDeps()
   status.state.status = {
     ...status.state.status,
     stale: true,
@@ -233,14 +233,14 @@ t.test('flags reach the calls they belong to', async (t) => {
     ['task ls --service lone --node w1', 'tasks.list', [{ service: 'id-lone', node: 'id-w1' }]],
   ]
   for (const [line, method, args] of cases) {
-    const deps = fullDeps()
+    const deps = populatedDeps()
     t.equal(await run(deps, line), 0, line)
     t.strictSame(deps.state.calls.find((call) => call.method === method)?.args, args, line)
   }
 })
 
 t.test('removing several services continues after a failure, and then exits 1', async (t) => {
-  const deps = fullDeps()
+  const deps = populatedDeps()
   t.equal(await run(deps, 'service rm nope lone neither'), 1)
   t.strictSame(
     deps.state.services.map(({ name }) => name),
@@ -264,7 +264,7 @@ t.test('a failure prints its code and message, and exits with the matching exit 
     [new SkeinError('ERR_SKEIN_ABORTED', 'no', { what: 'x' }), 130],
   ]
   for (const [failure, exit] of cases) {
-    const deps = fullDeps()
+    const deps = populatedDeps()
     deps.state.failures.set('status', failure)
     const { code } = failure as SkeinError
     t.equal(await run(deps, 'status --format json'), exit, code)
@@ -275,20 +275,20 @@ t.test('a failure prints its code and message, and exits with the matching exit 
 })
 
 t.test('an error without a code is reported as unexpected', async (t) => {
-  const deps = fullDeps()
+  const deps = populatedDeps()
   deps.state.failures.set('status', new TypeError('x is not a function'))
   t.equal(await run(deps, 'status'), 1)
   t.equal(deps.err(), '✖ UNEXPECTED: x is not a function\n')
 })
 
 t.test('a key that is not there fails', async (t) => {
-  const deps = fullDeps()
+  const deps = populatedDeps()
   t.equal(await run(deps, 'kv get nope'), 1)
   t.match(deps.err(), /ERR_SKEIN_NOT_FOUND: no key "nope"/)
 })
 
 t.test('kv rm of a key that is not there fails, and still removes the others', async (t) => {
-  const deps = fullDeps()
+  const deps = populatedDeps()
   t.equal(await run(deps, 'kv rm nope a'), 1)
   t.match(deps.err(), /ERR_SKEIN_NOT_FOUND: no key "nope"/)
   t.strictSame(

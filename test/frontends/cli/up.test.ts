@@ -206,8 +206,8 @@ t.test('a failed start prints its code and message, and exits 1, or 78 if no res
   ]
   for (const failure of failures) {
     const { deps } = fakePeer({}, { createPeer: () => Promise.reject(failure) })
-    const isLasting = /OTHER_CLUSTER|SECRET|WIRE/.test(failure.code)
-    t.equal(await run(deps, 'up --format json'), isLasting ? 78 : 1, failure.code)
+    const isPermanent = /OTHER_CLUSTER|SECRET|WIRE/.test(failure.code)
+    t.equal(await run(deps, 'up --format json'), isPermanent ? 78 : 1, failure.code)
     t.equal(deps.err(), `✖ ${failure.code}: ${failure.message}\n`)
     t.strictSame(JSON.parse(deps.out()), { error: { code: failure.code, message: failure.message } })
   }

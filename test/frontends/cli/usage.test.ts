@@ -164,9 +164,9 @@ t.test('if the local peer has stopped, the error shows how to start it again', a
   const deps = fakeDeps({ cwd, env: {}, connect })
   t.equal(await run(deps, 'node ls --dir gone'), 5)
   t.match(deps.err(), /ECONNREFUSED; the peer of .*gone appears to have stopped: start it again with `skein up --dir .*gone`/)
-  const fixture = fakeDeps({ cwd, env: {}, connect })
-  await run(fixture, 'node ls --connect skein://x')
-  t.notMatch(fixture.err(), /start it again/)
+  const withConnectFlag = fakeDeps({ cwd, env: {}, connect })
+  await run(withConnectFlag, 'node ls --connect skein://x')
+  t.notMatch(withConnectFlag.err(), /start it again/)
 })
 
 t.test('if the peer is unavailable, logs points to the log files in its directory', async (t) => {

@@ -18,7 +18,7 @@ import { DockerFilters } from '../../../lib/frontends/docker-api/filters.js'
 import { QueryParams } from '../../../lib/frontends/docker-api/query.js'
 import type { TranslatedService } from '../../../lib/frontends/docker-api/services/present-service.js'
 import type { ServiceSpec, Task } from '../../../lib/index.js'
-import { departuresFrom, needsDefinition } from './schema.js'
+import { needsDefinition, schemaViolations } from './schema.js'
 
 const digest = `sha256:${'ab'.repeat(32)}`
 const web: ServiceSpec = {
@@ -36,7 +36,7 @@ const web: ServiceSpec = {
 const ports = [{ target: 80, published: 8080, protocol: 'tcp', mode: 'host' }]
 const cron: ServiceSpec = { name: 'cron', task: { command: ['sleep', '1'] } }
 
-function make(
+function makeContainer(
   spec: ServiceSpec,
   slot: number,
   generation: number,
@@ -51,11 +51,11 @@ function make(
 }
 
 const all = [
-  make(web, 1, 1, 1_000, { observed: 'failed', exitCode: 3 }),
-  make(web, 1, 2, 2_000),
-  make(web, 2, 1, 3_000, { observed: 'starting' }),
-  make(cron, 1, 1, 4_000),
-  make(cron, 2, 1, 5_000, { away: true }),
+  makeContainer(web, 1, 1, 1_000, { observed: 'failed', exitCode: 3 }),
+  makeContainer(web, 1, 2, 2_000),
+  makeContainer(web, 2, 1, 3_000, { observed: 'starting' }),
+  makeContainer(cron, 1, 1, 4_000),
+  makeContainer(cron, 2, 1, 5_000, { away: true }),
 ] as readonly ApiContainer[]
 const short = ({ task }: ApiContainer): string => `${task.name}.${task.generation}`
 const networks = new Map([['front', 'f00000000000']])
@@ -76,7 +76,7 @@ t.test('a task that never had a container is not listed', async (t) => {
     { observed: 'rejected' },
     { observed: 'shutdown', why: 'stopped before it started' },
   ] as const
-  for (const state of states) t.equal(make(web, 1, 1, 0, state), undefined)
+  for (const state of states) t.equal(makeContainer(web, 1, 1, 0, state), undefined)
 })
 
 t.test('the filters of docker ps', async (t) => {
@@ -169,8 +169,8 @@ t.test('the events between two states of a task', async (t) => {
 t.test('containers conform to Docker’s OpenAPI definition', needsDefinition, async (t) => {
   const [info, sent] = [{ address: undefined, networks }, (value: unknown) => JSON.parse(JSON.stringify(value))]
   const found = all.flatMap((each) => [
-    ...departuresFrom('ContainerSummary', sent(summaryOf(each, info, 0))),
-    ...departuresFrom('ContainerInspectResponse', sent(detailsOf(each, info))),
+    ...schemaViolations('ContainerSummary', sent(summaryOf(each, info, 0))),
+    ...schemaViolations('ContainerInspectResponse', sent(detailsOf(each, info))),
   ])
   t.same(found, [])
 })
@@ -192,15 +192,18 @@ t.test('a line of a log has its time, its details and its own bytes in one frame
 })
 
 t.test('a full exec registry evicts the oldest commands that are not running', async (t) => {
-  const book = new ExecRegistry()
+  const registry = new ExecRegistry()
   const attached = { stdin: false, stdout: true, stderr: true }
   const add = (word: string) =>
-    book.add({ container: 'c', task: 't', command: [word], settings: {}, attached, hasTerminal: false }, { columns: 1, rows: 1 })
+    registry.add(
+      { container: 'c', task: 't', command: [word], settings: {}, attached, hasTerminal: false },
+      { columns: 1, rows: 1 },
+    )
   const [running, created] = [add('a'), add('b')]
   running.state = 'running'
   for (let count = 0; count < 4_095; count++) add('c')
-  t.equal(book.get(running.id), running)
-  t.throws(() => book.get(created.id), { name: 'DockerError', status: 404 })
+  t.equal(registry.get(running.id), running)
+  t.throws(() => registry.get(created.id), { name: 'DockerError', status: 404 })
   t.throws(() => add('x'.repeat(300_000)), { name: 'DockerError', status: 400 })
 })
 

@@ -180,7 +180,7 @@ function asDockerReads(spec: ServiceSpec, { paths = [] }: Stack, { checkout, edi
 }
 
 /** The promises that an update through the Docker API breaks or fails to report, or its unexpected error. Should be empty. */
-function silencesOfSocket(was: ServiceSpec, file: ServiceSpec, { checkout, edit }: Situation): readonly unknown[] {
+function unreportedApiChanges(was: ServiceSpec, file: ServiceSpec, { checkout, edit }: Situation): readonly unknown[] {
   const isSameFile = edit === 'none' && checkout === ''
   try {
     const { spec, output } = deployed(was, file)
@@ -198,7 +198,7 @@ function silencesOfSocket(was: ServiceSpec, file: ServiceSpec, { checkout, edit 
 }
 
 /** The promises that the Kubernetes export breaks without a note. Should be empty. */
-function silencesOfExport(services: readonly ServiceSpec[]): readonly unknown[] {
+function unreportedExportChanges(services: readonly ServiceSpec[]): readonly unknown[] {
   const { manifests, notes } = exportStack({ stack: 'st', services, configs: new Map(), registry: 'r.test' })
   const claims = new Map<string, string>()
   return services.flatMap((spec) => {
@@ -231,20 +231,24 @@ function silencesOfExport(services: readonly ServiceSpec[]): readonly unknown[] 
   })
 }
 
-t.test('neither the Docker API nor the export silently changes the mounts or routes of a public stack file', { skip }, async (t) => {
-  const stacks = await publicStacks()
-  t.ok(stacks.flatMap(({ paths = [] }) => paths).length >= 10, 'the files have relative paths')
-  for (const stack of stacks) {
-    const silences = fc.sample(situations, { seed: 6, numRuns: 24 }).flatMap((situation) => {
-      const running = stack.services.map((spec) => stored(spec, stack, situation))
-      const ofSocket = stack.services.flatMap((spec, at) =>
-        silencesOfSocket(running[at] as ServiceSpec, asDockerReads(spec, stack, situation), situation),
-      )
-      return [...ofSocket, ...silencesOfExport(running)].map((promise) => ({ situation, promise }))
-    })
-    t.strictSame(silences.slice(0, 2), [], relative(dirname(publicDir), stack.file))
-  }
-})
+t.test(
+  'neither the Docker API nor the export silently changes the mounts or routes of a public stack file',
+  { skip },
+  async (t) => {
+    const stacks = await publicStacks()
+    t.ok(stacks.flatMap(({ paths = [] }) => paths).length >= 10, 'the files have relative paths')
+    for (const stack of stacks) {
+      const unreported = fc.sample(situations, { seed: 6, numRuns: 24 }).flatMap((situation) => {
+        const running = stack.services.map((spec) => stored(spec, stack, situation))
+        const ofSocket = stack.services.flatMap((spec, at) =>
+          unreportedApiChanges(running[at] as ServiceSpec, asDockerReads(spec, stack, situation), situation),
+        )
+        return [...ofSocket, ...unreportedExportChanges(running)].map((promise) => ({ situation, promise }))
+      })
+      t.strictSame(unreported.slice(0, 2), [], relative(dirname(publicDir), stack.file))
+    }
+  },
+)
 
 t.test("the bodies that Docker's client was seen to send for the public files keep every promise", { skip }, async (t) => {
   t.not(readdirSync(join(publicDir, 'oracle')).length, 0, 'there are recordings')

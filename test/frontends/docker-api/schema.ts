@@ -48,7 +48,7 @@ let definition: Definition | undefined
  * status that the operation does not have.
  * @throws if the definition file is missing
  */
-export function departures(method: string, url: string, status: number, body: unknown): readonly string[] {
+export function responseViolations(method: string, url: string, status: number, body: unknown): readonly string[] {
   definition ??= parse(readFileSync(file, 'utf8'), { uniqueKeys: false }) as Definition
   if (status >= 400) return check({ $ref: '#/definitions/ErrorResponse' }, body, 'error')
   const path = url.replace(/^\/v[\d.]+/, '').replace(/\?.*/, '')
@@ -62,7 +62,7 @@ export function departures(method: string, url: string, status: number, body: un
 }
 
 /** Lists how one value violates the named schema, such as `EventMessage`. */
-export function departuresFrom(name: string, value: unknown): readonly string[] {
+export function schemaViolations(name: string, value: unknown): readonly string[] {
   definition ??= parse(readFileSync(file, 'utf8'), { uniqueKeys: false }) as Definition
   return check({ $ref: `#/definitions/${name}` }, value, name)
 }

@@ -7,7 +7,7 @@ const maybeOf = (model: Record<string, fc.Arbitrary<unknown>>) => fc.record(mode
 const pairs = one({}, { a: 'b' }, { 'x.y': '', z: '1=2' })
 const nanos = one(0, 5, 1.5e6, 3e9, 1e15)
 const file = (Name: string) => ({ Name, UID: '0', GID: '12', Mode: 0o440 })
-const pace = maybeOf({
+const updateConfig = maybeOf({
   Parallelism: one(0, 1, 3),
   Delay: nanos,
   FailureAction: one('', 'pause', 'continue', 'rollback'),
@@ -124,8 +124,8 @@ export const fieldValues = {
     { GlobalJob: {} },
     { ReplicatedJob: { MaxConcurrent: 2, TotalCompletions: 5 } },
   ),
-  UpdateConfig: pace,
-  RollbackConfig: pace,
+  UpdateConfig: updateConfig,
+  RollbackConfig: updateConfig,
   'EndpointSpec.Mode': one('', 'vip'),
   'EndpointSpec.Ports': some<object>(
     { TargetPort: 80, PublishedPort: 8080, Name: 'the web' },

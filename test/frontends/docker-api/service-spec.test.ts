@@ -138,7 +138,7 @@ t.test("Docker's fields become the settings that do the same", async (t) => {
 })
 
 /** A spec with settings for which Docker has no fields. */
-const own: ServiceSpec = {
+const nativeSpec: ServiceSpec = {
   name: 'web',
   task: {
     image: `nginx:1@sha256:${'a'.repeat(64)}`,
@@ -162,7 +162,7 @@ const own: ServiceSpec = {
 
 t.test('an update keeps the settings that Docker has no field for', async (t) => {
   const changes = {
-    [`${container}.Image`]: own.task.image,
+    [`${container}.Image`]: nativeSpec.task.image,
     [`${container}.Privileges`]: { NoNewPrivileges: true },
     [`${container}.Mounts`]: [{ Type: 'volume', Source: 'data', Target: '/moved' }],
     [`${container}.Healthcheck`]: { Retries: 2 },
@@ -173,17 +173,23 @@ t.test('an update keeps the settings that Docker has no field for', async (t) =>
     'TaskTemplate.Placement.MaxReplicas': 2,
     Mode: { Replicated: { Replicas: 2 } },
   }
-  const { spec, warnings } = toSkein(readDockerSpec(specWith(changes)), { spec: own, desired: 4 })
-  t.hasStrict(spec, { routes: own.routes, autoscale: own.autoscale, dependsOn: ['db'], priority: 3, update: own.update })
+  const { spec, warnings } = toSkein(readDockerSpec(specWith(changes)), { spec: nativeSpec, desired: 4 })
+  t.hasStrict(spec, {
+    routes: nativeSpec.routes,
+    autoscale: nativeSpec.autoscale,
+    dependsOn: ['db'],
+    priority: 3,
+    update: nativeSpec.update,
+  })
   t.strictSame(spec.placement, { strategy: 'binpack', maxPerNode: 2 })
   t.strictSame(spec.ports, [
     { target: 80, published: 9090, balance: 'source' },
     { target: 81, published: 81, address: '127.0.0.1' },
   ])
   t.strictSame(spec.task, {
-    ...own.task,
-    container: { ...own.task.container, securityOptions: ['apparmor=mine', 'no-new-privileges'] },
-    mounts: [{ type: 'volume', source: 'data', target: '/moved', shared: true }, own.task.mounts?.[0]],
+    ...nativeSpec.task,
+    container: { ...nativeSpec.task.container, securityOptions: ['apparmor=mine', 'no-new-privileges'] },
+    mounts: [{ type: 'volume', source: 'data', target: '/moved', shared: true }, nativeSpec.task.mounts?.[0]],
     health: { http: { path: '/' }, retries: 2 },
   })
   t.match(warnings, [/^Mode: web uses autoscaling/])
@@ -191,7 +197,7 @@ t.test('an update keeps the settings that Docker has no field for', async (t) =>
 })
 
 t.test("a scale by the docker command changes only the count of skein's own services", async (t) => {
-  const { autoscale: _autoscale, ...fixed } = own
+  const { autoscale: _autoscale, ...fixed } = nativeSpec
   const specs: ServiceSpec[] = [
     fixed,
     { name: 'a', task: { image: 'docker.io/library/nginx', localImage: { name: 'docker.io/library/nginx', ids: {} } } },
@@ -251,7 +257,7 @@ t.test('any value in any field is stored or refused, and any note is shown', asy
   const values = fc.oneof(fc.jsonValue({ maxDepth: 2 }), ...Object.values(fieldValues))
   const property = fc.property(paths, values, (path, value) => {
     const sent = specWith({ [path]: value })
-    ok(translated({ ...own, note: JSON.stringify({ docker: sent }) }).TaskTemplate?.ContainerSpec?.Image)
+    ok(translated({ ...nativeSpec, note: JSON.stringify({ docker: sent }) }).TaskTemplate?.ContainerSpec?.Image)
     try {
       translated(store(sent))
     } catch (error) {

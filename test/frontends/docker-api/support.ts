@@ -11,7 +11,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { serveDockerApi } from '../../../lib/frontends/docker-api/index.js'
 import type { Cluster } from '../../../lib/index.js'
 import { freshDir } from '../../cluster/support.js'
-import { departures, needsDefinition } from './schema.js'
+import { needsDefinition, responseViolations } from './schema.js'
 
 export interface Reply {
   readonly status: number
@@ -63,7 +63,7 @@ export function apiAt(t: Test, socketPath: string): TestApi {
     const isJson = headers['content-type'] === 'application/json' && responseText !== ''
     const body: unknown = isJson ? JSON.parse(responseText) : responseText
     const [method = '', url = ''] = line.split(' ')
-    const found = needsDefinition.skip ? [] : departures(method, url, status, isJson ? body : undefined)
+    const found = needsDefinition.skip ? [] : responseViolations(method, url, status, isJson ? body : undefined)
     if (found.length > 0) throw new Error(`${line} departs from Docker's definition: ${[...new Set(found)].join('; ')}`)
     return { status, headers, body }
   }

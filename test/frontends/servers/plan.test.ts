@@ -18,24 +18,24 @@ import { removalBlockers, removalPlan, type ServerRemoval, warningsOf } from '..
 import { checkSettings, flagValue, letsEncrypt } from '../../../lib/frontends/servers/settings.js'
 import { serverPaths } from '../../../lib/frontends/servers/unit.js'
 import type { Node } from '../../../lib/index.js'
-import { bare, build, done, situationOf } from './server-info.js'
+import { afterInstall, build, freshServer, planInputOf } from './server-info.js'
 
-const plan = (servers: readonly ServerInfo[], more?: Partial<ServerPlanInput>) => planServers(situationOf(servers, more))
-const added = (servers: readonly ServerInfo[], more?: Partial<ServerPlanInput>) => plan(servers, more).works.map(done)
-const several = (count: number) => Array.from({ length: count }, (_, at) => bare(at + 1))
+const plan = (servers: readonly ServerInfo[], more?: Partial<ServerPlanInput>) => planServers(planInputOf(servers, more))
+const installed = (servers: readonly ServerInfo[], more?: Partial<ServerPlanInput>) => plan(servers, more).works.map(afterInstall)
+const freshServers = (count: number) => Array.from({ length: count }, (_, at) => freshServer(at + 1))
 const managersOf = (servers: readonly ServerInfo[]) => servers.filter(({ identity }) => identity?.role === 'manager').length
 const email = { settings: { flags: { 'acme-email': 'a@example.com' } } }
 
 t.test('three or more servers give three managers, at once or one at a time', async (t) => {
   let grown: readonly ServerInfo[] = []
   for (const [at, managers] of [1, 1, 3, 3, 3].entries()) {
-    grown = added([...grown, bare(at + 1)])
-    t.strictSame([managersOf(added(several(at + 1))), managersOf(grown)], [managers, managers], `${at + 1} servers`)
+    grown = installed([...grown, freshServer(at + 1)])
+    t.strictSame([managersOf(installed(freshServers(at + 1))), managersOf(grown)], [managers, managers], `${at + 1} servers`)
   }
 })
 
 t.test('each obstacle has its reason', async (t) => {
-  const [member] = added([bare(1)]) as [ServerInfo]
+  const [member] = installed([freshServer(1)]) as [ServerInfo]
   const listener = (port: number, isTcp = true) => ({ listeners: [{ port, isTcp, program: 'nginx' }] })
   const cases: readonly (readonly [Partial<ServerInfo>, string, Partial<ServerPlanInput>?])[] = [
     [{}, ''],
@@ -58,19 +58,19 @@ t.test('each obstacle has its reason', async (t) => {
     [{ identity: { cluster: 'c2', node: 'x', name: 'x', role: 'worker', address: '' } }, 'other-cluster'],
   ]
   for (const [info, reason, more] of cases) {
-    const { problems } = plan([member, bare(2, info)], more)
+    const { problems } = plan([member, freshServer(2, info)], more)
     t.equal(problems.map(({ detail }) => detail.reason).join(), reason, JSON.stringify(info))
   }
 })
 
 t.test("an email address leads to Let's Encrypt, and the plan names its terms", async (t) => {
-  const { works, notes } = plan(several(2), email)
+  const { works, notes } = plan(freshServers(2), email)
   t.strictSame(
     works.map(({ flags }) => flagValue(flags, 'acme-directory')),
     [letsEncrypt, letsEncrypt],
   )
   t.match(notes.join('\n'), "you accept the terms of Let's Encrypt (https://letsencrypt.org/repository/)")
-  const unset = plan(works.map(done), { settings: { flags: { 'acme-directory': null } } })
+  const unset = plan(works.map(afterInstall), { settings: { flags: { 'acme-directory': null } } })
   t.notMatch(unset.works.flatMap(({ flags }) => flags).join(), 'acme')
 })
 
@@ -78,38 +78,42 @@ t.test('no server gets settings of ACME without acme-client', async (t) => {
   const without = { build: { ...build, acme: undefined } }
   const lacking = (servers: readonly ServerInfo[], more = {}) =>
     plan(servers, { ...without, ...more }).problems.map(({ detail }) => detail.target)
-  t.strictSame(lacking([bare(1)]), [])
-  t.strictSame(lacking([bare(1)], email), ['admin@h1'])
-  t.strictSame(lacking([...added([bare(1)], email), bare(2)]), ['admin@h2'], 'a later server inherits the settings')
-  t.strictSame(lacking(added([bare(1)]), email), [], 'the server has it already')
-  t.match(plan(added([bare(1)], without), email).works, [{ needsAcme: true, start: 'restart' }])
+  t.strictSame(lacking([freshServer(1)]), [])
+  t.strictSame(lacking([freshServer(1)], email), ['admin@h1'])
+  t.strictSame(
+    lacking([...installed([freshServer(1)], email), freshServer(2)]),
+    ['admin@h2'],
+    'a later server inherits the settings',
+  )
+  t.strictSame(lacking(installed([freshServer(1)]), email), [], 'the server has it already')
+  t.match(plan(installed([freshServer(1)], without), email).works, [{ needsAcme: true, start: 'restart' }])
 })
 
 t.test('an interrupted installation resumes', async (t) => {
-  const [first, second] = added(several(2)) as [ServerInfo, ServerInfo]
+  const [first, second] = installed(freshServers(2)) as [ServerInfo, ServerInfo]
   const starts = (...servers: ServerInfo[]) => plan(servers).works.map(({ start }) => start)
   const stopped = (info: ServerInfo) => ({ ...info, unit: info.unit && { ...info.unit, isActive: false } })
-  t.strictSame(starts({ ...stopped(first), identity: undefined }, bare(2)), ['found', 'join'])
+  t.strictSame(starts({ ...stopped(first), identity: undefined }, freshServer(2)), ['found', 'join'])
   t.strictSame(starts(stopped(first), { ...stopped(second), identity: undefined }), ['resume', 'join'])
   t.strictSame(starts(first, { ...second, isRestartDue: true }), [undefined, 'restart'])
   const joining = { ...stopped(second), identity: second.identity && { ...second.identity, cluster: '' } }
-  const admitted = planServers({ ...situationOf([first, second]), servers: [first, joining] })
+  const admitted = planServers({ ...planInputOf([first, second]), servers: [first, joining] })
   t.match(admitted.works[1], { start: 'join', name: 'h2', asideAs: undefined })
-  const removed = planServers({ ...situationOf([first]), servers: [first, { ...second, unit: undefined }] })
+  const removed = planServers({ ...planInputOf([first]), servers: [first, { ...second, unit: undefined }] })
   t.match(removed.works[1], { start: 'join', asideAs: '/var/lib/skein.removed-id-h2' })
 })
 
 t.test('a node that none of the listed servers runs is reported as skipped, or blocks the plan', async (t) => {
-  const [h1, h2, h3, h4] = added(several(4)) as [ServerInfo, ServerInfo, ServerInfo, ServerInfo]
-  const partly = (servers: readonly ServerInfo[], more = {}) => planServers({ ...situationOf([h1, h2, h3, h4], more), servers })
-  t.match(partly([h1, h2, bare(3), h4]).problems, [{ message: /node h3 at 10.0.0.3:7470; .* skein server rm admin@h3$/ }])
+  const [h1, h2, h3, h4] = installed(freshServers(4)) as [ServerInfo, ServerInfo, ServerInfo, ServerInfo]
+  const partly = (servers: readonly ServerInfo[], more = {}) => planServers({ ...planInputOf([h1, h2, h3, h4], more), servers })
+  t.match(partly([h1, h2, freshServer(3), h4]).problems, [{ message: /node h3 at 10.0.0.3:7470; .* skein server rm admin@h3$/ }])
   t.match(partly([h2, h3, h4], email).problems, [{ detail: { target: 'h1', reason: 'unlisted' } }])
   t.match(partly([h1, h2, h3], email), { problems: { length: 0 }, skipped: [/node h4 /] })
-  t.match(partly([h2, bare(5)]), { problems: { length: 0 }, skipped: { length: 3 } })
+  t.match(partly([h2, freshServer(5)]), { problems: { length: 0 }, skipped: { length: 3 } })
 })
 
 t.test('after a restore, a server joins under its old name', async (t) => {
-  const situation = situationOf([...added([bare(1)]), bare(2)])
+  const situation = planInputOf([...installed([freshServer(1)]), freshServer(2)])
   const old = { id: 'x', name: 'h2', role: 'worker', becoming: undefined, state: 'down', address: '' } as const
   const nodes = [...(situation.cluster?.nodes ?? []), { ...old, why: 'known from a backup: has not joined this cluster yet' }]
   const { works, skipped } = planServers({ ...situation, cluster: { id: 'c1', nodes } })
@@ -117,7 +121,7 @@ t.test('after a restore, a server joins under its old name', async (t) => {
 })
 
 t.test("a removed node's containers end before its directory is moved aside", async (t) => {
-  const [info] = added([bare(1)]) as [ServerInfo]
+  const [info] = installed([freshServer(1)]) as [ServerInfo]
   const scriptsOf = async (asideAs: string | undefined) => {
     const scripts: string[] = []
     await prepareDirectory({ info, shell: { target: 'h1', run: async (script) => String(scripts.push(script)) } }, asideAs)
@@ -140,8 +144,12 @@ t.test('the node of a lost server is found by its short name or its address, unl
 })
 
 t.test('an unreachable server is found by its ssh target or by its node name', async (t) => {
-  const servers = added([bare(1), bare(2, { target: 'admin@10.0.0.2' }), bare(3, { target: 'prod' })]).map((info) => ({ info }))
-  const nodes = situationOf(servers.map(({ info }) => info)).cluster?.nodes as Node[]
+  const servers = installed([
+    freshServer(1),
+    freshServer(2, { target: 'admin@10.0.0.2' }),
+    freshServer(3, { target: 'prod' }),
+  ]).map((info) => ({ info }))
+  const nodes = planInputOf(servers.map(({ info }) => info)).cluster?.nodes as Node[]
   const context = withTargets({ connect: '' }, ['admin@h1', 'admin@10.0.0.2', 'prod'], servers)
   const records = recordsOf(context, servers.slice(0, 1), nodes)
   for (const ref of ['h3', 'prod']) t.match(findRecord(ref, records), { target: 'prod', node: { name: 'h3' } })
@@ -153,10 +161,14 @@ t.test('an unreachable server is found by its ssh target or by its node name', a
 })
 
 t.test('the ufw rule for an old address is removed only if every server was inspected', async (t) => {
-  const before = added([bare(1, { ufw: ['ufw allow from 10.9.9.9 to any port 7470'] }), bare(2), bare(3)])
+  const before = installed([
+    freshServer(1, { ufw: ['ufw allow from 10.9.9.9 to any port 7470'] }),
+    freshServer(2),
+    freshServer(3),
+  ])
   const [h1, h2, h3] = before as [ServerInfo, ServerInfo, ServerInfo]
   const moved = { ...h3, addresses: ['10.0.0.33'], identity: h3.identity && { ...h3.identity, address: '10.0.0.33:7470' } }
-  const workOf = (...servers: ServerInfo[]) => planServers({ ...situationOf(before), servers }).works[0]
+  const workOf = (...servers: ServerInfo[]) => planServers({ ...planInputOf(before), servers }).works[0]
   t.strictSame(workOf(h1, h2, moved)?.rules, ['allow from 10.0.0.33 to any port 7470'])
   t.strictSame(workOf(h1, h2, moved)?.staleSources, ['10.0.0.3'])
   t.strictSame(workOf(h1, moved)?.staleSources, [])
@@ -165,12 +177,12 @@ t.test('the ufw rule for an old address is removed only if every server was insp
 
 t.test('servers with one host name get different names, and an installed one keeps its version', async (t) => {
   t.strictSame(
-    plan([1, 2, 3].map((n) => bare(n, { hostname: 'debian.local' }))).works.map(({ name }) => name),
+    plan([1, 2, 3].map((n) => freshServer(n, { hostname: 'debian.local' }))).works.map(({ name }) => name),
     ['debian', 'debian-2', 'debian-3'],
   )
   const newer = { build: { ...build, skein: '0.7.0-cccccccccc' } }
-  t.match(plan(added([bare(1)]), newer), { servers: { length: 0 }, notes: [/skein server upgrade/] })
-  t.match(plan(added([bare(1)]), { ...newer, switchesVersion: true }).works, [
+  t.match(plan(installed([freshServer(1)]), newer), { servers: { length: 0 }, notes: [/skein server upgrade/] })
+  t.match(plan(installed([freshServer(1)]), { ...newer, switchesVersion: true }).works, [
     { folder: /^0.7.0-cccccccccc-node-/, start: 'restart' },
   ])
 })
@@ -179,11 +191,11 @@ t.test('settings arrive as they were given on every server, and a second plan is
   const text = fc.string({ unit: fc.constantFrom(...' "\'\\$%`;#=-a{}ü'), maxLength: 12 })
   const property = fc.property(text, text, fc.integer({ min: 1, max: 4 }), fc.boolean(), (command, secret, count, hasUfw) => {
     const settings = { flags: { 'acme-directory': 'https://ca.example', 'acme-dns-command': command }, env: { TOKEN: secret } }
-    const first = added(
-      several(count).map((info) => ({ ...info, ufw: hasUfw ? [] : undefined })),
+    const first = installed(
+      freshServers(count).map((info) => ({ ...info, ufw: hasUfw ? [] : undefined })),
       { settings },
     )
-    const all = added([...first, bare(9)])
+    const all = installed([...first, freshServer(9)])
     const isRight = ({ unit }: ServerInfo) =>
       flagValue(unit?.expanded.flags ?? [], 'acme-dns-command') === command && unit?.expanded.env.TOKEN === secret
     return all.every(isRight) && plan(all, { settings }).servers.length + plan(all).servers.length === 0
@@ -201,9 +213,9 @@ t.test('settings that a peer would refuse are refused first, without repeating a
   for (const settings of bad)
     t.throws(() => checkSettings(settings), { code: 'ERR_SKEIN_INVALID_OPTION', message: /^(?!.*secret)/s })
   for (const flags of [{ 'trusted-proxy': 'all' }, { 'http-port': '70000' }, { 'acme-eab-kid': 'k' }, { 'acme-email': 'nobody' }])
-    t.throws(() => plan([bare(1)], { settings: { flags } }), { code: 'ERR_SKEIN_INVALID_OPTION' })
-  t.notMatch(JSON.stringify(plan([bare(1)], { settings: { env: { TOKEN: 'secret' } } }).servers), 'secret')
-  t.match(plan([bare(1)], { settings: { env: { TOKEN: 'secret' } } }).works[0]?.files[serverPaths.env], 'TOKEN="secret"')
+    t.throws(() => plan([freshServer(1)], { settings: { flags } }), { code: 'ERR_SKEIN_INVALID_OPTION' })
+  t.notMatch(JSON.stringify(plan([freshServer(1)], { settings: { env: { TOKEN: 'secret' } } }).servers), 'secret')
+  t.match(plan([freshServer(1)], { settings: { env: { TOKEN: 'secret' } } }).works[0]?.files[serverPaths.env], 'TOKEN="secret"')
 })
 
 t.test("ufw gets only what it lacks, and the user's own rules decide", async (t) => {
@@ -217,12 +229,12 @@ t.test("ufw gets only what it lacks, and the user's own rules decide", async (t)
     ],
   ] as const
   for (const [present, rules] of cases) t.strictSame(missingRules(present, [80, 443], 7470, ['10.0.0.2']), rules)
-  t.strictSame(plan([bare(1, { ufw: [] }), bare(2)], { firewall: false }).works[0]?.rules, [])
+  t.strictSame(plan([freshServer(1, { ufw: [] }), freshServer(2)], { firewall: false }).works[0]?.rules, [])
 })
 
 t.test('a removal is refused while the server holds volume data, and promotes a replacement for a manager', async (t) => {
-  const servers = added(several(4))
-  const nodes = (situationOf(servers).cluster?.nodes ?? []).map((node) => ({ ...node, availability: 'active', tasks: 0 }) as Node)
+  const servers = installed(freshServers(4))
+  const nodes = (planInputOf(servers).cluster?.nodes ?? []).map((node) => ({ ...node, availability: 'active', tasks: 0 }) as Node)
   const leaver = { target: 'admin@h1', info: servers[0], failure: undefined, node: nodes[0], isKnown: true }
   const base: ServerRemoval = {
     leavers: [leaver],
@@ -245,7 +257,7 @@ t.test('a removal is refused while the server holds volume data, and promotes a 
     [{ leavers: dead, volumes, force: true }, /^$/],
     [{ cluster: undefined, purge: true }, /cannot be asked which data --purge would delete/],
     [{ cluster: undefined, purge: true, force: true }, /^$/],
-    [{ cluster: undefined, purge: true, leavers: [leaver, { ...leaver, info: bare(2) }] }, /^$/],
+    [{ cluster: undefined, purge: true, leavers: [leaver, { ...leaver, info: freshServer(2) }] }, /^$/],
     [{ cluster: 'c2' }, /use that cluster's context/],
   ]
   for (const [more, message] of cases) t.match(removalBlockers({ ...base, ...more }).join(), message)
@@ -275,8 +287,8 @@ t.test('a removal is refused while the server holds volume data, and promotes a 
 })
 
 t.test('a worker whose certificate has expired is restarted with a join string, and keeps its directory', async (t) => {
-  const servers = added(several(2))
-  const { cluster, wallMs } = situationOf(servers)
+  const servers = installed(freshServers(2))
+  const { cluster, wallMs } = planInputOf(servers)
   const endingIn = (ms: number) => {
     const nodes = cluster?.nodes?.map((node) =>
       node.role === 'worker' ? { ...node, certificateEnds: new Date(wallMs + ms) } : node,

@@ -11,11 +11,11 @@ import { planServers } from '../../../lib/frontends/servers/plan.js'
 import type { Shell } from '../../../lib/frontends/servers/ssh.js'
 import { serverPaths } from '../../../lib/frontends/servers/unit.js'
 import { routingJobs, runRoutingJobs, withRoutingSteps } from '../../../lib/frontends/servers/upgrade-routing.js'
-import { bare, done, situationOf } from './server-info.js'
+import { afterInstall, freshServer, planInputOf } from './server-info.js'
 
-const plan = (servers: readonly ServerInfo[], more?: Partial<ServerPlanInput>) => planServers(situationOf(servers, more))
-const pair = plan([bare(1, { ufw: [] }), bare(2, { ufw: [] })]).works.map(done)
-const inUse = { cluster: { id: 'c1', nodes: situationOf(pair).cluster?.nodes, isRouted: true } }
+const plan = (servers: readonly ServerInfo[], more?: Partial<ServerPlanInput>) => planServers(planInputOf(servers, more))
+const pair = plan([freshServer(1, { ufw: [] }), freshServer(2, { ufw: [] })]).works.map(afterInstall)
+const inUse = { cluster: { id: 'c1', nodes: planInputOf(pair).cluster?.nodes, isRouted: true } }
 const steps = [
   'install wireguard-tools, iptables from the distribution, for routed networks',
   'load the kernel module wireguard, now and at boot (/etc/modules-load.d/skein.conf)',
@@ -31,24 +31,27 @@ t.test('servers are prepared on request or for a routed network, without a resta
 t.test('prepared servers only get the rules for a new one', async (t) => {
   const networkTools = ['wg', 'ip', 'iptables-restore']
   const prepared = plan(pair, inUse)
-    .works.map(done)
+    .works.map(afterInstall)
     .map((info) => ({ ...info, networkTools, files: { ...info.files, [serverPaths.wireGuardModule]: 'wireguard' } }))
   t.strictSame(plan(prepared, inUse).servers, [])
-  const { works } = plan([...prepared, bare(3, { ufw: [] })], { ...inUse, chosen: { 'admin@h3': { address: '10.0.0.3:9000' } } })
+  const { works } = plan([...prepared, freshServer(3, { ufw: [] })], {
+    ...inUse,
+    chosen: { 'admin@h3': { address: '10.0.0.3:9000' } },
+  })
   t.strictSame(works[0]?.rules, ['allow from 10.0.0.3 to any port 7470', 'allow from 10.0.0.3 to any port 7471 proto udp'])
   t.equal(works[2]?.rules.at(-1), 'allow from 10.0.0.2 to any port 9001 proto udp')
   t.strictSame(admittedSources(prepared[0]?.ufw ?? []), ['10.0.0.2'])
 })
 
 t.test('only a kernel without the module gets wireguard-go', async (t) => {
-  t.strictSame(plan([bare(1, { hasWireGuardModule: false })], { routed: true }).works[0]?.routing, {
+  t.strictSame(plan([freshServer(1, { hasWireGuardModule: false })], { routed: true }).works[0]?.routing, {
     packages: ['wireguard-tools', 'iptables', 'wireguard-go'],
     bootFile: serverPaths.wireGuardSockets,
   })
 })
 
 t.test('on a distribution other than Debian, the user is told what to install', async (t) => {
-  const servers = [...pair, bare(3, { isDebian: false })]
+  const servers = [...pair, freshServer(3, { isDebian: false })]
   t.match(plan(servers, { routed: true }).problems, [{ message: /h3.*install wireguard-tools, iptables there/ }])
   const { problems, notes, works } = plan(servers, inUse)
   t.strictSame([problems, works[2]?.routing.packages], [[], []])

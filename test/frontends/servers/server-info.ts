@@ -11,7 +11,7 @@ import { ownMark } from '../../../lib/model/legacy-text/markers.js'
 export const build = { skein: '0.6.0-aaaaaaaaaa', acme: '5.4.0-bbbbbbbbbb', acmeCommand: 'npm install acme-client' }
 
 /** The Debian host hN at 10.0.0.N, with Docker and without skein. */
-export function bare(n: number, more: Partial<ServerInfo> = {}): ServerInfo {
+export function freshServer(n: number, more: Partial<ServerInfo> = {}): ServerInfo {
   return {
     target: `admin@h${n}`,
     machine: `m${n}`,
@@ -43,7 +43,7 @@ export function bare(n: number, more: Partial<ServerInfo> = {}): ServerInfo {
 }
 
 /** The server as it would be after the planned work. */
-export function done(work: ServerWork): ServerInfo {
+export function afterInstall(work: ServerWork): ServerInfo {
   const { info, name, address, folder } = work
   const files = { ...info.files, ...work.files }
   const text = files[serverPaths.unit('skein.service')] ?? ''
@@ -65,7 +65,7 @@ export function done(work: ServerWork): ServerInfo {
 }
 
 /** The planner's input. The cluster consists of the servers whose identity names the cluster `c1`. */
-export function situationOf(servers: readonly ServerInfo[], more: Partial<ServerPlanInput> = {}): ServerPlanInput {
+export function planInputOf(servers: readonly ServerInfo[], more: Partial<ServerPlanInput> = {}): ServerPlanInput {
   const nodes = servers.flatMap(({ identity }) =>
     identity?.cluster === 'c1'
       ? { ...identity, id: identity.node, role: identity.role as 'manager', state: 'ready' as const, becoming: undefined }

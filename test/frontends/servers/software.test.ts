@@ -9,7 +9,7 @@ import { folderOf, type NodeOptions, nodeSource, nodeWarnings, pinnedNode } from
 import { planServers, type ServerWork } from '../../../lib/frontends/servers/plan.js'
 import { serverPaths } from '../../../lib/frontends/servers/unit.js'
 import { passedEndOfLife } from '../../../lib/model/nodes/node-releases.js'
-import { bare, done, situationOf } from './server-info.js'
+import { afterInstall, freshServer, planInputOf } from './server-info.js'
 
 const pin = pinnedNode.version
 const file = { node: '/n.tgz', nodeSha256: 'f'.repeat(64) }
@@ -20,7 +20,7 @@ function host(system: string, installed = '', current = `0.7.0-a-node-${installe
     { version: system, path: '/usr/bin/node' },
     { version: installed, path: `/opt/skein/${current}/bin/node` },
   ]
-  return bare(1, {
+  return freshServer(1, {
     platform: 'Linux aarch64',
     current: installed ? current : undefined,
     nodes: nodes.filter(({ version }) => version),
@@ -64,17 +64,17 @@ t.test('an old Node gets a warning, and is still installed', async (t) => {
     ['20.19.0', '22.0.0', '24.1.0', pin].map((each) => nodeWarnings(each, Date.UTC(2026, 3, 30)).length),
     [0, 0, 1, 0],
   )
-  t.match(planServers(situationOf([host('20.19.0')])), {
+  t.match(planServers(planInputOf([host('20.19.0')])), {
     problems: { length: 0 },
     notes: [/Node 20.19.0 reached its end of life/],
   })
 })
 
 t.test('a systemd unit is outdated if its text differs from what this release writes', async (t) => {
-  const work = planServers(situationOf([bare(1)])).works[0] as ServerWork
+  const work = planServers(planInputOf([freshServer(1)])).works[0] as ServerWork
   const unit = serverPaths.unit('skein.service')
   const edited = (from: string, to: string) =>
-    done({ ...work, files: { ...work.files, [unit]: work.files[unit]?.replace(from, to) ?? '' } })
+    afterInstall({ ...work, files: { ...work.files, [unit]: work.files[unit]?.replace(from, to) ?? '' } })
   t.strictSame(outdatedFiles(edited('--name h1', '--name h1 --label a=b'), work.folder), [])
   t.strictSame(outdatedFiles(edited('OOMPolicy=continue\n', ''), work.folder), [unit])
 })

@@ -9,7 +9,7 @@ import { packSkein, type Tarball } from '../../../lib/frontends/servers/tarball.
 const top = mkdtempSync(join(tmpdir(), 'parcel-'))
 t.teardown(() => rmSync(top, { recursive: true }))
 
-function put(folder: string, manifest: object, ...files: string[]): string {
+function writePackage(folder: string, manifest: object, ...files: string[]): string {
   for (const [path, text] of [
     ['package.json', JSON.stringify({ version: '1.0.0', ...manifest })],
     ...files.map((each) => [each, '']),
@@ -20,25 +20,30 @@ function put(folder: string, manifest: object, ...files: string[]): string {
   return join(top, folder)
 }
 
-const pathsIn = (parcel: Tarball) =>
-  execFileSync('tar', ['-tz'], { input: parcel.archive(), encoding: 'utf8' }).trim().split('\n')
-const skein = (folder: string) =>
-  put(folder, { dependencies: { a: '1', b: '1' } }, 'dist/npm/cli.js', 'dist/npm/cli.js.map', 'docs/x.md')
-const a = (folder: string, ...more: string[]) =>
-  put(folder, { dependencies: { b: '2' }, optionalDependencies: { native: '1' } }, 'prebuilds/linux-arm64/a.node', ...more)
+const pathsIn = (tarball: Tarball) =>
+  execFileSync('tar', ['-tz'], { input: tarball.archive(), encoding: 'utf8' }).trim().split('\n')
+const writeSkein = (folder: string) =>
+  writePackage(folder, { dependencies: { a: '1', b: '1' } }, 'dist/npm/cli.js', 'dist/npm/cli.js.map', 'docs/x.md')
+const writePackageA = (folder: string, ...more: string[]) =>
+  writePackage(
+    folder,
+    { dependencies: { b: '2' }, optionalDependencies: { native: '1' } },
+    'prebuilds/linux-arm64/a.node',
+    ...more,
+  )
 
 t.test('the tarball is the same wherever npm has put the packages, and holds no code for another system', async (t) => {
-  const global = skein('lib/node_modules/skein')
-  a('lib/node_modules/skein/node_modules/a', 'prebuilds/darwin-x64+arm64/a.node', 'build/Release/a.node', '.DS_Store')
-  put('lib/node_modules/skein/node_modules/a/node_modules/b', { version: '2.0.0' })
-  put('lib/node_modules/skein/node_modules/b', {})
-  put('lib/node_modules/skein/node_modules/native', {}, 'darwin.node')
+  const global = writeSkein('lib/node_modules/skein')
+  writePackageA('lib/node_modules/skein/node_modules/a', 'prebuilds/darwin-x64+arm64/a.node', 'build/Release/a.node', '.DS_Store')
+  writePackage('lib/node_modules/skein/node_modules/a/node_modules/b', { version: '2.0.0' })
+  writePackage('lib/node_modules/skein/node_modules/b', {})
+  writePackage('lib/node_modules/skein/node_modules/native', {}, 'darwin.node')
 
-  const local = skein('app/node_modules/skein')
-  put('app/node_modules/skein/node_modules/b', {})
-  symlinkSync(a('store/node_modules/a'), join(top, 'app/node_modules/a'))
-  put('store/node_modules/b', { version: '2.0.0' })
-  put('app/node_modules/acme-client', { version: '5.4.0' })
+  const local = writeSkein('app/node_modules/skein')
+  writePackage('app/node_modules/skein/node_modules/b', {})
+  symlinkSync(writePackageA('store/node_modules/a'), join(top, 'app/node_modules/a'))
+  writePackage('store/node_modules/b', { version: '2.0.0' })
+  writePackage('app/node_modules/acme-client', { version: '5.4.0' })
 
   const [first, second] = [packSkein(global), packSkein(local)]
   t.strictSame(pathsIn(first.skein), [
@@ -57,5 +62,5 @@ t.test('the tarball is the same wherever npm has put the packages, and holds no 
 })
 
 t.test('a missing dependency is named', async (t) => {
-  t.throws(() => packSkein(skein('broken/skein')), { code: 'ERR_SKEIN_MODULE_MISSING', detail: { module: 'a' } })
+  t.throws(() => packSkein(writeSkein('broken/skein')), { code: 'ERR_SKEIN_MODULE_MISSING', detail: { module: 'a' } })
 })

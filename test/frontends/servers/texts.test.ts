@@ -55,7 +55,7 @@ t.test('the error output of ssh is classified by reason', async (t) => {
   t.equal(sshFailure('h', 'ssh: connect to host h port 22: Connection timed out').code, 'ERR_SKEIN_UNREACHABLE')
 })
 
-const manual = `# /etc/systemd/system/x.service
+const handWrittenUnit = `# /etc/systemd/system/x.service
 # A comment.
 [Service]
 Environment="A=b c" MORE="--label a=b"
@@ -71,7 +71,7 @@ ExecStart=/usr/bin/env skein up --dir %S/skein \\
 `
 
 t.test("a unit's last command counts, and stays in force until a setting changes", async (t) => {
-  const adopted = readUnit(manual)
+  const adopted = readUnit(handWrittenUnit)
   t.match(adopted, { startFile: '/etc/systemd/system/x.service.d/shop.conf', env: { A: 'b c' }, envFiles: ['/etc/skein.env'] })
   const flags = adopted?.flags ?? []
   t.strictSame(expandUnitArgs(flags, 'h1', adopted?.env ?? {}), [

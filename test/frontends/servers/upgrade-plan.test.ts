@@ -30,7 +30,7 @@ const finding = (check: Finding['check'], state: Finding['state'], unknown = fal
   remedy: 'r',
 })
 const quorum = (voters: number, reachable: number) => ({ quorum: { voters, reachable, mayLose: 0 }, stale: false })
-const older = [finding('quorum', 'watch', true), finding('addresses', 'watch', true)]
+const olderManagerFindings = [finding('quorum', 'watch', true), finding('addresses', 'watch', true)]
 
 t.test('a restart is blocked if a check that it depends on fails or is unknown', async (t) => {
   const usual = { next: a, nodes: [a, b, c, w], status: quorum(3, 3), findings: [], dials: [dial('b', 'c')] }
@@ -48,9 +48,9 @@ t.test('a restart is blocked if a check that it depends on fails or is unknown',
     ['a slow log before an election', { findings: [finding('log', 'stop')] }, /^log/],
     ['a slow log, and a worker restarts', { next: w, findings: [finding('log', 'stop')] }, /^$/],
     ['a slow log on the only manager', { ...alone, findings: [finding('log', 'stop')] }, /^$/],
-    ['an older manager, and a dial', { findings: older }, /^$/],
-    ['an older manager, and no dial', { findings: older, dials: [] }, /between b and c/],
-    ['both dials fail', { findings: older, dials: [dial('b', 'c', 'x'), dial('c', 'b', 'x')] }, /between b and c/],
+    ['an older manager, and a dial', { findings: olderManagerFindings }, /^$/],
+    ['an older manager, and no dial', { findings: olderManagerFindings, dials: [] }, /between b and c/],
+    ['both dials fail', { findings: olderManagerFindings, dials: [dial('b', 'c', 'x'), dial('c', 'b', 'x')] }, /between b and c/],
     ['one end lags', { dials: [], nodes: [a, b, { ...c, load: { sustainedLagMs: 400 } }] }, /CPU load on c and check again$/],
     ['a third node lags', { dials: [], nodes: [{ ...a, load: { sustainedLagMs: 400 } }, b, c] }, /open the peers' port/],
     ['one direction is enough', { dials: [dial('b', 'c', 'x'), dial('c', 'b')] }, /^$/],

@@ -1,7 +1,7 @@
 /** The advice that the Raft grader (`skein lab check`) should give a student for each of the deliberate bugs in mistakes.ts. */
 
 /** Maps the start of each piece of advice to the names of the mistakes that should get it. All other mistakes should get none. */
-const fitting: Readonly<Record<string, RegExp>> = {
+const mistakesByAdvice: Readonly<Record<string, RegExp>> = {
   'Reset the election timer only': /^a timer reset by/,
   'Reset the election timer when': /^no timer reset/,
   'All servers time out at once': /not random/,
@@ -32,7 +32,7 @@ const fitting: Readonly<Record<string, RegExp>> = {
 }
 
 export function adviceFor(mistake: string): RegExp {
-  return new RegExp(`^${Object.keys(fitting).find((advice) => fitting[advice]?.test(mistake)) ?? '$'}`)
+  return new RegExp(`^${Object.keys(mistakesByAdvice).find((advice) => mistakesByAdvice[advice]?.test(mistake)) ?? '$'}`)
 }
 
 /** Extracts the advice from a failure message, which first states what happened. */

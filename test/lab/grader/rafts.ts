@@ -76,7 +76,7 @@ const dropsStaleReplies: readonly Edit[] = [
   ],
 ]
 /** Leader stickiness: a server refuses to vote while it leads, or within an election timeout of the leader's last message. */
-const loyal: readonly Edit[] = [
+const stickyLeader: readonly Edit[] = [
   ['return false\n', 'return false\nthis.heardAt = Date.now()\n'],
   atStartOf(
     'requestVote(args, reply)',
@@ -112,8 +112,8 @@ export const safeCommits = {
 export const liberties = {
   ...safeCommits,
   'stale replies dropped unread': edited(plain, ...dropsStaleReplies),
-  'loyalty to a living leader': edited(plain, ...loyal),
-  'a pre-vote, loyalty and a no-op': edited(preVoting, ...loyal, withNoOp),
+  'loyalty to a living leader': edited(plain, ...stickyLeader),
+  'a pre-vote, loyalty and a no-op': edited(preVoting, ...stickyLeader, withNoOp),
   'a pre-vote as a field': edited(
     preVoting,
     ["'preVote', {", "'requestVote', { preVote: true,"],

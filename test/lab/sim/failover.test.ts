@@ -23,11 +23,11 @@ function failures(incident: Incident, seeds: number, options: Partial<FailoverOp
   return found
 }
 
-const bold = { createCore: (config: SimCoreConfig) => new RawNode({ ...config, preVote: false, checkQuorum: false }) }
+const withoutPreVote = { createCore: (config: SimCoreConfig) => new RawNode({ ...config, preVote: false, checkQuorum: false }) }
 
 t.test('a leader with a quorum survives one permanently broken link, one-way or two-way, despite false death reports', (t) => {
   t.same(failures('broken-link', 200), [])
-  t.not(failures('broken-link', 20, { hooks: bold }).length, 0, 'without pre-vote and check-quorum it does not')
+  t.not(failures('broken-link', 20, { hooks: withoutPreVote }).length, 0, 'without pre-vote and check-quorum it does not')
   t.end()
 })
 
@@ -37,8 +37,8 @@ t.test('a follower that is repeatedly paused beyond the election timeout changes
 })
 
 t.test('missing pre-vote is caught only when resumed nodes process their missed ticks first', (t) => {
-  t.not(failures('sleeper', 20, { hooks: bold }).length, 0)
-  t.same(failures('sleeper', 20, { hooks: bold, hastyTimersRate: 0 }), [])
+  t.not(failures('sleeper', 20, { hooks: withoutPreVote }).length, 0)
+  t.same(failures('sleeper', 20, { hooks: withoutPreVote, hastyTimersRate: 0 }), [])
   t.end()
 })
 

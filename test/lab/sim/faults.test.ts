@@ -14,7 +14,7 @@ import {
 } from '../../../lib/lab/sim/index.js'
 import { type MemoryStorageStart, type Message, type Moment, RawNode } from '../../../lib/raft/core/index.js'
 
-interface Lie extends Pick<SimOptions, 'hooks' | 'adjust'> {
+interface InjectedBug extends Pick<SimOptions, 'hooks' | 'adjust'> {
   readonly name: string
   /** The fault type without which the bug goes unnoticed. */
   readonly needs: Ingredient
@@ -81,12 +81,12 @@ class TrustsOneClock extends RawNode {
   }
 }
 
-const lies: readonly Lie[] = [
+const bugs: readonly InjectedBug[] = [
   {
     name: 'a leader that measures its lease in ticks',
     needs: 'pause',
     among: ['lease-read'],
-    adjust: trusting,
+    adjust: withLeases,
     runs: longRuns,
     hooks: nodes((config) => new CountsLeaseInTicks(config)),
   },
@@ -94,7 +94,7 @@ const lies: readonly Lie[] = [
     name: 'a leader that believes a clock that slept',
     needs: 'suspend',
     among: ['lease-read', 'pause'],
-    adjust: trusting,
+    adjust: withLeases,
     runs: longRuns,
     hooks: nodes((config) => new TrustsOneClock(config)),
   },
@@ -102,7 +102,7 @@ const lies: readonly Lie[] = [
     name: 'a group whose clocks differ by more than leases allow',
     needs: 'skew',
     among: ['lease-read', 'partition', 'transfer'],
-    adjust: trusting,
+    adjust: withLeases,
     runs: longRuns,
     // If node 1's clock is skewed at all, make it far too slow.
     hooks: { tickLength: (planned, node) => (node === 1 && planned !== TICK ? 4 * TICK : planned) },
@@ -123,21 +123,21 @@ const lies: readonly Lie[] = [
     name: 'a log that ends for its reader where a sector is unreadable',
     needs: 'latent-error',
     among: ['crash'],
-    adjust: crashing,
+    adjust: withCrashes,
     hooks: { readDamaged: (start, { index }) => cutBefore(start, index) },
   },
   {
     name: 'a node that comes back empty under its old id',
     needs: 'latent-error',
     among: ['crash'],
-    adjust: crashing,
+    adjust: withCrashes,
     hooks: { readDamaged: (start) => cutBefore({ ...start, hardState: { term: 0, vote: 0, commit: 0 } }, 0) },
   },
   {
     name: 'a reader that checks what a record says but not where it lies',
     needs: 'misdirected-write',
     among: ['crash'],
-    adjust: crashing,
+    adjust: withCrashes,
     hooks: {
       readDamaged: (start, damage) => (damage.type === 'misdirected' ? misread(start, damage.index, damage.place) : undefined),
     },
@@ -163,7 +163,7 @@ function nodes(createCore: (config: SimCoreConfig) => RawNode): NonNullable<SimO
 }
 
 /** Three nodes with leases and short delays. */
-function trusting(plan: SimPlan): SimPlan {
+function withLeases(plan: SimPlan): SimPlan {
   if (plan.core.votePromise === 0) return { ...plan, eventsMax: 1 }
   return {
     ...plan,
@@ -182,7 +182,7 @@ function trusting(plan: SimPlan): SimPlan {
   }
 }
 
-function crashing(plan: SimPlan): SimPlan {
+function withCrashes(plan: SimPlan): SimPlan {
   return { ...plan, nodes: 3, troublePause: 30, trouble: { ...plan.trouble, crash: 3, 'crash-leader': 1, 'crash-all': 0 } }
 }
 
@@ -204,7 +204,7 @@ function misread(start: MemoryStorageStart, index: number, position: number): Me
 /** Describes the first seed whose run violates an invariant. Empty if none does. */
 function firstNoticed(
   present: readonly Ingredient[],
-  { hooks, adjust, runs = { seeds: SEEDS, eventsMax: EVENTS } }: Lie,
+  { hooks, adjust, runs = { seeds: SEEDS, eventsMax: EVENTS } }: InjectedBug,
 ): string {
   const without = ingredients.filter((ingredient) => !present.includes(ingredient))
   for (let seed = 1; seed <= runs.seeds; seed++) {
@@ -220,17 +220,17 @@ function firstNoticed(
   return ''
 }
 
-for (const lie of lies) {
-  t.test(`${lie.name} is caught only with '${lie.needs}'`, (t) => {
-    const found = firstNoticed([...lie.among, lie.needs], lie)
+for (const bug of bugs) {
+  t.test(`${bug.name} is caught only with '${bug.needs}'`, (t) => {
+    const found = firstNoticed([...bug.among, bug.needs], bug)
     t.not(found, '', found)
-    t.equal(firstNoticed(lie.among, lie), '', 'without that kind of fault nobody notices')
+    t.equal(firstNoticed(bug.among, bug), '', 'without that kind of fault nobody notices')
     t.end()
   })
 }
 
 t.test('correct nodes pass the runs that the injected bugs fail', (t) => {
-  for (const { hooks, ...honest } of lies) {
+  for (const { hooks, ...honest } of bugs) {
     const { needs, among } = honest
     t.ok(hooks, 'there is an injected bug to omit')
     t.equal(firstNoticed([...among, needs], honest), '', needs)

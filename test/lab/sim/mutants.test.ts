@@ -26,7 +26,7 @@ import {
   type Ready,
 } from '../../../lib/raft/core/index.js'
 import { Lease } from '../../../lib/raft/core/lease.js'
-import { younger } from './raft-seeds.js'
+import { laterFaultTypes } from './raft-seeds.js'
 
 interface Mutant extends Omit<SimOptions, 'seed'> {
   readonly name: string
@@ -150,7 +150,7 @@ class IgnoresConfigurations extends RawNode {
   }
 }
 
-class Chatters extends RawNode {
+class RepeatsHeartbeats extends RawNode {
   override ready(): Ready {
     const ready = super.ready()
     const beats = ready.messages.filter((m) => m.type === 'MsgHeartbeat')
@@ -158,7 +158,7 @@ class Chatters extends RawNode {
   }
 }
 
-class Breaks extends RawNode {
+class ThrowsOnTick extends RawNode {
   override tick(): void {
     if (this.raft.term > 3) throw new Error('a mistake in the core')
     super.tick()
@@ -310,7 +310,7 @@ const mutants: readonly Mutant[] = [
     name: 'a leader that sends every heartbeat five times',
     breaks: 'liveness',
     within: 20,
-    hooks: nodes((config) => new Chatters(config)),
+    hooks: nodes((config) => new RepeatsHeartbeats(config)),
   },
   {
     name: 'a node that believes the end of its link to be the end of the leader, and asks nobody before it raises its term,',
@@ -330,7 +330,7 @@ const mutants: readonly Mutant[] = [
     name: 'a core that throws',
     breaks: 'core-threw',
     within: 20,
-    hooks: nodes((config) => new Breaks(config)),
+    hooks: nodes((config) => new ThrowsOnTick(config)),
   },
 ]
 
@@ -398,7 +398,7 @@ for (const { name, breaks, from = 1, within, incident, ...options } of mutants) 
     for (let seed = from; seed < from + within; seed++) {
       const verdict =
         incident === undefined
-          ? simulate({ without: younger, ...options, seed })
+          ? simulate({ without: laterFaultTypes, ...options, seed })
           : simulateFailover({ ...(options.hooks === undefined ? {} : { hooks: options.hooks }), incident, seed })
       if (verdict.outcome === 'held') continue
       t.comment(`seed ${seed} step ${verdict.step}: ${verdict.message}`)

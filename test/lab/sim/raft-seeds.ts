@@ -10,7 +10,7 @@ export interface KnownSeed extends Pick<SimOptions, 'seed' | 'eventsMax' | 'with
 }
 
 /** Faults added after the seeds below were found. Omitting them reproduces the original runs. */
-export const younger: readonly Ingredient[] = [
+export const laterFaultTypes: readonly Ingredient[] = [
   'stall',
   'sync-failure',
   'latent-error',
@@ -48,4 +48,4 @@ const firstSeeds: readonly KnownSeed[] = [
   { seed: 947, was: 'catches a snapshot restored over newer commits' },
 ]
 
-export const knownSeeds: readonly KnownSeed[] = firstSeeds.map((known) => ({ ...known, without: younger }))
+export const knownSeeds: readonly KnownSeed[] = firstSeeds.map((known) => ({ ...known, without: laterFaultTypes }))

@@ -9,8 +9,8 @@ import { SimDisk } from '../../../lib/lab/sim/sim-disk.js'
 import type { Entry, HardState } from '../../../lib/raft/core/index.js'
 
 const faultless = { stallRate: 0, syncFailRate: 0, latentRate: 0, misdirectRate: 0 }
-const full = { syncMin: 1, syncMean: 1, applyMean: 1, tornRate: 0, ...faultless }
-const torn = { ...full, tornRate: 1 }
+const neverTorn = { syncMin: 1, syncMean: 1, applyMean: 1, tornRate: 0, ...faultless }
+const torn = { ...neverTorn, tornRate: 1 }
 
 function entries(from: number, to: number, term: number): Entry[] {
   return Array.from({ length: to - from + 1 }, (_, at) => {
@@ -23,7 +23,7 @@ function record(hardState: HardState, list: readonly Entry[]) {
 }
 
 t.test('a write is not durable before its sync ends, and what is written meanwhile is one batch', (t) => {
-  const disk = new SimDisk(full, seededRandom(1), seededRandom(2))
+  const disk = new SimDisk(neverTorn, seededRandom(1), seededRandom(2))
   t.type(disk.write(record({ term: 1, vote: 2, commit: 0 }, entries(1, 2, 1))), 'number')
   t.equal(disk.write(record({ term: 1, vote: 2, commit: 1 }, entries(3, 3, 1))), undefined, 'a sync is under way')
   t.equal(disk.write(record({ term: 1, vote: 2, commit: 2 }, entries(4, 4, 1))), undefined)
@@ -40,7 +40,7 @@ t.test('a write is not durable before its sync ends, and what is written meanwhi
 })
 
 t.test('a crash loses everything that was not synced', (t) => {
-  const disk = new SimDisk(full, seededRandom(1), seededRandom(2))
+  const disk = new SimDisk(neverTorn, seededRandom(1), seededRandom(2))
   disk.writeNow(record({ term: 1, vote: 1, commit: 1 }, entries(1, 2, 1)))
   disk.write(record({ term: 2, vote: 3, commit: 2 }, entries(3, 4, 2)))
   disk.write(record({ term: 3, vote: 0, commit: 2 }, entries(3, 3, 3)))

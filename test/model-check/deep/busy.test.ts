@@ -2,6 +2,6 @@
  * Model-checks the orchestrator with up to three commands or faults, on two replicas on one node, one of which is running a queue
  * job.
  */
-import { holdScope } from '../hold-scope.js'
+import { testScope } from '../hold-scope.js'
 
-holdScope('busy', 3)
+testScope('busy', 3)

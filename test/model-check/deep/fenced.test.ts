@@ -2,6 +2,6 @@
  * Model-checks the orchestrator with up to three commands or faults, on one replica that stops itself when its node loses contact
  * with the cluster (self-fencing).
  */
-import { holdScope } from '../hold-scope.js'
+import { testScope } from '../hold-scope.js'
 
-holdScope('fenced', 3)
+testScope('fenced', 3)

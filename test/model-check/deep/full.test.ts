@@ -2,6 +2,6 @@
  * Model-checks the orchestrator with up to three commands or faults, on two start-first replicas that reserve all the CPUs of the
  * cluster.
  */
-import { holdScope } from '../hold-scope.js'
+import { testScope } from '../hold-scope.js'
 
-holdScope('full', 3)
+testScope('full', 3)

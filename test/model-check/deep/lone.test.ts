@@ -1,4 +1,4 @@
 /** Model-checks the orchestrator with up to three commands or faults, on a single start-first replica. */
-import { holdScope } from '../hold-scope.js'
+import { testScope } from '../hold-scope.js'
 
-holdScope('lone', 3)
+testScope('lone', 3)

@@ -1,4 +1,4 @@
 /** Model-checks the orchestrator with up to three commands or faults, on two start-first replicas. */
-import { holdScope } from '../hold-scope.js'
+import { testScope } from '../hold-scope.js'
 
-holdScope('web', 3)
+testScope('web', 3)

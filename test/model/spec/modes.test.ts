@@ -10,7 +10,7 @@ import { dependencyCycle } from '../../../lib/model/spec/order.js'
 
 const minimal = { name: 'web', task: { command: ['x'] } }
 const scheduled = (schedule: object): object => ({ mode: { job: {}, schedule } })
-const checked = (health: object): object => ({ task: { command: ['x'], health } })
+const withHealth = (health: object): object => ({ task: { command: ['x'], health } })
 
 await t.test('bad modes, health checks and dependencies are refused with their path and the accepted form', async (t) => {
   const cases: readonly (readonly [object, string, RegExp])[] = [
@@ -24,12 +24,12 @@ await t.test('bad modes, health checks and dependencies are refused with their p
     [scheduled({ cron: '0 0 30 2 *' }), 'mode.schedule.cron', /matches no date/],
     [scheduled({ cron: '2030-01-01T00:00:00' }), 'mode.schedule.cron', /five fields/],
     [scheduled({ cron: '@daily', timezone: 'Mars/Base' }), 'mode.schedule.timezone', /Europe\/Berlin/],
-    [checked({}), 'task.health', /got none/],
-    [checked({ command: ['x'], tcp: {} }), 'task.health', /got command and tcp/],
-    [checked({ command: [] }), 'task.health.command', /a program/],
-    [checked({ http: { path: '/' } }), 'task.health.http.port', /is missing/],
-    [checked({ http: { path: '/\r\nHost: x', port: 1 } }), 'task.health.http.path', /path like/],
-    [{ ...checked({ tcp: { port: 'admin' } }), ports: [{ name: 'web' }] }, 'task.health.tcp.port', /\(web\)/],
+    [withHealth({}), 'task.health', /got none/],
+    [withHealth({ command: ['x'], tcp: {} }), 'task.health', /got command and tcp/],
+    [withHealth({ command: [] }), 'task.health.command', /a program/],
+    [withHealth({ http: { path: '/' } }), 'task.health.http.port', /is missing/],
+    [withHealth({ http: { path: '/\r\nHost: x', port: 1 } }), 'task.health.http.path', /path like/],
+    [{ ...withHealth({ tcp: { port: 'admin' } }), ports: [{ name: 'web' }] }, 'task.health.tcp.port', /\(web\)/],
     [{ dependsOn: ['db', { service: 'db' }] }, 'dependsOn[1]', /twice/],
     [{ dependsOn: [{ service: 'db', condition: 'up' }] }, 'dependsOn[0].condition', /service_healthy/],
     [{ mode: { job: {} }, preDeploy: { command: ['x'] } }, 'preDeploy', /no rollout/],

@@ -14,7 +14,7 @@ import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 
 type Files = Record<string, Partial<ServiceSpec>>
 
-const at = (...paths: string[]) => ({ routes: paths.map((path) => ({ host: 'shop.test', path })) })
+const routesAt = (...paths: string[]) => ({ routes: paths.map((path) => ({ host: 'shop.test', path })) })
 const mounting = (labels = {}) =>
   ({ task: { image: 'db', mounts: [{ type: 'volume', source: 'data', target: '/data', labels }] } }) as const
 const data = mounting()
@@ -36,10 +36,15 @@ function plannerOf(before: Files, after: Files, sharesAddresses: boolean): Relea
  * runs below feature level 7.
  */
 const table: readonly (readonly [Files, Files, string, string?])[] = [
-  [{ a: at('/') }, { a: at('/') }, 'write a'],
-  [{ a: at('/') }, { b: at('/') }, 'write b, prove, serve b, remove a', 'write b, prove, switch b, remove a, write b'],
-  [{ a: at('/') }, { a: at('/'), b: at('/api') }, 'write b, prove, serve b, write a', 'write a, write b'],
-  [{ a: at('/') }, { a: {}, b: { ...at('/'), dependsOn: ['a'] } }, 'write a, write b', 'yield a, write a, write b'],
+  [{ a: routesAt('/') }, { a: routesAt('/') }, 'write a'],
+  [
+    { a: routesAt('/') },
+    { b: routesAt('/') },
+    'write b, prove, serve b, remove a',
+    'write b, prove, switch b, remove a, write b',
+  ],
+  [{ a: routesAt('/') }, { a: routesAt('/'), b: routesAt('/api') }, 'write b, prove, serve b, write a', 'write a, write b'],
+  [{ a: routesAt('/') }, { a: {}, b: { ...routesAt('/'), dependsOn: ['a'] } }, 'write a, write b', 'yield a, write a, write b'],
   [{ a: data }, { b: data }, 'stop a, wait, write b, prove, remove a'],
   [{ a: { ...data, mode: 'global' } }, { b: data }, 'remove a, wait, write b, prove'],
   [{ a: data }, { b: data, a: {} }, 'write a, wait, write b'],

@@ -70,9 +70,9 @@ t.test('a field without an isolation rule needs the group `all`, and every curre
     [...restrictedSettingsIn({ task: [{ later: false }] }, { task: { tenant: true, fields: { later: {} } } })],
     [{ path: 'task[0].later', group: 'all' }],
   )
-  const silent = (rows: TenantRows): string[] =>
-    Object.entries(rows).flatMap(([name, { tenant, fields = {} }]) => (tenant === undefined ? name : silent(fields)))
-  t.strictSame(silent(specFields), [])
+  const fieldsWithoutRule = (rows: TenantRows): string[] =>
+    Object.entries(rows).flatMap(([name, { tenant, fields = {} }]) => (tenant === undefined ? name : fieldsWithoutRule(fields)))
+  t.strictSame(fieldsWithoutRule(specFields), [])
 })
 
 t.test('two host grants overlap exactly if some request would match both', async (t) => {

@@ -24,18 +24,18 @@ import { MemoryDatagrams } from './memory-datagrams.js'
 const cluster = 'cluster00001'
 const firstRing = initialKeyring([randomBytes(32), randomBytes(32)], 0)
 
-interface Station {
+interface TestPeer {
   readonly lane: DatagramLane
   readonly heard: DatagramPacket[]
   ring: Keyring | undefined
 }
 
-function station(
+function testPeer(
   net: MemoryDatagrams,
   address: string,
   node: string,
   o: { ring?: Keyring | undefined; cluster?: string; epoch?: number; sendersMax?: number } = {},
-): Station {
+): TestPeer {
   const heard: DatagramPacket[] = []
   const self: { ring: Keyring | undefined } = { ring: 'ring' in o ? o.ring : firstRing }
   const lane = new DatagramLane(net.bind(address), {
@@ -49,12 +49,12 @@ function station(
   return Object.assign(self, { lane, heard })
 }
 
-function pair(net = new MemoryDatagrams()): { net: MemoryDatagrams; a: Station; b: Station } {
-  return { net, a: station(net, 'a:1', 'aaaaaaaaaaaa'), b: station(net, 'b:1', 'bbbbbbbbbbbb') }
+function pair(net = new MemoryDatagrams()): { net: MemoryDatagrams; a: TestPeer; b: TestPeer } {
+  return { net, a: testPeer(net, 'a:1', 'aaaaaaaaaaaa'), b: testPeer(net, 'b:1', 'bbbbbbbbbbbb') }
 }
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString()
-const drops = ({ lane }: Station): Record<string, number> =>
+const drops = ({ lane }: TestPeer): Record<string, number> =>
   Object.fromEntries(Object.entries(lane.counters.dropped).filter(([, count]) => count > 0))
 
 t.test('a packet arrives with its sender, epoch and payload, and is not readable in transit', async (t) => {
@@ -129,7 +129,7 @@ t.test('packets of a restarted process are accepted, and replays from its previo
   net.deliver()
   const before = old ?? new Uint8Array()
   await a.lane.close()
-  const again = station(net, 'a:1', 'aaaaaaaaaaaa', { epoch: 2 })
+  const again = testPeer(net, 'a:1', 'aaaaaaaaaaaa', { epoch: 2 })
   again.lane.send('b:1', Buffer.from('after'))
   net.delivery = (_from, _to, bytes) => [bytes, before]
   net.deliver()
@@ -145,7 +145,7 @@ t.test('packets of a restarted process are accepted, and replays from its previo
 
 t.test('an epoch forged with a stolen key silences the real sender only until the key is rotated out', async (t) => {
   const { net, a, b } = pair()
-  const thief = station(net, 'c:1', 'aaaaaaaaaaaa', { epoch: 1_000_000 })
+  const thief = testPeer(net, 'c:1', 'aaaaaaaaaaaa', { epoch: 1_000_000 })
   thief.lane.send('b:1', Buffer.from('I am a'))
   net.deliver()
   a.lane.send('b:1', Buffer.from('no, I am'))
@@ -205,9 +205,9 @@ t.test('an oversized packet is dropped unread, and the largest one fits', async 
 
 t.test('a packet with a wrong key, another cluster or an unknown key id is dropped and counted by reason', async (t) => {
   const { net, b } = pair()
-  const wrongKey = station(net, 'c:1', 'cccccccccccc', { ring: initialKeyring([randomBytes(32), randomBytes(32)], 0) })
-  const elsewhere = station(net, 'd:1', 'dddddddddddd', { cluster: 'cluster00002' })
-  const later = station(net, 'e:1', 'eeeeeeeeeeee', {
+  const wrongKey = testPeer(net, 'c:1', 'cccccccccccc', { ring: initialKeyring([randomBytes(32), randomBytes(32)], 0) })
+  const elsewhere = testPeer(net, 'd:1', 'dddddddddddd', { cluster: 'cluster00002' })
+  const later = testPeer(net, 'e:1', 'eeeeeeeeeeee', {
     ring: rotateKeyring(rotateKeyring(firstRing, randomBytes(32), 1), randomBytes(32), 2),
   })
   for (const stranger of [wrongKey, elsewhere, later]) stranger.lane.send('b:1', Buffer.from('hello'))
@@ -322,7 +322,7 @@ function mutate(packet: Uint8Array, random: () => number): Uint8Array {
 
 t.test('the number of remembered senders is bounded', async (t) => {
   const net = new MemoryDatagrams()
-  const b = station(net, 'b:1', 'bbbbbbbbbbbb', { sendersMax: 10 })
+  const b = testPeer(net, 'b:1', 'bbbbbbbbbbbb', { sendersMax: 10 })
   let sealing: PacketCipher | undefined
   const opener = new PacketCipher({ node: 'bbbbbbbbbbbb', cluster, epoch: 1, keyring: () => firstRing, sendersMax: 10 })
   for (let n = 0; n < 1_000; n++) {

@@ -8,7 +8,7 @@ export type Delivery = (from: string, to: string, bytes: Uint8Array) => readonly
 /** An in-process network. Datagrams wait until `deliver` is called, so a test controls the order of events. */
 export class MemoryDatagrams {
   readonly #sockets = new Map<string, MemorySocket>()
-  #flying: { readonly from: string; readonly to: string; readonly bytes: Uint8Array }[] = []
+  #inFlight: { readonly from: string; readonly to: string; readonly bytes: Uint8Array }[] = []
   /** By default each datagram arrives once, unchanged. */
   delivery: Delivery = (_from, _to, bytes) => [bytes]
 
@@ -17,7 +17,7 @@ export class MemoryDatagrams {
     if (this.#sockets.has(address))
       throw new SkeinError('ERR_SKEIN_PORT_IN_USE', `UDP ${address} is taken by another process`, { address })
     const socket = new MemorySocket(address, {
-      post: (to, bytes) => this.#flying.push({ from: address, to, bytes }),
+      post: (to, bytes) => this.#inFlight.push({ from: address, to, bytes }),
       closed: () => this.#sockets.delete(address),
     })
     this.#sockets.set(address, socket)
@@ -27,9 +27,9 @@ export class MemoryDatagrams {
   /** Delivers datagrams, replies included, until none is in flight. Returns the number delivered. */
   deliver(): number {
     let arrived = 0
-    while (this.#flying.length > 0) {
-      const flying = this.#flying
-      this.#flying = []
+    while (this.#inFlight.length > 0) {
+      const flying = this.#inFlight
+      this.#inFlight = []
       for (const { from, to, bytes } of flying) {
         for (const copy of this.delivery(from, to, bytes)) {
           arrived++

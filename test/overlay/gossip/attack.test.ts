@@ -31,7 +31,7 @@ function manager(): GossipScope {
 }
 
 /** Delivers a message and returns the responses, all through the wire encoding. Throws if a response exceeds the size limit. */
-function heard(space: GossipScope, from: string, message: GossipMessage): GossipMessage[] {
+function exchange(space: GossipScope, from: string, message: GossipMessage): GossipMessage[] {
   return space.receive(from, decodeGossip(encodeGossip(message))).map((send) => {
     const bytes = encodeGossip(send.message)
     if (bytes.length > gossipMessageMaxBytes) throw new Error(`an answer of ${bytes.length} bytes`)
@@ -52,19 +52,19 @@ function flood(space: GossipScope, epoch: number, messages: number): void {
       const version = at * 3 + step
       return { table: 'load', key: `k${version}`, version, value: new Uint8Array(16_000) }
     })
-    heard(space, 'w1', deltas('w1', epoch, at * 3, rows))
+    exchange(space, 'w1', deltas('w1', epoch, at * 3, rows))
   }
 }
 
 t.test('a worker that exceeds its size limit is dropped until it restarts', async (t) => {
   const space = manager()
-  heard(space, 'w2', deltas('w2', 1, 0, [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }]))
+  exchange(space, 'w2', deltas('w2', 1, 0, [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }]))
   flood(space, 1, Math.ceil(ownerMaxBytes / 48_000) + 50)
   t.equal(space.overfull, 1)
   t.equal([...space.rows('load')].filter(({ owner }) => owner === 'w1').length, 0, 'nothing of it is held')
   t.equal([...space.rows('load')].filter(({ owner }) => owner === 'w2').length, 1, 'others are not concerned')
-  t.equal(heard(space, 'w1', deltas('w1', 1, 2_000, [])).length, 0, 'and nothing of it is asked for')
-  heard(space, 'w1', deltas('w1', 2, 0, [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(7) }]))
+  t.equal(exchange(space, 'w1', deltas('w1', 1, 2_000, [])).length, 0, 'and nothing of it is asked for')
+  exchange(space, 'w1', deltas('w1', 2, 0, [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(7) }]))
   t.equal([...space.rows('load')].filter(({ owner }) => owner === 'w1').length, 1)
 })
 
@@ -75,7 +75,7 @@ t.test('one-byte rows count against the row limit, since each takes hundreds of 
       const version = from + at + 1
       return { table: 'l', key: version.toString(36), version, value: Uint8Array.of(1) }
     })
-    heard(space, 'w1', deltas('w1', 1, from, rows))
+    exchange(space, 'w1', deltas('w1', 1, from, rows))
   }
   t.equal(space.overfull, 1)
   t.notOk(space.holds('w1'))
@@ -89,7 +89,7 @@ t.test('unconfirmed rows still count against the limit after repeated resets', a
       (version): GossipRow => ({ table: 'l', key: `${gc}-${version}`, version, value: new Uint8Array(16_000) }),
     )
     const delta: Delta = { owner: 'w1', epoch: 1, from: 0, to: 3, gc, max: 2 ** 40, reset: true, rows }
-    heard(space, 'w1', { type: 'deltas', scope: 's', deltas: [delta], push: true })
+    exchange(space, 'w1', { type: 'deltas', scope: 's', deltas: [delta], push: true })
   }
   t.equal(space.overfull, 1)
   t.notOk(space.holds('w1'))
@@ -107,7 +107,7 @@ function leastMs(rounds: number, action: (round: number) => void): number {
 }
 
 /** A manager that holds this many rows of w1, with versions from 1 to `rows`. */
-function holding(rows: number): GossipScope {
+function managerWithRows(rows: number): GossipScope {
   const space = manager()
   for (let from = 0; from < rows; from += 1_000) {
     const some = Array.from({ length: Math.min(1_000, rows - from) }, (_, at): GossipRow => {
@@ -121,7 +121,7 @@ function holding(rows: number): GossipScope {
 }
 
 /** The next version of w1, with all earlier tombstones purged. */
-function forgetting(version: number, rows: readonly GossipRow[]): GossipMessage {
+function purgingDelta(version: number, rows: readonly GossipRow[]): GossipMessage {
   const [from, gc] = [version - 1, version - 1]
   const delta: Delta = { owner: 'w1', epoch: 1, from, to: version, gc, max: version, reset: false, rows }
   return { type: 'deltas', scope: 's', deltas: [delta], push: true }
@@ -130,8 +130,8 @@ function forgetting(version: number, rows: readonly GossipRow[]): GossipMessage 
 /** Each kind of small message from w1 that might make a manager scan all its rows. `next` increases with every message. */
 const smallMessages: Readonly<Record<string, (max: number, next: number) => GossipMessage>> = {
   'forgets one tombstone after another': (max, next) =>
-    forgetting(max + next, [{ table: 'l', key: 'gone', version: max + next, value: undefined }]),
-  'forgets tombstones where there are none': (max, next) => forgetting(max + next, []),
+    purgingDelta(max + next, [{ table: 'l', key: 'gone', version: max + next, value: undefined }]),
+  'forgets tombstones where there are none': (max, next) => purgingDelta(max + next, []),
   'puts everything in doubt again and again': (max, next) => {
     const delta: Delta = { owner: 'w1', epoch: 1, from: 0, to: 0, gc: max + next, max: 2 ** 50, reset: true, rows: [] }
     return { type: 'deltas', scope: 's', deltas: [delta], push: true }
@@ -141,7 +141,7 @@ const smallMessages: Readonly<Record<string, (max: number, next: number) => Goss
 for (const [kind, messageOf] of Object.entries(smallMessages)) {
   t.test(`a worker of 100,000 rows that ${kind} costs a manager about what one of ten does`, async (t) => {
     const [few, many] = [10, 100_000].map((rows) => {
-      const space = holding(rows)
+      const space = managerWithRows(rows)
       let next = 0
       const send = (): void => void space.receive('w1', messageOf(rows, ++next))
       send() // the existing rows are moved only once
@@ -157,7 +157,7 @@ t.test('a row that is repeatedly rewritten or recreated counts only once against
   const space = manager()
   for (let version = 1; version < 4_000; version += 2) {
     const value = new Uint8Array(16_000)
-    heard(
+    exchange(
       space,
       'w1',
       deltas('w1', 1, version - 1, [
@@ -172,7 +172,7 @@ t.test('a row that is repeatedly rewritten or recreated counts only once against
 t.test('a worker cannot read, write, delete, hide or reset another owner’s rows', async (t) => {
   const space = manager()
   const own = [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }]
-  heard(space, 'w2', deltas('w2', 1, 0, own))
+  exchange(space, 'w2', deltas('w2', 1, 0, own))
   const before = [...space.rows('load')].length
   const forged: GossipMessage[] = [
     deltas('w2', 1, 1, [{ table: 'load', key: 'cpu', version: 2, value: Uint8Array.of(9) }]),
@@ -188,7 +188,7 @@ t.test('a worker cannot read, write, delete, hide or reset another owner’s row
     },
   ]
   for (const message of forged) {
-    const responses = heard(space, 'w1', message)
+    const responses = exchange(space, 'w1', message)
     const sent = responses.flatMap((response) => (response.type === 'deltas' ? response.deltas : []))
     t.notOk(
       sent.some(({ owner }) => owner !== 'w1'),
@@ -204,11 +204,11 @@ t.test('a worker cannot make a manager raise its epoch and so exhaust its epochs
   for (const epoch of [2, claimedEpochMax, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]) {
     const space = manager()
     space.write('load', 'cpu', Uint8Array.of(1))
-    heard(space, 'w1', deltas('m1', epoch, 0, []))
+    exchange(space, 'w1', deltas('m1', epoch, 0, []))
     const owners = [{ owner: 'm1', epoch, gc: 0, max: 9 }]
-    heard(space, 'w1', { type: 'digest', scope: 's', range: { of: 'all' }, answer: 'wants-answer', owners })
+    exchange(space, 'w1', { type: 'digest', scope: 's', range: { of: 'all' }, answer: 'wants-answer', owners })
     t.equal(space.ownEpoch, 1, `${epoch}`)
-    heard(space, 'm2', { type: 'digest', scope: 's', range: { of: 'all' }, answer: 'wants-answer', owners })
+    exchange(space, 'm2', { type: 'digest', scope: 's', range: { of: 'all' }, answer: 'wants-answer', owners })
     t.equal(
       space.ownEpoch,
       epoch < claimedEpochMax ? epoch + 1 : 1,
@@ -221,13 +221,13 @@ t.test('the highest epochs cannot be claimed, so a retraction can always be enco
   const row = { table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }
   for (const epoch of [claimedEpochMax + 1, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]) {
     const space = manager()
-    heard(space, 'w1', deltas('w1', epoch, 0, [row]))
+    exchange(space, 'w1', deltas('w1', epoch, 0, [row]))
     t.notOk(space.holds('w1'), `${epoch}`)
   }
   const space = manager()
   space.partners(['m2'])
   for (const epoch of [claimedEpochMax - 2, claimedEpochMax]) {
-    heard(space, 'w1', deltas('w1', epoch, 0, [row]))
+    exchange(space, 'w1', deltas('w1', epoch, 0, [row]))
     t.ok(space.holds('w1'))
     space.retract('w1')
     t.notOk(space.holds('w1'))
@@ -255,14 +255,14 @@ t.test('a reader that lies about an owner’s epoch cannot silence that owner', 
     })
     space.readers(['w1'])
     const owners = [{ owner: 'w2', epoch, gc: 0, max: 9 }]
-    heard(space, 'w1', { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'is-answer', owners })
+    exchange(space, 'w1', { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'is-answer', owners })
     for (const [owner, claimed] of space.takeClaims()) space.retract(owner, claimed)
     other.partners(['m1'])
     other.write('load', 'cpu', Uint8Array.of(1))
     for (let nowMs = 0; nowMs < 5_000; nowMs += 100) {
       const toManager = other.tick(nowMs).map(({ message }) => message)
       for (let next = toManager.shift(); next !== undefined; next = toManager.shift())
-        for (const response of heard(space, 'w2', next)) toManager.push(...heard(other, 'm1', response))
+        for (const response of exchange(space, 'w2', next)) toManager.push(...exchange(other, 'm1', response))
     }
     t.same(space.get('w2', 'load', 'cpu'), Uint8Array.of(1), `${epoch}`)
   }
@@ -276,7 +276,7 @@ t.test('a digest that names an owner twice is refused unread', async (t) => {
 
 t.test('a node that is ahead on an owner is asked for the rows once, however often it reports that', async (t) => {
   const space = manager()
-  heard(space, 'w1', deltas('w1', 2 ** 40, 2 ** 40, []))
+  exchange(space, 'w1', deltas('w1', 2 ** 40, 2 ** 40, []))
   const responses = space.receive('w1', repeated('w1', { epoch: 2 ** 41, gc: 0, max: 0 })).map(({ message }) => message)
   t.match(responses, [{ type: 'digest', owners: [{ owner: 'w1' }] }])
   t.equal((responses[0] as GossipMessage & { type: 'digest' }).owners.length, 1)
@@ -290,26 +290,26 @@ t.test('a request for missing rows fits the message limit, however many are miss
       const rows = [{ table: 't', key: '', version: 2 ** 40, value: undefined }]
       return { owner, epoch: 2 ** 40, from: 0, to: 2 ** 40, gc: 0, max: 2 ** 40, reset: false, rows }
     })
-    heard(space, 'm2', { type: 'deltas', scope: 's', deltas: opened, push: false })
+    exchange(space, 'm2', { type: 'deltas', scope: 's', deltas: opened, push: false })
   }
   const digest = { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'wants-answer', owners } as const
   const requested = new Set<string>()
   for (let round = 0; round < 20; round++)
-    for (const response of heard(space, 'm2', digest))
+    for (const response of exchange(space, 'm2', digest))
       if (response.type === 'digest') for (const { owner } of response.owners) requested.add(owner)
   t.equal(requested.size, owners.length, 'and all of it in the end')
 })
 
 t.test('a node cannot learn a holder’s versions of other owners by naming them in deltas', async (t) => {
   const space = manager()
-  heard(space, 'w2', deltas('w2', 1, 0, [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }]))
+  exchange(space, 'w2', deltas('w2', 1, 0, [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }]))
   const { deltas: forged } = deltas('w2', 1, 1, []) as GossipMessage & { type: 'deltas' }
   const own = deltas('w1', 1, 0, [{ table: 't', key: '', version: 1, value: Uint8Array.of(1) }]) as GossipMessage & {
     type: 'deltas'
   }
   for (const push of [true, false]) {
     const message = { type: 'deltas', scope: 's', push, more: { of: 'listed' } } as const
-    const responses = heard(space, 'w1', { ...message, deltas: [...forged, ...own.deltas] })
+    const responses = exchange(space, 'w1', { ...message, deltas: [...forged, ...own.deltas] })
     const named = responses.flatMap((response) => (response.type === 'digest' ? response.owners : [])).map(({ owner }) => owner)
     t.notOk(named.includes('w2'))
   }
@@ -331,8 +331,9 @@ function afterRemovals(count: number, self = 'm1'): GossipScope {
 
 t.test('comparisons fit the message limit after thousands of nodes were removed', async (t) => {
   const space = afterRemovals(5_000)
-  for (const hash of [new Uint8Array(8), new Uint8Array(8).fill(7)]) heard(space, 'm2', { type: 'fingerprint', scope: 's', hash })
-  const responses = heard(space, 'm2', { type: 'buckets', scope: 's', hashes: new Uint8Array(2_048).fill(1) })
+  for (const hash of [new Uint8Array(8), new Uint8Array(8).fill(7)])
+    exchange(space, 'm2', { type: 'fingerprint', scope: 's', hash })
+  const responses = exchange(space, 'm2', { type: 'buckets', scope: 's', hashes: new Uint8Array(2_048).fill(1) })
   t.equal(responses.length, 1)
   const [digest] = responses as [GossipMessage & { type: 'digest' }]
   t.notOk(
@@ -354,7 +355,7 @@ function converse(m1: GossipScope, m2: GossipScope): void {
     for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
       const { to, from, message } = next
       if (++messages > 1_000) throw new Error('they ask each other without end')
-      for (const response of heard(to, from, message)) {
+      for (const response of exchange(to, from, message)) {
         const other = to === m1 ? ({ to: m2, from: 'm1' } as const) : ({ to: m1, from: 'm2' } as const)
         queue.push({ ...other, message: response })
       }
@@ -369,7 +370,7 @@ t.test('a peer that keeps sending a removed node’s rows is not asked for more'
     const rows = [1, 2, 3].map(
       (version): GossipRow => ({ table: 't', key: `${version}`, version, value: new Uint8Array(15_000) }),
     )
-    heard(behind, owner, deltas(owner, 1, 0, rows))
+    exchange(behind, owner, deltas(owner, 1, 0, rows))
   }
   behind.write('t', 'own', Uint8Array.of(1))
   converse(space, behind)
@@ -382,7 +383,7 @@ t.test('two holders with conflicting histories of one epoch do not loop', async 
   const [one, other] = [afterRemovals(0), afterRemovals(0, 'm2')]
   const deliver = (space: GossipScope, delta: Partial<Delta>): void => {
     const full: Delta = { owner: 'w1', epoch: 5, from: 0, to: 1, gc: 0, max: 1, reset: false, rows: [], ...delta }
-    heard(space, 'w1', { type: 'deltas', scope: 's', deltas: [full], push: true })
+    exchange(space, 'w1', { type: 'deltas', scope: 's', deltas: [full], push: true })
   }
   const row = (version: number, size: number): GossipRow => ({
     table: 't',
@@ -404,13 +405,13 @@ t.test('temporarily refused owners are listed, in as many messages as needed', a
   const count = 3_000
   for (let number = 0; number < count; number++) {
     const owner = `worker${number}`.padEnd(12, 'x')
-    heard(space, owner, deltas(owner, 2 ** 40 + 1, 0, [{ table: 't', key: '', version: 2 ** 40, value: Uint8Array.of(1) }]))
+    exchange(space, owner, deltas(owner, 2 ** 40 + 1, 0, [{ table: 't', key: '', version: 2 ** 40, value: Uint8Array.of(1) }]))
     space.setOwnerState(owner, 'failed', 0)
   }
   space.tick(defaultGossipTiming.hideMs)
   const listed = new Set<string>()
   for (let round = 0; round < 40; round++)
-    for (const response of heard(space, 'm2', { type: 'buckets', scope: 's', hashes: new Uint8Array(2_048).fill(1) }))
+    for (const response of exchange(space, 'm2', { type: 'buckets', scope: 's', hashes: new Uint8Array(2_048).fill(1) }))
       if (response.type === 'digest') for (const { owner } of response.owners) listed.add(owner)
   t.equal(listed.size, count + 1)
 })
@@ -419,13 +420,13 @@ t.test('owner names of maximum length do not push a message over the size limit'
   const space = manager()
   const names = Array.from({ length: 400 }, (_, number) => `o${number}`.padEnd(256, 'x'))
   for (const owner of names)
-    heard(space, 'm2', deltas(owner, 2 ** 40, 0, [{ table: 't', key: '', version: 2 ** 40, value: undefined }]))
+    exchange(space, 'm2', deltas(owner, 2 ** 40, 0, [{ table: 't', key: '', version: 2 ** 40, value: undefined }]))
   const listed = new Set<string>()
   for (let round = 0; round < 30; round++) {
-    for (const response of heard(space, 'm2', { type: 'fingerprint', scope: 's', hash: new Uint8Array(8) }))
+    for (const response of exchange(space, 'm2', { type: 'fingerprint', scope: 's', hash: new Uint8Array(8) }))
       if (response.type === 'digest') for (const { owner } of response.owners) listed.add(owner)
     const nothing = { type: 'digest', scope: 's', range: { of: 'all' }, answer: 'is-answer', owners: [] } as const
-    const sent = heard(space, 'm2', nothing)
+    const sent = exchange(space, 'm2', nothing)
     t.equal(sent.flatMap((response) => (response.type === 'deltas' ? response.deltas : [])).length, names.length + 1)
   }
   t.equal(listed.size, names.length + 1, 'what does not fit into one comparison is listed in another')
@@ -455,14 +456,14 @@ t.test('a peer that is ahead but has purged less is sent no invalid delta', asyn
     reset: false,
     rows: [{ table: 'load', key: 'cpu', version: 3, value: Uint8Array.of(1) }],
   }
-  heard(space, 'w1', { type: 'deltas', scope: 's', deltas: [delta], push: true })
+  exchange(space, 'w1', { type: 'deltas', scope: 's', deltas: [delta], push: true })
   const owners = [{ owner: 'w1', epoch: 1, gc: 1, max: 9 }]
-  const responses = heard(space, 'm2', { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'wants-answer', owners })
+  const responses = exchange(space, 'm2', { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'wants-answer', owners })
   t.match(responses, [{ type: 'digest', owners: [{ owner: 'w1', max: 3 }] }], 'it asks for what it lacks')
 })
 
 /** A well-formed message of any type, with boundary values for its numbers. */
-function wild(random: Random): GossipMessage {
+function randomMessage(random: Random): GossipMessage {
   const number = (): number =>
     pick(random, [0, 1, 2, 3, 5, 100, 2 ** 32, 2 ** 52, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]) as number
   const owner = (): string => pick(random, ['m1', 'm2', 'w1', 'w2', '']) as string
@@ -506,7 +507,7 @@ t.test('a holder survives 20,000 well-formed random messages and sends only vali
   let space = manager()
   let nowMs = 0
   for (let round = 0; round < 20_000; round++) {
-    const message = wild(random)
+    const message = randomMessage(random)
     let readable: GossipMessage
     try {
       readable = decodeGossip(encodeGossip(message))
@@ -533,7 +534,7 @@ const scope = 's'.repeat(256)
 const edges = [0, 1, 2, 255, 2 ** 16, 2 ** 32, 2 ** 48, 2 ** 51, 2 ** 52, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]
 
 /** A message of maximum size. Its lists repeat one owner, name thousands of owners, or use long names. */
-function huge(random: Random, from: string): GossipMessage {
+function hugeMessage(random: Random, from: string): GossipMessage {
   const number = (): number => pick(random, edges) as number
   const nameLength = pick(random, [1, 12, 12, 256]) as number
   const count = Math.floor(randomBelow(random, 62_000) / (nameLength + (pick(random, [8, 30]) as number)))
@@ -600,7 +601,7 @@ t.test('messages with lists of maximum size do not crash a manager', async (t) =
     const table = gossip.table(scope, '', natural)
     for (let round = 0; round < 30; round++) {
       const from = pick(random, incarnation % 2 === 0 ? ['w1', 'w2'] : ['w1', 'm2']) as string
-      gossip.receive(from, encodeGossip(huge(random, from)))
+      gossip.receive(from, encodeGossip(hugeMessage(random, from)))
       gossip.receive(from, encodeGossip({ type: 'fingerprint', scope, hash: new Uint8Array(8) }))
       gossip.receive(from, encodeGossip({ type: 'buckets', scope, hashes: new Uint8Array(2_048).fill(round) }))
       const nobody = { type: 'digest', scope, range: { of: 'all' }, answer: 'wants-answer', owners: [] } as const

@@ -28,7 +28,7 @@ function side(id: string, part: GossipRole = 'holder'): Side {
 }
 
 /** Adds rows as if their owner had sent them. */
-function hear({ ownerTable }: Side, owner: string, rows: number, epoch = 1): void {
+function addRows({ ownerTable }: Side, owner: string, rows: number, epoch = 1): void {
   const keyspace = ownerTable.get(owner) ?? ownerTable.open(owner, 0)
   const { max } = keyspace.summary.epoch === epoch ? keyspace.summary : { max: 0 }
   const sent = Array.from({ length: rows }, (_, at) => max + at + 1).map((version) => ({
@@ -67,33 +67,33 @@ function respond({ comparison }: Side, from: string, message: GossipMessage): re
 }
 
 /** Two sides with identical rows. */
-function alike(owners: number): readonly [Side, Side] {
+function identicalSides(owners: number): readonly [Side, Side] {
   const both = [side('a'), side('b')] as const
   for (const each of both) {
     for (const { ownerTable } of both) if (ownerTable.own.owner !== each.id) each.ownerTable.open(ownerTable.own.owner, 1)
-    for (let owner = 0; owner < owners; owner++) hear(each, `owner${owner}`, 1)
+    for (let owner = 0; owner < owners; owner++) addRows(each, `owner${owner}`, 1)
   }
   return both
 }
 
 for (const owners of [1, 100, ownersPerDigest + 100]) {
   t.test(`two nodes that agree on ${owners} owners confirm it with one message under 60 bytes`, async (t) => {
-    const [a, b] = alike(owners)
+    const [a, b] = identicalSides(owners)
     t.same(compare(a, b), ['fingerprint'])
     t.ok(encodeGossip(a.comparison.opening('b')).length < 60)
   })
 }
 
 t.test('nodes that differ exchange a digest, the missing rows and a request', async (t) => {
-  const [a, b] = alike(100)
-  hear(a, 'owner7', 1)
+  const [a, b] = identicalSides(100)
+  addRows(a, 'owner7', 1)
   t.same(compare(a, b), ['fingerprint', 'digest', 'deltas'], 'the first has more')
   t.same(compare(b, a), ['fingerprint', 'digest', 'digest', 'deltas'], 'the second has more')
 })
 
 t.test('with many owners, a digest lists only the buckets that differ', async (t) => {
-  const [a, b] = alike(ownersPerDigest + 100)
-  hear(a, 'owner7', 1)
+  const [a, b] = identicalSides(ownersPerDigest + 100)
+  addRows(a, 'owner7', 1)
   t.same(compare(a, b), ['fingerprint', 'buckets', 'digest', 'digest', 'deltas'])
   const [buckets] = b.comparison.onFingerprint('a', a.ownerTable.fingerprint()) as [GossipMessage & { type: 'buckets' }]
   const [digest] = a.comparison.onBuckets('b', buckets.hashes) as [GossipMessage & { type: 'digest' }]
@@ -102,21 +102,21 @@ t.test('with many owners, a digest lists only the buckets that differ', async (t
 })
 
 t.test('a node that joined after an owner’s removal compares equal to nodes that refuse the owner', async (t) => {
-  const [a, b] = alike(10)
-  hear(a, 'removed', 3)
+  const [a, b] = identicalSides(10)
+  addRows(a, 'removed', 3)
   a.ownerTable.drop('removed', bannedEpoch)
   t.same(compare(a, b), ['fingerprint'])
-  hear(b, 'removed', 3)
+  addRows(b, 'removed', 3)
   t.not(compare(a, b).length, 1, 'a node that still holds the owner differs')
 })
 
 t.test('two nodes that hide an owner compare equal, whatever rows of it they hold', async (t) => {
-  const [a, b] = alike(10)
-  hear(a, 'failed', 3)
+  const [a, b] = identicalSides(10)
+  addRows(a, 'failed', 3)
   t.not(compare(a, b).length, 1)
   for (const { ownerTable } of [a, b]) ownerTable.hide('failed', 0)
   t.same(compare(a, b), ['fingerprint'], 'one node never knew the owner')
-  hear(b, 'failed', 2)
+  addRows(b, 'failed', 2)
   b.ownerTable.drop('failed', 1)
   t.same(compare(a, b), ['fingerprint'], 'one has dropped it')
   a.ownerTable.reveal('failed')
@@ -136,7 +136,7 @@ t.test('fingerprints are equal exactly if the contents are, whatever the order o
   const hold = (values: readonly { owner: number; rows: number; epoch: number }[]): Side => {
     const holder = side('x')
     for (const { owner, rows, epoch } of values) {
-      hear(holder, `o${owner}`, rows, epoch)
+      addRows(holder, `o${owner}`, rows, epoch)
       holder.ownerTable.fingerprint() // fills the hash cache, which the next update must invalidate
     }
     return holder
@@ -162,14 +162,14 @@ t.test('fingerprints are equal exactly if the contents are, whatever the order o
   t.ok(equal > 20, 'both kinds were met')
 })
 
-function spaceOf(self: string, part: GossipRole): GossipScope {
+function scopeOf(self: string, part: GossipRole): GossipScope {
   return new GossipScope({ scope: 's', self, epoch: 1, part, random: seededRandom(3), accepts: () => true })
 }
 
 t.test('the next tick starts a comparison with a new partner, and with no other', async (t) => {
   const partners = ['m1', 'm2', 'm3']
   for (const last of partners) {
-    const space = spaceOf('m0', 'holder')
+    const space = scopeOf('m0', 'holder')
     space.partners(partners.filter((partner) => partner !== last))
     space.tick(0)
     space.partners(partners)
@@ -182,7 +182,7 @@ t.test('the next tick starts a comparison with a new partner, and with no other'
 
 /** Virtual milliseconds until a reader that begins with nothing holds as much as its manager. */
 function catchUpMs(owners: number, rowsEach: number): number {
-  const [manager, reader] = [spaceOf('m1', 'holder'), spaceOf('r1', 'reader')]
+  const [manager, reader] = [scopeOf('m1', 'holder'), scopeOf('r1', 'reader')]
   for (let number = 0; number < owners; number++) {
     const rows = Array.from({ length: rowsEach }, (_, at) => ({
       table: 'endpoints',

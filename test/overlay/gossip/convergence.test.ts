@@ -7,7 +7,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { GossipNet } from './gossip-net.js'
 
-interface Truth {
+interface ExpectedNode {
   readonly rows: Map<string, string>
   epoch: number
   /** Epochs for a node that lost its counter. No epoch is used twice. */
@@ -52,9 +52,12 @@ const idOf = (number: number): string => `node0000000${number}`
 /** Runs the steps, ends all faults and lets gossip settle. Describes the first node that disagrees, if any. */
 function play(steps: readonly Step[], seed: number): string | undefined {
   const net = new GossipNet(seed, { tombstoneMs: 3_000, hideMs: 60_000 })
-  const truth = Array.from({ length: nodesMax }, (): Truth => ({ rows: new Map(), epoch: 1_000, lostEpoch: 1_000, up: false }))
+  const truth = Array.from(
+    { length: nodesMax },
+    (): ExpectedNode => ({ rows: new Map(), epoch: 1_000, lostEpoch: 1_000, up: false }),
+  )
   const start = (number: number, counts: 'on' | 'lost-count' = 'on'): void => {
-    const its = truth[number] as Truth
+    const its = truth[number] as ExpectedNode
     its.up = true
     its.rows.clear()
     net.start(idOf(number), counts === 'on' ? ++its.epoch : --its.lostEpoch)
@@ -78,7 +81,7 @@ function play(steps: readonly Step[], seed: number): string | undefined {
       case 'crash':
         if (truth[step.node]?.up !== true) break
         net.stop(idOf(step.node))
-        ;(truth[step.node] as Truth).up = false
+        ;(truth[step.node] as ExpectedNode).up = false
         for (const { space } of net.nodes.values()) space.setOwnerState(idOf(step.node), 'failed', net.nowMs)
         break
       case 'restart':

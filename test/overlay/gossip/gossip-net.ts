@@ -48,13 +48,13 @@ export class GossipNet {
     })
     const node: NetNode = { id, space, epoch, watched: new Map() }
     this.nodes.set(id, node)
-    this.#meet()
+    this.#updatePartners()
     return node
   }
 
   stop(id: string): void {
     this.nodes.delete(id)
-    this.#meet()
+    this.#updatePartners()
   }
 
   node(id: string): NetNode {
@@ -65,12 +65,12 @@ export class GossipNet {
 
   write(id: string, key: string, value: string): void {
     this.node(id).space.write('table', key, Buffer.from(value))
-    this.#watch(this.node(id))
+    this.#recordChanges(this.node(id))
   }
 
   remove(id: string, key: string): void {
     this.node(id).space.remove('table', key, this.nowMs)
-    this.#watch(this.node(id))
+    this.#recordChanges(this.node(id))
   }
 
   /** Nodes on different sides cannot reach each other. */
@@ -89,7 +89,7 @@ export class GossipNet {
       this.nowMs += stepMs
       for (const node of [...this.nodes.values()]) {
         this.#deliver(node.id, node.space.tick(this.nowMs))
-        this.#watch(node)
+        this.#recordChanges(node)
       }
     }
   }
@@ -107,7 +107,7 @@ export class GossipNet {
     return new Set([...this.nodes.keys()].map((id) => this.visibleState(id))).size <= 1
   }
 
-  #meet(): void {
+  #updatePartners(): void {
     const ids = [...this.nodes.keys()]
     for (const { space } of this.nodes.values()) space.partners(ids)
   }
@@ -123,12 +123,12 @@ export class GossipNet {
       const target = this.nodes.get(to)
       if (target === undefined || this.#side.get(sender) !== this.#side.get(to) || this.loses(sender, to, message)) continue
       for (const response of target.space.receive(sender, decodeGossip(data))) queue.push({ from: to, ...response })
-      this.#watch(target)
+      this.#recordChanges(target)
     }
   }
 
   /** Applies a node's reported changes to `watched`. Throws if a change's previous value is not the value reported last. */
-  #watch({ id, space, watched }: NetNode): void {
+  #recordChanges({ id, space, watched }: NetNode): void {
     for (const { owner, key, prev, next } of space.takeChanges()) {
       const name = `${owner}/${key}`
       const was = prev === undefined ? undefined : Buffer.from(prev).toString()

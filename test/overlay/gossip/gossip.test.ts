@@ -66,7 +66,7 @@ function counting(clock: Clock, count: () => void): Clock {
   }
 }
 
-const load = (gossip: Gossip) => gossip.table('managers', 'load', natural)
+const loadTable = (gossip: Gossip) => gossip.table('managers', 'load', natural)
 
 t.test('all managers learn the rows that each worker sends to one manager, and workers receive none', async (t) => {
   const w = setUp()
@@ -75,17 +75,17 @@ t.test('all managers learn the rows that each worker sends to one manager, and w
   const workers = Array.from({ length: 30 }, (_each, n) => w.add(`w${n}`, 'author'))
   for (const [n, worker] of workers.entries()) {
     worker.partners('managers', [`m${1 + (n % 3)}`])
-    load(worker).set('cpu', n)
+    loadTable(worker).set('cpu', n)
   }
   w.clock.advance(3_000)
   for (const manager of managers) {
-    t.equal([...load(manager).rows()].length, 30)
-    t.equal(load(manager).get('w7', 'cpu'), 7)
+    t.equal([...loadTable(manager).rows()].length, 30)
+    t.equal(loadTable(manager).get('w7', 'cpu'), 7)
   }
-  t.equal([...load(workers[0] as Gossip).rows()].length, 1)
-  load(workers[7] as Gossip).set('cpu', 700)
+  t.equal([...loadTable(workers[0] as Gossip).rows()].length, 1)
+  loadTable(workers[7] as Gossip).set('cpu', 700)
   w.clock.advance(300)
-  t.equal(load(managers[0] as Gossip).get('w7', 'cpu'), 700, 'the update arrives within two flushes')
+  t.equal(loadTable(managers[0] as Gossip).get('w7', 'cpu'), 700, 'the update arrives within two flushes')
 })
 
 t.test('a worker that switches managers sends its rows, including changes made while it had no manager', async (t) => {
@@ -94,17 +94,17 @@ t.test('a worker that switches managers sends its rows, including changes made w
   const m2 = w.add('m2', 'holder')
   const worker = w.add('w1', 'author')
   worker.partners('managers', ['m1'])
-  load(worker).set('cpu', 1)
+  loadTable(worker).set('cpu', 1)
   w.clock.advance(500)
-  t.equal(load(m1).get('w1', 'cpu'), 1)
+  t.equal(loadTable(m1).get('w1', 'cpu'), 1)
   worker.partners('managers', [])
-  load(worker).set('cpu', 2)
-  load(worker).set('mem', 3)
+  loadTable(worker).set('cpu', 2)
+  loadTable(worker).set('mem', 3)
   w.clock.advance(500)
   worker.partners('managers', ['m2'])
   w.clock.advance(200)
-  t.equal(load(m2).get('w1', 'cpu'), 2)
-  t.equal(load(m2).get('w1', 'mem'), 3)
+  t.equal(loadTable(m2).get('w1', 'cpu'), 2)
+  t.equal(loadTable(m2).get('w1', 'mem'), 3)
 })
 
 t.test('a worker can neither send nor receive another owner’s rows', async (t) => {
@@ -112,16 +112,16 @@ t.test('a worker can neither send nor receive another owner’s rows', async (t)
   const manager = w.add('m1', 'holder', (from, owner) => !from.startsWith('w') || from === owner)
   const honest = w.add('w1', 'author')
   honest.partners('managers', ['m1'])
-  load(honest).set('cpu', 1)
+  loadTable(honest).set('cpu', 1)
   w.clock.advance(500)
   // A modified worker that stores and relays rows like a manager.
   const liar = w.add('w2', 'holder')
   liar.partners('managers', ['m1'])
   liar.receive('x', encodeGossip(forged('w1', 99)))
-  t.equal(load(liar).get('w1', 'cpu'), 99)
+  t.equal(loadTable(liar).get('w1', 'cpu'), 99)
   w.clock.advance(10_000)
-  t.equal(load(manager).get('w1', 'cpu'), 1)
-  t.equal([...load(liar).rows()].filter(({ owner }) => owner === 'm1').length, 0)
+  t.equal(loadTable(manager).get('w1', 'cpu'), 1)
+  t.equal([...loadTable(liar).rows()].filter(({ owner }) => owner === 'm1').length, 0)
 })
 
 function forged(owner: string, value: number) {
@@ -133,7 +133,7 @@ function forged(owner: string, value: number) {
 t.test('watch reports old and new values, merges intermediate changes and omits reverted changes', async (t) => {
   const w = setUp()
   const gossip = w.add('a', 'holder')
-  const table = load(gossip)
+  const table = loadTable(gossip)
   const stop = new AbortController()
   const watch = table.watch(stop.signal)
   const first = watch.next()
@@ -185,16 +185,16 @@ t.test('a row’s age uses the holder’s clock, and a hidden owner’s rows ret
   const [a, b] = [w.add('a', 'holder'), w.add('b', 'holder')]
   a.partners('managers', ['b'])
   b.partners('managers', ['a'])
-  load(a).set('cpu', 1)
+  loadTable(a).set('cpu', 1)
   w.clock.advance(200)
-  t.equal(load(b).get('a', 'cpu'), 1)
+  t.equal(loadTable(b).get('a', 'cpu'), 1)
   w.clock.advance(5_000)
   t.ok((b.ageMs('a') ?? 0) >= 5_000)
   t.equal(b.ageMs('nobody'), undefined)
   b.setOwnerState('a', 'failed')
-  t.equal(load(b).get('a', 'cpu'), undefined)
+  t.equal(loadTable(b).get('a', 'cpu'), undefined)
   b.setOwnerState('a', 'alive')
-  t.equal(load(b).get('a', 'cpu'), 1)
+  t.equal(loadTable(b).get('a', 'cpu'), 1)
 })
 
 t.test('the decoder refuses unordered versions, oversized rows and invalid names', async (t) => {
@@ -223,7 +223,7 @@ function settled(workersTotal: number): Fixture {
   for (let n = 0; n < workersTotal; n++) {
     const worker = w.add(`worker00000${n}`, 'author')
     worker.partners('managers', [`m${1 + (n % 3)}`, `m${1 + ((n + 1) % 3)}`])
-    load(worker).set('cpu', n)
+    loadTable(worker).set('cpu', n)
   }
   w.clock.advance(30_000)
   return w
@@ -246,9 +246,9 @@ t.test('an idle worker wakes and sends only every eight seconds, and an idle man
 t.test('an update wakes an idle worker at once and triggers a comparison within two seconds', async (t) => {
   const w = settled(30)
   const worker = w.nodes.get('worker000003') as Gossip
-  load(worker).set('cpu', 99)
+  loadTable(worker).set('cpu', 99)
   w.clock.advance(110)
-  t.equal(load(w.nodes.get('m1') as Gossip).get('worker000003', 'cpu'), 99)
+  t.equal(loadTable(w.nodes.get('m1') as Gossip).get('worker000003', 'cpu'), 99)
   const pushed = worker.counters.sent
   w.clock.advance(2_000)
   t.ok(worker.counters.sent - pushed >= 3, 'the second push to two managers, and a comparison')
@@ -258,12 +258,12 @@ t.test('an update dropped by a congested link is sent as soon as there is capaci
   const w = settled(3)
   const worker = w.nodes.get('worker000000') as Gossip
   w.cut.add('worker000000')
-  load(worker).set('cpu', 99)
+  loadTable(worker).set('cpu', 99)
   w.clock.advance(30_000)
-  t.equal(load(w.nodes.get('m1') as Gossip).get('worker000000', 'cpu'), 0)
+  t.equal(loadTable(w.nodes.get('m1') as Gossip).get('worker000000', 'cpu'), 0)
   w.cut.delete('worker000000')
   w.clock.advance(150)
-  t.equal(load(w.nodes.get('m1') as Gossip).get('worker000000', 'cpu'), 99)
+  t.equal(loadTable(w.nodes.get('m1') as Gossip).get('worker000000', 'cpu'), 99)
 })
 
 t.test('leaving scopes keeps only one epoch, higher than all epochs used in them', async (t) => {

@@ -13,7 +13,7 @@ const flushMs = 100
 /** Worker w1 writes, and m1 relays to m2 and reader r1. The reader compares as rarely as it would with a thousand owners. */
 function relay() {
   const random = seededRandom(7)
-  const space = (self: string, part: 'holder' | 'reader'): GossipScope =>
+  const createScope = (self: string, part: 'holder' | 'reader'): GossipScope =>
     new GossipScope({
       scope: 's',
       self,
@@ -23,32 +23,32 @@ function relay() {
       accepts: (from, owner) => from === owner || from.startsWith('m'),
       timing: { syncMs: self === 'r1' ? 20_000 : 1_000 },
     })
-  const spaces = new Map([
-    ['w1', space('w1', 'reader')],
-    ['m1', space('m1', 'holder')],
-    ['m2', space('m2', 'holder')],
-    ['r1', space('r1', 'reader')],
+  const scopes = new Map([
+    ['w1', createScope('w1', 'reader')],
+    ['m1', createScope('m1', 'holder')],
+    ['m2', createScope('m2', 'holder')],
+    ['r1', createScope('r1', 'reader')],
   ])
   const partners: Readonly<Record<string, readonly string[]>> = { w1: ['m1'], m1: ['m2'], m2: ['m1'], r1: ['m1'] }
-  for (const [id, each] of spaces) each.partners(partners[id] ?? [])
-  spaces.get('m1')?.readers(['w1', 'r1'])
+  for (const [id, each] of scopes) each.partners(partners[id] ?? [])
+  scopes.get('m1')?.readers(['w1', 'r1'])
   const messages: { readonly from: string; readonly to: string; readonly message: GossipMessage }[] = []
   let nowMs = 0
   return {
-    writer: spaces.get('w1') as GossipScope,
-    reader: spaces.get('r1') as GossipScope,
+    writer: scopes.get('w1') as GossipScope,
+    reader: scopes.get('r1') as GossipScope,
     /** All messages sent during the given flushes. Calls `write` before each flush. */
     run(flushes: number, write: (flush: number) => void = () => undefined) {
       messages.length = 0
       for (let flush = 0; flush < flushes; flush++) {
         write(flush)
         nowMs += flushMs
-        for (const [from, each] of spaces) {
+        for (const [from, each] of scopes) {
           const queue = each.tick(nowMs).map((send) => ({ from, ...send }))
           for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
             messages.push(next)
             const { to, message } = next
-            queue.push(...(spaces.get(to)?.receive(next.from, message) ?? []).map((send) => ({ from: to, ...send })))
+            queue.push(...(scopes.get(to)?.receive(next.from, message) ?? []).map((send) => ({ from: to, ...send })))
           }
         }
       }

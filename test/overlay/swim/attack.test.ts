@@ -19,7 +19,7 @@ import {
 import { numberMax } from '../../../lib/overlay/swim/member.js'
 import { decodePacket, encodePacket } from '../../../lib/overlay/swim/swim-codec.js'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
-import { alive, Lonely, nodeId, of } from './lonely.js'
+import { alive, IsolatedMember, nodeId, packetsOfType } from './lonely.js'
 
 const idOf = (number: number): NodeId => `m${String(number).padStart(11, '0')}` as NodeId
 const [victim, thief] = [idOf(0), idOf(1)]
@@ -37,7 +37,7 @@ function packet(to: NodeId, message: SwimMessage, records: readonly MemberRecord
  * Starts the victim, linked to the thief. `hear` delivers a packet from the thief. Packets in both directions are encoded and
  * decoded.
  */
-function target() {
+function startVictim() {
   const core = new SwimCore({
     id: victim,
     epoch: 1,
@@ -47,13 +47,13 @@ function target() {
   })
   let nowMs = 0
   const sent: SwimPacket[] = []
-  const carry = (effects: ReturnType<SwimCore['tick']>): void => {
+  const applyEffects = (effects: ReturnType<SwimCore['tick']>): void => {
     for (const effect of effects) if (effect.type === 'send') sent.push(decodePacket(encodePacket(effect.packet)))
   }
-  carry(core.start(nowMs))
-  carry(core.evidence(nowMs, thief, 'linked'))
+  applyEffects(core.start(nowMs))
+  applyEffects(core.evidence(nowMs, thief, 'linked'))
   const hear = (message: SwimMessage, records: readonly MemberRecord[] = []): void =>
-    carry(core.receive(nowMs, decodePacket(encodePacket(packet(victim, message, records))), 'link'))
+    applyEffects(core.receive(nowMs, decodePacket(encodePacket(packet(victim, message, records))), 'link'))
   hear({ type: 'gossip' }, [record(thief)])
   return {
     core,
@@ -64,7 +64,7 @@ function target() {
       const endMs = nowMs + forMs
       while (core.wakeAtMs <= endMs) {
         nowMs = Math.max(nowMs, core.wakeAtMs)
-        carry(core.tick(nowMs))
+        applyEffects(core.tick(nowMs))
       }
       nowMs = endMs
     },
@@ -76,7 +76,7 @@ t.test('a member whose incarnation numbers are exhausted by a forgery starts a n
     { incarnation: numberMax, state: 'suspect' },
     { incarnation: numberMax, profileVersion: numberMax },
   ] as const) {
-    const { core, hear, run, sent } = target()
+    const { core, hear, run, sent } = startVictim()
     hear({ type: 'gossip' }, [record(victim, { ...fields, profile: undefined })])
     run(3_000)
     t.match(core.member(victim), { epoch: 2, incarnation: 1, state: 'alive', address: '10.0.0.1:7946' })
@@ -85,14 +85,14 @@ t.test('a member whose incarnation numbers are exhausted by a forgery starts a n
       'and says so',
     )
   }
-  const { core, hear, run } = target()
+  const { core, hear, run } = startVictim()
   hear({ type: 'gossip' }, [record(victim, { epoch: numberMax })])
   run(3_000)
   t.equal(core.member(victim)?.epoch, 1, 'past the last one there is none')
 })
 
 t.test('a member that keeps receiving forged later epochs of itself survives and refutes once a second', async (t) => {
-  const { core, hear, run } = target()
+  const { core, hear, run } = startVictim()
   for (let round = 0; round < 100; round++) {
     hear({ type: 'gossip' }, [record(victim, { epoch: 1_000 + round * 10 })])
     run(100)
@@ -123,7 +123,7 @@ t.test('a member corrects a forged address by announcing its real address again'
 })
 
 t.test('forged members cannot grow the member table beyond its limit', async (t) => {
-  const { core, hear } = target()
+  const { core, hear } = startVictim()
   for (let from = 2; from < 40_000; from += 500) {
     const records = Array.from({ length: 500 }, (_each, at) => record(idOf(from + at), { profile: undefined }))
     hear({ type: 'share' }, records)
@@ -132,7 +132,7 @@ t.test('forged members cannot grow the member table beyond its limit', async (t)
 })
 
 t.test('a pull that names one member thousands of times gets one record', async (t) => {
-  const { hear, sent } = target()
+  const { hear, sent } = startVictim()
   const before = sent.length
   hear({ type: 'pull', ids: new Array<NodeId>(7_000).fill(victim) })
   const shared = sent.slice(before).flatMap(({ records }) => records)
@@ -184,9 +184,9 @@ t.test('a packet with an address in invalid UTF-8 is refused, because relaying w
 // Briefs are summaries of member records, sent in response to a sync request.
 t.test('unsolicited and excess briefs are ignored', async (t) => {
   const size = 1_000
-  const one = new Lonely(size)
+  const one = new IsolatedMember(size)
   const all = { type: 'briefs', count: 1, buckets: [0], briefs: [] } as const
-  const offered = (): number => of(one.receive(2, all), 'share').flatMap(({ records }) => records).length
+  const offered = (): number => packetsOfType(one.receive(2, all), 'share').flatMap(({ records }) => records).length
   t.equal(offered(), 0)
   one.requestSync(2)
   t.equal(offered(), size, 'once for each time it was asked')
@@ -197,11 +197,11 @@ t.test('unsolicited and excess briefs are ignored', async (t) => {
 })
 
 t.test('pings with a differing digest are not answered with old rumours forever', async (t) => {
-  const one = new Lonely(20)
+  const one = new IsolatedMember(20)
   const sent = (): number => {
     let records = 0
     for (let seq = 0; seq < 100; seq++)
-      for (const sent of of(one.receive(3, { type: 'ping', seq, digest: 1 }), 'gossip')) records += sent.records.length
+      for (const sent of packetsOfType(one.receive(3, { type: 'ping', seq, digest: 1 }), 'gossip')) records += sent.records.length
     return records
   }
   t.equal(sent(), 0)
@@ -214,7 +214,7 @@ t.test('pings with a differing digest are not answered with old rumours forever'
 })
 
 t.test('packets from unknown members leave no state behind', async (t) => {
-  const one = new Lonely(3)
+  const one = new IsolatedMember(3)
   one.receive(99, { type: 'nack', seq: 1 })
   t.equal(one.core.heardMs(nodeId(99)), undefined)
   one.receive(2, { type: 'nack', seq: 1 })
@@ -222,7 +222,7 @@ t.test('packets from unknown members leave no state behind', async (t) => {
 })
 
 t.test('a profile change spreads even after a forgery exhausted the incarnation numbers', async (t) => {
-  const { core, hear, run, sent } = target()
+  const { core, hear, run, sent } = startVictim()
   hear({ type: 'gossip' }, [record(victim, { incarnation: numberMax - 1, state: 'suspect', profile: undefined })])
   run(1_000)
   t.match(core.member(victim), { epoch: 1, incarnation: numberMax })
@@ -263,7 +263,7 @@ t.test('all members recover from forged accusations once the forger stops', asyn
 })
 
 /** A well-formed packet of any type, with boundary values for its numbers. */
-function wild(random: Random): SwimPacket {
+function randomPacket(random: Random): SwimPacket {
   const number = (): number => pick(random, [0, 1, 2, 3, 7, 100, 0xffff, 2 ** 31, numberMax - 1, numberMax]) as number
   const id = (): NodeId => idOf(randomBelow(random, 12))
   const some = <T>(make: () => T): T[] => Array.from({ length: randomBelow(random, 6) }, make)
@@ -312,26 +312,26 @@ t.test('a member survives 20,000 well-formed random packets and sends only valid
   const options = resolveSwimOptions()
   let core = new SwimCore({ id: victim, epoch: 1, address: '10.0.0.1:7946', options, random })
   let nowMs = 0
-  const carry = (effects: ReturnType<SwimCore['tick']>): void => {
+  const checkSentPackets = (effects: ReturnType<SwimCore['tick']>): void => {
     for (const effect of effects) if (effect.type === 'send') decodePacket(encodePacket(effect.packet))
   }
-  carry(core.start(nowMs))
+  checkSentPackets(core.start(nowMs))
   for (let round = 0; round < 20_000; round++) {
     nowMs += randomBelow(random, 50)
-    carry(core.receive(nowMs, decodePacket(encodePacket(wild(random))), random() < 0.5 ? 'link' : 'datagram'))
+    checkSentPackets(core.receive(nowMs, decodePacket(encodePacket(randomPacket(random))), random() < 0.5 ? 'link' : 'datagram'))
     if (random() < 0.2)
-      carry(
+      checkSentPackets(
         core.evidence(
           nowMs,
           idOf(randomBelow(random, 12)),
           pick(random, ['linked', 'reset', 'refused', 'silent', 'accepting'] as const) as 'linked',
         ),
       )
-    if (core.wakeAtMs <= nowMs) carry(core.tick(nowMs))
+    if (core.wakeAtMs <= nowMs) checkSentPackets(core.tick(nowMs))
     if (round % 500 !== 499) continue
     t.equal(core.member(victim)?.state, 'alive')
     t.ok(core.members().length <= 12)
     core = new SwimCore({ id: victim, epoch: 1, address: '10.0.0.1:7946', options, random })
-    carry(core.start(nowMs))
+    checkSentPackets(core.start(nowMs))
   }
 })

@@ -18,7 +18,7 @@ import {
   type SwimPacket,
 } from '../../../lib/overlay/swim/index.js'
 import { broadcast, detectDeath, healPartition, OverlaySim, restartAll, restartOne } from '../../lab/sim/overlay/index.js'
-import { alive, Lonely } from './lonely.js'
+import { alive, IsolatedMember } from './lonely.js'
 
 const seeds = Array.from({ length: 10 }, (_, index) => index + 1)
 const options = resolveSwimOptions()
@@ -100,13 +100,14 @@ t.test('two hundred updates a second are batched into fewer packets', async (t) 
 })
 
 /** Members join one by one. Each dials one of the first `hosts` members until it is admitted. */
-function gather(sim: OverlaySim, count: number, { hosts = 3, everyMs = 100 } = {}): void {
-  const comeIn = (index: number, host: number): void => {
+function joinOneByOne(sim: OverlaySim, count: number, { hosts = 3, everyMs = 100 } = {}): void {
+  const dialUntilJoined = (index: number, host: number): void => {
     if (sim.core(index).record(sim.idOf(host)) !== undefined) return
     sim.connect(index, host)
-    sim.after(1000, () => comeIn(index, host))
+    sim.after(1000, () => dialUntilJoined(index, host))
   }
-  for (let index = 1; index < count; index++) sim.after(index * everyMs, () => comeIn(index, index % Math.min(hosts, index)))
+  for (let index = 1; index < count; index++)
+    sim.after(index * everyMs, () => dialUntilJoined(index, index % Math.min(hosts, index)))
   sim.run(count * everyMs)
 }
 
@@ -119,7 +120,7 @@ t.test('joins are batched while a group forms, and a later join spreads at once'
   const members = 100
   for (const seed of [1, 2, 3]) {
     const sim = new OverlaySim({ members, seed, begin: 'cold' })
-    gather(sim, members - 1)
+    joinOneByOne(sim, members - 1)
     const perMember = sim.sent.packets / members
     t.ok(perMember <= 50, `seed ${seed}: ${perMember} packets from each in 10 s, a dozen of them probes`)
     const first = sim.live().filter((index) => index !== members - 1)
@@ -135,7 +136,7 @@ t.test('joins are batched while a group forms, and a later join spreads at once'
 t.test(
   'links to neighbours: two when nobody else comes, the others some seconds later, and none is given up for a newcomer',
   async (t) => {
-    const one = new Lonely(1)
+    const one = new IsolatedMember(1)
     const others = Array.from({ length: 30 }, (_, at) => alive(at + 2))
     one.receive(2, { type: 'gossip' }, others.slice(0, 29))
     one.pass(2400)
@@ -153,12 +154,12 @@ t.test(
 t.test('all members learn of a newcomer even if packets are lost or the member that it joined through is paused', async (t) => {
   for (const seed of [1, 2, 3]) {
     const lossy = new OverlaySim({ members: 60, seed, begin: 'cold', conditions: { lossRate: 0.2 } })
-    gather(lossy, 60)
+    joinOneByOne(lossy, 60)
     const tookMs = lossy.runUntil(() => allKnow(lossy, 60)(), 10_000)
     t.ok(tookMs !== undefined, `seed ${seed}: a fifth of all packets lost, all know each other after ${tookMs} ms`)
 
     const sim = new OverlaySim({ members: 30, seed, begin: 'cold' })
-    gather(sim, 29)
+    joinOneByOne(sim, 29)
     sim.run(10_000)
     sim.connect(29, 0)
     // Just long enough to tell the newcomer of all others.
@@ -171,7 +172,7 @@ t.test('all members learn of a newcomer even if packets are lost or the member t
 
 t.test('a group that outgrows direct introductions switches to rumours', async (t) => {
   const sim = new OverlaySim({ members: 300, seed: 1, begin: 'cold' })
-  gather(sim, 300, { hosts: 1, everyMs: 20 })
+  joinOneByOne(sim, 300, { hosts: 1, everyMs: 20 })
   const tookMs = sim.runUntil(() => allKnow(sim, 300)(), 20_000)
   t.ok((tookMs ?? 1e9) <= 5000, `all know each other ${tookMs} ms after the last came`)
 })
@@ -302,21 +303,21 @@ t.test('a suspicion expires on time, also after a confirmation or a stall moved 
     })
   const diedAt = (core: SwimCore, untilMs: number): number | undefined =>
     elapse(core, untilMs).find(({ effect }) => effect.type === 'event' && effect.event.type === 'failed')?.atMs
-  const hears = (core: SwimCore, atMs: number, by: readonly number[]): void => {
+  const receiveSuspicion = (core: SwimCore, atMs: number, by: readonly number[]): void => {
     elapse(core, atMs)
     core.receive(atMs, packet(by[0] as number, { type: 'gossip' }, [suspected(by)]), 'datagram')
   }
   const alone = startedCore(100)
-  hears(alone, 1000, [2])
+  receiveSuspicion(alone, 1000, [2])
   const aloneMs = diedAt(alone, 40_000) ?? 0
   t.ok(aloneMs >= 25_000 && aloneMs <= 25_001, `one accuser: the longest, ${aloneMs}`)
   const later = startedCore(100)
-  hears(later, 1000, [2])
-  hears(later, 6000, [3])
+  receiveSuspicion(later, 1000, [2])
+  receiveSuspicion(later, 6000, [3])
   const laterMs = diedAt(later, 40_000) ?? 0
   t.ok(laterMs >= 15_000 && laterMs <= 15_001, `a confirmation after five seconds: ${laterMs}`)
   const late = startedCore(100)
-  hears(late, 1000, [2, 3, 4, 5])
+  receiveSuspicion(late, 1000, [2, 3, 4, 5])
   elapse(late, 3000)
   late.tick(late.wakeAtMs + 7000)
   const lateMs = diedAt(late, 40_000) ?? 0

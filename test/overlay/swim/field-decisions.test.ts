@@ -4,7 +4,7 @@
  * but its process does not respond.
  *
  * `OverlaySim` simulates a group in virtual time. After `kill` a member's port refuses connections, and after `powerOff` nothing
- * responds. `keepPeace` runs a group in which no member dies, and counts false detections.
+ * responds. `measureSteadyState` runs a group in which no member dies, and counts false detections.
  */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
@@ -17,25 +17,28 @@ import {
   type SwimEffect,
   type SwimPacket,
 } from '../../../lib/overlay/swim/index.js'
-import { keepPeace, OverlaySim, pauseRepeatedly } from '../../lab/sim/overlay/index.js'
+import { measureSteadyState, OverlaySim, pauseRepeatedly } from '../../lab/sim/overlay/index.js'
 import { eventsDuring, others } from './watching.js'
 
-t.test('moby#26946, consul#19965: a member with blocked datagrams stays alive, and uses links until they are unblocked', async (t) => {
-  const sim = new OverlaySim({ members: 20, seed: 1 })
-  sim.filterDatagrams(4)
-  const events = eventsDuring(sim, () => sim.run(60_000))
-  t.equal(events.filter(({ type }) => type === 'failed').length, 0)
-  t.equal(sim.core(4).hereCount, 20)
-  const seen = (index: number) => sim.core(index).member(sim.idOf(4))
-  t.ok(others(sim, 4).every((index) => seen(index)?.state === 'alive' && seen(index)?.lanes === 'stream'))
-  sim.filterDatagrams(4, 'off')
-  t.ok(sim.runUntil(() => others(sim, 4).every((index) => seen(index)?.lanes === 'both'), 60_000))
-})
+t.test(
+  'moby#26946, consul#19965: a member with blocked datagrams stays alive, and uses links until they are unblocked',
+  async (t) => {
+    const sim = new OverlaySim({ members: 20, seed: 1 })
+    sim.filterDatagrams(4)
+    const events = eventsDuring(sim, () => sim.run(60_000))
+    t.equal(events.filter(({ type }) => type === 'failed').length, 0)
+    t.equal(sim.core(4).hereCount, 20)
+    const seen = (index: number) => sim.core(index).member(sim.idOf(4))
+    t.ok(others(sim, 4).every((index) => seen(index)?.state === 'alive' && seen(index)?.lanes === 'stream'))
+    sim.filterDatagrams(4, 'off')
+    t.ok(sim.runUntil(() => others(sim, 4).every((index) => seen(index)?.lanes === 'both'), 60_000))
+  },
+)
 
 t.test('moby#26946: where no datagram passes at all, members watch over links and a death is still found', async (t) => {
   const sim = new OverlaySim({ members: 30, seed: 2, swim: { lanes: 'stream' } })
-  const peace = eventsDuring(sim, () => sim.run(30_000))
-  t.strictSame(peace, [], 'nobody says anything')
+  const idleEvents = eventsDuring(sim, () => sim.run(30_000))
+  t.strictSame(idleEvents, [], 'nobody says anything')
   sim.kill(7)
   const tookMs = sim.runUntil(
     () => others(sim, 7).every((index) => sim.core(index).member(sim.idOf(7))?.state === 'dead'),
@@ -265,7 +268,7 @@ t.test('moby#36311: four seconds without any network of one member are over two 
 })
 
 t.test('alertmanager#1909: a group of two detects a lost machine and tolerates packet loss', async (t) => {
-  const peace = keepPeace({ members: 2, seed: 8, conditions: { lossRate: 0.2 } }, 600_000)
+  const peace = measureSteadyState({ members: 2, seed: 8, conditions: { lossRate: 0.2 } }, 600_000)
   t.equal(peace.falseDead, 0)
   const sim = new OverlaySim({ members: 2, seed: 9 })
   sim.run(2000)
@@ -326,7 +329,7 @@ t.test('a firewall that refuses one member’s connections does not get a live m
 
 t.test('scylla#16410: across a continent (150 ± 20 ms, 2 % loss) nobody flaps', async (t) => {
   const conditions = { latencyMinMs: 65, latencyMaxMs: 85, lossRate: 0.02 }
-  const peace = keepPeace({ members: 30, seed: 20, conditions }, 300_000)
+  const peace = measureSteadyState({ members: 30, seed: 20, conditions }, 300_000)
   t.equal(peace.falseDead, 0)
   t.equal(peace.suspicions, 0)
 })
@@ -378,7 +381,7 @@ t.test('T9: members that stop for up to 25 s, over and over, are never declared 
     [128, 16],
   ] as const) {
     for (const pausedMs of [8000, 25_000]) {
-      const peace = keepPeace({ members, seed: 25 }, 60_000, pauseRepeatedly(count, pausedMs, 500))
+      const peace = measureSteadyState({ members, seed: 25 }, 60_000, pauseRepeatedly(count, pausedMs, 500))
       t.equal(peace.falseDead, 0, `${count} of ${members}, ${pausedMs} ms`)
     }
   }

@@ -6,7 +6,7 @@
 import t from 'tap'
 import { resolveSwimOptions } from '../../../lib/overlay/swim/index.js'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
-import { alive, Lonely, nodeId, of } from './lonely.js'
+import { alive, IsolatedMember, nodeId, packetsOfType } from './lonely.js'
 
 t.test('an expired tombstone is not restored by members that still hold it', async (t) => {
   const sim = new OverlaySim({ members: 6, seed: 21, swim: { tombstoneMs: 40_000 } })
@@ -37,27 +37,27 @@ t.test('an expired tombstone is not restored by members that still hold it', asy
 })
 
 t.test('anti-entropy sends a death only to members that still consider the dead member present', async (t) => {
-  const one = new Lonely(4, resolveSwimOptions(), [{ ...alive(3), state: 'dead' }])
+  const one = new IsolatedMember(4, resolveSwimOptions(), [{ ...alive(3), state: 'dead' }])
   const briefs = [alive(1), alive(2), { ...alive(4), state: 'dead' as const }, { ...alive(5), state: 'left' as const }, alive(6)]
   one.requestSync(2)
   const sent = one.receive(2, { type: 'briefs', count: 1, buckets: [0], briefs })
   t.strictSame(
-    of(sent, 'pull').flatMap(({ message }) => message.ids),
+    packetsOfType(sent, 'pull').flatMap(({ message }) => message.ids),
     [nodeId(4), nodeId(6)],
     'asked for: who died unheard of, and who came',
   )
-  t.strictSame(of(sent, 'share'), [], 'nothing is sent, because the members that the peer lacks are gone')
+  t.strictSame(packetsOfType(sent, 'share'), [], 'nothing is sent, because the members that the peer lacks are gone')
 })
 
 t.test('member tables that differ only in dead members have the same digest', async (t) => {
-  const [one, other] = [new Lonely(4), new Lonely(4, resolveSwimOptions(), [{ ...alive(9), state: 'dead' }])]
+  const [one, other] = [new IsolatedMember(4), new IsolatedMember(4, resolveSwimOptions(), [{ ...alive(9), state: 'dead' }])]
   t.equal(one.core.digest, other.core.digest)
   t.equal(other.core.knownCount, one.core.knownCount + 1)
-  t.strictSame(of(one.receive(2, { type: 'ping', seq: 1, digest: other.core.digest }), 'sync'), [])
+  t.strictSame(packetsOfType(one.receive(2, { type: 'ping', seq: 1, digest: other.core.digest }), 'sync'), [])
 })
 
 t.test('tombstones from a previous run expire too', async (t) => {
-  const one = new Lonely(10, resolveSwimOptions({ tombstoneMs: 5_000 }), [
+  const one = new IsolatedMember(10, resolveSwimOptions({ tombstoneMs: 5_000 }), [
     { ...alive(5), state: 'dead' },
     { ...alive(6), state: 'left' },
   ])

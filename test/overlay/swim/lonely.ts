@@ -32,7 +32,7 @@ export function suspect(number: number, saw: Accusation['saw'], ...by: readonly 
 }
 
 /** Member 1 of a group of `size`. No other member runs, so the test supplies all input. */
-export class Lonely {
+export class IsolatedMember {
   readonly core: SwimCore
   nowMs = 0
   /** Test connections that the core requested and that have no result yet. */
@@ -46,7 +46,7 @@ export class Lonely {
     const known = new Map([...Array.from({ length: size }, (_, at) => alive(at + 1)), ...gone].map((each) => [each.id, each]))
     const roster = new Roster([...known.values()])
     this.core = new SwimCore({ id: nodeId(1), epoch: 1, address: 'h1:1', options: swim, random: seededRandom(7), roster })
-    this.#take(this.core.start(0))
+    this.#recordEffects(this.core.start(0))
   }
 
   /** Advances time, firing each timer exactly when it is due. Returns the packets sent. */
@@ -54,7 +54,7 @@ export class Lonely {
     const end = this.nowMs + durationMs
     while (this.core.wakeAtMs <= end) {
       this.nowMs = Math.max(this.nowMs, this.core.wakeAtMs)
-      this.#take(this.core.tick(this.nowMs))
+      this.#recordEffects(this.core.tick(this.nowMs))
     }
     this.nowMs = end
     return this.#sent.splice(0)
@@ -63,25 +63,25 @@ export class Lonely {
   /** Simulates a stall, so that the next timer fires late. */
   stall(lateMs: number): SwimPacket[] {
     this.nowMs = Math.max(this.nowMs, this.core.wakeAtMs) + lateMs
-    this.#take(this.core.tick(this.nowMs))
+    this.#recordEffects(this.core.tick(this.nowMs))
     return this.#sent.splice(0)
   }
 
   receive(from: number, message: SwimMessage, records: readonly MemberRecord[] = []): SwimPacket[] {
     const packet = { to: nodeId(1), from: nodeId(from), epoch: 1, incarnation: 1, message, records }
-    this.#take(this.core.receive(this.nowMs, packet, 'datagram'))
+    this.#recordEffects(this.core.receive(this.nowMs, packet, 'datagram'))
     return this.#sent.splice(0)
   }
 
   /** Sends that member a sync request, so that its briefs (summaries of member records) are accepted afterwards. */
   requestSync(number: number): SwimPacket[] {
-    this.#take(this.core.join(this.nowMs, [nodeId(number)]))
+    this.#recordEffects(this.core.join(this.nowMs, [nodeId(number)]))
     return this.#sent.splice(0)
   }
 
   /** Reports what happened to a link or a test connection to `peer`. */
   evidence(peer: NodeId, saw: PeerEvidence): SwimPacket[] {
-    this.#take(this.core.evidence(this.nowMs, peer, saw))
+    this.#recordEffects(this.core.evidence(this.nowMs, peer, saw))
     return this.#sent.splice(0)
   }
 
@@ -89,7 +89,7 @@ export class Lonely {
     return this.core.member(nodeId(number))?.state
   }
 
-  #take(effects: readonly SwimEffect[]): void {
+  #recordEffects(effects: readonly SwimEffect[]): void {
     for (const effect of effects) {
       if (effect.type === 'send') this.#sent.push(effect.packet)
       if (effect.type === 'triage') this.triages.push(effect.peer)
@@ -98,7 +98,7 @@ export class Lonely {
   }
 }
 
-export function of<T extends SwimMessage['type']>(
+export function packetsOfType<T extends SwimMessage['type']>(
   packets: readonly SwimPacket[],
   type: T,
 ): (SwimPacket & { message: Extract<SwimMessage, { type: T }> })[] {

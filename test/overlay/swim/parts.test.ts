@@ -250,8 +250,8 @@ t.test('a table built on a roster has the same records, counts and digest as a t
           table.predecessors(from, 5).map(({ id }) => id),
           ring.reverse().slice(0, 5),
         )
-        const shelved = Array.from({ length: 8 }, (_, bucket) => table.inBucket(bucket, 8)).flat()
-        t.equal(shelved.length, sorted.length)
+        const bucketed = Array.from({ length: 8 }, (_, bucket) => table.inBucket(bucket, 8)).flat()
+        t.equal(bucketed.length, sorted.length)
       }
       t.equal(onRoster.digest, filled.digest)
     }),

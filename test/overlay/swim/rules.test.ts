@@ -10,22 +10,22 @@ import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { type MemberProfile, type MemberRecord, packetBytes, roundTripMs } from '../../../lib/overlay/swim/index.js'
 import { bucketOf } from '../../../lib/overlay/swim/member-table.js'
-import { alive, Lonely, nodeId, of, suspect } from './lonely.js'
+import { alive, IsolatedMember, nodeId, packetsOfType, suspect } from './lonely.js'
 
 const refuted = (number: number): MemberRecord => ({ ...alive(number), incarnation: 2, profile: undefined })
 
 t.test('updates are piggybacked on pings and acks', async (t) => {
-  const one = new Lonely(30)
+  const one = new IsolatedMember(30)
   one.receive(2, { type: 'gossip' }, [suspect(3, 'silent', 2)])
-  const [ack] = of(one.receive(4, { type: 'ping', seq: 1, digest: one.core.digest }), 'ack')
+  const [ack] = packetsOfType(one.receive(4, { type: 'ping', seq: 1, digest: one.core.digest }), 'ack')
   t.ok(
     ack?.records.some(({ id }) => id === nodeId(3)),
     'on an ack',
   )
-  let ping: ReturnType<Lonely['pass']>[number] | undefined
+  let ping: ReturnType<IsolatedMember['pass']>[number] | undefined
   for (let number = 10; ping === undefined; number++) {
     one.receive(2, { type: 'gossip' }, [suspect(number, 'silent', 2)])
-    ;[ping] = of(one.pass(50), 'ping')
+    ;[ping] = packetsOfType(one.pass(50), 'ping')
   }
   t.ok(
     ping.records.some(({ id }) => id !== ping.to),
@@ -34,13 +34,13 @@ t.test('updates are piggybacked on pings and acks', async (t) => {
 })
 
 t.test('ring observers: an accuser sends its accusation to the suspect’s neighbours at once', async (t) => {
-  const one = new Lonely(40)
-  let [sent, accused] = [[] as ReturnType<Lonely['pass']>, 0]
+  const one = new IsolatedMember(40)
+  let [sent, accused] = [[] as ReturnType<IsolatedMember['pass']>, 0]
   while (accused === 0) {
     sent = one.pass(1)
     accused = Number(one.core.members().find(({ state }) => state === 'suspect')?.id ?? 0)
   }
-  const alreadySent = of(sent, 'gossip').filter(({ records }) =>
+  const alreadySent = packetsOfType(sent, 'gossip').filter(({ records }) =>
     records.some(({ id, state }) => Number(id) === accused && state === 'suspect'),
   )
   const around = [-5, -4, -3, -2, -1, 1, 2, 3, 4, 5]
@@ -62,10 +62,10 @@ t.test('ring observers: a member probes an accused successor at once, and other 
     [7, false],
     [30, false],
   ] as const) {
-    const one = new Lonely(40)
+    const one = new IsolatedMember(40)
     const sent = one.receive(20, { type: 'gossip' }, [suspect(accused, 'silent', 20)])
     t.equal(
-      of(sent, 'ping').some(({ to }) => to === nodeId(accused)),
+      packetsOfType(sent, 'ping').some(({ to }) => to === nodeId(accused)),
       isWatched,
       `member ${accused}`,
     )
@@ -73,14 +73,14 @@ t.test('ring observers: a member probes an accused successor at once, and other 
 })
 
 t.test('a stall worsens a member’s health score', async (t) => {
-  const one = new Lonely(10)
+  const one = new IsolatedMember(10)
   t.equal(one.core.healthScore, 0)
   one.stall(3_000)
   t.equal(one.core.healthScore, 1)
 })
 
 t.test('a timer started right after a clock jump is not delayed by the jump', async (t) => {
-  const one = new Lonely(2)
+  const one = new IsolatedMember(2)
   one.nowMs += 3_600_000
   one.evidence(nodeId(2), 'reset') // before the next tick
   one.pass(10_000)
@@ -88,11 +88,11 @@ t.test('a timer started right after a clock jump is not delayed by the jump', as
 })
 
 t.test('coordinates estimate the round-trip time to a member from its probes', async (t) => {
-  const one = new Lonely(2)
+  const one = new IsolatedMember(2)
   const there = one.core.coordinate
   for (let round = 0; round < 60; round++) {
-    let [ping] = of(one.pass(1), 'ping')
-    while (ping === undefined) [ping] = of(one.pass(1), 'ping')
+    let [ping] = packetsOfType(one.pass(1), 'ping')
+    while (ping === undefined) [ping] = packetsOfType(one.pass(1), 'ping')
     one.pass(40)
     one.receive(2, { type: 'ack', seq: ping.message.seq, digest: one.core.digest, coordinate: there })
   }
@@ -106,7 +106,7 @@ t.test('neo4j#5667: accusers who are suspected themselves take nobody down; othe
     [true, 'suspect'],
     [false, 'dead'],
   ] as const) {
-    const one = new Lonely(12)
+    const one = new IsolatedMember(12)
     if (isSuspected) one.receive(8, { type: 'gossip' }, [suspect(6, 'silent', 8), suspect(7, 'silent', 8)])
     one.receive(8, { type: 'gossip' }, [suspect(5, 'refused', 6, 7)])
     one.pass(500)
@@ -119,7 +119,7 @@ t.test('consul#5928: an accuser refuted by five members does not count as a witn
     [[2, 3, 4, 5, 6], 'suspect'],
     [[2, 3, 4, 5], 'dead'],
   ] as const) {
-    const one = new Lonely(12)
+    const one = new IsolatedMember(12)
     for (const number of wrong) {
       one.receive(9, { type: 'gossip' }, [suspect(number, 'silent', 9)])
       one.receive(number, { type: 'gossip' }, [refuted(number)])
@@ -132,7 +132,7 @@ t.test('consul#5928: an accuser refuted by five members does not count as a witn
 
 t.test('serf#627: when it is our own network that fails, silence is held against nobody', async (t) => {
   const suspected = (saw: 'local' | 'silent'): number => {
-    const one = new Lonely(10)
+    const one = new IsolatedMember(10)
     for (let ms = 0; ms < 10_000; ms++) {
       one.pass(1)
       for (const peer of one.triages.splice(0)) one.evidence(peer as NodeId, saw)
@@ -145,44 +145,45 @@ t.test('serf#627: when it is our own network that fails, silence is held against
 
 t.test('a witnessed death in a bulk sync is accepted unless a dead member has returned', async (t) => {
   const dead = (...by: readonly number[]): MemberRecord => ({ ...suspect(20, 'silent', ...by), state: 'dead' })
-  const much = Array.from({ length: 10 }, (_, at): MemberRecord => ({ ...alive(21 + at), profile: undefined }))
-  const isRequested = (sent: ReturnType<Lonely['receive']>): boolean => of(sent, 'ping').some(({ to }) => to === nodeId(20))
+  const bulkRecords = Array.from({ length: 10 }, (_, at): MemberRecord => ({ ...alive(21 + at), profile: undefined }))
+  const isProbed = (sent: ReturnType<IsolatedMember['receive']>): boolean =>
+    packetsOfType(sent, 'ping').some(({ to }) => to === nodeId(20))
 
-  const undivided = new Lonely(40)
-  t.notOk(isRequested(undivided.receive(8, { type: 'share' }, [dead(8, 9), ...much])))
+  const undivided = new IsolatedMember(40)
+  t.notOk(isProbed(undivided.receive(8, { type: 'share' }, [dead(8, 9), ...bulkRecords])))
   t.equal(undivided.stateOf(20), 'dead', 'two witnesses')
   t.equal(undivided.core.load.rumours, 0, 'and it is not passed on: it is old')
 
-  const unproven = new Lonely(40)
-  t.ok(isRequested(unproven.receive(8, { type: 'share' }, [dead(8), ...much])), 'one witness: it is asked itself')
+  const unproven = new IsolatedMember(40)
+  t.ok(isProbed(unproven.receive(8, { type: 'share' }, [dead(8), ...bulkRecords])), 'one witness: it is asked itself')
   t.equal(unproven.stateOf(20), 'alive')
 
   // After a partition, the other side reports our live members as dead, with witnesses, just like real deaths.
-  const reunited = new Lonely(40)
+  const reunited = new IsolatedMember(40)
   reunited.receive(8, { type: 'gossip' }, [{ ...suspect(30, 'silent', 8, 9), state: 'dead' }])
   reunited.receive(8, { type: 'gossip' }, [refuted(30)])
-  t.ok(isRequested(reunited.receive(8, { type: 'share' }, [dead(8, 9), ...much])), 'it is asked itself')
+  t.ok(isProbed(reunited.receive(8, { type: 'share' }, [dead(8, 9), ...bulkRecords])), 'it is asked itself')
   t.equal(reunited.stateOf(20), 'alive')
   reunited.receive(8, { type: 'gossip' }, [dead(8, 9)])
   t.equal(reunited.stateOf(20), 'dead', 'the verdict is accepted as a rumour')
 
-  const calledDead = new Lonely(40)
+  const calledDead = new IsolatedMember(40)
   calledDead.receive(8, { type: 'gossip' }, [{ ...suspect(1, 'silent', 8, 9), state: 'dead' }])
-  calledDead.receive(8, { type: 'share' }, [dead(8, 9), ...much])
+  calledDead.receive(8, { type: 'share' }, [dead(8, 9), ...bulkRecords])
   t.equal(calledDead.stateOf(20), 'alive', 'a member declared dead infers a partition')
 
-  const restarted = new Lonely(40)
+  const restarted = new IsolatedMember(40)
   restarted.receive(8, { type: 'gossip' }, [{ ...suspect(30, 'silent', 8, 9), state: 'dead' }])
   restarted.receive(8, { type: 'gossip' }, [{ ...alive(30), epoch: 2 }])
-  restarted.receive(8, { type: 'share' }, [dead(8, 9), ...much])
+  restarted.receive(8, { type: 'share' }, [dead(8, 9), ...bulkRecords])
   t.equal(restarted.stateOf(20), 'dead', 'a new process where one had died is no reunion')
 })
 
 t.test('anti-entropy: every bucket is sent complete and within the packet limit, at any group size', async (t) => {
   const size = 3_000
   for (const requested of [1, 16, 256]) {
-    const one = new Lonely(size)
-    const response = of(one.receive(2, { type: 'sync', buckets: new Uint32Array(requested) }), 'briefs')
+    const one = new IsolatedMember(size)
+    const response = packetsOfType(one.receive(2, { type: 'sync', buckets: new Uint32Array(requested) }), 'briefs')
     t.ok(Math.max(...response.map(packetBytes)) <= 1_200, 'no packet is too long')
     const sent = new Set<NodeId>()
     for (const { message } of response) {
@@ -193,7 +194,7 @@ t.test('anti-entropy: every bucket is sent complete and within the packet limit,
     t.equal(sent.size, size, `${requested} asked for`)
 
     // The receiver pulls the records it lacks and sends those the peer lacks, which here is only its own.
-    const newcomer = new Lonely(1)
+    const newcomer = new IsolatedMember(1)
     const [wanted, offered] = [new Set<NodeId>(), new Set<NodeId>()]
     newcomer.receive(2, { type: 'gossip' }, [alive(2)])
     newcomer.receive(2, { type: 'gossip' }, [alive(size + 1)])
@@ -212,8 +213,8 @@ t.test('anti-entropy: after a partition the sides probe the accused instead of e
   const dead = (number: number): MemberRecord => ({ ...suspect(number, 'silent', 8, 9), state: 'dead' })
   // The other side considers member 20 dead and member 25 alive. We consider 20 alive and 25 dead.
   const briefs = Array.from({ length: 40 }, (_, at) => (at + 1 === 20 ? { ...alive(20), state: 'dead' as const } : alive(at + 1)))
-  const meet = (isReunion: boolean): ReturnType<Lonely['receive']> => {
-    const one = new Lonely(40)
+  const meet = (isReunion: boolean): ReturnType<IsolatedMember['receive']> => {
+    const one = new IsolatedMember(40)
     one.receive(8, { type: 'gossip' }, [dead(25), dead(30)])
     one.receive(8, { type: 'gossip' }, [isReunion ? refuted(30) : { ...alive(30), epoch: 2 }])
     one.pass(2_000)
@@ -221,9 +222,10 @@ t.test('anti-entropy: after a partition the sides probe the accused instead of e
     return one.receive(8, { type: 'briefs', count: 1, buckets: [0], briefs })
   }
   const numbersOf = (ids: Iterable<NodeId>): number[] => [...ids].map(Number)
-  const wanted = (sent: ReturnType<typeof meet>): number[] => numbersOf(of(sent, 'pull').flatMap(({ message }) => message.ids))
+  const wanted = (sent: ReturnType<typeof meet>): number[] =>
+    numbersOf(packetsOfType(sent, 'pull').flatMap(({ message }) => message.ids))
   const offered = (sent: ReturnType<typeof meet>): number[] =>
-    numbersOf(of(sent, 'share').flatMap(({ records }) => records.map(({ id }) => id)))
+    numbersOf(packetsOfType(sent, 'share').flatMap(({ records }) => records.map(({ id }) => id)))
 
   const [usual, reunion] = [meet(false), meet(true)]
   t.ok(wanted(usual).includes(20) && offered(usual).includes(25), 'verdicts are synced like other records')
@@ -235,7 +237,7 @@ t.test('anti-entropy: after a partition the sides probe the accused instead of e
 })
 
 t.test('anti-entropy: a steady trickle of updates does not postpone a sync forever', async (t) => {
-  const one = new Lonely(200)
+  const one = new IsolatedMember(200)
   one.pass(1_000)
   let requests = 0
   for (let round = 0; round < 60; round++) {
@@ -244,14 +246,14 @@ t.test('anti-entropy: a steady trickle of updates does not postpone a sync forev
       ...one.receive(8, { type: 'gossip' }, [{ ...alive(20 + round), incarnation: 2, profile: undefined }]),
       ...one.pass(100),
     ]
-    requests += of(sent, 'sync').length
+    requests += packetsOfType(sent, 'sync').length
   }
   t.ok(requests >= 1 && requests <= 4, `${requests} times in six seconds`)
 })
 
 t.test('rumours go to suspects only if no other member is available', async (t) => {
   const others = [4, 5, 6] // the successors that it observes
-  const one = new Lonely(40)
+  const one = new IsolatedMember(40)
   one.receive(
     2,
     { type: 'gossip' },
@@ -264,13 +266,13 @@ t.test('rumours go to suspects only if no other member is available', async (t) 
     toThem.every(({ to, records }) => records.every(({ id }) => id === to)),
     'and told what is said of themselves',
   )
-  const pair = new Lonely(2)
+  const pair = new IsolatedMember(2)
   pair.receive(2, { type: 'gossip' }, [suspect(2, 'silent', 2)])
-  t.ok(of(pair.pass(1_000), 'gossip').length > 0)
+  t.ok(packetsOfType(pair.pass(1_000), 'gossip').length > 0)
 })
 
 t.test('a neighbour that restarts at a new address before it is suspected is linked at that address', async (t) => {
-  const one = new Lonely(4)
+  const one = new IsolatedMember(4)
   t.same(one.neighbours, ['h2:1', 'h3:1', 'h4:1'])
   const moved = (number: number, address: string): MemberRecord => {
     const { profile, ...rest } = alive(number)
@@ -286,10 +288,10 @@ t.test('a neighbour that restarts at a new address before it is suspected is lin
 })
 
 t.test('a relay that cannot ping sends a nack at once, and a busy relay is free within ten seconds', async (t) => {
-  const one = new Lonely(10)
-  const request = (seq: number, target: NodeId, remainingMs = 65_535): ReturnType<Lonely['receive']> =>
+  const one = new IsolatedMember(10)
+  const request = (seq: number, target: NodeId, remainingMs = 65_535): ReturnType<IsolatedMember['receive']> =>
     one.receive(2, { type: 'ping-req', seq, target, remainingMs })
-  const nacks = (sent: ReturnType<typeof request>): number[] => of(sent, 'nack').map(({ message }) => message.seq)
+  const nacks = (sent: ReturnType<typeof request>): number[] => packetsOfType(sent, 'nack').map(({ message }) => message.seq)
   t.same(nacks(request(1, nodeId(99))), [1], 'nobody it knows')
   for (let seq = 2; seq < 2 + 1_024; seq++) t.same(nacks(request(seq, nodeId(3))), [])
   t.same(nacks(request(5_000, nodeId(3))), [5_000], 'too much asked')
@@ -298,8 +300,8 @@ t.test('a relay that cannot ping sends a nack at once, and a busy relay is free 
 })
 
 t.test('a refusal counts only if this member or another accuser could connect before', async (t) => {
-  const refusedBy = (...by: readonly number[]): Lonely => {
-    const one = new Lonely(40)
+  const refusedBy = (...by: readonly number[]): IsolatedMember => {
+    const one = new IsolatedMember(40)
     if (by.length > 0) one.receive(8, { type: 'gossip' }, [suspect(2, 'refused', ...by)])
     one.evidence(nodeId(2), 'refused')
     one.pass(150)
@@ -307,7 +309,7 @@ t.test('a refusal counts only if this member or another accuser could connect be
   }
   t.equal(refusedBy().stateOf(2), 'alive', 'our refusal alone does not count, as the member may be undialable')
   t.equal(refusedBy(8).stateOf(2), 'dead', 'a second one')
-  const watcher = new Lonely(40)
+  const watcher = new IsolatedMember(40)
   watcher.receive(8, { type: 'gossip' }, [suspect(2, 'refused', 8)])
   t.ok(watcher.triages.includes(nodeId(2)), 'an observer probes at once')
   watcher.receive(
@@ -316,24 +318,25 @@ t.test('a refusal counts only if this member or another accuser could connect be
     Array.from({ length: 30 }, (_, at) => ({ ...suspect(2, 'refused', 8), incarnation: at + 2 })),
   )
   t.equal(watcher.triages.filter((id) => id === nodeId(2)).length, 1, 'once for each probe, whatever is said meanwhile')
-  const other = new Lonely(40)
+  const other = new IsolatedMember(40)
   other.receive(8, { type: 'gossip' }, [suspect(20, 'refused', 8)])
   t.notOk(other.triages.includes(nodeId(20)), 'and not everybody')
 })
 
 t.test('a member whose host accepts connections is pinged once more before it is marked degraded', async (t) => {
-  const one = new Lonely(10)
+  const one = new IsolatedMember(10)
   while (one.triages.length === 0) one.pass(1)
   const [peer] = one.triages.splice(0) as [NodeId]
-  t.ok(of(one.evidence(peer, 'accepting'), 'ping').some(({ to }) => to === peer))
+  t.ok(packetsOfType(one.evidence(peer, 'accepting'), 'ping').some(({ to }) => to === peer))
   one.pass(1_000)
   t.equal(one.core.member(peer)?.state, 'degraded', 'and is, when it does not answer that either')
 })
 
 t.test('an unroutable or unresolvable host is suspected when relays show that our network works', async (t) => {
-  const one = new Lonely(10)
+  const one = new IsolatedMember(10)
   for (let ms = 0; ms < 10_000; ms++) {
-    for (const { to, message } of of(one.pass(1), 'ping-req')) one.receive(Number(to), { type: 'nack', seq: message.seq })
+    for (const { to, message } of packetsOfType(one.pass(1), 'ping-req'))
+      one.receive(Number(to), { type: 'nack', seq: message.seq })
     for (const peer of one.triages.splice(0)) one.evidence(peer, 'local')
   }
   t.ok(one.core.members().some(({ state }) => state === 'suspect'))

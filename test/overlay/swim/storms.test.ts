@@ -17,11 +17,11 @@ import {
   type SwimPacket,
 } from '../../../lib/overlay/swim/index.js'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
-import { alive, Lonely, nodeId, of, suspect } from './lonely.js'
+import { alive, IsolatedMember, nodeId, packetsOfType, suspect } from './lonely.js'
 
 t.test('consul#9927, #14200: rumours of thousands of deaths stay bounded and drain, and a leave goes first', async (t) => {
   const size = 3_000
-  const one = new Lonely(size)
+  const one = new IsolatedMember(size)
   for (let from = 21; from <= size; from += 20) {
     const dead = Array.from(
       { length: Math.min(20, size + 1 - from) },
@@ -32,7 +32,7 @@ t.test('consul#9927, #14200: rumours of thousands of deaths stay bounded and dra
   t.equal(one.core.members().filter(({ state }) => state === 'dead').length, size - 20)
   t.equal(one.core.load.rumours, 2_048)
   one.receive(3, { type: 'gossip' }, [{ ...alive(5), incarnation: 2, state: 'left', profile: undefined }])
-  const next = of(one.pass(250), 'gossip')
+  const next = packetsOfType(one.pass(250), 'gossip')
   t.ok(
     next.some(({ records }) => records.some(({ id, state }) => id === nodeId(5) && state === 'left')),
     'before thousands that came earlier',
@@ -55,8 +55,8 @@ t.test('serf#606, consul#8343: duplicate and repeated leaves cause no lasting tr
   sim.kill(3)
   sim.run(10_000)
   t.equal(rumours(), 0, 'it has gone round')
-  const farewell = sim.core(0).record(sim.idOf(3)) as MemberRecord
-  t.equal(farewell.state, 'left')
+  const leaveRecord = sim.core(0).record(sim.idOf(3)) as MemberRecord
+  t.equal(leaveRecord.state, 'left')
   const sendToAll = (record: MemberRecord): void => {
     for (const index of sim.live()) {
       const packet = {
@@ -70,9 +70,9 @@ t.test('serf#606, consul#8343: duplicate and repeated leaves cause no lasting tr
       sim.command(index, (core, nowMs) => core.receive(nowMs, packet, 'datagram'))
     }
   }
-  sendToAll(farewell)
+  sendToAll(leaveRecord)
   t.equal(rumours(), 0, 'a duplicate is not spread')
-  sendToAll({ ...farewell, incarnation: farewell.incarnation + 1 })
+  sendToAll({ ...leaveRecord, incarnation: leaveRecord.incarnation + 1 })
   t.equal(rumours(), 29, 'another one is, once')
   sim.run(10_000)
   t.equal(rumours(), 0)
@@ -88,7 +88,7 @@ t.test('serf#78: rumours do not pile up where there is nobody to tell', async (t
 })
 
 /** One member that knows 2,999 others, none of which is running. */
-function crowd(): { readonly core: SwimCore; readonly idAt: (at: number) => NodeId } {
+function memberOfLargeGroup(): { readonly core: SwimCore; readonly idAt: (at: number) => NodeId } {
   const idAt = (at: number): NodeId => `m${String(at).padStart(11, '0')}` as NodeId
   const records = Array.from({ length: 3_000 }, (_, at): MemberRecord => {
     const profile = { version: 1, address: `10.0.${at >> 8}.${at & 255}:7946`, lanes: 'both', meta: new Uint8Array(0) } as const
@@ -101,7 +101,7 @@ function crowd(): { readonly core: SwimCore; readonly idAt: (at: number) => Node
 t.test(
   'memberlist#158: 3,000 members that ask for everything at once are answered by and by, and all of them in the end',
   async (t) => {
-    const { core, idAt } = crowd()
+    const { core, idAt } = memberOfLargeGroup()
     core.start(0)
     for (let at = 1; at < 3_000; at++) core.evidence(0, idAt(at), 'linked')
     /** Requests a full sync as member `at`, and returns the size of the response in bytes. */
@@ -132,36 +132,36 @@ t.test(
 )
 
 t.test('endless small requests are answered without using the budget reserved for others', async (t) => {
-  const { core, idAt } = crowd()
+  const { core, idAt } = memberOfLargeGroup()
   core.start(0)
   for (const at of [1, 2]) core.evidence(0, idAt(at), 'linked')
   const bytesOf = (effects: ReturnType<SwimCore['tick']>): number =>
     effects.reduce((sum, effect) => sum + (effect.type === 'send' ? packetBytes(effect.packet) : 0), 0)
-  const hear = (nowMs: number, at: number, message: SwimPacket['message']): number =>
+  const responseBytes = (nowMs: number, at: number, message: SwimPacket['message']): number =>
     bytesOf(core.receive(nowMs, { to: idAt(0), from: idAt(at), epoch: 1, incarnation: 1, message, records: [] }, 'link'))
   const few = Array.from({ length: 8 }, (_, at) => idAt(at + 10))
   let offered = 0
-  for (let round = 0; round < 50_000; round++) offered += hear(0, 1, { type: 'pull', ids: few })
+  for (let round = 0; round < 50_000; round++) offered += responseBytes(0, 1, { type: 'pull', ids: few })
   t.ok(offered > 16 * 2 ** 20, 'that was much')
   const everything = { type: 'sync', buckets: new Uint32Array(256) } as const
-  t.ok(hear(0, 2, everything) > 3_000 * 21, 'another one is answered at once')
+  t.ok(responseBytes(0, 2, everything) > 3_000 * 21, 'another one is answered at once')
 })
 
 t.test('dskit#192, #525: pending work stays small when none of 3,000 members answers', async (t) => {
-  const { core } = crowd()
+  const { core } = memberOfLargeGroup()
   const dials: number[] = []
   const [sent, seen]: [number[], string[]] = [[], []]
-  const carry = (nowMs: number, effects: ReturnType<SwimCore['tick']>): void => {
+  const recordEffects = (nowMs: number, effects: ReturnType<SwimCore['tick']>): void => {
     for (const effect of effects) {
       if (effect.type === 'send') sent.push(nowMs)
       else if (effect.type === 'event') seen.push(effect.event.type)
       else if (effect.type === 'triage') dials.push(nowMs + effect.timeoutMs)
     }
   }
-  carry(0, core.start(0))
+  recordEffects(0, core.start(0))
   const most = { dials: 0, sends: 0 }
   for (let nowMs = core.wakeAtMs; nowMs <= 300_000; nowMs = core.wakeAtMs) {
-    carry(nowMs, core.tick(nowMs))
+    recordEffects(nowMs, core.tick(nowMs))
     while ((dials[0] ?? nowMs) < nowMs) dials.shift()
     while ((sent[0] ?? nowMs) < nowMs - 1_000) sent.shift()
     most.dials = Math.max(most.dials, dials.length)

@@ -153,7 +153,7 @@ t.test('members whose datagrams are blocked warn once and stay in the group', as
 })
 
 /** A runner with fake links. `sent` collects its messages, and `kept` holds the nodes that it wants links to. */
-function alone(clock: ManualClock) {
+function isolatedRunner(clock: ManualClock) {
   type Listener = (from: { readonly node: string }, message: Uint8Array) => void
   const listeners: Listener[] = []
   const sent: Uint8Array[] = []
@@ -178,10 +178,10 @@ function alone(clock: ManualClock) {
 }
 
 t.test('malformed packets and packets with a forged sender are counted and dropped', async (t) => {
-  const { runner, receive } = alone(new ManualClock())
+  const { runner, receive } = isolatedRunner(new ManualClock())
   runner.start()
   receive('other0000000', Buffer.from('nonsense'))
-  const { runner: liar, sent } = alone(new ManualClock())
+  const { runner: liar, sent } = isolatedRunner(new ManualClock())
   liar.start()
   liar.evidence('other0000000', 'linked')
   t.equal(sent.length, 1)
@@ -192,7 +192,7 @@ t.test('malformed packets and packets with a forged sender are counted and dropp
 
 t.test('at most eight of a thousand dead members without UDP are redialled at a time', async (t) => {
   const clock = new ManualClock()
-  const { runner, kept, receive } = alone(clock)
+  const { runner, kept, receive } = isolatedRunner(clock)
   runner.start()
   runner.evidence('other0000000', 'linked')
   const lost = Array.from({ length: 1_000 }, (_each, at): MemberRecord => {
@@ -228,7 +228,7 @@ t.test('a member raises its incarnation after its host slept for an hour', async
     now: () => clock.now(),
   })
   sleeper.after = (delayMs, action) => clock.after(delayMs, action)
-  const { runner } = alone(sleeper)
+  const { runner } = isolatedRunner(sleeper)
   runner.start()
   clock.advance(3000)
   incarnation = runner.member('self00000000')?.incarnation ?? 0

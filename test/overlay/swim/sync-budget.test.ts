@@ -53,14 +53,14 @@ t.test('an occasional requester waits at most a second plus one reply to each ot
 })
 
 t.test('the whole budget is used, with one requester or many', (t) => {
-  for (const completers of [1, 2, 50, 3_000]) {
+  for (const requesters of [1, 2, 50, 3_000]) {
     const budget = new SyncBudget()
     let bytes = 0
     for (let nowMs = 0; nowMs < 10_000; nowMs += 5) {
-      for (let at = 0; at < completers; at++) if (request(budget, idOf(at), nowMs, 100_000)) bytes += 100_000
+      for (let at = 0; at < requesters; at++) if (request(budget, idOf(at), nowMs, 100_000)) bytes += 100_000
     }
     const mostBytes = 4 * megabyte + 10_000 * 8 * 1024
-    t.ok(bytes > 0.95 * mostBytes && bytes < 1.1 * mostBytes, `${completers} askers got ${bytes} of ${mostBytes}`)
+    t.ok(bytes > 0.95 * mostBytes && bytes < 1.1 * mostBytes, `${requesters} askers got ${bytes} of ${mostBytes}`)
   }
   t.end()
 })

@@ -3,7 +3,7 @@
  * groups. `npm run bench:overlay -- --sim` runs the long form.
  *
  * `detectDeath` crashes a process or powers off a machine, and measures how long the first member, the leader and all members
- * take to notice. `keepPeace` measures traffic and false detections while no member dies.
+ * take to notice. `measureSteadyState` measures traffic and false detections while no member dies.
  */
 import t, { type Test } from 'tap'
 import {
@@ -11,7 +11,7 @@ import {
   detectDeath,
   healPartition,
   joinAll,
-  keepPeace,
+  measureSteadyState,
   meetAgain,
   OverlaySim,
   restartAll,
@@ -27,7 +27,7 @@ function median(values: readonly (number | undefined)[]): number {
 }
 
 /** Asserts that the median over all seeds meets the target, and that the worst seed takes at most twice the target. */
-function within(t: Test, name: string, values: readonly (number | undefined)[], barMs: number): void {
+function assertMeetsTarget(t: Test, name: string, values: readonly (number | undefined)[], barMs: number): void {
   const middle = median(values)
   t.ok(middle <= barMs, `${name}: median ${middle} ms of at most ${barMs}`)
   const worst = Math.max(...values.map((value) => value ?? Number.POSITIVE_INFINITY))
@@ -40,19 +40,19 @@ t.test('T1, T2, T17: all members, including the leader, detect a crashed process
     [100, 500, 1000],
   ] as const) {
     const runs = seeds.map((seed) => detectDeath({ members, seed }, 'process'))
-    within(
+    assertMeetsTarget(
       t,
       `${members} first`,
       runs.map((run) => run.firstMs),
       firstMs,
     )
-    within(
+    assertMeetsTarget(
       t,
       `${members} all`,
       runs.map((run) => run.allMs),
       allMs,
     )
-    within(
+    assertMeetsTarget(
       t,
       `T17, ${members}: the leader`,
       runs.map((run) => run.leaderMs),
@@ -87,19 +87,19 @@ t.test('T3, T4, T17: all members, including the leader, detect an unresponsive m
     [100, 6000, 6500],
   ] as const) {
     const runs = seeds.map((seed) => detectDeath({ members, seed }, 'machine'))
-    within(
+    assertMeetsTarget(
       t,
       `${members} first`,
       runs.map((run) => run.firstMs),
       firstMs,
     )
-    within(
+    assertMeetsTarget(
       t,
       `${members} all`,
       runs.map((run) => run.allMs),
       allMs,
     )
-    within(
+    assertMeetsTarget(
       t,
       `T17, ${members}: the leader`,
       runs.map((run) => run.leaderMs),
@@ -144,7 +144,7 @@ t.test('T6, T7: updates reach all members, even with 20% packet loss', async (t)
     [100, 0.2, 1300],
   ] as const) {
     const runs = seeds.map((seed) => broadcast({ members, seed, conditions: { lossRate } }))
-    within(
+    assertMeetsTarget(
       t,
       `${members} at ${lossRate} loss`,
       runs.map((run) => run.allMs),
@@ -156,13 +156,13 @@ t.test('T6, T7: updates reach all members, even with 20% packet loss', async (t)
 t.test('T8: random packet loss gets no member declared dead', async (t) => {
   for (const members of [3, 50])
     for (const lossRate of [0.1, 0.2]) {
-      const peace = keepPeace({ members, seed: 3, conditions: { lossRate } }, 3_600_000 / members)
+      const peace = measureSteadyState({ members, seed: 3, conditions: { lossRate } }, 3_600_000 / members)
       t.equal(peace.falseDead, 0, `${members} members, ${lossRate} loss, ${peace.nodeHours} node-hours`)
     }
 })
 
 t.test('T10: repeated event-loop stalls of 2 to 20 s in ten of a hundred members cause no suspicions or deaths', async (t) => {
-  const peace = keepPeace({ members: 100, seed: 1 }, 60_000, stallAtRandom(10, [2000, 20_000], 5000))
+  const peace = measureSteadyState({ members: 100, seed: 1 }, 60_000, stallAtRandom(10, [2000, 20_000], 5000))
   t.equal(peace.falseDead, 0)
   t.equal(peace.suspicions, 0)
 })
@@ -173,7 +173,7 @@ t.test('T11, T12: an idle member costs at most three packets and 350 bytes a sec
     [100, 60_000],
     [1000, 10_000],
   ] as const) {
-    const peace = keepPeace({ members, seed: 4 }, durationMs)
+    const peace = measureSteadyState({ members, seed: 4 }, durationMs)
     t.ok(peace.packetsPerSecond <= 3, `${members}: ${peace.packetsPerSecond} packets`)
     t.ok(peace.bytesPerSecond <= 350, `${members}: ${peace.bytesPerSecond} bytes`)
     t.equal(peace.suspicions, 0)
@@ -213,13 +213,14 @@ t.test('T13: a member’s wake-ups and received packets do not grow from a hundr
 
 t.test('halves that start apart have the state that a partition leaves, and merge normally', async (t) => {
   for (const members of [3, 50]) {
-    const lived = new OverlaySim({ members, seed: 5 })
-    lived.run(2000)
-    lived.network.split(new Map(lived.live().map((index) => [index, index % 2])))
-    lived.run(60_000)
-    const begun = new OverlaySim({ members, seed: 5, begin: 'apart' })
-    begun.run(2000)
-    for (const index of begun.live()) t.equal(begun.core(index).digest, lived.core(index).digest, `member ${index} of ${members}`)
+    const partitioned = new OverlaySim({ members, seed: 5 })
+    partitioned.run(2000)
+    partitioned.network.split(new Map(partitioned.live().map((index) => [index, index % 2])))
+    partitioned.run(60_000)
+    const startedApart = new OverlaySim({ members, seed: 5, begin: 'apart' })
+    startedApart.run(2000)
+    for (const index of startedApart.live())
+      t.equal(startedApart.core(index).digest, partitioned.core(index).digest, `member ${index} of ${members}`)
     const meetMs = median(seeds.slice(0, 3).map((seed) => meetAgain({ members, seed })))
     t.ok(meetMs <= 10_000, `${members}: ${meetMs} ms`)
   }

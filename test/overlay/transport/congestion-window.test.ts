@@ -12,15 +12,15 @@ const frameBytes = 16 * 1024
  * other traffic are already queued. Returns the total time, the longest queueing delay and the number of delays over two seconds.
  */
 function transfer(bytesPerSecond: number, frames: number, latencyMs = 1, aheadBytes = 0) {
-  const pace = new CongestionWindow()
+  const congestionWindow = new CongestionWindow()
   const responses: { readonly mark: number; readonly atMs: number }[] = []
   let [nowMs, lineFreeMs] = [0, (1000 * aheadBytes) / bytesPerSecond]
   const waits: number[] = []
-  const probe = pace.begins(0)
+  const probe = congestionWindow.begins(0)
   if (probe !== undefined) responses.push({ mark: probe, atMs: lineFreeMs + 2 * latencyMs })
   for (let left = frames; left > 0; ) {
-    if (pace.hasCapacity) {
-      const mark = pace.sent(frameBytes, nowMs)
+    if (congestionWindow.hasCapacity) {
+      const mark = congestionWindow.sent(frameBytes, nowMs)
       lineFreeMs = Math.max(lineFreeMs, nowMs) + (1000 * frameBytes) / bytesPerSecond
       if (mark !== undefined) responses.push({ mark, atMs: lineFreeMs + 2 * latencyMs })
       left--
@@ -30,7 +30,7 @@ function transfer(bytesPerSecond: number, frames: number, latencyMs = 1, aheadBy
     const response = responses.shift()
     if (response === undefined) throw new Error('it stands still: nothing is to come that would let it go on')
     nowMs = response.atMs
-    pace.read(response.mark, nowMs)
+    congestionWindow.read(response.mark, nowMs)
   }
   return { tookMs: lineFreeMs, worstMs: Math.max(...waits), overTwoSeconds: waits.filter((waitMs) => waitMs > 2_000).length }
 }

@@ -8,33 +8,33 @@ import { failure } from './support.js'
 
 t.test('the reader grants credit each time half of the window has been consumed', async (t) => {
   const granted: number[] = []
-  const inlet = new StreamReader((bytes) => granted.push(bytes))
+  const reader = new StreamReader((bytes) => granted.push(bytes))
   const quarter = windowBytes / 4
-  for (let index = 0; index < 4; index++) t.ok(inlet.push(index, quarter))
-  await inlet.take()
+  for (let index = 0; index < 4; index++) t.ok(reader.push(index, quarter))
+  await reader.take()
   t.strictSame(granted, [])
-  await inlet.take()
+  await reader.take()
   t.strictSame(granted, [windowBytes / 2])
-  await inlet.take()
-  await inlet.take()
+  await reader.take()
+  await reader.take()
   t.strictSame(granted, [windowBytes / 2, windowBytes / 2])
 })
 
 t.test('an item sent without credit is refused', async (t) => {
-  const inlet = new StreamReader(() => undefined)
-  t.ok(inlet.push('large', windowBytes * 2), 'one item may go over')
-  t.notOk(inlet.push('more', 1))
+  const reader = new StreamReader(() => undefined)
+  t.ok(reader.push('large', windowBytes * 2), 'one item may go over')
+  t.notOk(reader.push('more', 1))
 })
 
 t.test('a waiting reader gets the item, then the end', async (t) => {
-  const inlet = new StreamReader(() => undefined)
-  const first = inlet.take()
-  inlet.push('a', 1)
+  const reader = new StreamReader(() => undefined)
+  const first = reader.take()
+  reader.push('a', 1)
   t.strictSame(await first, { done: false, value: 'a' })
-  const second = inlet.take()
-  inlet.end()
+  const second = reader.take()
+  reader.end()
   t.strictSame(await second, { done: true })
-  t.strictSame(await inlet.take(), { done: true })
+  t.strictSame(await reader.take(), { done: true })
 })
 
 t.test('end(error) delivers the buffered items before the error, while fail(error) discards them', async (t) => {
@@ -50,19 +50,19 @@ t.test('end(error) delivers the buffered items before the error, while fail(erro
 })
 
 t.test('a writer without credit waits until it is granted credit or released', async (t) => {
-  const outlet = new StreamWriter()
-  await outlet.ready()
-  outlet.spend(windowBytes)
+  const writer = new StreamWriter()
+  await writer.ready()
+  writer.spend(windowBytes)
   let ready = false
-  const waiting = outlet.ready().then(() => {
+  const waiting = writer.ready().then(() => {
     ready = true
   })
   await Promise.resolve()
   t.notOk(ready)
-  outlet.grant(1)
+  writer.grant(1)
   await waiting
-  outlet.spend(1)
-  const released = outlet.ready()
-  outlet.release()
+  writer.spend(1)
+  const released = writer.ready()
+  writer.release()
   await released
 })

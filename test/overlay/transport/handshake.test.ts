@@ -18,7 +18,7 @@ const manager = (node: string): Identity => ({ node, role: 'manager', cluster, k
  * The dialler's settings. `identify` verifies the peer's certificate chain, `admit` may return a refusal, and `meant` is the node
  * that the dialler expects to reach.
  */
-function self(overrides: Partial<LocalEnd> = {}): LocalEnd {
+function diallerEnd(overrides: Partial<LocalEnd> = {}): LocalEnd {
   return {
     node: a,
     role: 'manager',
@@ -34,8 +34,8 @@ function self(overrides: Partial<LocalEnd> = {}): LocalEnd {
   }
 }
 
-const acceptorSelf = (overrides: Partial<LocalEnd> = {}): LocalEnd =>
-  self({ node: b, instance: 'two', remote: 'here:2', identify: () => manager(a), ...overrides })
+const acceptorEnd = (overrides: Partial<LocalEnd> = {}): LocalEnd =>
+  diallerEnd({ node: b, instance: 'two', remote: 'here:2', identify: () => manager(a), ...overrides })
 
 type Outcome = EstablishedHandshake | { readonly type: 'failed'; readonly error: SkeinError } | undefined
 
@@ -46,10 +46,10 @@ interface Ends {
 }
 
 /** Runs both ends against each other. `tamper` may alter each message in transit. */
-function shake(
+function runHandshake(
   dialler: LocalEnd,
   acceptor: LocalEnd,
-  spoil: (message: Uint8Array, index: number) => Uint8Array = (message) => message,
+  tamper: (message: Uint8Array, index: number) => Uint8Array = (message) => message,
 ): Ends {
   const machines = { dialler: new Handshake('dialler', dialler), acceptor: new Handshake('acceptor', acceptor) }
   const outcomes: { dialler: Outcome; acceptor: Outcome } = { dialler: undefined, acceptor: undefined }
@@ -62,14 +62,14 @@ function shake(
   take('dialler', machines.dialler.start())
   take('acceptor', machines.acceptor.start())
   for (let item = queue.shift(); item !== undefined; item = queue.shift()) {
-    const message = spoil(item.message, messages++)
+    const message = tamper(item.message, messages++)
     if (outcomes[item.to] === undefined) take(item.to, machines[item.to].receive(message))
   }
   return { ...outcomes, messages }
 }
 
 t.test('two managers of one cluster learn each other’s identity', async (t) => {
-  const { dialler, acceptor } = shake(self(), acceptorSelf())
+  const { dialler, acceptor } = runHandshake(diallerEnd(), acceptorEnd())
   t.strictSame(dialler, { type: 'established', identity: manager(b), version: 1, purpose: 'all', instance: 'two' })
   t.strictSame(acceptor, { type: 'established', identity: manager(a), version: 1, purpose: 'all', instance: 'one' })
 })
@@ -80,9 +80,9 @@ t.test('each end receives the other’s certificate chain for verification', asy
     seen.push(chain)
     return identity
   }
-  shake(
-    self({ chain: [Uint8Array.of(1), Uint8Array.of(2, 3)], identify: verify(manager(b)) }),
-    acceptorSelf({ chain: [], identify: verify(manager(a)) }),
+  runHandshake(
+    diallerEnd({ chain: [Uint8Array.of(1), Uint8Array.of(2, 3)], identify: verify(manager(b)) }),
+    acceptorEnd({ chain: [], identify: verify(manager(a)) }),
   )
   t.strictSame(
     seen.map((chain) => chain.map((each) => [...each])),
@@ -91,12 +91,15 @@ t.test('each end receives the other’s certificate chain for verification', asy
 })
 
 t.test('the dialler chooses the purpose of the link', async (t) => {
-  const { dialler, acceptor } = shake(self({ purpose: 'bulk' }), acceptorSelf())
+  const { dialler, acceptor } = runHandshake(diallerEnd({ purpose: 'bulk' }), acceptorEnd())
   t.match([dialler, acceptor], [{ purpose: 'bulk' }, { purpose: 'bulk' }])
 })
 
 t.test('the ends agree on their newest common wire version', async (t) => {
-  const { dialler, acceptor } = shake(self({ versions: { min: 1, max: 5 } }), acceptorSelf({ versions: { min: 2, max: 3 } }))
+  const { dialler, acceptor } = runHandshake(
+    diallerEnd({ versions: { min: 1, max: 5 } }),
+    acceptorEnd({ versions: { min: 2, max: 3 } }),
+  )
   t.match([dialler, acceptor], [{ version: 3 }, { version: 3 }])
 })
 
@@ -105,7 +108,7 @@ const reject = (): never => {
 }
 const removed = new SkeinError('ERR_SKEIN_REMOVED', 'node was removed', { node: a })
 /** Columns: the title, the settings of each end, and the error expected at each end. */
-const wrong: readonly (readonly [
+const refusalCases: readonly (readonly [
   title: string,
   dialler: Partial<LocalEnd>,
   acceptor: Partial<LocalEnd>,
@@ -157,19 +160,22 @@ const wrong: readonly (readonly [
     { code: 'ERR_SKEIN_ALREADY_EXISTS' },
   ],
 ]
-for (const [title, dialler, acceptor, atDialler, atAcceptor] of wrong) {
+for (const [title, dialler, acceptor, atDialler, atAcceptor] of refusalCases) {
   t.test(`refused with the same code at both ends: ${title}`, async (t) => {
-    const ends = shake(self(dialler), acceptorSelf(acceptor))
+    const ends = runHandshake(diallerEnd(dialler), acceptorEnd(acceptor))
     t.match(ends, { dialler: { type: 'failed', error: atDialler }, acceptor: { type: 'failed', error: atAcceptor } })
   })
 }
 
 t.test('only a manager’s refusal can be fatal, and other refusals fail only the dial', async (t) => {
   const errorFor = (identify: LocalEnd['identify'], rejection: SkeinError) =>
-    shake(self({ identify }), acceptorSelf({ admit: () => rejection })).dialler
-  const double = new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as this node', { kind: 'node', name: a })
+    runHandshake(diallerEnd({ identify }), acceptorEnd({ admit: () => rejection })).dialler
+  const duplicateError = new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as this node', {
+    kind: 'node',
+    name: a,
+  })
   const worker = (): Identity => ({ ...manager(b), role: 'worker' })
-  for (const rejection of [removed, double]) {
+  for (const rejection of [removed, duplicateError]) {
     t.match(
       errorFor(() => manager(b), rejection),
       { type: 'failed', error: { code: rejection.code } },
@@ -184,29 +190,35 @@ t.test('only a manager’s refusal can be fatal, and other refusals fail only th
 })
 
 t.test('a holder of a node’s own key can report a duplicate but not a removal', async (t) => {
-  const double = new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as this node', { kind: 'node', name: a })
+  const duplicateError = new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as this node', {
+    kind: 'node',
+    name: a,
+  })
   for (const role of ['worker', 'manager'] as const) {
     const stolen = (rejection: SkeinError) =>
-      shake(self({ role, identify: () => ({ ...manager(a), role }) }), acceptorSelf({ admit: () => rejection })).dialler
-    t.match(stolen(double), { error: { code: 'ERR_SKEIN_ALREADY_EXISTS' } })
+      runHandshake(diallerEnd({ role, identify: () => ({ ...manager(a), role }) }), acceptorEnd({ admit: () => rejection }))
+        .dialler
+    t.match(stolen(duplicateError), { error: { code: 'ERR_SKEIN_ALREADY_EXISTS' } })
     t.match(stolen(removed), { error: { code: 'ERR_SKEIN_UNREACHABLE', message: /not authenticated as a manager/ } })
   }
 })
 
 t.test('an unexpected node gets no link, but an unexpected manager’s refusal still counts', async (t) => {
   const meant = 'cccccccccccc'
-  t.match(shake(self({ meant }), acceptorSelf()).dialler, {
+  t.match(runHandshake(diallerEnd({ meant }), acceptorEnd()).dialler, {
     error: { code: 'ERR_SKEIN_UNREACHABLE', message: `there:1 is where ${b} lives now, not ${meant}` },
   })
-  t.match(shake(self({ meant }), acceptorSelf({ admit: () => removed })).dialler, { error: { code: 'ERR_SKEIN_REMOVED' } })
-  t.match(shake(self({ meant: b }), acceptorSelf()).dialler, { type: 'established' })
+  t.match(runHandshake(diallerEnd({ meant }), acceptorEnd({ admit: () => removed })).dialler, {
+    error: { code: 'ERR_SKEIN_REMOVED' },
+  })
+  t.match(runHandshake(diallerEnd({ meant: b }), acceptorEnd()).dialler, { type: 'established' })
 })
 
 t.test('a manager does not trust an older key of its own node', async (t) => {
   const old = (): Identity => ({ ...manager(a), role: 'worker' })
-  const { dialler } = shake(self({ identify: old }), acceptorSelf({ admit: () => removed }))
+  const { dialler } = runHandshake(diallerEnd({ identify: old }), acceptorEnd({ admit: () => removed }))
   t.match(dialler, { error: { code: 'ERR_SKEIN_UNREACHABLE' } })
-  t.match(shake(self({ identify: old }), acceptorSelf()).dialler, {
+  t.match(runHandshake(diallerEnd({ identify: old }), acceptorEnd()).dialler, {
     error: { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'wrong-role' } },
   })
 })
@@ -217,15 +229,15 @@ t.test('a refusal carries a certificate chain, except to unauthenticated peers',
     chains.push(chain)
     return manager(b)
   }
-  shake(self({ identify }), acceptorSelf({ admit: () => removed, chain: [Uint8Array.of(7)] }))
+  runHandshake(diallerEnd({ identify }), acceptorEnd({ admit: () => removed, chain: [Uint8Array.of(7)] }))
   t.same(chains, [[Uint8Array.of(7)]])
-  const stranger = shake(self({ identify }), acceptorSelf({ identify: reject, chain: [Uint8Array.of(7)] }))
+  const stranger = runHandshake(diallerEnd({ identify }), acceptorEnd({ identify: reject, chain: [Uint8Array.of(7)] }))
   t.match(stranger.dialler, { error: { code: 'ERR_SKEIN_BAD_CERTIFICATE' } })
   t.equal(chains.length, 1)
 })
 
 t.test('a random or corrupted message at any step causes neither an exception nor a wrong identity', async (t) => {
-  const { messages } = shake(self(), acceptorSelf())
+  const { messages } = runHandshake(diallerEnd(), acceptorEnd())
   t.equal(messages, 5)
   const check = ({ dialler, acceptor }: Ends): void => {
     if (dialler?.type === 'established' && dialler.identity.node !== b) throw new Error('the dialler was deceived')
@@ -233,7 +245,7 @@ t.test('a random or corrupted message at any step causes neither an exception no
   }
   fc.assert(
     fc.property(fc.nat(messages - 1), fc.uint8Array({ maxLength: 5000 }), (which, junk) => {
-      const ends = shake(self(), acceptorSelf(), (message, index) => (index === which ? junk : message))
+      const ends = runHandshake(diallerEnd(), acceptorEnd(), (message, index) => (index === which ? junk : message))
       check(ends)
       return ends.dialler?.type === 'failed' || ends.acceptor?.type === 'failed'
     }),
@@ -242,7 +254,7 @@ t.test('a random or corrupted message at any step causes neither an exception no
   fc.assert(
     fc.property(fc.nat(messages - 1), fc.nat(), fc.integer({ min: 1, max: 255 }), (which, at, flip) => {
       check(
-        shake(self(), acceptorSelf(), (message, index) => {
+        runHandshake(diallerEnd(), acceptorEnd(), (message, index) => {
           if (index !== which) return message
           const changed = Uint8Array.from(message)
           const position = at % changed.length
@@ -262,7 +274,7 @@ t.test('an oversized certificate chain is refused before it is verified', async 
     return manager(a)
   }
   for (const chain of [Array.from({ length: 17 }, () => Uint8Array.of(1)), [new Uint8Array(1025)]]) {
-    const { acceptor } = shake(self({ chain }), acceptorSelf({ identify }))
+    const { acceptor } = runHandshake(diallerEnd({ chain }), acceptorEnd({ identify }))
     t.match(acceptor, { type: 'failed', error: { code: 'ERR_SKEIN_BAD_MESSAGE' } })
   }
   t.equal(checked.length, 0)

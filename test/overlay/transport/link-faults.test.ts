@@ -36,7 +36,7 @@ t.test('without a fault the wrapper behaves like the underlying network', async 
 })
 
 /** Records the first byte of each message that a connection receives, and how the connection ended. */
-class Ear {
+class Recorder {
   readonly heard: number[] = []
   end: ConnectionEnd | undefined
 
@@ -61,14 +61,14 @@ async function pair() {
     accepted = connection
   })
   const dial = faults.over(switchboard.host('here')).dial('there:1', client, never)
-  await pass(clock)
+  await deliverPending(clock)
   const here = await dial
   const there = accepted as unknown as Connection
-  return { faults, clock, switchboard, listener, here, there, hereHears: new Ear(here), thereHears: new Ear(there) }
+  return { faults, clock, switchboard, listener, here, there, hereHears: new Recorder(here), thereHears: new Recorder(there) }
 }
 
 /** Delivers the messages that are in flight. */
-async function pass(clock: ManualClock): Promise<void> {
+async function deliverPending(clock: ManualClock): Promise<void> {
   for (let times = 0; times < 5; times++) {
     await tick()
     clock.advance(1)
@@ -81,11 +81,11 @@ t.test('a silent fault holds messages and delivers them in order after healing',
   faults.set('servingnode0', 'silent')
   for (const byte of [1, 2, 3]) here.send(Uint8Array.of(byte))
   for (const byte of [4, 5]) there.send(Uint8Array.of(byte))
-  await pass(clock)
+  await deliverPending(clock)
   t.same([hereHears.heard, thereHears.heard], [[], []])
   t.equal(here.bufferedBytes, 3, 'and counts as unsent')
   faults.heal('servingnode0')
-  await pass(clock)
+  await deliverPending(clock)
   t.same(
     [hereHears.heard, thereHears.heard],
     [
@@ -105,7 +105,7 @@ t.test('a deaf end can still send, and a mute end can still receive', async (t) 
     faults.set('there:1', fault)
     here.send(Uint8Array.of(1))
     there.send(Uint8Array.of(2))
-    await pass(clock)
+    await deliverPending(clock)
     t.same({ here: hereHears.heard.length > 0, there: thereHears.heard.length > 0 }, isHeard, fault)
     here.destroy()
   }
@@ -116,18 +116,18 @@ t.test('a connection destroyed during a silent fault ends locally at once and re
   faults.set(anyPeer, 'silent')
   here.send(Uint8Array.of(1))
   here.destroy()
-  await pass(clock)
-  await pass(clock)
+  await deliverPending(clock)
+  await deliverPending(clock)
   t.equal(thereHears.end, undefined)
   faults.heal(anyPeer)
-  await pass(clock)
+  await deliverPending(clock)
   t.equal(hereHears.end?.evidence, 'reset')
 })
 
 t.test('a refused fault resets existing connections and fails new ones with ECONNREFUSED', async (t) => {
   const { clock, faults, switchboard, hereHears, thereHears } = await pair()
   faults.set('there:1', 'refused')
-  await pass(clock)
+  await deliverPending(clock)
   t.same([hereHears.end?.evidence, thereHears.end?.evidence], ['reset', 'reset'])
   const dial = faults.over(switchboard.host('here')).dial('there:1', client, never)
   await t.rejects(dial, { code: 'ERR_SKEIN_UNREACHABLE', cause: { code: 'ECONNREFUSED' } })
@@ -137,7 +137,7 @@ t.test('one named peer is cut off, the others are not', async (t) => {
   const { clock, faults, here, thereHears } = await pair()
   faults.set('someoneelse0', 'silent')
   here.send(Uint8Array.of(1))
-  await pass(clock)
+  await deliverPending(clock)
   t.same(thereHears.heard, [1])
   t.equal(faults.of('someoneelse0'), 'silent')
   t.equal(faults.of('servingnode0', 'there:1'), undefined)
@@ -195,9 +195,9 @@ t.test('closing a listener does not wait for connections that a fault blocks', a
   const accepted: Connection[] = []
   const listener = await transport.listen('127.0.0.1:0', server, (connection) => accepted.push(connection))
   const dialled = await new WsTransport({ clock: systemClock }).dial(listener.address, client, never)
-  const far = new Ear(dialled)
+  const far = new Recorder(dialled)
   await until(() => accepted.length === 1)
-  const near = new Ear(accepted[0] as Connection)
+  const near = new Recorder(accepted[0] as Connection)
   faults.set(anyPeer, 'silent')
   accepted[0]?.destroy()
   await until(() => near.end !== undefined)

@@ -51,7 +51,7 @@ function disguised(): Credentials {
   return new Credentials({ own, trust: authority.trust }, () => Date.now())
 }
 
-const quick = { redial: { firstMs: 5, maxMs: 20 } }
+const fastRedial = { redial: { firstMs: 5, maxMs: 20 } }
 
 for (const network of networks()) {
   t.test(network.name, async (t) => {
@@ -154,7 +154,7 @@ for (const network of networks()) {
       const pools = new Pools(t, network)
       const handlers = { 'control.ping': async () => 'pong' }
       const first = await pools.listen('server', makeHost({ node: larger, handlers }))
-      const client = pools.client('client', makeHost({ node: smaller }), quick)
+      const client = pools.client('client', makeHost({ node: smaller }), fastRedial)
       client.keep(larger, first.address)
       t.equal(await client.call(larger, 'control.ping', null), 'pong')
       const missed = eventOf(client, 'missed')
@@ -184,7 +184,7 @@ for (const network of networks()) {
     t.test('a different node at a kept peer’s address is not mistaken for that peer', async (t) => {
       const pools = new Pools(t, network)
       const server = await pools.listen('server', makeHost({ node: larger }))
-      const client = pools.client('client', makeHost(), quick)
+      const client = pools.client('client', makeHost(), fastRedial)
       const missed = eventOf(client, 'missed')
       client.keep('somebodyelse', server.address)
       t.match(await missed, { node: 'somebodyelse', error: { code: 'ERR_SKEIN_UNREACHABLE', message: /zzzzzzzzzzzz/ } })
@@ -197,8 +197,8 @@ for (const network of networks()) {
         [larger, smaller],
       ] as const) {
         const pools = new Pools(t, network)
-        const manager = await pools.listen(`manager-${us}`, makeHost({ node: us }), quick)
-        const worker = await pools.listen(`worker-${us}`, makeHost({ node: them }), quick)
+        const manager = await pools.listen(`manager-${us}`, makeHost({ node: us }), fastRedial)
+        const worker = await pools.listen(`worker-${us}`, makeHost({ node: them }), fastRedial)
         const downs: string[] = []
         for (const pool of [manager, worker]) pool.observe((event) => event.type === 'down' && downs.push(event.reason))
         const up = eventOf(manager, 'up')
@@ -217,7 +217,7 @@ for (const network of networks()) {
     t.test('a forgotten peer is unlinked, not dialled again, and calls to it fail at once', async (t) => {
       const pools = new Pools(t, network)
       const server = await pools.listen('server', makeHost({ node: larger }))
-      const client = pools.client('client', makeHost(), quick)
+      const client = pools.client('client', makeHost(), fastRedial)
       const up = eventOf(client, 'up')
       client.keep(larger, server.address)
       await up
@@ -233,7 +233,7 @@ for (const network of networks()) {
       const server = await pools.listen('server', makeHost({ node: larger }))
       const handlers = { 'control.wait': () => held.promise, 'control.news': () => new Promise(() => undefined) }
       const clientHost = makeHost({ handlers })
-      const client = pools.client('client', clientHost, { ...quick, unusedMs: 20, lastingCalls: new Set(['control.news']) })
+      const client = pools.client('client', clientHost, { ...fastRedial, unusedMs: 20, lastingCalls: new Set(['control.news']) })
       const up = Promise.all([eventOf(client, 'up'), eventOf(server, 'up')])
       client.keep(larger, server.address, 'session')
       client.keep(larger, server.address, 'swim')
@@ -274,7 +274,7 @@ for (const network of networks()) {
       const pools = new Pools(t, network)
       const gone = await pools.listen('server', makeHost())
       await gone.stop()
-      const client = pools.client('client', makeHost(), quick)
+      const client = pools.client('client', makeHost(), fastRedial)
       client.keep(larger, gone.address)
       t.match(await failure(client.call(larger, 'control.ping', null, { deadlineMs: 10 })), { code: 'ERR_SKEIN_UNREACHABLE' })
       const abort = new AbortController()
@@ -292,8 +292,8 @@ for (const network of networks()) {
       for (let round = 0; round < 10; round++) {
         const pools = new Pools(t, network)
         const echo = { 'control.echo': async (params: unknown) => params }
-        const a = await pools.listen(`a${round}`, makeHost({ node: smaller, handlers: echo }), quick)
-        const b = await pools.listen(`b${round}`, makeHost({ node: larger, handlers: echo }), quick)
+        const a = await pools.listen(`a${round}`, makeHost({ node: smaller, handlers: echo }), fastRedial)
+        const b = await pools.listen(`b${round}`, makeHost({ node: larger, handlers: echo }), fastRedial)
         const downs: string[] = []
         for (const pool of [a, b]) pool.observe((event) => event.type === 'down' && downs.push(event.node))
         a.keep(larger, b.address)
@@ -330,10 +330,13 @@ for (const network of networks()) {
       const events: string[] = []
       server.observe(({ type }) => events.push(type))
       const older = await pools.client('one', makeHost({ node: larger })).dial(server.address)
-      const copy = pools.client('two', makeHost({ node: larger }))
-      await t.rejects(copy.dial(server.address), { code: 'ERR_SKEIN_BUSY' }, 'the older one is asked first')
+      const duplicate = pools.client('two', makeHost({ node: larger }))
+      await t.rejects(duplicate.dial(server.address), { code: 'ERR_SKEIN_BUSY' }, 'the older one is asked first')
       t.equal(await older.call('control.ping', null), 'pong')
-      await t.rejects(copy.dial(server.address), { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: larger } })
+      await t.rejects(duplicate.dial(server.address), {
+        code: 'ERR_SKEIN_ALREADY_EXISTS',
+        detail: { kind: 'node', name: larger },
+      })
       t.equal(await older.call('control.ping', null), 'pong', 'and is not disturbed')
       t.strictSame(events, ['up', 'refused', 'refused'])
     })
@@ -360,10 +363,10 @@ for (const network of networks()) {
       const server = await pools.listen('server', makeHost())
       const up = eventOf(server, 'up')
       const thief = pools.client('one', makeHost({ node: larger, role: 'worker' }))
-      const [link, beside] = [await thief.dial(server.address), await thief.dial(server.address, { purpose: 'bulk' })]
+      const [link, bulkLink] = [await thief.dial(server.address), await thief.dial(server.address, { purpose: 'bulk' })]
       await up
       await pools.client('two', makeHost({ node: larger })).dial(server.address)
-      await Promise.all([link.ended, beside.ended])
+      await Promise.all([link.ended, bulkLink.ended])
       t.equal(server.link(larger)?.identity.role, 'manager')
     })
 
@@ -393,7 +396,7 @@ for (const network of networks()) {
       const server = await pools.listen('server', makeHost({ node: larger }))
       const clientHost = makeHost({ role: 'worker' })
       clientHost.credentials.demoted = new Set([larger])
-      const client = pools.client('client', clientHost, { ...quick, unusedMs: 50 })
+      const client = pools.client('client', clientHost, { ...fastRedial, unusedMs: 50 })
       const atServer = eventOf(server, 'up')
       client.keep(larger, server.address)
       await atServer
@@ -466,7 +469,7 @@ for (const network of networks()) {
 
 t.test('memory: the keep-alive detects a partition and reports it as silent, not as a crash', async (t) => {
   const board = new MemoryNetwork(systemClock)
-  const options = { clock: systemClock, random, keepAliveMs: 5, silentAfterMs: 20, ...quick }
+  const options = { clock: systemClock, random, keepAliveMs: 5, silentAfterMs: 20, ...fastRedial }
   const server = await LinkPool.listen(makeHost({ node: larger }), { ...options, transport: board.host('b'), listen: 'b:0' })
   const client = LinkPool.client(makeHost({ node: smaller }), { ...options, transport: board.host('a') })
   const up = eventOf(client, 'up')
@@ -500,7 +503,7 @@ t.test('memory: a server whose clock jumps does not mistake a dead process for a
 
 t.test('memory: a node whose role changes during a handshake is relinked in its new role', async (t) => {
   const board = new MemoryNetwork(systemClock)
-  const options = { clock: systemClock, random, ...quick }
+  const options = { clock: systemClock, random, ...fastRedial }
   const host = makeHost({ node: smaller, role: 'worker' })
   const client = LinkPool.client(host, { ...options, transport: board.host('a') })
   const promote = ({ role }: Identity): undefined => {
@@ -540,7 +543,7 @@ t.test('ws: kill -9 of a peer is `reset`, then `refused`; SIGSTOP is `silent`', 
   })
   t.teardown(() => peer.kill('SIGKILL'))
   const address = String((await once(peer.stdout, 'data'))[0]).trim()
-  const options = { clock: systemClock, random, keepAliveMs: 50, silentAfterMs: 500, ...quick }
+  const options = { clock: systemClock, random, keepAliveMs: 50, silentAfterMs: 500, ...fastRedial }
   const client = LinkPool.client(makeHost({ node: smaller }), options)
   t.teardown(() => client.stop())
   let up = eventOf(client, 'up')
@@ -632,7 +635,7 @@ t.test('ws: mutated frames after the handshake end the link or do nothing; the p
       return connection
     },
   }
-  const client = pools.client('client', makeHost({ node: smaller }), { transport, ...quick })
+  const client = pools.client('client', makeHost({ node: smaller }), { transport, ...fastRedial })
   client.keep(larger, server.address)
   t.equal(await client.call(larger, 'control.echo', 'up'), 'up')
   const changes = fc.sample(fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 }), 100)
@@ -655,7 +658,7 @@ t.test('ws: mutated frames after the handshake end the link or do nothing; the p
 t.test('ws: after stop nothing is left open', async (t) => {
   const before = openHandles()
   const server = await LinkPool.listen(makeHost({ node: larger }), { clock: systemClock, random, listen: '127.0.0.1:0' })
-  const client = LinkPool.client(makeHost({ node: smaller }), { clock: systemClock, random, ...quick })
+  const client = LinkPool.client(makeHost({ node: smaller }), { clock: systemClock, random, ...fastRedial })
   const up = Promise.all([eventOf(client, 'up'), eventOf(server, 'up')])
   client.keep(larger, server.address)
   await up

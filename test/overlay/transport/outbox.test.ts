@@ -11,7 +11,7 @@ import { LinkOutbox } from '../../../lib/overlay/transport/outbox.js'
 const MiB = 1024 * 1024
 
 /** A connection that buffers all data until the test drains it. */
-function stuck() {
+function stalledOutbox() {
   const sent: string[] = []
   const connection = {
     remote: 'there:1',
@@ -27,12 +27,12 @@ function stuck() {
       sent.push(readFrame(frame).channel.name)
     },
   }
-  let [overruns, nowMs, requests] = [0, 0, 0]
+  let [overruns, nowMs, lastMark] = [0, 0, 0]
   const outbox = new LinkOutbox({
     connection: connection satisfies Connection,
     nowMs: () => nowMs,
     sendMark: (mark) => {
-      requests = mark
+      lastMark = mark
     },
     overrun: () => overruns++,
   })
@@ -40,14 +40,14 @@ function stuck() {
   const drain = (afterMs = 1): void => {
     connection.bufferedBytes = 0
     nowMs += afterMs
-    outbox.read(requests)
+    outbox.read(lastMark)
     outbox.pump()
   }
   return { connection, sent, outbox, drain, overruns: () => overruns }
 }
 
 t.test('a raft frame overtakes queued messages', async (t) => {
-  const { outbox, sent, drain } = stuck()
+  const { outbox, sent, drain } = stalledOutbox()
   outbox.sendOrdered(channels.rpc, new Uint8Array(MiB), 'bounded')
   const before = sent.length
   t.ok(before < 6, `${before} of 65 frames were handed over`)
@@ -58,7 +58,7 @@ t.test('a raft frame overtakes queued messages', async (t) => {
 })
 
 t.test('a heartbeat overtakes the queue, is refused on a stuck connection, and exposes a peer that never reads', async (t) => {
-  const { outbox, sent, connection, overruns } = stuck()
+  const { outbox, sent, connection, overruns } = stalledOutbox()
   outbox.sendOrdered(channels.rpc, new Uint8Array(MiB), 'bounded')
   outbox.sendAhead(channels.session, Uint8Array.of(1), 'bounded')
   t.equal(sent.at(-1), 'session')
@@ -72,7 +72,7 @@ t.test('a heartbeat overtakes the queue, is refused on a stuck connection, and e
 })
 
 t.test('appends keep their order, go before what is queued, and never hold up a heartbeat', async (t) => {
-  const { outbox, sent, connection, drain } = stuck()
+  const { outbox, sent, connection, drain } = stalledOutbox()
   outbox.sendOrdered(channels.rpc, new Uint8Array(MiB), 'bounded')
   connection.bufferedBytes = 0
   for (let count = 0; count < 3; count++) t.ok(outbox.sendAppend(new Uint8Array(MiB)))
@@ -93,7 +93,7 @@ t.test('appends keep their order, go before what is queued, and never hold up a 
 })
 
 t.test('a congested connection drops lossy messages and counts them; an oversized one is dropped too', async (t) => {
-  const { outbox, connection } = stuck()
+  const { outbox, connection } = stalledOutbox()
   connection.bufferedBytes = 8 * MiB
   t.notOk(outbox.sendLossy(channels.raft, Uint8Array.of(1)))
   connection.bufferedBytes = 0
@@ -102,7 +102,7 @@ t.test('a congested connection drops lossy messages and counts them; an oversize
 })
 
 t.test('a full queue refuses bounded messages with ERR_SKEIN_BUSY, but accepts those that must always be sent', async (t) => {
-  const { outbox } = stuck()
+  const { outbox } = stalledOutbox()
   for (let index = 0; index < 33; index++) outbox.sendOrdered(channels.rpc, new Uint8Array(MiB), 'bounded')
   t.throws(() => outbox.sendOrdered(channels.rpc, Uint8Array.of(1), 'bounded'), { code: 'ERR_SKEIN_BUSY' })
   outbox.sendOrdered(channels.rpc, Uint8Array.of(1), 'always')
@@ -110,7 +110,7 @@ t.test('a full queue refuses bounded messages with ERR_SKEIN_BUSY, but accepts t
 })
 
 t.test('a peer that floods control messages and never reads gets only a few replies', async (t) => {
-  const { outbox, sent, drain } = stuck()
+  const { outbox, sent, drain } = stalledOutbox()
   const request = (): boolean => outbox.sendResponse(channels.control, Uint8Array.of(2))
   outbox.sendLossy(channels.raft, new Uint8Array(100))
   for (let count = 0; count < 10_000; count++) request()
@@ -120,28 +120,28 @@ t.test('a peer that floods control messages and never reads gets only a few repl
 })
 
 t.test('a peer that sends requests and never reads is detected', async (t) => {
-  const { outbox, overruns } = stuck()
+  const { outbox, overruns } = stalledOutbox()
   for (let index = 0; index < 70 && overruns() === 0; index++) outbox.sendOrdered(channels.rpc, new Uint8Array(MiB), 'always')
   t.equal(overruns(), 1)
 })
 
 t.test('awaitCapacity resolves only when the queue has drained or the link is closed', async (t) => {
-  const { outbox, connection, drain } = stuck()
+  const { outbox, connection, drain } = stalledOutbox()
   await outbox.awaitCapacity()
   outbox.sendOrdered(channels.rpc, new Uint8Array(2 * MiB), 'bounded')
-  let had = 0
-  const drained = outbox.awaitCapacity().then(() => had++)
+  let resolvedCount = 0
+  const drained = outbox.awaitCapacity().then(() => resolvedCount++)
   await new Promise((resolve) => setImmediate(resolve))
-  t.equal(had, 0, 'the queue is full')
+  t.equal(resolvedCount, 0, 'the queue is full')
   while (connection.bufferedBytes > 0) {
     drain()
   }
   await drained
   outbox.sendOrdered(channels.rpc, new Uint8Array(2 * MiB), 'bounded')
-  const closed = outbox.awaitCapacity().then(() => had++)
+  const closed = outbox.awaitCapacity().then(() => resolvedCount++)
   await new Promise((resolve) => setImmediate(resolve))
-  t.equal(had, 1, 'full again')
+  t.equal(resolvedCount, 1, 'full again')
   outbox.close()
   await closed
-  t.equal(had, 2)
+  t.equal(resolvedCount, 2)
 })

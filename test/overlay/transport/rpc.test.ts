@@ -40,7 +40,7 @@ async function connect(
   return { server, client, link, serverNode: serverHost.node, clientNode: clientHost.node, pools }
 }
 
-const forever = (signal: AbortSignal): Promise<never> =>
+const untilAborted = (signal: AbortSignal): Promise<never> =>
   new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error), { once: true }))
 
 for (const network of networks()) {
@@ -85,7 +85,7 @@ for (const network of networks()) {
       const { link } = await connect(t, network, {
         'control.hold': async (_params, { signal }) => {
           underWay++
-          return await forever(signal)
+          return await untilAborted(signal)
         },
         'control.echo': async (params) => params,
       })
@@ -166,7 +166,7 @@ for (const network of networks()) {
       const { link } = await connect(t, network, {
         'control.wait': (_params, context) => {
           begun.resolve(context)
-          return forever(context.signal)
+          return untilAborted(context.signal)
         },
       })
       const abort = new AbortController()
@@ -184,7 +184,7 @@ for (const network of networks()) {
       const { link } = await connect(t, network, {
         'control.wait': (_params, { signal, deadlineMs }) => {
           signal.addEventListener('abort', () => fired.resolve(deadlineMs))
-          return forever(signal)
+          return untilAborted(signal)
         },
       })
       t.match(await failure(link.call('control.wait', null, { deadlineMs: 20 })), {
@@ -199,7 +199,7 @@ for (const network of networks()) {
       const { link, client } = await connect(t, network, {
         'control.wait': (_params, { signal }) => {
           begun.resolve(signal)
-          return forever(signal)
+          return untilAborted(signal)
         },
       })
       const call = failure(link.call('control.wait', null))
@@ -266,7 +266,7 @@ for (const network of networks()) {
       const { link } = await connect(t, network, {
         'control.quiet': async function* (_params, { signal }) {
           yield 'first'
-          await forever(signal).catch(() => left.resolve())
+          await untilAborted(signal).catch(() => left.resolve())
         },
       })
       const abort = new AbortController()
@@ -459,7 +459,7 @@ for (const network of networks()) {
     })
 
     t.test('calls in flight are bounded', async (t) => {
-      const handlers: Readonly<Record<string, RpcHandler>> = { 'control.wait': (_params, { signal }) => forever(signal) }
+      const handlers: Readonly<Record<string, RpcHandler>> = { 'control.wait': (_params, { signal }) => untilAborted(signal) }
       // This is a worker's limit. Managers relay calls for others, and get sixteen times as many.
       const { link, client } = await connect(t, network, handlers, { role: 'worker' })
       const waiting = Array.from({ length: 1024 }, () => failure(link.call('control.wait', null)))
@@ -470,7 +470,7 @@ for (const network of networks()) {
 
     t.test('heartbeats, renewals and claims pass while other calls are at their limit', async (t) => {
       const vital = ['session.beat', 'control.leases.renew', 'control.claims.drop', 'control.status']
-      const handlers: Record<string, RpcHandler> = { 'control.wait': (_params, { signal }) => forever(signal) }
+      const handlers: Record<string, RpcHandler> = { 'control.wait': (_params, { signal }) => untilAborted(signal) }
       for (const method of vital) handlers[method] = async () => method
       const { link, client } = await connect(t, network, handlers, { role: 'worker' })
       const waiting = Array.from({ length: 1024 }, () => failure(link.call('control.wait', null)))
@@ -587,7 +587,7 @@ t.test('small values from workers and untrusted streams are limited by their dec
     t,
     network as Network,
     {
-      'control.wait': (_params, { signal }) => forever(signal),
+      'control.wait': (_params, { signal }) => untilAborted(signal),
       'control.lines': async function* () {
         yield { text: 'short' }
         yield { text: 'long', beside: many.slice(0, 100) }

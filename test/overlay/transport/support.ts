@@ -118,11 +118,11 @@ export class Pools {
 export function eventOf<Type extends LinkEvent['type']>(
   pool: LinkPool,
   type: Type,
-  fits: (event: Extract<LinkEvent, { type: Type }>) => boolean = () => true,
+  matches: (event: Extract<LinkEvent, { type: Type }>) => boolean = () => true,
 ): Promise<Extract<LinkEvent, { type: Type }>> {
   return new Promise((resolve) => {
     const stop = pool.observe((event) => {
-      if (event.type !== type || !fits(event as Extract<LinkEvent, { type: Type }>)) return
+      if (event.type !== type || !matches(event as Extract<LinkEvent, { type: Type }>)) return
       stop()
       resolve(event as Extract<LinkEvent, { type: Type }>)
     })
@@ -138,6 +138,6 @@ export async function failure(work: Promise<unknown>): Promise<unknown> {
 }
 
 /** Resolves when the condition holds, checking on every turn of the event loop. */
-export async function until(claim: () => boolean): Promise<void> {
-  while (!claim()) await new Promise((resolve) => setImmediate(resolve))
+export async function until(condition: () => boolean): Promise<void> {
+  while (!condition()) await new Promise((resolve) => setImmediate(resolve))
 }

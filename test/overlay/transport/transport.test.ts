@@ -68,9 +68,9 @@ t.test('a non-ASCII close reason is truncated safely', async (t) => {
   const listener = await transport.listen('127.0.0.1:0', server, taken.resolve)
   const connection = await transport.dial(listener.address, client, never)
   const end = deferred<ConnectionEnd>()
-  const nobody = { message: () => undefined, drained: () => undefined }
-  ;(await taken.promise).open({ ...nobody, closed: end.resolve })
-  connection.open({ ...nobody, closed: () => undefined })
+  const noopHandlers = { message: () => undefined, drained: () => undefined }
+  ;(await taken.promise).open({ ...noopHandlers, closed: end.resolve })
+  connection.open({ ...noopHandlers, closed: () => undefined })
   connection.close(`"${'語'.repeat(90)}"`)
   t.same(await end.promise, { evidence: 'closed', reason: `"${'語'.repeat(40)}` })
   await listener.close()

@@ -2,6 +2,6 @@
  * Runs shard 6 of 8 of the pairwise tests in a child process. They run every ordered pair of operations, such as a deploy and a
  * scale-down, against a simulated cluster, and fail if an invariant is violated.
  */
-import { holdCases } from '../hold-cases.js'
+import { testPairwiseCases } from '../hold-cases.js'
 
-holdCases('part 6 of all pairs', ['--shard', '6/8'])
+testPairwiseCases('part 6 of all pairs', ['--shard', '6/8'])

@@ -2,7 +2,7 @@
  * The invariants (promises) that the pairwise tests, `npm run pairs`, check on a simulated cluster. Each has a checker file of
  * the same name in this folder.
  */
-export type PromiseName =
+export type InvariantName =
   | 'data'
   | 'serving'
   | 'settings'
@@ -24,7 +24,7 @@ export type PromiseName =
  * a `kind`.
  */
 export interface Anomaly {
-  readonly promise: PromiseName
+  readonly promise: InvariantName
   readonly text: string
   readonly kind?:
     | 'no-answer'

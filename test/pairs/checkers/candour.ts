@@ -10,7 +10,7 @@ import type { PairSimulation } from '../simulation/simulation.js'
 
 const lastingMs = 10_000
 /** A gap between two failures adds at most this much to an outage, because there may have been no requests. */
-const silenceMsMax = 1_000
+const failureGapMsMax = 1_000
 /** This many successful responses in a row end an outage, so that failures on one of the three hosts count as an outage too. */
 const servedMin = 3
 /**
@@ -21,7 +21,7 @@ const clearsMs = 75_000
 /** A failed move or restore is listed for ten minutes. */
 const failedTransferMs = 600_000
 
-export class CandourChecker {
+export class AlertingChecker {
   readonly #sim: PairSimulation
   #outage: { readonly failingMs: number; readonly lastMs: number } | undefined
   #served = 0
@@ -35,7 +35,7 @@ export class CandourChecker {
     this.#served = status === 200 ? this.#served + 1 : 0
     const { failingMs, lastMs } = this.#outage ?? { failingMs: 0, lastMs: nowMs }
     if (this.#sim.records.service()?.stopped) this.#outage = undefined
-    else if (status !== 200) this.#outage = { failingMs: failingMs + Math.min(nowMs - lastMs, silenceMsMax), lastMs: nowMs }
+    else if (status !== 200) this.#outage = { failingMs: failingMs + Math.min(nowMs - lastMs, failureGapMsMax), lastMs: nowMs }
     else if (this.#served >= servedMin) this.#outage = undefined
   }
 

@@ -16,14 +16,14 @@ import type { PairSimulation } from '../simulation/simulation.js'
 export const lateMs = 8_000
 
 /** The kinds of problem that account for each delay. */
-const accounts = {
+const explainingProblems = {
   'a scheduled copy': ['copies', 'volume'],
   'a job': ['queue', 'tasks'],
   'the verdict on a timed canary': ['rollout'],
   growth: ['autoscale'],
   'a shrink': ['autoscale'],
 } satisfies Record<string, readonly Problem['kind'][]>
-type DueWork = keyof typeof accounts
+type DueWork = keyof typeof explainingProblems
 
 export class DueChecker {
   readonly #sim: PairSimulation
@@ -91,7 +91,7 @@ export class DueChecker {
     const isOwn = (problem: Problem): boolean =>
       problem.service === id ||
       (problem.namespace === undefined && problem.id.split('/').some((part) => part === names.volume || part === names.queue))
-    if (items.some((problem) => isOwn(problem) && accounts[work].some((kind) => kind === problem.kind))) return
+    if (items.some((problem) => isOwn(problem) && explainingProblems[work].some((kind) => kind === problem.kind))) return
     sim.checker.finds({
       promise: 'due',
       kind: work === 'a scheduled copy' ? 'late-snapshot' : 'late',

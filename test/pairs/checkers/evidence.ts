@@ -50,23 +50,23 @@ export class EvidenceChecker {
   /** Checks that an acknowledged rollback or abort goes to a different, good version. Every version in a case has its own image. */
   wentBack(label: string, before: Service, after: Service): void {
     const [from, to] = [versionOf(before), versionOf(after)]
-    if (from === to || !isGood(to)) this.#finds(`${label} goes from ${from} to ${to}`)
+    if (from === to || !isGood(to)) this.#reportViolation(`${label} goes from ${from} to ${to}`)
   }
 
   read({ spec, rollout }: Service): void {
     const version = tagOf(spec.task.image)
     if (isGood(version)) return
     if (rollout?.phase === 'completed' || rollout?.phase === 'rolled-back')
-      this.#finds(`the rollout to ${version} is ${rollout.phase}`)
-    else if (rollout?.canary?.state === 'promoted') this.#finds(`the canary of ${version} is promoted`)
+      this.#reportViolation(`the rollout to ${version} is ${rollout.phase}`)
+    else if (rollout?.canary?.state === 'promoted') this.#reportViolation(`the canary of ${version} is promoted`)
   }
 
   async readHistory(): Promise<void> {
     for (const { image, verdict } of await this.#sim.cluster.services.versions(names.service))
-      if (verdict === 'good' && !isGood(tagOf(image))) this.#finds(`${tagOf(image)} is recorded as good`)
+      if (verdict === 'good' && !isGood(tagOf(image))) this.#reportViolation(`${tagOf(image)} is recorded as good`)
   }
 
-  #finds(text: string): void {
+  #reportViolation(text: string): void {
     this.#sim.checker.finds({ promise: 'evidence', text })
   }
 }

@@ -5,7 +5,7 @@
  */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Container, Data, Engine } from '../../drill/simulated/engine.js'
-import type { Witness } from '../../drill/simulated/site.js'
+import type { SiteObserver } from '../../drill/simulated/site.js'
 import { exceptions, type Rule } from '../exceptions.js'
 import type { VisitResponse } from '../simulation/proxy.js'
 import { names } from '../simulation/shapes.js'
@@ -13,7 +13,7 @@ import type { PairSimulation } from '../simulation/simulation.js'
 import { followStalls } from '../simulation/stalls.js'
 import type { Visitor } from '../simulation/visitors.js'
 import type { Anomaly } from './anomaly.js'
-import { CandourChecker } from './candour.js'
+import { AlertingChecker } from './candour.js'
 import { DataChecker } from './data.js'
 import { DueChecker } from './due.js'
 import { EvidenceChecker } from './evidence.js'
@@ -26,7 +26,7 @@ import { ShareChecker } from './share.js'
 
 const readEveryMs = 1_500
 
-export class Checkers implements Witness {
+export class Checkers implements SiteObserver {
   readonly data: DataChecker
   readonly serving: ServingChecker
   readonly settings: SettingsChecker
@@ -36,7 +36,7 @@ export class Checkers implements Witness {
   readonly share: ShareChecker
   readonly due: DueChecker
   readonly progress: ProgressChecker
-  readonly candour: CandourChecker
+  readonly candour: AlertingChecker
   /** Resolves with the first anomaly that no exception covers. */
   readonly broken = deferred<Anomaly>()
   /** The exceptions that have applied in this case. */
@@ -55,7 +55,7 @@ export class Checkers implements Witness {
     this.share = new ShareChecker(sim)
     this.due = new DueChecker(sim)
     this.progress = new ProgressChecker(sim)
-    this.candour = new CandourChecker(sim)
+    this.candour = new AlertingChecker(sim)
   }
 
   /** Reports an anomaly, and fails the case unless an exception covers it. */

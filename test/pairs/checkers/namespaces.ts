@@ -23,7 +23,7 @@ export async function checkTeamWork(
 ): Promise<boolean> {
   const [{ checker, operator, time }, about] = [sim, `${team}/`]
   const attempt = { label: `a ${version ? 'deploy in' : 'purge of'} another namespace`, sinceMs: time.nowMs, about }
-  const finds = (text: string): void => checker.finds({ promise: 'namespaces', text: `${attempt.label} ${text}` })
+  const reportViolation = (text: string): void => checker.finds({ promise: 'namespaces', text: `${attempt.label} ${text}` })
   let isOver = false
   void checker.expectWithin(stepMs, () => isOver, {
     promise: 'namespaces',
@@ -33,9 +33,9 @@ export async function checkTeamWork(
   try {
     await work()
     const isOwn = ({ program }: { readonly program: Program }): boolean => program.name === `${team}/${names.service}`
-    if (version === undefined && sim.containers().filter(isRunning).some(isOwn)) finds('leaves a task running')
+    if (version === undefined && sim.containers().filter(isRunning).some(isOwn)) reportViolation('leaves a task running')
     if (version !== undefined && !sim.healed.some((each) => isOwn(each) && each.program.version === version))
-      finds('runs nothing')
+      reportViolation('runs nothing')
     return true
   } catch (error) {
     operator.failed(attempt, error)

@@ -31,23 +31,26 @@ export class ReleasesChecker {
     const running = sim.running(job)
     for (const migration of running.filter((each) => !this.#migrations.has(each))) void this.#expectEnd(migration)
     if (running.length > 1)
-      this.#finds('two migrations run at once', { kind: 'killed-migration', hosts: running.map((each) => sim.hostOf(each)) })
+      this.#reportViolation('two migrations run at once', {
+        kind: 'killed-migration',
+        hosts: running.map((each) => sim.hostOf(each)),
+      })
     const reached = Math.max(0, ...(sim.schemas.applied.get(job) ?? []))
     for (const name of this.held) {
       const version = tagOf(sim.records.service(name)?.spec.task.image)
       if (Number.parseInt(version.slice(1), 10) > reached)
-        this.#finds(`${name} has ${version} before its migration has succeeded`)
+        this.#reportViolation(`${name} has ${version} before its migration has succeeded`)
     }
   }
 
   /** Makes a call, and compares its outcome with `stacks.follow` and the history. Rejects if the call does. */
   async checkCall(call: (onProgress: (event: StackEvent) => void) => Promise<DeployResult>): Promise<void> {
     const events: StackEvent[] = []
-    const end = await endOf(call((event) => void events.push(event)))
+    const end = await outcomeOf(call((event) => void events.push(event)))
     const result = end.result ?? events.find((event) => event.type === 'failed')?.result
     for (const event of events)
       if (event.type === 'warning' && result?.warnings.some(({ why }) => why.startsWith(event.text)) === false)
-        this.#finds(`the result lacks the warning "${event.text}"`)
+        this.#reportViolation(`the result lacks the warning "${event.text}"`)
     const isFinal = end.result?.converged ?? !inconclusive.includes(end.code)
     if (isFinal && result?.release !== undefined) await this.#compare(result.release, end.code)
     if (end.error !== undefined) throw end.error
@@ -55,13 +58,14 @@ export class ReleasesChecker {
 
   async #compare(release: number, code: string): Promise<void> {
     const [{ cluster, operator }, stack] = [this.#sim, this.#stack]
-    const followed = await endOf(cluster.stacks.follow(stack, { release }))
+    const followed = await outcomeOf(cluster.stacks.follow(stack, { release }))
     const { items, stale } = await operator.insist(() => cluster.stacks.history(stack), stack)
     const outcome = items.find(({ number }) => number === release)?.outcome
     const expected = code === '' ? 'succeeded' : code === 'VERSION_CONFLICT' ? 'superseded' : 'failed'
     if (followed.code !== code && !inconclusive.includes(followed.code))
-      this.#finds(`release ${release} ends with "${code}" for its caller, and with "${followed.code}" for a follower`)
-    if (outcome !== expected && !stale) this.#finds(`release ${release} ends with "${code}", and the history says ${outcome}`)
+      this.#reportViolation(`release ${release} ends with "${code}" for its caller, and with "${followed.code}" for a follower`)
+    if (outcome !== expected && !stale)
+      this.#reportViolation(`release ${release} ends with "${code}", and the history says ${outcome}`)
   }
 
   async #expectEnd(migration: Container): Promise<void> {
@@ -69,15 +73,15 @@ export class ReleasesChecker {
     this.#migrations.add(migration)
     // A migration that fails by itself exits with 1.
     if (![0, 1].includes(await migration.exit.promise))
-      this.#finds(`${migration.program.name} is killed while it runs`, { kind: 'killed-migration', hosts, sinceMs })
+      this.#reportViolation(`${migration.program.name} is killed while it runs`, { kind: 'killed-migration', hosts, sinceMs })
   }
 
-  #finds(text: string, info: Partial<Anomaly> = {}): void {
+  #reportViolation(text: string, info: Partial<Anomaly> = {}): void {
     this.#sim.checker.finds({ promise: 'releases', about: this.#stack, text, ...info })
   }
 }
 
-async function endOf(call: Promise<DeployResult>): Promise<{ code: string; result?: DeployResult; error?: unknown }> {
+async function outcomeOf(call: Promise<DeployResult>): Promise<{ code: string; result?: DeployResult; error?: unknown }> {
   try {
     return { code: '', result: await call }
   } catch (error) {

@@ -26,7 +26,7 @@ export class SettingsChecker {
     for (const key of Object.keys(settings) as (keyof Settings)[]) {
       // An autoscaled service ignores `mode`.
       if (isDeepStrictEqual(spec[key], settings[key]) || (key === 'mode' && spec.autoscale !== undefined)) continue
-      this.#finds(`the acknowledged setting ${key} has become ${JSON.stringify(spec[key])}`)
+      this.#reportViolation(`the acknowledged setting ${key} has become ${JSON.stringify(spec[key])}`)
     }
   }
 
@@ -36,7 +36,7 @@ export class SettingsChecker {
     const [routes, state] = [proxy.service?.routes ?? [], this.#guards.get(proxy)]
     if (ledger.settings.routes === undefined || routes.length === 0) this.#guards.delete(proxy)
     else if (routes.every(({ allow }) => allow !== undefined)) this.#guards.set(proxy, 'guarded')
-    else if (state === 'guarded') this.#finds(`the route has lost its guard on ${host}`)
+    else if (state === 'guarded') this.#reportViolation(`the route has lost its guard on ${host}`)
     else if (state === undefined) this.#guards.set(proxy, { sinceMs: time.nowMs })
     else if (time.nowMs - state.sinceMs >= spreadMs) {
       this.#guards.delete(proxy)
@@ -53,10 +53,10 @@ export class SettingsChecker {
   rejected(label: string, before: Service, after: Service): void {
     const hasRolledBack = after.specVersion !== before.specVersion && after.rollout?.rollback?.isAutomatic
     if (!hasRolledBack && !isDeepStrictEqual([before.spec, before.specVersion], [after.spec, after.specVersion]))
-      this.#finds(`${label} is refused, but has changed the service`)
+      this.#reportViolation(`${label} is refused, but has changed the service`)
   }
 
-  #finds(text: string): void {
+  #reportViolation(text: string): void {
     this.#sim.checker.finds({ promise: 'settings', text })
   }
 }

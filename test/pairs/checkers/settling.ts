@@ -38,20 +38,20 @@ export async function checkSettling(sim: PairSimulation): Promise<Settled> {
     }
     if (rollout?.canary?.state === 'waiting' && spec.update?.canary?.promote === 'manual')
       return { service, waitsFor: 'promotion' }
-    const unrest = unrestOf(sim, service) ?? (await openTransfer(sim))
+    const unrest = whyUnsettled(sim, service) ?? (await openTransfer(sim))
     if (unrest === undefined) return { service }
     if (time.nowMs >= endMs) checker.finds({ promise: 'settling', text: unrest })
   }
 }
 
 async function reportHang(sim: PairSimulation): Promise<void> {
-  const unrest = unrestOf(sim, await sim.operator.read()) ?? 'the service is at rest'
+  const unrest = whyUnsettled(sim, await sim.operator.read()) ?? 'the service is at rest'
   for (const { name, specVersion, desired, observed, why } of (await sim.cluster.tasks.list()).items)
     sim.record(`  ${name}, version ${specVersion}: ${observed}, desired ${desired}: ${why}`)
   sim.checker.finds({ promise: 'settling', text: `a command never ends, and ${unrest}` })
 }
 
-function unrestOf(
+function whyUnsettled(
   sim: PairSimulation,
   { rollout, rebalance, desired, running, ready = running, spec }: Service,
 ): string | undefined {

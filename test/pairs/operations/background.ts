@@ -97,7 +97,7 @@ export const background = {
   neighbour: {
     methods: ['namespaces.create', 'services.create'],
     play: (sim, meanwhile) =>
-      besideTeam(sim, meanwhile, (team, services) =>
+      withOtherNamespace(sim, meanwhile, (team, services) =>
         checkTeamWork(sim, team, 'second', () =>
           services.update(names.service, () => sideSpec(names.service, 'second'), { wait: true }),
         ),
@@ -106,7 +106,7 @@ export const background = {
   purge: {
     methods: ['namespaces.purge'],
     play: (sim, meanwhile) =>
-      besideTeam(sim, meanwhile, (team) => {
+      withOtherNamespace(sim, meanwhile, (team) => {
         sim.record(`$ namespace rm ${team} --purge`)
         return checkTeamWork(sim, team, undefined, () => sim.cluster.namespaces.remove(team, { purge: true }))
       }),
@@ -140,7 +140,7 @@ export const background = {
 } satisfies Record<string, Operation>
 
 /** Creates a namespace with one service, and then runs `step` concurrently with `meanwhile`. */
-async function besideTeam(
+async function withOtherNamespace(
   sim: PairSimulation,
   meanwhile: Meanwhile,
   step: (team: string, services: Services) => Promise<unknown>,

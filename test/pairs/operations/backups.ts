@@ -32,7 +32,7 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
       const modeNow = () => sim.ledger.settings.backupModes?.[0]?.mode
       const firstMode = modeNow()
       const saved = deferred()
-      const over = {
+      const backupOptions = {
         caller: terminal.caller,
         clock: time.clock,
         target: memoryTarget(),
@@ -42,7 +42,7 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
       const { ended } = await operator.give({
         label: 'back up',
         async write() {
-          const run = writeRun({ ...over, emit: ({ type }) => type === 'saved' && saved.resolve() })
+          const run = writeRun({ ...backupOptions, emit: ({ type }) => type === 'saved' && saved.resolve() })
           await Promise.race([saved.promise, run])
           return { run: run.then(({ manifest, sizeBytes }) => completeRun({ ...manifest, run: 'R' }, sizeBytes)) }
         },

@@ -42,7 +42,7 @@ async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   await operator.insist(() => cluster.stacks.deploy(first, { mode: 'compose', wait: false }), stack)
   const owner = (await labels())?.[modeLabels.node] ?? ''
   sim.ledger.stackHosts.set(stack, owner)
-  const give = async (label: string, command: () => Promise<unknown>): Promise<void> => {
+  const runAndCheck = async (label: string, command: () => Promise<unknown>): Promise<void> => {
     sim.record(`$ stack ${label} ${stack}, in Compose mode on ${owner}`)
     await operator.insist(command, stack)
     const locations = sim.hosts.flatMap(({ name, engine }) =>
@@ -53,15 +53,15 @@ async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
     if ((await labels())?.[modeLabels.node] !== owner)
       checker.finds({ promise: 'settings', text: `${stack} forgets its mode or its node` })
   }
-  await give('follow', () => cluster.stacks.follow(stack))
-  await Promise.all([give('deploy', async () => await cluster.stacks.deploy(await filesOf(stack, port, 2))), meanwhile()])
-  await give('rollback', () => cluster.stacks.rollback(stack))
+  await runAndCheck('follow', () => cluster.stacks.follow(stack))
+  await Promise.all([runAndCheck('deploy', async () => await cluster.stacks.deploy(await filesOf(stack, port, 2))), meanwhile()])
+  await runAndCheck('rollback', () => cluster.stacks.rollback(stack))
   await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
 }
 
 async function playMove(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const { operator, cluster, checker, ledger } = sim
-  const { stack, owner: from } = await begin(sim)
+  const { stack, owner: from } = await deployNewStack(sim)
   const [to, path] = [hostAfter(from), `/checkout-1/${stack}/data`]
   sim.record(`$ stack move ${stack} from ${from} to ${to}`)
   ledger.destinations.set(stack, to)
@@ -78,7 +78,7 @@ async function playMove(sim: PairSimulation, meanwhile: Meanwhile): Promise<void
 /** An upgrade by `down` and `up` from another checkout, and then a rollback. */
 async function playDown(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const { operator, cluster, checker } = sim
-  const { stack, port, owner } = await begin(sim)
+  const { stack, port, owner } = await deployNewStack(sim)
   const expect = async (version: string): Promise<void> => {
     const found = sim.running(`${stack}_db`).map(({ program, source }) => `${program.version} on ${source}`)
     if (found.join() !== (version && `${version} on /checkout-1/${stack}/data`))
@@ -103,7 +103,7 @@ async function playPartial(sim: PairSimulation, meanwhile: Meanwhile): Promise<v
   const web = (edition: number) => ({
     web: { image: `registry.test/side:v${edition}-good`, depends_on: ['db'], deploy: { update_config: { monitor: '1s' } } },
   })
-  const { stack, port } = await begin(sim, web(1))
+  const { stack, port } = await deployNewStack(sim, web(1))
   const files = await filesOf(stack, port, 2, web(2))
   sim.record(`$ compose up --no-deps web, of ${stack}`)
   const deploy = () => cluster.stacks.deploy(files, { services: ['web'], dependencies: false, prune: true })
@@ -117,25 +117,25 @@ async function playPartial(sim: PairSimulation, meanwhile: Meanwhile): Promise<v
 /** A container's writable layer survives a restart and a stop, but not `--force-recreate`. */
 async function playReuse(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const { operator, cluster, checker } = sim
-  const { stack, port, owner } = await begin(sim)
+  const { stack, port, owner } = await deployNewStack(sim)
   const { id } = await operator.insist(() => cluster.services.get(`${stack}_db`))
   const layers = () => sim.host(owner).engine.retained.flatMap(({ service, name }) => (service === id ? name : []))
   const first = layers().join()
-  const give = async (label: string, command: () => Promise<unknown>, isRetained: boolean): Promise<void> => {
+  const runAndCheck = async (label: string, command: () => Promise<unknown>, isRetained: boolean): Promise<void> => {
     sim.record(`$ compose ${label}, of ${stack}`)
     await operator.insist(command, stack)
     if (layers().length !== 1 || (layers().join() === first) !== isRetained)
       checker.finds({ promise: 'data', text: `${stack} had the container "${first}", and has "${layers()}" after ${label}` })
   }
-  await Promise.all([give('restart', () => cluster.stacks.restart(stack), true), meanwhile()])
-  await give('stop', () => cluster.stacks.stop(stack), true)
-  await give('start', () => cluster.stacks.start(stack), true)
+  await Promise.all([runAndCheck('restart', () => cluster.stacks.restart(stack), true), meanwhile()])
+  await runAndCheck('stop', () => cluster.stacks.stop(stack), true)
+  await runAndCheck('start', () => cluster.stacks.start(stack), true)
   const files = await filesOf(stack, port, 1)
-  await give('up --force-recreate', () => cluster.stacks.deploy(files, { recreate: true }), false)
+  await runAndCheck('up --force-recreate', () => cluster.stacks.deploy(files, { recreate: true }), false)
   await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
 }
 
-async function begin(sim: PairSimulation, others = {}) {
+async function deployNewStack(sim: PairSimulation, others = {}) {
   const { operator, cluster, ledger } = sim
   const serial = sim.serial()
   const [stack, port] = [`blog${serial}`, 10_000 + (serial % 10_000)]

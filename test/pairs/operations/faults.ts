@@ -3,7 +3,7 @@
  * the app, the leader, a follower or the host of the service's first task (`host: 'db'`). `meanwhile` runs the overlapping
  * operation, and `outages.begin` opens a period in which the checkers tolerate certain failures.
  */
-import { clusterUnrest } from '../../drill/simulated/check-rest.js'
+import { whyClusterUnsettled } from '../../drill/simulated/check-rest.js'
 import { interrupt } from '../../drill/simulated/outages.js'
 import type { Fault } from '../../drill/steps.js'
 import type { PairSimulation } from '../simulation/simulation.js'
@@ -50,18 +50,18 @@ export const faults = {
     async play(sim, meanwhile) {
       sim.record('FAULT the app answers with errors')
       sim.ledger.isAppFailing = true
-      const mended = sim.sleep(15_000).then(() => {
+      const recovered = sim.sleep(15_000).then(() => {
         sim.ledger.isAppFailing = false
       })
-      await Promise.all([mended, meanwhile()])
+      await Promise.all([recovered, meanwhile()])
     },
   },
 } satisfies Record<string, Operation>
 
 /** Call when a host is repaired. */
 export async function awaitRecovery(sim: PairSimulation): Promise<void> {
-  if (!(await sim.within(60_000, () => clusterUnrest(sim) === undefined)))
-    sim.checker.finds({ promise: 'settling', text: `a minute after the repair, ${clusterUnrest(sim)}` })
+  if (!(await sim.within(60_000, () => whyClusterUnsettled(sim) === undefined)))
+    sim.checker.finds({ promise: 'settling', text: `a minute after the repair, ${whyClusterUnsettled(sim)}` })
   await sim.sleep(recoveryMs)
 }
 
@@ -70,7 +70,7 @@ function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
     methods: [],
     async play(sim, meanwhile) {
       const host = (fault.host === 'leader' ? sim.leader : undefined) ?? sim.firstHost
-      const suffer = async (): Promise<void> => {
+      const injectAndRecover = async (): Promise<void> => {
         sim.record(`FAULT ${fault.kind} ${host.name}`)
         const end = sim.outages.begin(host.name, 'fault')
         await interrupt(sim, fault, host)
@@ -78,7 +78,7 @@ function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
         end()
         await sim.sleep(watchMs)
       }
-      await Promise.all([suffer(), sim.sleep(sim.time.between(0, 3_000)).then(meanwhile)])
+      await Promise.all([injectAndRecover(), sim.sleep(sim.time.between(0, 3_000)).then(meanwhile)])
     },
   }
 }
@@ -93,18 +93,18 @@ function hungDisk(choose: (sim: PairSimulation) => PairSimulation['leader']): Op
       const host = choose(sim) ?? sim.firstHost
       const { peer } = host
       // If a second fault has stopped the host or broken the quorum, the problem list reports the host differently.
-      const isNamed = async (): Promise<boolean> => {
+      const isReported = async (): Promise<boolean> => {
         const { items, stale } = await sim.cluster.problems()
         return stale || host.peer !== peer || items.some(({ node }) => node === peer?.node)
       }
-      const suffer = async (): Promise<void> => {
+      const injectAndRecover = async (): Promise<void> => {
         if (peer === undefined) return
         sim.record(`FAULT hung disk ${host.name}`)
         const [end, unwatch] = [sim.outages.begin(host.name, 'fault'), peer.watchDisk()]
         host.isHung = true
         sim.outages.check()
         await sim.sleep(20_000)
-        if (!(await isNamed()))
+        if (!(await isReported()))
           sim.checker.finds({ promise: 'candour', text: `the hung disk of ${host.name} is not named after 20 s` })
         host.isHung = false
         await awaitRecovery(sim)
@@ -116,7 +116,7 @@ function hungDisk(choose: (sim: PairSimulation) => PairSimulation['leader']): Op
         end()
         await sim.sleep(watchMs)
       }
-      await Promise.all([suffer(), sim.sleep(sim.time.between(0, 15_000)).then(meanwhile)])
+      await Promise.all([injectAndRecover(), sim.sleep(sim.time.between(0, 15_000)).then(meanwhile)])
     },
   }
 }

@@ -15,25 +15,25 @@ import type { PairSimulation } from '../simulation/simulation.js'
 import type { Meanwhile, Operation } from './operation.js'
 
 export const migrations = {
-  'rollback-across-migration': onBooks(async (books, meanwhile) => {
+  'rollback-across-migration': withMigratingStack(async (books, meanwhile) => {
     for (const schema of [1, 2]) await books.deploy(schema)
     await Promise.all([books.rollBack(), meanwhile()])
     await books.expectVersion(1)
   }),
-  'deploy-during-migration': onBooks(async (books, meanwhile) => {
+  'deploy-during-migration': withMigratingStack(async (books, meanwhile) => {
     await books.deploy(1, { wait: false })
     await books.migrates()
     await Promise.all([books.deploy(2), meanwhile()])
     await books.expectVersion(2)
   }),
-  'failed-migration': onBooks(async (books, meanwhile) => {
+  'failed-migration': withMigratingStack(async (books, meanwhile) => {
     await books.deploy(1)
     await Promise.all([books.deploy(2, { quality: 'broken' }), books.migrates().then(meanwhile)])
     await books.expectOldVersionWorks()
     await books.deploy(3)
     await books.expectVersion(3)
   }),
-  'overtake-long-migration': onBooks(async (books, meanwhile) => {
+  'overtake-long-migration': withMigratingStack(async (books, meanwhile) => {
     await books.deploy(1)
     const stop = new AbortController()
     const first = books.deploy(2, { quality: 'long', signal: stop.signal })
@@ -48,12 +48,12 @@ export const migrations = {
  * Builds an operation that runs on a new stack and checks it continuously. The stack is removed afterwards, because a failed
  * migration job would correctly stay listed as a problem.
  */
-function onBooks(play: (books: Books, meanwhile: Meanwhile) => Promise<void>): Operation {
+function withMigratingStack(play: (books: MigratingStack, meanwhile: Meanwhile) => Promise<void>): Operation {
   return {
     methods: ['releases.begin'],
     shape: 'stop-first',
     async play(sim, meanwhile) {
-      const books = new Books(sim)
+      const books = new MigratingStack(sim)
       let isOver = false
       const watched = sim.within(Number.POSITIVE_INFINITY, () => {
         books.checker.check()
@@ -71,19 +71,19 @@ function onBooks(play: (books: Books, meanwhile: Meanwhile) => Promise<void>): O
   }
 }
 
-interface Push {
+interface DeployOptions {
   readonly wait?: boolean
   readonly quality?: 'broken' | 'long'
   readonly signal?: AbortSignal
 }
 
-class Books {
+class MigratingStack {
   readonly name: string
   readonly checker: ReleasesChecker
   readonly #sim: PairSimulation
   /** Whether the app depends on the migration through another service, rather than directly. */
   readonly #isIndirect: boolean
-  #pushes = 0
+  #deployCount = 0
 
   constructor(sim: PairSimulation) {
     this.#sim = sim
@@ -92,10 +92,10 @@ class Books {
     this.#isIndirect = sim.time.between(0, 2) < 1
   }
 
-  async deploy(schema: number, { wait = true, quality, signal }: Push = {}): Promise<void> {
+  async deploy(schema: number, { wait = true, quality, signal }: DeployOptions = {}): Promise<void> {
     const [{ name }, { cluster }, services] = [this, this.#sim, this.#specsOf(schema, quality)]
     // A first deploy creates every service at once.
-    if (this.#pushes++ > 0 && this.#sim.schemas.applied.has(`${name}_migrate`))
+    if (this.#deployCount++ > 0 && this.#sim.schemas.applied.has(`${name}_migrate`))
       this.checker.held = services.slice(1).map((spec) => spec.name)
     this.#sim.record(`$ stack deploy ${name}, with schema ${schema}${quality ? `, which is ${quality}` : ''}`)
     const loaded = { ...stackOf(services[0] as ServiceSpec), name, services }
@@ -154,7 +154,7 @@ class Books {
   }
 
   /** The migration comes first. */
-  #specsOf(schema: number, quality: Push['quality']): readonly ServiceSpec[] {
+  #specsOf(schema: number, quality: DeployOptions['quality']): readonly ServiceSpec[] {
     const { name } = this
     const [labels, once] = [{ [stackLabel]: name }, { mode: { job: { completions: 1 } }, restart: { when: 'none' } } as const]
     const task = (tag: string) => ({ image: `registry.test/side:${tag}` })

@@ -122,7 +122,7 @@ export const relocations = {
   },
 } satisfies Record<string, Operation>
 
-export interface Begun {
+export interface StartedTransfer {
   readonly ended: Promise<unknown>
   readonly to: string
 }
@@ -130,12 +130,13 @@ export interface Begun {
 /** Wraps a volume move, snapshot or restore as an operator command, which counts as acknowledged at its first progress event. */
 export function transfer(sim: PairSimulation, run: (call: TransferCall) => Promise<VolumeTransfer>) {
   return {
-    async write(): Promise<Begun> {
+    async write(): Promise<StartedTransfer> {
       const begun = deferred<VolumeTransfer>()
       const ended = run({ wait: true, onProgress: begun.resolve })
       return { ended, to: (await Promise.race([begun.promise, ended])).to }
     },
-    wait: ({ ended }: Begun) => ended,
-    contradiction: ({ to }: Begun) => (sim.host(to as HostName).engine.data.size > 0 ? undefined : { text: `${to} has no data` }),
+    wait: ({ ended }: StartedTransfer) => ended,
+    contradiction: ({ to }: StartedTransfer) =>
+      sim.host(to as HostName).engine.data.size > 0 ? undefined : { text: `${to} has no data` },
   }
 }

@@ -66,7 +66,7 @@ function waitBriefly(sim: PairSimulation, { ended }: IssuedCommand): Promise<unk
 
 function importArchive(sim: PairSimulation): Promise<IssuedCommand> {
   const content = sim.serial()
-  return replace(sim, 'import', content, (call) =>
+  return replaceData(sim, 'import', content, (call) =>
     sim.cluster.volumes.import(names.volume, archiveOf(content), { ...call, force: true }),
   )
 }
@@ -78,12 +78,12 @@ async function restoreNewest(sim: PairSimulation, kind: SpareCopy['kind']): Prom
   )?.id
   const [content] = contentsOf(sim, `skein-copy-${copy}`)
   if (content === undefined) return { isAccepted: false, ended: Promise.resolve(undefined) }
-  return await replace(sim, `restore the ${kind}`, content, (call) =>
+  return await replaceData(sim, `restore the ${kind}`, content, (call) =>
     volumes.restore(names.volume, { ...call, copy, force: true }),
   )
 }
 
-function replace(
+function replaceData(
   sim: PairSimulation,
   label: string,
   content: number,

@@ -39,14 +39,14 @@ export const rollouts = {
     async play(sim, meanwhile) {
       const version = sim.operator.newVersion('good')
       const issued = await deploy(sim, version)
-      await Promise.all([freezeUnder(sim, version, issued), follow(sim, issued, meanwhile)])
+      await Promise.all([freezeEngineOf(sim, version, issued), follow(sim, issued, meanwhile)])
     },
   },
   'docker-deploy': {
     methods: ['services.replace'],
     async play(sim, meanwhile) {
       const version = sim.operator.newVersion('good')
-      const issued = await roll(
+      const issued = await issueRollout(
         sim,
         `docker stack deploy ${version}`,
         (before) => {
@@ -74,19 +74,19 @@ export const rollouts = {
       // A stopped service refuses a resume, and is still paused after it starts.
       if (rejection === undefined) await sim.within(120_000, () => !sim.records.service()?.stopped)
       ledger.pausedUntilMs = sim.time.nowMs
-      await (await roll(sim, 'resume', () => services.resumeRollout(names.service))).ended
+      await (await issueRollout(sim, 'resume', () => services.resumeRollout(names.service))).ended
     },
   },
   rollback: {
     methods: ['rollouts.rollback'],
     needs: ['history'],
     play: async (sim, meanwhile) =>
-      follow(sim, await roll(sim, 'rollback', () => sim.cluster.services.rollback(names.service)), meanwhile),
+      follow(sim, await issueRollout(sim, 'rollback', () => sim.cluster.services.rollback(names.service)), meanwhile),
   },
   restart: {
     methods: ['services.restart'],
     play: async (sim, meanwhile) =>
-      follow(sim, await roll(sim, 'restart', () => sim.cluster.services.restart(names.service)), meanwhile),
+      follow(sim, await issueRollout(sim, 'restart', () => sim.cluster.services.restart(names.service)), meanwhile),
   },
 } satisfies Record<string, Operation>
 
@@ -98,7 +98,7 @@ function deployOf(quality: Quality, canary?: CanaryPolicy): Operation {
 }
 
 /** Freezes the Docker engine of the version's first healthy container during its monitor period. */
-async function freezeUnder(sim: PairSimulation, version: string, { ended }: IssuedCommand): Promise<void> {
+async function freezeEngineOf(sim: PairSimulation, version: string, { ended }: IssuedCommand): Promise<void> {
   let hasEnded = false
   void ended.finally(() => (hasEnded = true))
   const first = () => sim.running().find(({ program, state }) => program.version === version && state === 'healthy')
@@ -132,7 +132,7 @@ function canaryOf(decision: 'promote' | 'abort'): Operation {
 
 export async function decide(sim: PairSimulation, decision: 'promote' | 'abort', version: string): Promise<void> {
   if (decision === 'promote') sim.ledger.unpromoted.delete(version)
-  await (await roll(sim, decision, () => sim.cluster.services[`${decision}Rollout`](names.service))).ended
+  await (await issueRollout(sim, decision, () => sim.cluster.services[`${decision}Rollout`](names.service))).ended
 }
 
 export function deploy(sim: PairSimulation, version: string, canary?: CanaryPolicy): Promise<IssuedCommand> {
@@ -141,11 +141,11 @@ export function deploy(sim: PairSimulation, version: string, canary?: CanaryPoli
     if (canary !== undefined) ledger.deploysCanary(version, canary)
     return cluster.services.update(names.service, (spec) => withVersion(spec, setting, version, canary))
   }
-  return roll(sim, `deploy ${version}`, write, version)
+  return issueRollout(sim, `deploy ${version}`, write, version)
 }
 
 /** Issues a command that begins or continues a rollout. */
-export function roll(
+export function issueRollout(
   sim: PairSimulation,
   label: string,
   write: (before: Service) => Promise<Service>,

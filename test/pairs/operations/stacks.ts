@@ -25,7 +25,7 @@ export const stacks = {
     async play(sim, meanwhile) {
       const version = sim.operator.newVersion('good')
       // The stack files repeat the service's current settings.
-      const issued = await release(
+      const issued = await issueStackCommand(
         sim,
         `stack deploy ${version}`,
         ({ spec }, call) => sim.cluster.stacks.deploy({ loaded: stackOf(withVersion(spec, sim.setting, version)) }, call),
@@ -58,7 +58,7 @@ export const stacks = {
           (error: unknown) => isSkeinError(error, 'ERR_SKEIN_ABORTED') || operator.failed(attempt, error),
         )
       await Promise.race([begun.promise, slow])
-      const issued = await release(
+      const issued = await issueStackCommand(
         sim,
         `stack deploy ${newer}`,
         (before, call) => cluster.stacks.deploy(filesOf(before, newer), call),
@@ -95,7 +95,7 @@ export const stacks = {
     async play(sim, meanwhile) {
       // A stack rollback restores all settings of the earlier deploy, so stop expecting the current ones.
       sim.ledger.settings = {}
-      const issued = await release(sim, 'stack rollback', (before, call) => {
+      const issued = await issueStackCommand(sim, 'stack rollback', (before, call) => {
         sim.operator.limitsSlots(before, replicasMax)
         return sim.cluster.stacks.rollback(names.stack, call)
       })
@@ -112,7 +112,7 @@ function stackWithSecret(name: string, secret: string, value: string | undefined
 }
 
 /** Issues a stack command, which counts as acknowledged at its first `waiting` event. */
-function release(
+function issueStackCommand(
   { operator, checker }: PairSimulation,
   label: string,
   run: (before: Service, call: LongCall<StackEvent>) => Promise<DeployResult>,

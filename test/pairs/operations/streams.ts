@@ -7,7 +7,7 @@ import { isRolling } from '../simulation/operator.js'
 import { names } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
 import { type Operation, underWay } from './operation.js'
-import { roll } from './rollouts.js'
+import { issueRollout } from './rollouts.js'
 
 /** Ample for three replicas, and half of the default drain time. */
 const rollbackMs = 15_000
@@ -21,7 +21,7 @@ export const streams = {
     async play(sim, meanwhile) {
       const { operator, cluster, time, checker } = sim
       const { ended } = await withStreams(sim, async () => {
-        const issued = await roll(sim, 'rollback', () => cluster.services.rollback(names.service))
+        const issued = await issueRollout(sim, 'rollback', () => cluster.services.rollback(names.service))
         const sinceMs = time.nowMs
         const [isOver] = await Promise.all([
           sim.within(rollbackMs, async () => !isRolling(await operator.read())),

@@ -20,8 +20,8 @@ export async function deployWithDocker(
   { id, version, desired }: Service,
   spec: ServiceSpec,
 ): Promise<Service> {
-  const over = new AbortController()
-  const { signal } = over
+  const finished = new AbortController()
+  const { signal } = finished
   const sent = withValue(toDocker({ spec, desired }), 'TaskTemplate.Runtime', undefined)
   try {
     await updateService(dockerApiDeps({ cluster, node: undefined, clock: time.clock, logger: silentLogger, stopping: signal }), {
@@ -37,6 +37,6 @@ export async function deployWithDocker(
   } catch (error) {
     throw error instanceof DockerError ? new SkeinError('ERR_SKEIN_PRECONDITION', error.message, { what: 'update' }) : error
   } finally {
-    over.abort()
+    finished.abort()
   }
 }

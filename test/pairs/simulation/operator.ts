@@ -40,7 +40,7 @@ export class Operator {
   commands = 0
   readonly #sim: PairSimulation
   #versions = 0
-  #isAway = false
+  #isRecreating = false
 
   constructor(sim: PairSimulation) {
     this.#sim = sim
@@ -58,11 +58,11 @@ export class Operator {
   async recreate(): Promise<void> {
     const [{ spec }, { services }] = [await this.read(), this.#sim.cluster]
     this.#sim.record('$ remove, and create again')
-    this.#isAway = true
+    this.#isRecreating = true
     await services.remove(names.service, { wait: true })
     this.#sim.ledger.stoppedUntilMs = this.#sim.time.nowMs
     await services.create(spec, { wait: true })
-    this.#isAway = false
+    this.#isRecreating = false
   }
 
   /** Retries a call until it succeeds. Each error still fails the case, unless it is expected or an exception rule tolerates it. */
@@ -72,7 +72,8 @@ export class Operator {
       try {
         return await call()
       } catch (error) {
-        if (!(this.#isAway && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND'))) this.failed({ label: 'a call', sinceMs, about }, error)
+        if (!(this.#isRecreating && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')))
+          this.failed({ label: 'a call', sinceMs, about }, error)
       }
     }
   }

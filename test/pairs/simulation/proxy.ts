@@ -26,11 +26,11 @@ export interface Request {
   hasFailed: boolean
 }
 
-export function proxyAt(host: Host | undefined): VisitedProxy | undefined {
-  return host?.peer?.proxy as VisitedProxy | undefined
+export function proxyAt(host: Host | undefined): SimulatedProxy | undefined {
+  return host?.peer?.proxy as SimulatedProxy | undefined
 }
 
-export class VisitedProxy implements SiteProxy {
+export class SimulatedProxy implements SiteProxy {
   readonly #site: Site
   readonly #peer: Peer
   readonly #host: Host

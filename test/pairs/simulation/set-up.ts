@@ -6,7 +6,7 @@
 
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
-import { clusterUnrest } from '../../drill/simulated/check-rest.js'
+import { whyClusterUnsettled } from '../../drill/simulated/check-rest.js'
 import { baseSpec, names, sideSpec, withVersion } from './shapes.js'
 import type { PairSimulation } from './simulation.js'
 
@@ -17,7 +17,7 @@ export async function setUp(sim: PairSimulation): Promise<void> {
     cluster: { services, stacks, nodes },
   } = sim
   for (const host of sim.hosts) host.startPeer()
-  await sim.within(60_000, () => clusterUnrest(sim) === undefined)
+  await sim.within(60_000, () => whyClusterUnsettled(sim) === undefined)
   const paused = setting.needs.has('crowd') ? ['h2', 'h3'] : []
   for (const host of paused) await nodes.pause(host)
   if (setting.needs.has('dependency')) await services.create(sideSpec(names.dependency, 'v0-good'))

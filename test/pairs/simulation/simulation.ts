@@ -15,7 +15,7 @@ import { Checkers } from '../checkers/index.js'
 import { Ledger } from './ledger.js'
 import { Operator } from './operator.js'
 import { Outages } from './outages.js'
-import { VisitedProxy } from './proxy.js'
+import { SimulatedProxy } from './proxy.js'
 import { Records } from './records.js'
 import { Schemas } from './schemas.js'
 import { isGood, names, type Setting } from './shapes.js'
@@ -61,8 +61,8 @@ export class PairSimulation extends Site {
     return this.schemas.behaviourOf(program) ?? { afterMs: afterMs * this.pace.engines, outcome }
   }
 
-  proxyOf(peer: Peer, host: Host): VisitedProxy {
-    return new VisitedProxy(this, peer, host)
+  proxyOf(peer: Peer, host: Host): SimulatedProxy {
+    return new SimulatedProxy(this, peer, host)
   }
 
   requestsPerSecond(): number {

@@ -7,12 +7,12 @@ import type { PairSimulation } from './simulation.js'
 
 const crashAfterMs = 900
 const stallMs = 3_000
-const doomed = new WeakSet<Container>()
+const scheduledToCrash = new WeakSet<Container>()
 
 export function followStalls(sim: PairSimulation): void {
   const container = sim.healed.at(-1)
-  if (!container?.program.version.endsWith('stalling') || doomed.has(container)) return
-  doomed.add(container)
+  if (!container?.program.version.endsWith('stalling') || scheduledToCrash.has(container)) return
+  scheduledToCrash.add(container)
   sim.time.clock.after(crashAfterMs, () => {
     const host = sim.hosts.find(({ engine }) => engine.containers.has(container))
     if (host === undefined) return

@@ -2,7 +2,7 @@
  * Generates the HTTP load of the pairwise tests. Each visitor is one simulated request to the service's route. Visitors go to the
  * hosts' proxies in turn, and may wait there for a task, but never retry a failed request.
  */
-import { proxyAt, type Request, type VisitedProxy } from './proxy.js'
+import { proxyAt, type Request, type SimulatedProxy } from './proxy.js'
 import { replicasMax, requestsPerReplica, visitorWaitMs } from './shapes.js'
 import type { PairSimulation } from './simulation.js'
 
@@ -16,14 +16,14 @@ const groupSize = 18
 const windowMs = 2_000
 
 export interface Visitor extends Request {
-  readonly proxy: VisitedProxy
+  readonly proxy: SimulatedProxy
   readonly host: string
   readonly sinceMs: number
 }
 
 export class Visitors {
   readonly #sim: PairSimulation
-  readonly #requests: Load[] = []
+  readonly #requestedLoads: Load[] = []
   readonly #waiting = new Set<Visitor>()
   #arrivalsMs: number[] = []
   #cursor = 0
@@ -53,15 +53,15 @@ export class Visitors {
    * only requests reveal its errors.
    */
   #load(): Load {
-    const load = (Object.keys(loads) as Load[]).find((each) => this.#requests.includes(each)) ?? 'few'
+    const load = (Object.keys(loads) as Load[]).find((each) => this.#requestedLoads.includes(each)) ?? 'few'
     return load === 'none' && this.#sim.running().some(({ program }) => program.version.endsWith('faulty')) ? 'few' : load
   }
 
   async during(load: Load, work: () => Promise<void>): Promise<void> {
     this.#sim.record(`visitors: ${load}`)
-    this.#requests.push(load)
+    this.#requestedLoads.push(load)
     await work()
-    this.#requests.splice(this.#requests.indexOf(load), 1)
+    this.#requestedLoads.splice(this.#requestedLoads.indexOf(load), 1)
   }
 
   /** Sends a burst of requests, and resolves once these and all earlier requests have a response. */

@@ -26,9 +26,9 @@ async function setUp() {
     submit({ op: 'tasks.observe', updates: [{ task, state, message: '' }] })
   /** Also asserts that the incremental index equals a rebuilt one. */
   const nodes = (network: string): string => {
-    const anew = new NetworkAttachments(lately)
-    anew.reset(store.view())
-    const [one, other] = [followed, anew].map((each) => [...each.nodes(network)].sort().join())
+    const rebuilt = new NetworkAttachments(lately)
+    rebuilt.reset(store.view())
+    const [one, other] = [followed, rebuilt].map((each) => [...each.nodes(network)].sort().join())
     t.equal(one, other, 'incremental and rebuilt index agree')
     return one as string
   }

@@ -5,7 +5,7 @@
  */
 import fc from 'fast-check'
 import t from 'tap'
-import { isOfNetworks, NetworkTown, networkA, networkB, serviceA, serviceB } from './network-town.js'
+import { isEndpointGossip, NetworkGossipSim, networkA, networkB, serviceA, serviceB } from './network-town.js'
 
 const nodes = ['m1', 'm2', 'w1', 'w2', 'w3']
 
@@ -33,58 +33,58 @@ const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
 
 /** Runs the steps and repairs all faults. Describes the first node whose endpoints are then wrong, if any. */
 async function play(steps: readonly Step[], seed: number): Promise<string | undefined> {
-  const town = await NetworkTown.open(nodes, seed)
-  const isUp = (id: string): boolean => town.nodes.includes(id)
-  const running = () => nodes.flatMap((id) => town.tasksOf(id))
+  const sim = await NetworkGossipSim.open(nodes, seed)
+  const isUp = (id: string): boolean => sim.nodes.includes(id)
+  const running = () => nodes.flatMap((id) => sim.tasksOf(id))
   let slot = 0
   /** Like a restarted peer, the node reports its previous tasks as ended. */
   const restart = async (id: string): Promise<void> => {
-    town.start(id)
-    for (const { task } of town.tasksOf(id)) await town.report(task.id, 'failed')
+    sim.start(id)
+    for (const { task } of sim.tasksOf(id)) await sim.report(task.id, 'failed')
   }
-  const one = async (step: Step): Promise<void> => {
+  const applyStep = async (step: Step): Promise<void> => {
     const id = 'node' in step ? (nodes[step.node] as string) : ''
     const some = running()
     const chosen = 'task' in step && some.length > 0 ? some[step.task % some.length] : undefined
     switch (step.action) {
       case 'run':
-        if (isUp(id)) await town.runTask(step.service, ++slot, id)
+        if (isUp(id)) await sim.runTask(step.service, ++slot, id)
         return
       case 'end':
-        if (chosen !== undefined && isUp(chosen.node)) await town.report(chosen.task.id, 'complete')
+        if (chosen !== undefined && isUp(chosen.node)) await sim.report(chosen.task.id, 'complete')
         return
       case 'drain':
-        if (chosen !== undefined && isUp(chosen.node)) await town.desire(chosen.task.id, 'shutdown')
+        if (chosen !== undefined && isUp(chosen.node)) await sim.desire(chosen.task.id, 'shutdown')
         return
       case 'crash':
       case 'leave':
         if (!isUp(id)) return
-        await town.crash(id)
-        return town.member(id, step.action === 'leave' ? 'left' : 'failed')
+        await sim.crash(id)
+        return sim.member(id, step.action === 'leave' ? 'left' : 'failed')
       case 'restart':
-        if (isUp(id)) await town.crash(id)
+        if (isUp(id)) await sim.crash(id)
         return await restart(id)
       case 'fail':
-        return town.member(id, 'failed')
+        return sim.member(id, 'failed')
       case 'cut':
-        return town.cutOff(id)
+        return sim.cutOff(id)
       case 'heal':
-        return town.heal()
+        return sim.heal()
       case 'lossy':
-        town.loses = (sent) => isOfNetworks(sent) && town.random() * 100 < step.percent
+        sim.loses = (sent) => isEndpointGossip(sent) && sim.random() * 100 < step.percent
         return
       default:
-        return town.run(step.ms)
+        return sim.run(step.ms)
     }
   }
-  for (const step of steps) await one(step)
-  town.heal()
-  town.loses = () => false
+  for (const step of steps) await applyStep(step)
+  sim.heal()
+  sim.loses = () => false
   for (const id of nodes) {
-    if (isUp(id)) town.member(id, 'alive')
+    if (isUp(id)) sim.member(id, 'alive')
     else await restart(id)
   }
-  town.run(15_000)
+  sim.run(15_000)
   const tasksOn = (service: string): string =>
     running()
       .flatMap(({ task, node: on }) => (task.service === service ? [`${task.id} on ${on}`] : []))
@@ -95,8 +95,8 @@ async function play(steps: readonly Step[], seed: number): Promise<string | unde
       [serviceA, networkA],
       [serviceB, networkB],
     ] as const) {
-      const mayKnow = id.startsWith('m') || town.tasksOf(id).some(({ task }) => task.service === service)
-      const found = town.process(id).endpoints.list({ service })
+      const mayKnow = id.startsWith('m') || sim.tasksOf(id).some(({ task }) => task.service === service)
+      const found = sim.process(id).endpoints.list({ service })
       const displayed = found
         .map(({ task, node: on }) => `${task} on ${on}`)
         .sort()

@@ -53,7 +53,7 @@ export const serviceB = 'service0000b'
 
 const isManager = (id: string): boolean => id.startsWith('m')
 
-export class NetworkTown {
+export class NetworkGossipSim {
   readonly clock: ManualClock
   readonly random
   readonly #harness: Harness
@@ -72,9 +72,9 @@ export class NetworkTown {
   loses: (sent: Sent) => boolean = () => false
 
   /** Managers m1… share one store, and the first running manager leads. Services A and B use networks a and b. */
-  static async open(nodes: readonly string[], seed = 1, clock = new ManualClock()): Promise<NetworkTown> {
+  static async open(nodes: readonly string[], seed = 1, clock = new ManualClock()): Promise<NetworkGossipSim> {
     const harness = await openHarness()
-    const town = new NetworkTown(harness, seed, clock)
+    const town = new NetworkGossipSim(harness, seed, clock)
     const service = (id: string, name: string, network: NetworkRef): Op[] => [
       { op: 'network.create', ...network, labels: {} },
       { op: 'service.create', id, spec: { name, task: { command: ['x'], networks: [network.name] } } },
@@ -342,6 +342,6 @@ export class NetworkTown {
 }
 
 /** Selects endpoint messages, ignoring the managers' scope. */
-export function isOfNetworks({ message }: Pick<Sent, 'message'>): boolean {
+export function isEndpointGossip({ message }: Pick<Sent, 'message'>): boolean {
   return networkOf(message.scope) !== undefined
 }

@@ -26,7 +26,7 @@ const member = {
   raftId: 2 ** 48 - 1,
   certificate: Uint8Array.of(1, 2),
 } as const
-const beginning: InitialClusterState = {
+const initialState: InitialClusterState = {
   cluster: 'bbbbbbbbbbbb',
   dataKey: new Uint8Array(32).fill(7),
   access: {
@@ -41,14 +41,14 @@ const beginning: InitialClusterState = {
   members: [member, { ...member, id: 'cccccccccccc', name: 'm2', isEphemeral: true }],
 }
 const ballot = { round: 3, id: 'aaaaaaaaaaaa' }
-const value = encodeInitialState(beginning)
+const value = encodeInitialState(initialState)
 
 t.test('the initial state and the acceptor state survive encoding', async (t) => {
-  t.strictSame(decodeInitialState(value), beginning)
+  t.strictSame(decodeInitialState(value), initialState)
   const memory = { promised: ballot, accepted: { ballot, value: new Uint8Array(value) }, decided: true }
   const packed = encodeAcceptorState('root', memory)
   t.strictSame(decodeAcceptorState('root', packed), memory)
-  t.strictSame(readDecided(packed), beginning)
+  t.strictSame(readDecided(packed), initialState)
   t.equal(readDecided(encodeAcceptorState('root', { ...memory, decided: false })), undefined)
 })
 
@@ -79,10 +79,10 @@ t.test('corrupted founding messages either parse or fail as bad messages', async
     t.doesNotThrow(() => read(full))
     fc.assert(
       fc.property(fc.nat(full.length - 1), fc.nat(255), fc.nat(full.length), (at, byte, length) => {
-        const spoilt = Uint8Array.from(full)
-        spoilt[at] = byte
+        const corrupted = Uint8Array.from(full)
+        corrupted[at] = byte
         try {
-          read(spoilt.subarray(0, Math.max(length, at + 1)))
+          read(corrupted.subarray(0, Math.max(length, at + 1)))
           return true
         } catch (error) {
           rejected++

@@ -84,7 +84,7 @@ export function simulateFounding(o: SimOptions): SimResult {
     if (groups.length === 0) return true
     return groups.some((group) => group.includes(a) && group.includes(b))
   }
-  const travels = (a: number, b: number): boolean => reaches(a, b) && (!isChaos() || random() >= loss)
+  const isDelivered = (a: number, b: number): boolean => reaches(a, b) && (!isChaos() || random() >= loss)
   const latencyMs = (): number => 1 + randomBelow(random, isChaos() && random() < 0.1 ? 4_000 : 60)
 
   /** Acts once the state is durable, unless the process dies first. */
@@ -106,7 +106,7 @@ export function simulateFounding(o: SimOptions): SimResult {
     const { start } = process
     const target = processes[to] as Process
     const isSelf = to === process.at
-    if (!isSelf && !travels(process.at, to)) return
+    if (!isSelf && !isDelivered(process.at, to)) return
     const copies = isSelf || random() > 0.1 ? 1 : 2
     for (let copy = 0; copy < copies; copy++) {
       after(isSelf ? 0 : latencyMs(), () => {
@@ -114,7 +114,7 @@ export function simulateFounding(o: SimOptions): SimResult {
         const { answer, memory } = target.core.handleRequest(question)
         const who = target.self
         durably(target, memory, () => {
-          if (!isSelf && !travels(to, process.at)) return
+          if (!isSelf && !isDelivered(to, process.at)) return
           after(isSelf ? 0 : latencyMs(), () => {
             if (process.up && process.start === start) carryOut(process, process.core.onResponse(who, answer, nowMs))
           })
@@ -142,7 +142,7 @@ export function simulateFounding(o: SimOptions): SimResult {
     })
   }
 
-  const live = (process: Process): void => {
+  const startTicking = (process: Process): void => {
     const { start } = process
     const step = (): void => {
       if (!process.up || process.start !== start) return
@@ -152,10 +152,10 @@ export function simulateFounding(o: SimOptions): SimResult {
     }
     step()
   }
-  const raise = (process: Process): void => {
+  const startProcess = (process: Process): void => {
     if (process.up) return
     process.up = true
-    live(process)
+    startTicking(process)
   }
   const crash = (process: Process): void => {
     crashes++
@@ -171,13 +171,13 @@ export function simulateFounding(o: SimOptions): SimResult {
     process.core = boot(process.self, process.memory)
   }
 
-  for (const process of processes) after(randomBelow(random, 3_000), () => raise(process))
+  for (const process of processes) after(randomBelow(random, 3_000), () => startProcess(process))
   for (let atMs = 500; atMs < o.chaosMs; atMs += 200 + randomBelow(random, 3_000)) {
     after(atMs, () => {
       const what = random()
       const victim = processes[randomBelow(random, processes.length)] as Process
       if (what < 0.45) crash(victim)
-      else if (what < 0.8) raise(victim)
+      else if (what < 0.8) startProcess(victim)
       else if (o.halves === undefined) {
         const side = processes.filter(() => random() < 0.5).map(({ at }) => at)
         groups = random() < 0.4 ? [] : [side, processes.map(({ at }) => at).filter((at) => !side.includes(at))]
@@ -186,7 +186,7 @@ export function simulateFounding(o: SimOptions): SimResult {
   }
   after(o.chaosMs, () => {
     if (o.halves === undefined) groups = []
-    for (const process of processes) raise(process)
+    for (const process of processes) startProcess(process)
   })
 
   while (events.length > 0) {

@@ -96,9 +96,9 @@ t.test('the search ends when a manager is found or rediscovery stops', async (t)
   const names = ['10.0.0.1', '10.0.0.2', '10.0.0.3']
   const { rediscovery, clock, here, linked, dialled, pass, managers } = setUp(names)
   here.set('10.0.0.2:7946', { node: 'mb', role: 'manager' })
-  const set = here.get.bind(here)
+  const originalGet = here.get.bind(here)
   here.get = (address) => {
-    const found = set(address)
+    const found = originalGet(address)
     if (found !== undefined) linked.add(found.node) // as a real pool does after a dial
     return found
   }

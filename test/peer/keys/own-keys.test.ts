@@ -19,7 +19,7 @@ function responseOf(certificate: Uint8Array, version: number): RenewResponse {
 }
 
 /** The keys of a worker whose new certificate could not be saved. Writes fail until `clear` is called. */
-async function blocked(t: Test) {
+async function withUnsavedCertificate(t: Test) {
   const dir = t.testdir()
   const clock = new SetClock({ wallStartMs: Date.now() })
   const { trust } = authority
@@ -44,7 +44,7 @@ async function blocked(t: Test) {
 }
 
 t.test('keys that could not be saved are saved as soon as there is space', async (t) => {
-  const { own, clock, onDisk, clear, timesPresented } = await blocked(t)
+  const { own, clock, onDisk, clear, timesPresented } = await withUnsavedCertificate(t)
   t.notOk(await onDisk())
   t.ok(own.isHeldBack)
   t.same([own.credentials.certificate, timesPresented()], [undefined, 0], 'not presented before it is saved')
@@ -60,7 +60,7 @@ t.test('keys that could not be saved are saved as soon as there is space', async
 })
 
 t.test('unsaved keys are saved when the peer stops', async (t) => {
-  const { own, onDisk, clear } = await blocked(t)
+  const { own, onDisk, clear } = await withUnsavedCertificate(t)
   clear()
   await own.stop()
   t.ok(await onDisk())

@@ -17,12 +17,12 @@ t.test(
     const join = await first.invite('worker')
     const second = await startPeer(t, { name: 'w1', join })
     const linksOnly = await startPeer(t, { name: 'w2', join, datagrams: false })
-    const here = [first, second, linksOnly]
+    const localPeers = [first, second, linksOnly]
     const fleet = await openFleet()
     t.teardown(() => fleet.stop())
     const machine = fleet.add('w3', 'worker')
     const { id } = await fleet.start(machine, join)
-    await eventually('four members', async () => here.every((peer) => members(peer) === 4))
+    await eventually('four members', async () => localPeers.every((peer) => members(peer) === 4))
 
     await first.services.create({
       name: 'idle',
@@ -56,14 +56,14 @@ t.test(
     t.notOk(states.includes('down'), states.join())
     t.same(await running(), before, 'the same tasks')
     t.ok(
-      here.every((peer) => members(peer) === 4),
+      localPeers.every((peer) => members(peer) === 4),
       'and nobody took it for dead',
     )
     watching.abort()
     await watched
 
     await fleet.kill(machine)
-    await eventually('three members', async () => here.every((peer) => members(peer) === 3))
+    await eventually('three members', async () => localPeers.every((peer) => members(peer) === 3))
     await eventually('it is down', async () => (await first.nodes.get(id)).state === 'down')
     t.equal((await first.nodes.get(id)).load, undefined, 'a down node has no load')
     await eventually('its task runs elsewhere', async () => {
@@ -72,7 +72,7 @@ t.test(
       return live.length === 4 && live.every(({ nodeName }) => nodeName !== 'w3')
     })
 
-    const datagrams = here.map((peer) => peer.metrics().skein_datagrams_received_total)
+    const datagrams = localPeers.map((peer) => peer.metrics().skein_datagrams_received_total)
     t.ok(Number(datagrams[0]) > 0 && Number(datagrams[1]) > 0, 'they were probed by datagrams')
     t.equal(datagrams[2], undefined, 'a peer without datagrams was probed over links')
     t.equal(linksOnly.metrics().skein_swim_stream_only, 1)

@@ -4,8 +4,8 @@
  */
 import t from 'tap'
 import type { PeerMembership } from '../../../lib/peer/membership/peer-membership.js'
-import { NetworkTown, serviceA } from '../discovery/network-town.js'
-import { type Resident, Town } from '../town.js'
+import { NetworkGossipSim, serviceA } from '../discovery/network-town.js'
+import { MembershipSim, type SimulatedMember } from '../town.js'
 
 const nodes = ['m1', 'm2', 'm3', 'w1', 'w2', 'w3', 'w4', 'w5']
 /** Counted from the moment a resolver's own membership declares the machine dead. */
@@ -14,9 +14,9 @@ const cleanWithinMs = 500
 const knownWithinMs = 6_500
 
 /** Translates between the failure detector's node ids and the names, such as `w1`, that the gossip simulation uses. */
-function named(
-  { membership }: Resident,
-  residents: ReadonlyMap<string, Resident>,
+function membershipByName(
+  { membership }: SimulatedMember,
+  residents: ReadonlyMap<string, SimulatedMember>,
 ): Pick<PeerMembership, 'member' | 'presentStart' | 'observe' | 'members'> {
   const names = new Map([...residents].map(([name, { node }]) => [node, name]))
   return {
@@ -30,13 +30,13 @@ function named(
 t.test(
   'every resolver drops a silently lost machine’s endpoints within 500 ms of its membership’s verdict (moby#35548)',
   async (t) => {
-    const members = new Town(t)
-    const rows = await NetworkTown.open(nodes, 1, members.clock)
-    const residents = new Map<string, Resident>()
+    const members = new MembershipSim(t)
+    const rows = await NetworkGossipSim.open(nodes, 1, members.clock)
+    const residents = new Map<string, SimulatedMember>()
     for (const name of nodes) residents.set(name, await members.add({ role: name.startsWith('m') ? 'manager' : 'worker' }))
-    const residentOf = (name: string): Resident => residents.get(name) as Resident
+    const residentOf = (name: string): SimulatedMember => residents.get(name) as SimulatedMember
     await members.until(() => members.isOne(), 20_000)
-    for (const name of nodes) rows.process(name).networks.followMembers(named(residentOf(name), residents))
+    for (const name of nodes) rows.process(name).networks.followMembers(membershipByName(residentOf(name), residents))
     // w1 has two tasks, so that it stays on the network when one ends. w5 has none, so it resolves nothing.
     const [lost, ended] = [await rows.runTask(serviceA, 1, 'w1'), await rows.runTask(serviceA, 2, 'w1')]
     const others = [await rows.runTask(serviceA, 3, 'w2'), await rows.runTask(serviceA, 4, 'w3')]

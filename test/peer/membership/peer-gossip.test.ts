@@ -17,12 +17,12 @@ t.test(
   async (t) => {
     const { store, clock, submit } = await openHarness()
     await submit(found, ...node(worker))
-    let hear: (from: { readonly node: string; readonly role: 'worker' }, bytes: Uint8Array) => void = () => undefined
+    let deliver: (from: { readonly node: string; readonly role: 'worker' }, bytes: Uint8Array) => void = () => undefined
     const pool = {
       link: () => undefined,
       send: () => true,
-      onMessage: (_channel: string, listener: typeof hear) => {
-        hear = listener
+      onMessage: (_channel: string, listener: typeof deliver) => {
+        deliver = listener
       },
       observe: () => () => undefined,
     } as unknown as PeerGossipOptions['pool']
@@ -42,12 +42,18 @@ t.test(
       }
       const row = { table: 'load', key: '', version, value: encode(load) }
       const delta = { owner: worker, epoch, from: version - 1, to: version, gc: 0, max: version, reset: false, rows: [row] }
-      hear({ node: worker, role: 'worker' }, encodeGossip({ type: 'deltas', scope: managersScope, deltas: [delta], push: true }))
+      deliver(
+        { node: worker, role: 'worker' },
+        encodeGossip({ type: 'deltas', scope: managersScope, deltas: [delta], push: true }),
+      )
     }
     const publishTask = (epoch: number, version: number, state: string): void => {
       const row = { table: 'tasks', key: 'service00001.1.1', version, value: encode({ state, message: '' }) }
       const delta = { owner: worker, epoch, from: version - 1, to: version, gc: 0, max: version, reset: false, rows: [row] }
-      hear({ node: worker, role: 'worker' }, encodeGossip({ type: 'deltas', scope: managersScope, deltas: [delta], push: true }))
+      deliver(
+        { node: worker, role: 'worker' },
+        encodeGossip({ type: 'deltas', scope: managersScope, deltas: [delta], push: true }),
+      )
     }
     t.equal(gossip.loadOf(worker), undefined)
     publish(1, 1, 0.5)

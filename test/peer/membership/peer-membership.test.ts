@@ -10,12 +10,16 @@ import t from 'tap'
 import { evaluateNodes } from '../../../lib/control/dispatcher/node-liveness.js'
 import { rotateKeyring } from '../../../lib/model/nodes/keyring.js'
 import { eventually } from '../../cluster/support.js'
-import { firstRing, type Resident, secret, Town } from '../town.js'
+import { firstRing, MembershipSim, type SimulatedMember, secret } from '../town.js'
 
 const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 }
 
 /** The node state changes that `observer` would make as leader, given the last heartbeat time of each unresponsive node. */
-function decisions(town: Town, observer: Resident, silentSinceMs: ReadonlyMap<string, number>): ReadonlyMap<string, string> {
+function decisions(
+  town: MembershipSim,
+  observer: SimulatedMember,
+  silentSinceMs: ReadonlyMap<string, number>,
+): ReadonlyMap<string, string> {
   const nowMs = town.clock.now()
   const { changes } = evaluateNodes({
     nodes: town.residents.map(({ node }) => ({ id: node, state: 'ready' as const, message: '' })),
@@ -35,27 +39,33 @@ function decisions(town: Town, observer: Resident, silentSinceMs: ReadonlyMap<st
 
 for (const datagrams of ['on', 'off'] as const) {
   t.test(`datagrams ${datagrams}: all peers detect a dead process within a second, from two accusers`, async (t) => {
-    const town = new Town(t)
+    const town = new MembershipSim(t)
     await town.form(12, { datagrams })
     // By then the peers that probe it have links and have tried its address.
     await town.pass(2_500)
-    const [dead] = town.residents.slice(-1) as [Resident]
+    const [dead] = town.residents.slice(-1) as [SimulatedMember]
     const atMs = town.clock.now()
     await town.crash(dead)
     await town.until(() => town.residents.every(({ membership }) => membership.member(dead.node)?.state === 'failed'), 1_500)
     t.ok(town.clock.now() - atMs <= 1_000, `${town.clock.now() - atMs} ms`)
-    const sign = town.residents[0]?.membership.member(dead.node)
-    t.ok((sign?.accusers ?? 0) >= 2)
-    t.equal(sign?.isRefused, true, 'its machine refused')
+    const memberStatus = town.residents[0]?.membership.member(dead.node)
+    t.ok((memberStatus?.accusers ?? 0) >= 2)
+    t.equal(memberStatus?.isRefused, true, 'its machine refused')
     t.equal(town.residents[0]?.membership.metrics().skein_members, 11)
   })
 
   t.test(
     `datagrams ${datagrams}: a worker survives a 4 s partition, and is marked down within seconds of a lasting one`,
     async (t) => {
-      const town = new Town(t)
+      const town = new MembershipSim(t)
       await town.form(12, { datagrams })
-      const [leader, , , worker, lost] = town.residents as [Resident, Resident, Resident, Resident, Resident]
+      const [leader, , , worker, lost] = town.residents as [
+        SimulatedMember,
+        SimulatedMember,
+        SimulatedMember,
+        SimulatedMember,
+        SimulatedMember,
+      ]
       town.cutOff(worker)
       const silent = new Map([[worker.node, town.clock.now()]])
       const seen = new Set<string>()
@@ -88,13 +98,13 @@ for (const datagrams of ['on', 'off'] as const) {
 }
 
 t.test('the number of links grows linearly with the number of members', async (t) => {
-  const town = new Town(t)
+  const town = new MembershipSim(t)
   const managers = 3
   for (let number = 0; number < managers; number++) await town.add({ role: 'manager' })
   await town.form(21)
   await town.pass(4_000) // the last arrival changes the ring, and probes begin once arrivals stop
   const { residents } = town
-  const linked = (one: Resident): number => residents.filter(({ node }) => one.pool.link(node) !== undefined).length
+  const linked = (one: SimulatedMember): number => residents.filter(({ node }) => one.pool.link(node) !== undefined).length
   const links = residents.reduce((sum, one) => sum + linked(one), 0) / 2
   const [ring, sessions, mesh] = [5 * residents.length, residents.length - managers, (managers * (managers - 1)) / 2]
   t.ok(links <= ring + sessions + mesh, `${links} links of ${residents.length} members`)
@@ -112,10 +122,10 @@ t.test('the number of links grows linearly with the number of members', async (t
 })
 
 t.test('where UDP is blocked peers stay members over links, warn once and report it in metrics', async (t) => {
-  const town = new Town(t)
+  const town = new MembershipSim(t)
   await town.form(6)
-  const [alone] = town.residents.slice(-1) as [Resident]
-  const isStreamOnly = ({ membership }: Resident): boolean => membership.metrics().skein_swim_stream_only === 1
+  const [alone] = town.residents.slice(-1) as [SimulatedMember]
+  const isStreamOnly = ({ membership }: SimulatedMember): boolean => membership.metrics().skein_swim_stream_only === 1
   town.filtered.add(alone.name)
   await town.until(() => isStreamOnly(alone), 60_000)
   t.notOk(town.residents.slice(0, -1).some(isStreamOnly), 'the other peers keep using datagrams')
@@ -137,11 +147,11 @@ t.test('where UDP is blocked peers stay members over links, warn once and report
 })
 
 t.test('a node that missed one or two key rotations can still communicate', async (t) => {
-  const town = new Town(t)
+  const town = new MembershipSim(t)
   await town.form(6)
-  const [away] = town.residents.slice(-1) as [Resident]
+  const [away] = town.residents.slice(-1) as [SimulatedMember]
   const rest = town.residents.slice(0, -1)
-  const dropped = (one: Resident): Readonly<Record<string, number>> => one.lane?.counters.dropped ?? {}
+  const dropped = (one: SimulatedMember): Readonly<Record<string, number>> => one.lane?.counters.dropped ?? {}
   const second = rotateKeyring(firstRing, secret(3), 1)
   const rotations = [
     { ring: second, isUnderstood: true },
@@ -176,9 +186,9 @@ t.test('a node that missed one or two key rotations can still communicate', asyn
 })
 
 t.test('packets with a foreign cluster, key or sender are counted and dropped', async (t) => {
-  const town = new Town(t)
+  const town = new MembershipSim(t)
   await town.form(4)
-  const [first] = town.residents as [Resident]
+  const [first] = town.residents as [SimulatedMember]
   const { DatagramLane } = await import('../../../lib/overlay/datagram/index.js')
   const { cluster } = await import('../../overlay/transport/support.js')
   const members = (): number => first.membership.members().length
@@ -207,28 +217,28 @@ t.test('packets with a foreign cluster, key or sender are counted and dropped', 
 })
 
 t.test('a node that only other peers can reach counts as recently seen on the leader', async (t) => {
-  const town = new Town(t)
+  const town = new MembershipSim(t)
   await town.form(12)
-  const [leader, worker] = [town.residents[0], town.residents[6]] as [Resident, Resident]
+  const [leader, worker] = [town.residents[0], town.residents[6]] as [SimulatedMember, SimulatedMember]
   town.switchboard.cut(leader.name, worker.name)
   await town.pass(15_000)
-  const sign = leader.membership.member(worker.node)
-  t.equal(sign?.state, 'alive')
-  const agoMs = town.clock.now() - (sign?.heardMs ?? 0)
+  const memberStatus = leader.membership.member(worker.node)
+  t.equal(memberStatus?.state, 'alive')
+  const agoMs = town.clock.now() - (memberStatus?.heardMs ?? 0)
   t.ok(agoMs <= 4_000, `heard ${agoMs} ms ago`)
 })
 
 t.test('two clusters stay separate when one reuses the address of the other’s former member (alertmanager#2250)', async (t) => {
-  const town = new Town(t)
+  const town = new MembershipSim(t)
   await town.form(4)
-  const others = new Town(t, { beside: town })
+  const others = new MembershipSim(t, { beside: town })
   await others.form(3)
-  const [theirs] = others.residents as [Resident]
+  const [theirs] = others.residents as [SimulatedMember]
   const moved = await town.add({ address: theirs.pool.address })
   await town.until(() => town.isOne(), 20_000)
   await town.crash(moved)
   await town.pass(45_000)
-  const known = (all: Town): unknown =>
+  const known = (all: MembershipSim): unknown =>
     all.residents.map(({ membership }) =>
       membership
         .members()
@@ -250,11 +260,11 @@ t.test('two clusters stay separate when one reuses the address of the other’s 
 t.test('a restarted peer finds the others from its member file, and remembers failed members', async (t) => {
   const dir = t.testdir()
   const file = join(dir, 'members')
-  const town = new Town(t)
+  const town = new MembershipSim(t)
   await town.form(5)
   const sleeper = await town.add({ file })
   await town.until(() => town.isOne(), 10_000)
-  const [dead] = town.residents.slice(3, 4) as [Resident]
+  const [dead] = town.residents.slice(3, 4) as [SimulatedMember]
   await town.crash(dead)
   await town.until(() => sleeper.membership.member(dead.node)?.state === 'failed', 5_000)
   await town.pass(1_500)
@@ -263,7 +273,7 @@ t.test('a restarted peer finds the others from its member file, and remembers fa
   await town.crash(sleeper) // no clean stop, so only earlier writes count
   await town.until(() => town.residents.every(({ membership }) => membership.member(sleeper.node)?.state === 'failed'), 5_000)
   // The manager through which the peer joined is gone, so only the file can help.
-  await town.crash(town.residents[0] as Resident)
+  await town.crash(town.residents[0] as SimulatedMember)
   const back = await town.add({ file, node: sleeper.node, epoch: 2, name: 'again' })
   t.equal(back.membership.member(dead.node)?.state, 'failed')
   await town.until(() => town.isOne(), 10_000)
@@ -278,11 +288,11 @@ t.test('a restarted peer finds the others from its member file, and remembers fa
 })
 
 t.test('a removed node stays out, despite messages from itself or from uninformed peers', async (t) => {
-  const town = new Town(t)
+  const town = new MembershipSim(t)
   await town.form(7)
-  const [removed] = town.residents.slice(-1) as [Resident]
+  const [removed] = town.residents.slice(-1) as [SimulatedMember]
   const [notified, unnotified] = [town.residents.slice(0, 4), town.residents.slice(4, 6)]
-  const notify = (all: readonly Resident[]): void => {
+  const notify = (all: readonly SimulatedMember[]): void => {
     for (const { membership } of all) membership.remove([removed.node])
   }
   const refusing = new Set(notified.map(({ name }) => name))
@@ -304,7 +314,7 @@ t.test('a removed node stays out, despite messages from itself or from uninforme
 
 for (const datagrams of ['on', 'off'] as const) {
   t.test(`datagrams ${datagrams}: a peer that can dial out and not be dialled stays a member`, async (t) => {
-    const town = new Town(t)
+    const town = new MembershipSim(t)
     await town.form(8, { datagrams })
     const [node, seen]: [string, string[]] = ['hiddenmember', []]
     for (const { membership } of town.residents)
@@ -330,9 +340,9 @@ for (const datagrams of ['on', 'off'] as const) {
 t.test(
   'a manager that starts again knows of the links that came before its membership began, also where no datagram passes',
   async (t) => {
-    const town = new Town(t)
+    const town = new MembershipSim(t)
     await town.form(4, { datagrams: 'off' })
-    const [manager] = town.residents as [Resident]
+    const [manager] = town.residents as [SimulatedMember]
     const { node, name, pool } = manager
     const listen = pool.address
     await town.crash(manager)

@@ -15,11 +15,11 @@ const view = (part: Partial<SessionRebalanceView>): SessionRebalanceView => ({
   nowMs: 0,
   ...part,
 })
-const goMs = settleMs + spreadMs / 2
+const firstTrialMs = settleMs + spreadMs / 2
 
 t.test('a worker stays if it is on its home manager or knows none', async (t) => {
-  t.equal(planRebalance(view({ through: 'home', nowMs: 10 * goMs })).action, 'none')
-  t.equal(planRebalance(view({ preferred: undefined, nowMs: 10 * goMs })).action, 'none')
+  t.equal(planRebalance(view({ through: 'home', nowMs: 10 * firstTrialMs })).action, 'none')
+  t.equal(planRebalance(view({ preferred: undefined, nowMs: 10 * firstTrialMs })).action, 'none')
 })
 
 t.test('each worker moves at its own random time within the spread', async (t) => {
@@ -32,18 +32,18 @@ t.test('each worker moves at its own random time within the spread', async (t) =
 })
 
 t.test('a session moves only over a link that has been stable', async (t) => {
-  const trial = { sinceMs: goMs, upSinceMs: goMs + 1_000 }
-  t.equal(planRebalance(view({ trial, nowMs: goMs + 3_999 })).action, 'none')
-  t.equal(planRebalance(view({ trial, nowMs: goMs + 4_000 })).action, 'move')
+  const trial = { sinceMs: firstTrialMs, upSinceMs: firstTrialMs + 1_000 }
+  t.equal(planRebalance(view({ trial, nowMs: firstTrialMs + 3_999 })).action, 'none')
+  t.equal(planRebalance(view({ trial, nowMs: firstTrialMs + 4_000 })).action, 'move')
 })
 
 t.test('an unreachable manager is released and tried again later', async (t) => {
-  const trial = { sinceMs: goMs, upSinceMs: undefined }
-  t.equal(planRebalance(view({ trial, nowMs: goMs + 9_999 })).action, 'none')
-  t.equal(planRebalance(view({ trial, nowMs: goMs + 10_000 })).action, 'give-up')
-  t.equal(planRebalance(view({ sinceMs: goMs + 10_000, nowMs: goMs + 10_001 })).action, 'none')
+  const trial = { sinceMs: firstTrialMs, upSinceMs: undefined }
+  t.equal(planRebalance(view({ trial, nowMs: firstTrialMs + 9_999 })).action, 'none')
+  t.equal(planRebalance(view({ trial, nowMs: firstTrialMs + 10_000 })).action, 'give-up')
+  t.equal(planRebalance(view({ sinceMs: firstTrialMs + 10_000, nowMs: firstTrialMs + 10_001 })).action, 'none')
 })
 
 t.test('every plan schedules the next check in the future', async (t) => {
-  for (let nowMs = 0; nowMs < 2 * goMs; nowMs += 777) t.ok(planRebalance(view({ nowMs })).checkAtMs > nowMs)
+  for (let nowMs = 0; nowMs < 2 * firstTrialMs; nowMs += 777) t.ok(planRebalance(view({ nowMs })).checkAtMs > nowMs)
 })

@@ -272,7 +272,7 @@ t.test('after a rolling restart of the managers, workers rebalance within two mi
   const count = 300
   const clock = new ManualClock()
   const workers = Array.from({ length: count }, (_, at) => worker(`worker${at}`, managers, clock))
-  const finds = new Map<number, FoundSession>()
+  const sessions = new Map<number, FoundSession>()
   /** Retries after a refusal, as an agent does. */
   const connect = async (which: readonly number[]): Promise<void> => {
     const connecting = which.map(async (at) => {
@@ -281,7 +281,7 @@ t.test('after a rolling restart of the managers, workers rebalance within two mi
         () => true,
         () => false,
       )
-      if (isOpen) finds.set(at, found)
+      if (isOpen) sessions.set(at, found)
       return isOpen ? [] : [at]
     })
     clock.advance(100)
@@ -289,27 +289,27 @@ t.test('after a rolling restart of the managers, workers rebalance within two mi
     if (rejected.length > 0) await connect(rejected)
   }
   await connect([...workers.keys()])
-  const through = (at: number): string => {
+  const managerOf = (at: number): string => {
     const links = Object.entries((workers[at] as ReturnType<typeof worker>).links())
     return links.find(([, users]) => users.includes('session'))?.[0] as string
   }
-  const shares = (): number[] => managers.map(({ node }) => [...finds.keys()].filter((at) => through(at) === node).length)
+  const shares = (): number[] => managers.map(({ node }) => [...sessions.keys()].filter((at) => managerOf(at) === node).length)
   const atFirst = shares()
   for (const { node } of managers) {
     for (const each of workers) {
       each.leads(node === 'ma' ? 'mb' : 'ma')
       each.lose(node)
     }
-    await connect([...finds].flatMap(([at, { closed }]) => (closed.aborted ? [at] : [])))
+    await connect([...sessions].flatMap(([at, { closed }]) => (closed.aborted ? [at] : [])))
     clock.advance(1_000)
     for (const each of workers) each.back(node)
   }
   t.ok(Math.max(...shares()) > 1.5 * Math.max(...atFirst), `uneven at first: ${shares().join()}`)
   const perSecond: number[] = []
-  let before = Array.from({ length: count }, (_, at) => through(at))
+  let before = Array.from({ length: count }, (_, at) => managerOf(at))
   for (let second = 0; second < 120; second++) {
     await pass(clock, 1_000)
-    const now = Array.from({ length: count }, (_, at) => through(at))
+    const now = Array.from({ length: count }, (_, at) => managerOf(at))
     perSecond.push(now.filter((each, at) => each !== before[at]).length)
     before = now
   }
@@ -320,7 +320,7 @@ t.test('after a rolling restart of the managers, workers rebalance within two mi
   )
   t.ok(Math.max(...perSecond) <= 15, `at most ${Math.max(...perSecond)} a second`)
   t.ok(
-    [...finds.values()].every(({ closed }) => !closed.aborted),
+    [...sessions.values()].every(({ closed }) => !closed.aborted),
     'and no session ended for it',
   )
 })

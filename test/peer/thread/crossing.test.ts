@@ -20,7 +20,7 @@ import type { ThreadNotice } from '../../../lib/peer/thread/protocol.js'
 import { RemoteCaller } from '../../../lib/peer/thread/remote-caller.js'
 import { packError, packThreadValue, unpackThreadValue } from '../../../lib/peer/thread/values.js'
 
-const crossed = (value: unknown): unknown => unpackThreadValue(structuredClone(packThreadValue(value)))
+const roundTrip = (value: unknown): unknown => unpackThreadValue(structuredClone(packThreadValue(value)))
 
 t.test('values keep their types across the port', async (t) => {
   const bytes = fc.uint8Array()
@@ -36,7 +36,7 @@ t.test('values keep their types across the port', async (t) => {
   const anything = fc.anything({ values, key: fc.constantFrom('a', 'b', '__proto__', 'toString'), withMap: true, withSet: true })
   t.doesNotThrow(() =>
     fc.assert(
-      fc.property(anything, (value) => deepStrictEqual(crossed(value), value)),
+      fc.property(anything, (value) => deepStrictEqual(roundTrip(value), value)),
       { seed: 1, numRuns: 300 },
     ),
   )
@@ -45,7 +45,7 @@ t.test('values keep their types across the port', async (t) => {
 t.test('an error keeps its class, code, detail, cause and stack', async (t) => {
   const cause = Object.assign(new TypeError('below'), { code: 'EIO' })
   const error = new SkeinError('ERR_SKEIN_INVALID_OPTION', 'above', { option: 'a', got: Buffer.from('b') }, { cause })
-  const copy = crossed(error) as SkeinError
+  const copy = roundTrip(error) as SkeinError
   t.doesNotThrow(() => deepStrictEqual([copy, copy.cause, copy.stack], [error, cause, error.stack]))
   Object.assign(cause, { error })
   t.throws(() => packThreadValue(error), { message: 'a value contains itself' })

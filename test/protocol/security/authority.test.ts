@@ -38,10 +38,10 @@ const keys = await makeKeyPair()
 const node = { cluster: context.cluster, role: 'worker', id: 'node00000001' } as const
 
 t.test('the access record contains no plaintext secret', async (t) => {
-  const open = Buffer.from(
+  const serialised = Buffer.from(
     JSON.stringify(access, (_, value: unknown) => (value instanceof Uint8Array ? Buffer.from(value).toString('latin1') : value)),
   )
-  for (const role of ['manager', 'worker'] as const) t.notOk(open.includes(tokenSecret(access, context, role)), role)
+  for (const role of ['manager', 'worker'] as const) t.notOk(serialised.includes(tokenSecret(access, context, role)), role)
   t.throws(
     () => tokenSecret(access, { ...context, dataKey: makeSealKey() }, 'worker'),
     { code: 'ERR_SKEIN_CORRUPT' },
@@ -125,9 +125,9 @@ t.test('encrypted data can be decrypted only if intact, with the right key and p
   t.throws(() => unseal(key, 'that', sealed), { code: 'ERR_SKEIN_CORRUPT' })
   t.throws(() => unseal(makeSealKey(), 'this', sealed), { code: 'ERR_SKEIN_CORRUPT' })
   for (let at = 0; at < sealed.length; at++) {
-    const spoilt = Buffer.from(sealed)
-    spoilt[at] = (spoilt[at] as number) ^ 1
-    t.throws(() => unseal(key, 'this', spoilt), { code: 'ERR_SKEIN_CORRUPT' })
+    const corrupted = Buffer.from(sealed)
+    corrupted[at] = (corrupted[at] as number) ^ 1
+    t.throws(() => unseal(key, 'this', corrupted), { code: 'ERR_SKEIN_CORRUPT' })
     t.throws(() => unseal(key, 'this', sealed.subarray(0, at)), { code: 'ERR_SKEIN_CORRUPT' })
   }
 })

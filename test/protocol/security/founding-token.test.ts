@@ -77,7 +77,7 @@ t.test('the derived root is a self-signed CA certificate', async (t) => {
 
 t.test('a founding token mistyped anywhere is refused for the part that is wrong', async (t) => {
   const token = makeFoundingToken(seed)
-  const part = (text: string): unknown => {
+  const invalidPartOf = (text: string): unknown => {
     try {
       parseJoinString(`skein://${text}@a:1`)
       return 'taken'
@@ -85,14 +85,14 @@ t.test('a founding token mistyped anywhere is refused for the part that is wrong
       return (error as { detail: { part: string } }).detail.part
     }
   }
-  t.equal(part(token), 'taken')
-  t.equal(part(token.replace('SKN', 'SKM')), 'prefix')
-  t.equal(part(token.replace('F1', 'F2')), 'version')
-  t.equal(part(token.slice(0, -1)), 'seed')
-  t.equal(part(`${token}-x`), 'seed')
+  t.equal(invalidPartOf(token), 'taken')
+  t.equal(invalidPartOf(token.replace('SKN', 'SKM')), 'prefix')
+  t.equal(invalidPartOf(token.replace('F1', 'F2')), 'version')
+  t.equal(invalidPartOf(token.slice(0, -1)), 'seed')
+  t.equal(invalidPartOf(`${token}-x`), 'seed')
   for (let at = 7; at < token.length; at++) {
     const changed = token.slice(0, at) + (token[at] === 'a' ? 'b' : 'a') + token.slice(at + 1)
-    t.equal(part(changed), at < token.length - 4 ? 'seed' : 'checksum', `character ${at}`)
+    t.equal(invalidPartOf(changed), at < token.length - 4 ? 'seed' : 'checksum', `character ${at}`)
   }
 })
 

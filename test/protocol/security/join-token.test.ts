@@ -39,7 +39,7 @@ t.test('a join string keeps its addresses, in order, each once', async (t) => {
   t.strictSame(parseJoinString(`skein://${text}@a:1,b:2, a:1`).addresses, ['a:1', 'b:2'])
 })
 
-const wrong: readonly (readonly [text: string, part: string])[] = [
+const invalidJoinStrings: readonly (readonly [text: string, part: string])[] = [
   ['', 'scheme'],
   [`http://${text}@a:1`, 'scheme'],
   [`skein://${text}`, 'address'],
@@ -63,7 +63,7 @@ const wrong: readonly (readonly [text: string, part: string])[] = [
   [`skein://SKN-1-${digest}-w${[...secret].reverse().join('')}${checksum}@a:1`, 'checksum'],
   [`skein://${text}@a:1 skein://${text}@a:1`, 'address'],
 ]
-for (const [string, part] of wrong) {
+for (const [string, part] of invalidJoinStrings) {
   t.test(`"${string.replace(secret, '…')}" is refused for its ${part}`, async (t) => {
     t.throws(() => parseJoinString(string), { code: 'ERR_SKEIN_BAD_JOIN_STRING', detail: { part } })
   })

@@ -26,12 +26,12 @@ const stored: StoredKeys = {
 }
 
 /** Converts a value for deep comparison: bytes become hex, whichever class holds them, and a key object becomes its type. */
-function plain(value: unknown): unknown {
+function comparable(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('hex')
   if (value instanceof KeyObject) return value.type
-  if (Array.isArray(value)) return value.map(plain)
+  if (Array.isArray(value)) return value.map(comparable)
   if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, plain(item)]))
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, comparable(item)]))
 }
 
 t.test('keys come back as they were written, readable by their owner alone', async (t) => {
@@ -43,7 +43,7 @@ t.test('keys come back as they were written, readable by their owner alone', asy
     const known = { ...each, removed: ['removednode0'], demoted: ['demotednode0'] }
     for (const full of [each, known]) {
       await store.write(full)
-      t.strictSame(plain(await new KeyStore(dir).read(undefined)), plain(full))
+      t.strictSame(comparable(await new KeyStore(dir).read(undefined)), comparable(full))
     }
   }
   const pinned: StoredKeys = { ...stored, trust: { type: 'pin', digest: 'ab'.repeat(32) } }
@@ -65,12 +65,12 @@ t.test('keys with a passphrase are encrypted and cannot be read without it', asy
   const again = new KeyStore(dir)
   await t.rejects(again.read(undefined), { code: 'ERR_SKEIN_LOCKED', detail: { dir, tried: false }, message: /skein unlock/ })
   await t.rejects(again.read('wrong'), { code: 'ERR_SKEIN_LOCKED', detail: { tried: true } })
-  t.strictSame(plain(await again.read('correct horse')), plain(stored))
+  t.strictSame(comparable(await again.read('correct horse')), comparable(stored))
   await again.write({ ...stored, certificate: Uint8Array.of(9) })
   await t.rejects(new KeyStore(dir).read(undefined), { code: 'ERR_SKEIN_LOCKED' }, 'what is written later is sealed too')
   await again.setPassphrase(undefined)
   await again.write(stored)
-  t.strictSame(plain(await new KeyStore(dir).read(undefined)), plain(stored), 'unlocked')
+  t.strictSame(comparable(await new KeyStore(dir).read(undefined)), comparable(stored), 'unlocked')
 })
 
 t.test('an empty passphrase is refused, and nothing is written', async (t) => {

@@ -29,8 +29,8 @@ t.test('a record fails to open if altered or truncated, or with the wrong place,
   const sealed = sealer.seal(Buffer.from('a command of some length'), location)
   fc.assert(
     fc.property(fc.nat(sealed.length * 8 - 1), (bit) => {
-      const spoilt = Uint8Array.from(sealed, (byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte))
-      t.throws(() => sealer.open(spoilt, 'a test', location), rejected, `bit ${bit}`)
+      const corrupted = Uint8Array.from(sealed, (byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte))
+      t.throws(() => sealer.open(corrupted, 'a test', location), rejected, `bit ${bit}`)
     }),
     { numRuns: 500 },
   )

@@ -47,15 +47,15 @@ t.test('the delay ends when renewal is due, and never exceeds a minute', async (
 
 t.test('a clock that jumps an hour either way moves the renewal by no more than that, and never past the end', async (t) => {
   for (const jump of [-hourMs, hourMs]) {
-    let wall = 0
+    let wallMs = 0
     let steps = 0
     for (; ; steps++) {
-      const delay = renewalDelayMs(validity, 0.99, wall, 0)
+      const delay = renewalDelayMs(validity, 0.99, wallMs, 0)
       if (delay === 0) break
-      wall += delay
-      if (steps === 100) wall += jump
+      wallMs += delay
+      if (steps === 100) wallMs += jump
     }
-    t.ok(wall >= lifetimeMs / 20 && wall <= 0.1 * lifetimeMs + hourMs, `after ${steps} looks`)
+    t.ok(wallMs >= lifetimeMs / 20 && wallMs <= 0.1 * lifetimeMs + hourMs, `after ${steps} looks`)
   }
 })
 

@@ -173,18 +173,18 @@ t.test('under a retired root, only a manager whose key is on record keeps its ro
     requests.push(node)
     return presentedKey === key
   }
-  const meet = (who: Credentials, isOnRecord = records, atMs = nowMs) =>
+  const identify = (who: Credentials, isOnRecord = records, atMs = nowMs) =>
     identifyPeer(rotating.trust, presented(who), 'dialler', atMs, isOnRecord)
-  t.match(meet(manager), { node: 'sleptmanager', role: 'manager', key })
+  t.match(identify(manager), { node: 'sleptmanager', role: 'manager', key })
   t.match(
-    meet(manager, () => false),
+    identify(manager, () => false),
     { role: 'returning' },
     'another key is on record: the root’s may be in wrong hands',
   )
-  t.match(meet(worker), { role: 'returning' }, 'no quorum needs a worker')
-  t.match(meet(operator), { node: '', role: 'returning' })
+  t.match(identify(worker), { role: 'returning' }, 'no quorum needs a worker')
+  t.match(identify(operator), { node: '', role: 'returning' })
   t.strictSame(requests, ['sleptmanager'])
-  t.throws(() => meet(manager, records, nowMs + 91 * dayMs), {
+  t.throws(() => identify(manager, records, nowMs + 91 * dayMs), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'expired' },
   })
@@ -217,12 +217,12 @@ t.test('an operator certificate needs the newest known root, and other certifica
 t.test('all peers trust each other during a root rotation, and afterwards the old root only permits renewal', async (t) => {
   const rotating = await TestAuthority.make('cluster00002')
   const random = seededRandom(3)
-  const sleeper = rotating.credentials('worker', 'sleepingnode')
+  const offlineWorker = rotating.credentials('worker', 'sleepingnode')
   const oldTrust = rotating.trust
   rotating.access = await addRoot(rotating.access, rotating.world(), random)
   const early = rotating.credentials('manager', 'earlierenews')
   t.match(
-    verify(rotating.trust, sleeper),
+    verify(rotating.trust, offlineWorker),
     { node: 'sleepingnode', role: 'worker' },
     'the new trust data accepts the old certificate',
   )
@@ -233,7 +233,7 @@ t.test('all peers trust each other during a root rotation, and afterwards the ol
   )
   rotating.access = retireRoots(rotating.access)
   const late = rotating.credentials('manager', 'laterrenewed')
-  t.match(verify(rotating.trust, sleeper), { node: 'sleepingnode', role: 'returning' })
+  t.match(verify(rotating.trust, offlineWorker), { node: 'sleepingnode', role: 'returning' })
   t.match(
     verify(oldTrust, late, 'acceptor'),
     { node: 'laterrenewed', role: 'manager' },
@@ -242,7 +242,7 @@ t.test('all peers trust each other during a root rotation, and afterwards the ol
   // The node misses two more rotations.
   for (let round = 0; round < 2; round++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
   t.match(verify(oldTrust, rotating.credentials('manager', 'laterrenewed'), 'acceptor'), { role: 'manager' }, 'by three crosses')
-  t.match(verify(rotating.trust, sleeper), { role: 'returning' })
+  t.match(verify(rotating.trust, offlineWorker), { role: 'returning' })
   const forged = await TestAuthority.make('cluster00002')
   t.throws(() => verify(rotating.trust, forged.credentials('worker', 'sleepingnode')), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
@@ -250,7 +250,7 @@ t.test('all peers trust each other during a root rotation, and afterwards the ol
   })
   // Once its root is no longer kept, the node is refused.
   for (let round = 0; round < 3; round++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
-  t.throws(() => verify(rotating.trust, sleeper), {
+  t.throws(() => verify(rotating.trust, offlineWorker), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'unknown-root' },
     message: /joins again as a new one, with an empty directory/,

@@ -14,7 +14,7 @@ import { command } from './commands.js'
 const [m1, m2, w1] = ['node00000001', 'node00000002', 'node00000003']
 
 /** A cluster with two managers, raft ids 1 and 2, and a worker. */
-function founded() {
+function bootstrappedCluster() {
   const tables = new Tables()
   let index = 0
   const apply = (...ops: Op[]): CommandOutcome => {
@@ -35,19 +35,19 @@ function founded() {
 const rejected = { ok: false, code: 'ERR_SKEIN_PRECONDITION' }
 
 t.test('a desired role is stored until it takes effect, and both steps update the cluster record', async (t) => {
-  const { tables, desire, become } = founded()
+  const { tables, desire, become } = bootstrappedCluster()
   const before = tables.cluster?.version ?? 0
   t.match(desire(w1, 'manager'), { ok: true })
   t.match(tables.node(w1), { role: 'worker', becoming: 'manager', raftId: undefined })
-  const wished = tables.cluster?.version ?? 0
-  t.ok(wished > before)
+  const versionAfterRequest = tables.cluster?.version ?? 0
+  t.ok(versionAfterRequest > before)
   t.match(become(w1, 'manager', 7), { ok: true })
   t.match(tables.node(w1), { role: 'manager', becoming: undefined, raftId: 7 })
-  t.ok((tables.cluster?.version ?? 0) > wished)
+  t.ok((tables.cluster?.version ?? 0) > versionAfterRequest)
 })
 
 t.test('a demoted manager’s raft id is never reused, and its manager certificates are marked invalid', async (t) => {
-  const { tables, desire, become } = founded()
+  const { tables, desire, become } = bootstrappedCluster()
   desire(m2, 'worker')
   t.match(become(m2, 'worker', 2), { ok: true })
   t.match(tables.node(m2), { role: 'worker', becoming: undefined, raftId: undefined })
@@ -59,7 +59,7 @@ t.test('a demoted manager’s raft id is never reused, and its manager certifica
 })
 
 t.test('a withdrawn role change cannot be completed', async (t) => {
-  const { tables, desire, become } = founded()
+  const { tables, desire, become } = bootstrappedCluster()
   desire(m2, 'worker')
   desire(m2, 'manager')
   t.match(become(m2, 'worker', 2), rejected)
@@ -73,7 +73,7 @@ t.test('a withdrawn role change cannot be completed', async (t) => {
 })
 
 t.test('the last manager cannot be demoted, even while a promotion is pending', async (t) => {
-  const { tables, desire } = founded()
+  const { tables, desire } = bootstrappedCluster()
   t.match(desire(m1, 'worker'), { ok: true })
   t.match(desire(m2, 'worker'), { ...rejected, message: /last manager/ })
   desire(w1, 'manager')
@@ -82,20 +82,20 @@ t.test('the last manager cannot be demoted, even while a promotion is pending', 
 })
 
 t.test('removal clears a node’s demotion, and recovery cancels the surviving manager’s demotion', async (t) => {
-  const { tables, apply, desire, become } = founded()
+  const { tables, apply, desire, become } = bootstrappedCluster()
   desire(m2, 'worker')
   become(m2, 'worker', 2)
   apply({ op: 'node.remove', id: m2 })
   t.same(tables.cluster?.demotedNodes, [])
   t.match(desire(m2, 'manager'), { ok: false, code: 'ERR_SKEIN_NOT_FOUND' })
-  const other = founded()
+  const other = bootstrappedCluster()
   other.desire(m2, 'worker')
   t.match(other.apply({ op: 'cluster.recover', keep: m2 }), { ok: true })
   t.match(other.tables.node(m2), { role: 'manager', becoming: undefined })
 })
 
 t.test('node names are checked by index, and a released name is free again', (t) => {
-  const { tables, apply } = founded()
+  const { tables, apply } = bootstrappedCluster()
   tables.nodes = () => {
     throw new Error('all nodes were walked')
   }

@@ -52,7 +52,7 @@ class Fixture {
   }
 }
 
-function founded(): Fixture {
+function bootstrappedFixture(): Fixture {
   const fixture = new Fixture()
   fixture.apply({
     op: 'cluster.found',
@@ -178,7 +178,7 @@ t.test('exactly the last requestsRetained requests are remembered', async (t) =>
 })
 
 t.test('all operations of a command happen or none does', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   const before = [...fixture.tables.tasks()]
   const outcome = fixture.apply(
     makeTasks(1, 3),
@@ -197,7 +197,7 @@ t.test('all operations of a command happen or none does', async (t) => {
 })
 
 t.test('one range operation makes a task in every slot, and a generation is never given twice', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   fixture.apply(makeTasks(1, 3))
   t.same(fixture.states(), ['1.1 pending/running -', '2.1 pending/running -', '3.1 pending/running -'])
   const task = fixture.tables.taskById('service00001.2.1') as Task
@@ -208,7 +208,7 @@ t.test('one range operation makes a task in every slot, and a generation is neve
 })
 
 t.test('an assignment is checked again when it commits', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   fixture.apply(makeTasks(1, 4))
   fixture.apply({ op: 'node.update', id: 'node00000002', availability: 'drain' })
   fixture.apply({ op: 'tasks.desire', tasks: [3], desired: 'shutdown' })
@@ -224,7 +224,7 @@ t.test('an assignment is checked again when it commits', async (t) => {
 })
 
 t.test('a report of an earlier task state is ignored, and the message and exit code are kept', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   fixture.apply(makeTasks(1, 2), { op: 'tasks.assign', tasks: [1], nodes: ['node00000001'] })
   fixture.apply({ op: 'tasks.observe', updates: [{ task: 1, state: 'failed', message: 'exit 3', exitCode: 3 }] })
   fixture.apply({ op: 'tasks.observe', updates: [{ task: 1, state: 'running', message: 'late' }] })
@@ -235,7 +235,7 @@ t.test('a report of an earlier task state is ignored, and the message and exit c
 })
 
 t.test('removing a service deletes its record at once; its tasks are marked for removal and keep their names', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   fixture.apply(makeTasks(1, 2))
   fixture.apply({ op: 'service.remove', id: 'service00001' })
   t.equal(fixture.tables.serviceByName('web'), undefined)
@@ -251,7 +251,7 @@ t.test('removing a service deletes its record at once; its tasks are marked for 
 t.test(
   'scaling keeps the spec version and raises the version; a changed task raises both; the same spec raises none',
   async (t) => {
-    const fixture = founded()
+    const fixture = bootstrappedFixture()
     const service = () => fixture.tables.service('service00001')
     const created = service()?.version as number
     fixture.apply({ op: 'service.update', id: 'service00001', spec: { ...web, mode: { replicas: 5 } }, ifVersion: created })
@@ -284,7 +284,7 @@ t.test(
 )
 
 t.test('a restart starts a new spec version; only a restart of all tasks sets restartedVersion', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   const service = () => fixture.tables.service('service00001')
   const before = service()
   fixture.apply(makeTasks(1, 1))
@@ -300,7 +300,7 @@ t.test('a restart starts a new spec version; only a restart of all tasks sets re
 })
 
 t.test('a service that was never restarted is stored in the same bytes as before that operation existed', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   const record = fixture.tables.service('service00001')
   if (record === undefined) throw new Error('founded with a service')
   const fieldsOf = (record: Service): number => {
@@ -312,7 +312,7 @@ t.test('a service that was never restarted is stored in the same bytes as before
 })
 
 t.test('names of services are unique and a bad spec is refused with its path', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   t.match(fixture.apply({ op: 'service.create', id: 'service00002', spec: web }), {
     ok: false,
     code: 'ERR_SKEIN_ALREADY_EXISTS',
@@ -327,7 +327,7 @@ t.test('names of services are unique and a bad spec is refused with its path', a
 })
 
 t.test('recovery keeps one manager and every worker; the other managers are refused for ever', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   const manager = (id: string, raftId: number): Op => ({
     op: 'node.create',
     id,
@@ -357,7 +357,7 @@ t.test('recovery keeps one manager and every worker; the other managers are refu
 })
 
 t.test('removing a node orphans its unfinished tasks and refuses its ids permanently', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   const create: Op = {
     op: 'node.create',
     id: 'node00000003',
@@ -385,7 +385,7 @@ t.test('removing a node orphans its unfinished tasks and refuses its ids permane
 })
 
 t.test('no two nodes share a name, not even with one that is down', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   fixture.apply({ op: 'node.status', id: 'node00000001', state: 'down', message: '' })
   const twin: Op = {
     op: 'node.create',
@@ -410,7 +410,7 @@ t.test('no two nodes share a name, not even with one that is down', async (t) =>
 })
 
 t.test('a status report causes no version conflict for an operator’s update', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   const { version } = fixture.tables.node('node00000001') as { version: number }
   fixture.apply({ op: 'node.status', id: 'node00000001', state: 'down', message: 'silent' })
   fixture.apply({ op: 'node.update', id: 'node00000001', address: 'b:2' })
@@ -452,7 +452,7 @@ t.test('an operation of a newer version is refused, not guessed', async (t) => {
 })
 
 t.test('a command yields one change per object, with the values before and after', async (t) => {
-  const tables = founded().tables
+  const tables = bootstrappedFixture().tables
   const ops: Op[] = [
     makeTasks(1, 1),
     { op: 'tasks.assign', tasks: [1], nodes: ['node00000001'] },
@@ -466,7 +466,7 @@ t.test('a command yields one change per object, with the values before and after
 })
 
 t.test('the total size of labels is limited from creation on, and the error stays short', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   const node = (labels: Readonly<Record<string, string>>): Op => ({
     op: 'node.create',
     id: 'node00000009',
@@ -485,7 +485,7 @@ t.test('the total size of labels is limited from creation on, and the error stay
 })
 
 t.test('rolling back a command restores the slot generations of a removed service', async (t) => {
-  const fixture = founded()
+  const fixture = bootstrappedFixture()
   fixture.apply(makeTasks(1, 3))
   const tasks = Array.from(fixture.tables.tasks(), ({ handle }) => handle)
   const forget: Op[] = [

@@ -41,16 +41,16 @@ t.test('resolving specs on the leader gives the same services as resolving them 
   })
   fc.assert(
     fc.property(fc.array(op, { maxLength: 40 }), (ops) => {
-      const [deciding, decided] = [new Tables(), new Tables()]
-      applyCommand(deciding, first(1), 1)
-      applyCommand(decided, first(2), 1)
+      const [atLevel1, atLevel2] = [new Tables(), new Tables()]
+      applyCommand(atLevel1, first(1), 1)
+      applyCommand(atLevel2, first(2), 1)
       for (const [index, each] of ops.entries()) {
         // Use one operation per command, because `resolveServiceOps` sees only the state from before the command.
         const one = command(`request-${index}`, [each], index)
-        const codes = [deciding, decided].map((tables) => apply(tables, one, index + 2))
+        const codes = [atLevel1, atLevel2].map((tables) => apply(tables, one, index + 2))
         if (codes[0] !== codes[1]) return false
       }
-      return isDeepStrictEqual(servicesOf(decided), servicesOf(deciding))
+      return isDeepStrictEqual(servicesOf(atLevel2), servicesOf(atLevel1))
     }),
     { seed: 7, numRuns: 300 },
   )

@@ -4,7 +4,7 @@ import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { someAccess as access } from './access.js'
 
-const [m, w, e] = ['node00000001', 'node00000002', 'node00000003']
+const [managerId, workerId, ephemeralId] = ['node00000001', 'node00000002', 'node00000003']
 const [web, job, old] = ['service00001', 'service00002', 'service00003']
 const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 5_000, taskHistory: 5 }
 const data = Uint8Array.of(1, 2, 3)
@@ -51,13 +51,13 @@ const beforeLeases: readonly Op[] = [
   { op: 'cluster.level', level: 5, expect: 3, fencesFromMs: wallMs },
   { op: 'cluster.access', access: { ...access, revoked: ['x'] }, ifVersion: 1 },
   { op: 'cluster.settings', settings: { ...settings, taskHistory: 2 } },
-  { op: 'node.create', id: m, name: 'm', role: 'manager', ...joining, raftId: 1 },
-  { op: 'node.create', id: w, name: 'w', role: 'worker', ...joining, raftId: undefined },
-  { op: 'node.create', id: e, name: 'e', role: 'worker', ...joining, raftId: undefined, isEphemeral: true },
-  { op: 'node.certify', id: e, key: 'k2', root: 'r', notAfterMs: 2 * wallMs, before: 'k1' },
-  { op: 'node.seen', id: e, key: 'k2' },
-  { op: 'node.status', id: e, state: 'down', message: 'silent' },
-  { op: 'node.status', id: m, state: 'ready', message: '', description },
+  { op: 'node.create', id: managerId, name: 'm', role: 'manager', ...joining, raftId: 1 },
+  { op: 'node.create', id: workerId, name: 'w', role: 'worker', ...joining, raftId: undefined },
+  { op: 'node.create', id: ephemeralId, name: 'e', role: 'worker', ...joining, raftId: undefined, isEphemeral: true },
+  { op: 'node.certify', id: ephemeralId, key: 'k2', root: 'r', notAfterMs: 2 * wallMs, before: 'k1' },
+  { op: 'node.seen', id: ephemeralId, key: 'k2' },
+  { op: 'node.status', id: ephemeralId, state: 'down', message: 'silent' },
+  { op: 'node.status', id: managerId, state: 'ready', message: '', description },
   { op: 'secret.create', id: 'secret000001', name: 'password', labels, sealed: data },
   { op: 'secret.create', id: 'secret000002', name: 'spare', labels, sealed: data },
   { op: 'secret.update', id: 'secret000001', labels: { of: null } },
@@ -72,7 +72,7 @@ const beforeLeases: readonly Op[] = [
   { op: 'service.proved', id: web, specVersion: 1 },
   { op: 'service.imageVolumes', id: web, specVersion: 1 },
   { op: 'tasks.create', service: web, specVersion: 1, slotFrom: 1, slotTo: 3, desired: 'running', startAfterMs: 7 },
-  { op: 'tasks.assign', tasks: [1, 2], nodes: [m, m] },
+  { op: 'tasks.assign', tasks: [1, 2], nodes: [managerId, managerId] },
   {
     op: 'tasks.observe',
     updates: [
@@ -90,7 +90,7 @@ const beforeLeases: readonly Op[] = [
   { op: 'service.preDeployed', id: web, specVersion: 3 },
   { op: 'service.certified', id: web },
   { op: 'rebalance.begin', id: web, isAutomatic: false },
-  { op: 'rebalance.step', id: web, specVersion: 3, moved: 1, moves: [{ task: 1, node: w }], desired: 'running' },
+  { op: 'rebalance.step', id: web, specVersion: 3, moved: 1, moves: [{ task: 1, node: workerId }], desired: 'running' },
   { op: 'rebalance.end', id: web, moved: 1, reason: 'failed' },
   {
     op: 'service.shortage',
@@ -102,14 +102,14 @@ const beforeLeases: readonly Op[] = [
   { op: 'job.start', id: job, specVersion: 1, wallMs, forMs: wallMs },
   { op: 'job.record', id: job, specVersion: 2, run: { specVersion: 2, state: 'failed', why: 'no', exitCode: 1 } },
   { op: 'job.skip', id: job, specVersion: 2, times: { fromMs: 1, toMs: 2, why: 'busy' } },
-  { op: 'volume.adopt', name: 'found', node: w },
-  { op: 'volume.bind', name: 'moved', node: m, hasData: true, awaits: 'creation' },
-  { op: 'volume.mark', name: 'moved', node: m, mark: 'x' },
-  { op: 'node.update', id: w, availability: 'drain', labels: { zone: 'eu' } },
-  { op: 'node.drain', id: w, timeoutMs: 0, isHolding: true },
-  { op: 'node.drained', id: w, untilMs: wallMs, stopped: ['web.1'], isExpired: true },
-  { op: 'node.desire', id: w, role: 'manager' },
-  { op: 'node.become', id: w, role: 'manager', raftId: 2 },
+  { op: 'volume.adopt', name: 'found', node: workerId },
+  { op: 'volume.bind', name: 'moved', node: managerId, hasData: true, awaits: 'creation' },
+  { op: 'volume.mark', name: 'moved', node: managerId, mark: 'x' },
+  { op: 'node.update', id: workerId, availability: 'drain', labels: { zone: 'eu' } },
+  { op: 'node.drain', id: workerId, timeoutMs: 0, isHolding: true },
+  { op: 'node.drained', id: workerId, untilMs: wallMs, stopped: ['web.1'], isExpired: true },
+  { op: 'node.desire', id: workerId, role: 'manager' },
+  { op: 'node.become', id: workerId, role: 'manager', raftId: 2 },
   { op: 'events.add', events: [{ kind: 'task', action: 'failed', name: 'web.2', detail: 'no', lines: ['a'] }] },
 ]
 
@@ -130,7 +130,7 @@ export const history: readonly Op[] = [
     reason: 'busy',
     obstacle: { kind: 'max', text: 'full' },
   },
-  { op: 'lease.open', wallMs, nonce: 'n', node: m, epoch: 1, address: '', ttlMs: 5_000 },
+  { op: 'lease.open', wallMs, nonce: 'n', node: managerId, epoch: 1, address: '', ttlMs: 5_000 },
   { op: 'claim.ask', wallMs, ticket: 't1', lease, name: 'nightly', kind: 'schedule', ifFree: false, timetable },
   { op: 'claim.ask', wallMs, ticket: 't2', lease, name: 'lock', kind: 'lock', ifFree: true },
   { op: 'run.start', wallMs, ticket: 't1', forMs: wallMs + 60_000 },
@@ -155,7 +155,7 @@ export const history: readonly Op[] = [
   { op: 'machine.append', name: 'b', data },
   { op: 'machine.digest', name: 'a', digest: { from: opened, to: opened, value: 7, by: 'm' } },
   { op: 'tasks.remove', tasks: [3] },
-  { op: 'nodes.forget', nodes: [e] },
+  { op: 'nodes.forget', nodes: [ephemeralId] },
   { op: 'secret.remove', id: 'secret000002' },
   { op: 'config.remove', id: 'config000002' },
   { op: 'network.remove', id: 'network00002' },
@@ -168,7 +168,7 @@ export const history: readonly Op[] = [
     ended: [],
   },
   { op: 'webhook.remove' },
-  { op: 'host.checked', node: w, findings: [{ check: 'names', text: 't', remedy: 'r' }] },
+  { op: 'host.checked', node: workerId, findings: [{ check: 'names', text: 't', remedy: 'r' }] },
   { op: 'volume.forget', name: 'found' },
   { op: 'claim.drop', wallMs, ticket: 't2' },
   { op: 'machine.remove', name: 'b' },
@@ -193,6 +193,6 @@ export const history: readonly Op[] = [
   { op: 'queue.purge', queue: 'mail', states: ['completed'], count: 9 },
   { op: 'queue.tidy', queue: 'mail', count: 9 },
   { op: 'lease.end', wallMs, lease },
-  { op: 'node.remove', id: w },
-  { op: 'cluster.recover', keep: m },
+  { op: 'node.remove', id: workerId },
+  { op: 'cluster.recover', keep: managerId },
 ]

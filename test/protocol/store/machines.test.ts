@@ -20,7 +20,7 @@ const piece = (checkpoint: string, index: number, number: number): MachineOp => 
   number,
   data,
 })
-const change = (checkpoint: string, pieces: number): MachineOp => ({ op: 'machine.switch', name, checkpoint, pieces })
+const switchTo = (checkpoint: string, pieces: number): MachineOp => ({ op: 'machine.switch', name, checkpoint, pieces })
 
 /** The machine has commands at the indexes 3 to 42. */
 async function open() {
@@ -35,7 +35,7 @@ async function open() {
 t.test('a checkpoint drops exactly the commands that it includes', async (t) => {
   for (const index of [2, 3, 34, 35, 42]) {
     const { submit, tables, record } = await open()
-    await submit(piece('a', index, 0), change('a', 1))
+    await submit(piece('a', index, 0), switchTo('a', 1))
     const next = await submit(append)
     const expected = [...Array.from({ length: 42 - index }, (_, at) => index + 1 + at), next]
     t.same(
@@ -52,9 +52,9 @@ t.test('a half-written checkpoint is discarded, and its leader cannot continue i
   await submit(piece('dead', 10, 0), piece('dead', 10, 1))
   await submit(piece('next', 20, 0))
   t.equal(tables.machines.count('piece'), 1)
-  for (const op of [piece('dead', 10, 2), change('dead', 2), piece('next', 20, 2), change('next', 2), piece('ahead', 99, 0)])
+  for (const op of [piece('dead', 10, 2), switchTo('dead', 2), piece('next', 20, 2), switchTo('next', 2), piece('ahead', 99, 0)])
     await t.rejects(submit(op), { code: 'ERR_SKEIN_PRECONDITION' })
-  await submit(change('next', 1))
+  await submit(switchTo('next', 1))
   await t.rejects(submit(piece('dead', 10, 0)), { message: /outdated/ })
   t.match(record(), { checkpoint: { id: 'next', index: 20 }, pending: undefined })
   await submit(piece('more', 30, 0), { op: 'machine.remove', name })
@@ -86,7 +86,7 @@ t.test('below level 4 no operation reaches the log, and the refusal names the ol
     { op: 'machine.open', name },
     append,
     piece('a', 1, 0),
-    change('a', 1),
+    switchTo('a', 1),
     { op: 'machine.remove', name },
   ] as const)
     await t.rejects(submit(op), { code: 'ERR_SKEIN_PRECONDITION', message: /level 4.*old \(0\.3\.0\)/ })

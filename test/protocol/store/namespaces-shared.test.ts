@@ -20,7 +20,10 @@ import { found, openHarness, put } from './harness.js'
 
 const wallMs = 0
 const sessionInvalid = { code: 'ERR_SKEIN_SESSION_INVALID' }
-const over = (quota: string, limit: number, used: number) => ({ code: 'ERR_SKEIN_OVER_QUOTA', detail: { quota, limit, used } })
+const overQuota = (quota: string, limit: number, used: number) => ({
+  code: 'ERR_SKEIN_OVER_QUOTA',
+  detail: { quota, limit, used },
+})
 
 async function open(quota: Quota = {}) {
   const harness = await openHarness()
@@ -121,23 +124,23 @@ t.test('each quota refuses with its numbers, and only in its namespace', async (
   for (const name of ['shop', 'shop-2']) {
     const each = inside(name)
     await each.submit(put('a', '12345'))
-    await t.rejects(each.submit(put('b'), put('c')), over('keys', 2, 2))
-    await t.rejects(each.submit(put('b', '1234')), over('keyBytes', 10, 6))
+    await t.rejects(each.submit(put('b'), put('c')), overQuota('keys', 2, 2))
+    await t.rejects(each.submit(put('b', '1234')), overQuota('keyBytes', 10, 6))
     t.strictSame(each.keys(), ['a=12345'])
     const lease = await each.lease()
-    await t.rejects(each.lease(), over('leases', 1, 1))
+    await t.rejects(each.lease(), overQuota('leases', 1, 1))
     await each.requestClaim(lease, '1', 'one', 'singleton')
-    await t.rejects(each.requestClaim(lease, '2', 'two', 'singleton'), over('duties', 1, 1))
+    await t.rejects(each.requestClaim(lease, '2', 'two', 'singleton'), overQuota('duties', 1, 1))
     await each.drop('1')
     await each.requestClaim(lease, '2', 'two', 'singleton')
     t.match([...view().leases.dutiesIn(name)], { length: 1, 0: { name: 'two' } }, 'history makes room')
     await each.requestClaim(lease, '3', 'x')
-    await t.rejects(each.requestClaim(lease, '4', 'y'), over('locks', 2, 2))
+    await t.rejects(each.requestClaim(lease, '4', 'y'), overQuota('locks', 2, 2))
     const append: Op = { op: 'machine.append', name: `${name}/m`, data: new Uint8Array(6) }
     await submit({ op: 'machine.open', name: `${name}/m` })
     await submit(append)
-    await t.rejects(submit(append), { ...over('machineBytes', 100, 70), message: /^machine m: / })
-    await t.rejects(submit({ op: 'machine.open', name: `${name}/n` }), over('machines', 1, 1))
+    await t.rejects(submit(append), { ...overQuota('machineBytes', 100, 70), message: /^machine m: / })
+    await t.rejects(submit({ op: 'machine.open', name: `${name}/n` }), overQuota('machines', 1, 1))
   }
 })
 
@@ -186,32 +189,35 @@ t.test('a removal waits for keys, locks and machines, ends watches, and leaves n
   }
 })
 
-t.test('a flood of changes evicts none from the watch history of quiet namespaces, and the total history is bounded', async (t) => {
-  const windows = new ChangeWindows(0)
-  let version = 0
-  const add = (namespace: string, value: Uint8Array): void => {
-    const change: RecordChange = {
-      type: 'set',
-      kind: 'kv',
-      version: ++version,
-      object: { key: 'k', value, version },
-      was: undefined,
+t.test(
+  'a flood of changes evicts none from the watch history of quiet namespaces, and the total history is bounded',
+  async (t) => {
+    const windows = new ChangeWindows(0)
+    let version = 0
+    const add = (namespace: string, value: Uint8Array): void => {
+      const change: RecordChange = {
+        type: 'set',
+        kind: 'kv',
+        version: ++version,
+        object: { key: 'k', value, version },
+        was: undefined,
+      }
+      windows.add(namespace, change)
     }
-    windows.add(namespace, change)
-  }
-  const [small, large] = [new Uint8Array(1), new Uint8Array(2 ** 20)]
-  for (const name of ['default', 'quiet']) add(name, small)
-  for (let count = 0; count <= 2 * retainedMax; count++) add('loud', small)
-  const before = version
-  const names = Array.from({ length: 100 }, (_, at) => `n${at}`)
-  for (const name of names) for (let count = 0; count < 10; count++) add(name, large)
-  t.strictSame(
-    ['default', 'quiet', 'loud'].map((name) => windows.after(0, [name])?.length),
-    [1, 1, undefined],
-  )
-  const full = names.filter((name) => windows.after(before, [name]) !== undefined)
-  t.ok(full.length * 10 * large.length <= 2 * tenantWindowsBytesMax)
-})
+    const [small, large] = [new Uint8Array(1), new Uint8Array(2 ** 20)]
+    for (const name of ['default', 'quiet']) add(name, small)
+    for (let count = 0; count <= 2 * retainedMax; count++) add('loud', small)
+    const before = version
+    const names = Array.from({ length: 100 }, (_, at) => `n${at}`)
+    for (const name of names) for (let count = 0; count < 10; count++) add(name, large)
+    t.strictSame(
+      ['default', 'quiet', 'loud'].map((name) => windows.after(0, [name])?.length),
+      [1, 1, undefined],
+    )
+    const full = names.filter((name) => windows.after(before, [name]) !== undefined)
+    t.ok(full.length * 10 * large.length <= 2 * tenantWindowsBytesMax)
+  },
+)
 
 t.test('a flood of events evicts none from quiet namespaces, and a restored table evicts the same ones', async (t) => {
   const [table, copy] = [new EventTable(), new EventTable()]

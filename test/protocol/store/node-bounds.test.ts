@@ -29,8 +29,9 @@ t.test('the number of nodes is limited, and removing a node makes room', async (
 t.test('down ephemeral workers are deleted to make room for a new node, oldest first', async (t) => {
   const { store, submit, clock } = await openHarness()
   await submit(found)
-  const short = (at: number): Op => ({ ...create(at), isEphemeral: true }) as Op
-  for (let from = 0; from < nodesMax; from += 5_000) await submit(...Array.from({ length: 5_000 }, (_, at) => short(from + at)))
+  const createEphemeral = (at: number): Op => ({ ...create(at), isEphemeral: true }) as Op
+  for (let from = 0; from < nodesMax; from += 5_000)
+    await submit(...Array.from({ length: 5_000 }, (_, at) => createEphemeral(from + at)))
   for (const at of [7, 3]) {
     clock.advance(1_000)
     await submit({ op: 'node.status', id: idOf(at), state: 'down', message: '' })
@@ -55,12 +56,12 @@ t.test('the total size of node records is limited, but a record may always shrin
   await t.rejects(submit(create(full, many('a', 16))), rejected, 'who joins')
   await t.rejects(submit({ op: 'node.update', id: 'aaaa00000000', labels: many('b', 16) }), rejected, 'an operator')
 
-  const left = Array.from({ length: 64 }, (_, at) => `${at}`.padStart(63, 'd'))
+  const longDriverNames = Array.from({ length: 64 }, (_, at) => `${at}`.padStart(63, 'd'))
   const statusOp: Op = { op: 'node.status', id: 'aaaa00000000', state: 'ready', message: 'ready', description }
-  const boasts: Op = { ...statusOp, description: { ...description, drivers: left } }
+  const largeStatusOp: Op = { ...statusOp, description: { ...description, drivers: longDriverNames } }
   await submit(statusOp)
-  for (let at = 0; at < 16; at++) await submit({ ...boasts, id: idOf(at) })
-  await submit({ ...statusOp, state: 'degraded' }, boasts)
+  for (let at = 0; at < 16; at++) await submit({ ...largeStatusOp, id: idOf(at) })
+  await submit({ ...statusOp, state: 'degraded' }, largeStatusOp)
   const stored = store.view().node('aaaa00000000')
   t.match(
     stored,
@@ -81,18 +82,20 @@ t.test('the total size of node records is limited, but a record may always shrin
 t.test('deleting many nodes to make room writes the cluster record once', async (t) => {
   const harness = await openHarness()
   const { store, submit } = harness
-  const short = Array.from({ length: 100 }, (_, at) => ({ ...create(at), isEphemeral: true }) as Op)
-  const certify = short.map((_, at): Op => ({ op: 'node.certify', id: idOf(at), key: `${at}`, root: 'r', notAfterMs: 2 ** 50 }))
-  await submit(found, ...short, ...certify)
+  const ephemeralCreates = Array.from({ length: 100 }, (_, at) => ({ ...create(at), isEphemeral: true }) as Op)
+  const certify = ephemeralCreates.map(
+    (_, at): Op => ({ op: 'node.certify', id: idOf(at), key: `${at}`, root: 'r', notAfterMs: 2 ** 50 }),
+  )
+  await submit(found, ...ephemeralCreates, ...certify)
   const labels = Object.fromEntries(Array.from({ length: 15 }, (_, at) => [`${at}`, 'x'.repeat(1_000)]))
-  let at = short.length
+  let at = ephemeralCreates.length
   const tables = store.view() as Tables
   while (tables.nodesBytes < nodesBytesMax - 16 * 1024) await submit(create(at++, labels))
-  await submit(...short.map((_, at): Op => ({ op: 'node.status', id: idOf(at), state: 'down', message: '' })))
+  await submit(...ephemeralCreates.map((_, at): Op => ({ op: 'node.status', id: idOf(at), state: 'down', message: '' })))
   const writes = clusterWrites(harness)
   await submit(create(at))
   const gone = store.view().cluster?.formerNodes.length ?? 0
-  t.ok(gone > 1 && gone < short.length, `${gone} gave way`)
+  t.ok(gone > 1 && gone < ephemeralCreates.length, `${gone} gave way`)
   t.equal(writes(), 1)
 })
 

@@ -8,17 +8,17 @@ import { openHarness, put } from './harness.js'
 t.test('a listener is called for writes to its kinds of row and for a restore, until it unsubscribes', async (t) => {
   const { store, submit } = await openHarness()
   await submit(put('earlier'))
-  const heard: string[] = []
-  const stop = store.onWrite(['kv'], () => heard.push('kv'))
-  store.onWrite(['network', 'config'], () => heard.push('other'))
+  const calls: string[] = []
+  const stop = store.onWrite(['kv'], () => calls.push('kv'))
+  store.onWrite(['network', 'config'], () => calls.push('other'))
   await submit(put('a'), put('b'))
   await submit({ op: 'kv.delete', key: 'absent' })
   await submit({ op: 'network.create', id: 'network00001', name: 'front', labels: {} })
-  t.strictSame(heard.splice(0), ['kv', 'other'])
+  t.strictSame(calls.splice(0), ['kv', 'other'])
   await store.restore(store.snapshot(), { index: store.appliedIndex })
   await submit(put('c'))
-  t.strictSame(heard.splice(0), ['kv', 'other', 'kv'])
+  t.strictSame(calls.splice(0), ['kv', 'other', 'kv'])
   stop()
   await submit(put('d'))
-  t.strictSame(heard, [])
+  t.strictSame(calls, [])
 })

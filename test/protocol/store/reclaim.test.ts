@@ -29,7 +29,7 @@ function upload(cluster: TenantCluster, namespace: string, digit: number, sizeBy
 }
 
 /** Deploys a release that uses the blob `digit`, and records the outcome of the previous release. */
-function release(cluster: TenantCluster, digit: number, before: 'succeeded' | 'failed'): void {
+function release(cluster: TenantCluster, digit: number, previousOutcome: 'succeeded' | 'failed'): void {
   const of = { namespace: 'shop', stack: 'app', id: `r${digit}` }
   upload(cluster, 'shop', digit)
   cluster.apply({
@@ -38,7 +38,7 @@ function release(cluster: TenantCluster, digit: number, before: 'succeeded' | 'f
     by: '',
     since: cluster.tables.version,
     scaled: [],
-    replaced: { outcome: before, reason: '' },
+    replaced: { outcome: previousOutcome, reason: '' },
   })
   const task = { image: 'app', localImage: { name: 'app', ids: {}, stored: digestOf(digit) } }
   cluster.write('shop/web', { labels: { 'com.docker.stack.namespace': 'app' }, task })

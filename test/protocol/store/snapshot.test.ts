@@ -62,10 +62,10 @@ t.test('a snapshot is point-in-time, has bounded chunks, and decodes however it 
   t.ok(chunks.length > 8)
   t.ok(chunks.every((chunk) => chunk.length <= snapshotChunkBytes))
   const full = Buffer.concat(chunks)
-  async function* crumbs() {
+  async function* smallChunks() {
     for (let at = 0; at < full.length; at += 99_991) yield full.subarray(at, at + 99_991)
   }
-  const restored = await tablesFromChunks(crumbs())
+  const restored = await tablesFromChunks(smallChunks())
   t.equal(restored.version, 3)
   t.same(
     Array.from(restored.keys(''), (each) => each.key),

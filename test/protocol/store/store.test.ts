@@ -21,7 +21,7 @@ import { transact } from '../../../lib/protocol/store/transaction.js'
 import { command } from './commands.js'
 import { found, openHarness, put, service } from './harness.js'
 
-const quiet = { clock: new ManualClock(), random: seededRandom(9) }
+const storeOptions = { clock: new ManualClock(), random: seededRandom(9) }
 
 function bytesOf(store: Store): Buffer {
   return Buffer.concat([...snapshotChunks(store.view() as Tables)])
@@ -39,7 +39,7 @@ t.test('submit returns the version, or throws a refusal with its code', async (t
   t.equal(store.view().taskCount(), 2)
   t.equal(await submit(), 3, 'an empty submit succeeds')
   t.equal(store.view().cluster?.createdAtMs, 1_000_000, 'stamped with the wall clock of the proposer')
-  const follower = await Store.open(quiet)
+  const follower = await Store.open(storeOptions)
   await t.rejects(follower.submit([put('k')], { by: 'client' }), { code: 'ERR_SKEIN_NOT_LEADER' })
 })
 
@@ -53,7 +53,7 @@ t.test('the same request id is applied once', async (t) => {
 })
 
 t.test('a malformed entry is refused and still advances the applied index', async (t) => {
-  const store = await Store.open(quiet)
+  const store = await Store.open(storeOptions)
   t.match(store.apply(encode({ hello: 1 }), { index: 4 }), { ok: false, code: 'ERR_SKEIN_BAD_MESSAGE' })
   t.equal(store.appliedIndex, 4)
   store.applied(6)
@@ -80,13 +80,13 @@ t.test('a store opens empty, reads its applied index, and deletes rows of earlie
 
   const reopened = await LevelStorage.open(dir)
   t.teardown(() => reopened.close())
-  const again = await Store.open({ ...quiet, storage: reopened })
+  const again = await Store.open({ ...storeOptions, storage: reopened })
   t.same([again.appliedIndex, again.reachedIndex], [0, 2])
   const keys = []
   for await (const { key } of reopened.range({})) keys.push(key)
   t.same(keys.length, 1)
   await reopened.batch([{ type: 'put', key: keys[0] as Uint8Array, value: encode([2, 9]) }], { sync: false })
-  t.equal((await Store.open({ ...quiet, storage: reopened })).reachedIndex, 0, 'a damaged note is ignored')
+  t.equal((await Store.open({ ...storeOptions, storage: reopened })).reachedIndex, 0, 'a damaged note is ignored')
 })
 
 t.test('the applied index is written after a short delay, once for several entries', async (t) => {
@@ -137,18 +137,18 @@ t.test('a restore replaces tables and watchers; a damaged snapshot changes nothi
   const storage = new MemoryStorage()
   const { store, submit } = await openHarness({ storage })
   await submit(put('old'))
-  const heard: unknown[] = []
-  store.onChange((changes, version) => heard.push([changes.length, version]))
+  const notifications: unknown[] = []
+  store.onChange((changes, version) => notifications.push([changes.length, version]))
   const watch = store.watch()[Symbol.asyncIterator]()
   t.match((await watch.next()).value, { type: 'mark', version: 1 })
 
   const before = bytesOf(store)
-  const half = [...source.store.view().tasks()].length
-  t.equal(half, 2)
-  async function* cut() {
+  const taskCount = [...source.store.view().tasks()].length
+  t.equal(taskCount, 2)
+  async function* truncatedSnapshot() {
     for await (const chunk of source.store.snapshot()) yield chunk.subarray(0, chunk.length - 1)
   }
-  await t.rejects(store.restore(cut(), { index: 20 }), { code: 'ERR_SKEIN_BAD_MESSAGE' })
+  await t.rejects(store.restore(truncatedSnapshot(), { index: 20 }), { code: 'ERR_SKEIN_BAD_MESSAGE' })
   await t.rejects(store.restore(source.store.snapshot(), { index: 0 }), { code: 'ERR_SKEIN_BAD_MESSAGE' })
   t.same(bytesOf(store), before)
 
@@ -156,29 +156,29 @@ t.test('a restore replaces tables and watchers; a damaged snapshot changes nothi
   t.equal(store.appliedIndex, 20)
   t.equal(store.view().key('old'), undefined)
   t.equal(store.view().serviceByName('web')?.id, 'service00001')
-  t.same(heard, [[0, 20]])
+  t.same(notifications, [[0, 20]])
   t.match((await watch.next()).value, { type: 'resync', version: 20 })
   await submit(put('new'))
   await store.close()
 
-  t.equal((await Store.open({ ...quiet, storage })).reachedIndex, 21)
+  t.equal((await Store.open({ ...storeOptions, storage })).reachedIndex, 21)
 })
 
 t.test('listeners receive each batch once, until they unsubscribe', async (t) => {
   const { store } = await openHarness()
-  const heard: [string[], number][] = []
+  const notifications: [string[], number][] = []
   const stop = store.onChange((changes, version) =>
-    heard.push([changes.map((change) => `${change.type} ${change.kind} ${change.version}`), version]),
+    notifications.push([changes.map((change) => `${change.type} ${change.kind} ${change.version}`), version]),
   )
   for (const [at, key] of ['a', 'b'].entries()) store.apply(encodeCommand(command(key, [put(key)])), { index: at + 1 })
-  t.same(heard, [], 'not before the batch is whole')
+  t.same(notifications, [], 'not before the batch is whole')
   store.applied(2)
   store.applied(3)
-  t.same(heard, [[['set kv 1', 'set kv 2'], 2]])
+  t.same(notifications, [[['set kv 1', 'set kv 2'], 2]])
   stop()
   store.apply(encodeCommand(command('c', [put('c')])), { index: 4 })
   store.applied(4)
-  t.equal(heard.length, 1)
+  t.equal(notifications.length, 1)
 })
 
 t.test(
@@ -186,15 +186,15 @@ t.test(
   async (t) => {
     const { store, submit, log } = await openHarness()
     await submit(put('n', '0'))
-    let meddle = true
+    let shouldConflict = true
     const increment = (retriesMax: number) =>
       transact(
         {
           view: () => store.view(),
           submit: async (ops, options) => {
             // A competing write wins the first attempt.
-            if (meddle) await submit(put('n', '10'))
-            meddle = false
+            if (shouldConflict) await submit(put('n', '10'))
+            shouldConflict = false
             return store.submit(ops, options)
           },
         },
@@ -207,7 +207,7 @@ t.test(
         { by: 'client', requestId: 'r', retriesMax },
       )
     await t.rejects(increment(0), { code: 'ERR_SKEIN_VERSION_CONFLICT' })
-    meddle = true
+    shouldConflict = true
     t.match(await increment(1), { value: '11' })
     t.equal(Buffer.from(store.view().key('seen')?.value ?? []).toString(), '11')
     const before = log.length
@@ -257,7 +257,7 @@ t.test('the last of several concurrent updates wins, even if it equals the store
     store.applied(index)
     return outcome
   }
-  const store: Store = await Store.open({ ...quiet, propose })
+  const store: Store = await Store.open({ ...storeOptions, propose })
   const scale = (replicas: number) =>
     transact(
       store,

@@ -22,7 +22,7 @@ const conf = (voters: readonly RaftId[], learners: readonly RaftId[] = []): Conf
   autoLeave: false,
 })
 
-interface Seen {
+interface ObservationFields {
   readonly term?: number
   readonly conf?: ConfState
   readonly commitIndex?: number
@@ -36,7 +36,7 @@ const observation = ({
   commitIndex = 100,
   match = {},
   heard = {},
-}: Seen): LeaderObservation => ({
+}: ObservationFields): LeaderObservation => ({
   self: 1,
   term,
   conf: now,
@@ -45,33 +45,33 @@ const observation = ({
   heardAtMs: (id) => heard[id],
 })
 
-const fresh = () => new MemberHealthTracker({ lagEntriesMax: 10, lateMs: 1_000 })
-const of = (view: AutopilotView, id: RaftId) => view.members.get(id)
+const newTracker = () => new MemberHealthTracker({ lagEntriesMax: 10, lateMs: 1_000 })
+const healthOf = (view: AutopilotView, id: RaftId) => view.members.get(id)
 
 t.test('a new leader ignores silence from before its term', async (t) => {
-  const health = fresh()
-  t.equal(of(health.update(observation({ heard: { 2: 5 } }), 90_000), 2)?.heardAtMs, 90_000)
-  t.equal(of(health.update(observation({ heard: { 2: 5 } }), 90_500), 2)?.heardAtMs, 90_000)
-  t.equal(of(health.update(observation({ heard: { 2: 90_400 } }), 90_500), 2)?.heardAtMs, 90_400)
-  t.equal(of(health.update(observation({ term: 2, heard: { 2: 90_400 } }), 90_900), 2)?.heardAtMs, 90_900, 'another term')
+  const health = newTracker()
+  t.equal(healthOf(health.update(observation({ heard: { 2: 5 } }), 90_000), 2)?.heardAtMs, 90_000)
+  t.equal(healthOf(health.update(observation({ heard: { 2: 5 } }), 90_500), 2)?.heardAtMs, 90_000)
+  t.equal(healthOf(health.update(observation({ heard: { 2: 90_400 } }), 90_500), 2)?.heardAtMs, 90_400)
+  t.equal(healthOf(health.update(observation({ term: 2, heard: { 2: 90_400 } }), 90_900), 2)?.heardAtMs, 90_900, 'another term')
 })
 
 t.test('after a stall, silence is measured from the end of the stall', async (t) => {
-  const health = fresh()
+  const health = newTracker()
   health.update(observation({ heard: { 2: 100 } }), 100)
-  t.equal(of(health.update(observation({ heard: { 2: 100 } }), 60_000), 2)?.heardAtMs, 60_000)
+  t.equal(healthOf(health.update(observation({ heard: { 2: 100 } }), 60_000), 2)?.heardAtMs, 60_000)
 })
 
 t.test('the silence of a new member is measured from when it was added', async (t) => {
-  const health = fresh()
+  const health = newTracker()
   for (let nowMs = 0; nowMs <= 100_000; nowMs += 1_000) health.update(observation({ conf: conf([1]) }), nowMs)
-  t.equal(of(health.update(observation({ conf: conf([1, 4]) }), 101_000), 4)?.heardAtMs, 101_000)
+  t.equal(healthOf(health.update(observation({ conf: conf([1, 4]) }), 101_000), 4)?.heardAtMs, 101_000)
 })
 
 t.test('lagging resets the caught-up time, and a member that acknowledged nothing is not caught up', async (t) => {
-  const health = fresh()
+  const health = newTracker()
   const since = (match: number, nowMs: number, commitIndex = 100) =>
-    of(health.update(observation({ match: { 3: match }, commitIndex }), nowMs), 3)?.caughtUpSinceMs
+    healthOf(health.update(observation({ match: { 3: match }, commitIndex }), nowMs), 3)?.caughtUpSinceMs
   t.equal(since(50, 0), undefined)
   t.equal(since(90, 100), 100)
   t.equal(since(95, 200, 105), 100)

@@ -20,9 +20,9 @@ const options = (voters: number) => resolveAutopilotOptions({ voters, stableMs: 
 
 /** Member health fixtures, by silence and by time caught up. */
 const ready: MemberHealth = { heardAtMs: nowMs, caughtUpSinceMs: nowMs - 20_000 }
-const young: MemberHealth = { heardAtMs: nowMs, caughtUpSinceMs: nowMs - 500 }
+const justCaughtUp: MemberHealth = { heardAtMs: nowMs, caughtUpSinceMs: nowMs - 500 }
 const behind: MemberHealth = { heardAtMs: nowMs, caughtUpSinceMs: undefined }
-const silent: MemberHealth = { heardAtMs: nowMs - 5_000, caughtUpSinceMs: nowMs - 20_000 }
+const unresponsive: MemberHealth = { heardAtMs: nowMs - 5_000, caughtUpSinceMs: nowMs - 20_000 }
 const dead: MemberHealth = { heardAtMs: nowMs - 60_000, caughtUpSinceMs: undefined }
 
 interface Situation {
@@ -54,14 +54,14 @@ t.test('each situation leads to the expected step', async (t) => {
   const table: readonly (readonly [string, string, Situation])[] = [
     ['all is as desired', 'nothing', { wanted: 3, voters: { 2: ready, 3: ready } }],
     ['a stable learner fills a free place', 'promote 4', { wanted: 3, voters: { 2: ready }, learners: { 4: ready } }],
-    ['one that caught up just now waits', 'nothing', { wanted: 3, voters: { 2: ready }, learners: { 4: young } }],
+    ['one that caught up just now waits', 'nothing', { wanted: 3, voters: { 2: ready }, learners: { 4: justCaughtUp } }],
     ['one that lacks entries waits', 'nothing', { wanted: 3, voters: { 2: ready }, learners: { 4: behind } }],
-    ['one that went silent waits', 'nothing', { wanted: 3, voters: { 2: ready }, learners: { 4: silent } }],
+    ['one that went silent waits', 'nothing', { wanted: 3, voters: { 2: ready }, learners: { 4: unresponsive } }],
     ['a spare learner stays one', 'nothing', { wanted: 3, voters: { 2: ready, 3: ready }, learners: { 4: ready } }],
     [
       'a voter that is only silent keeps its place',
       'nothing',
-      { wanted: 3, voters: { 2: ready, 3: silent }, learners: { 4: ready } },
+      { wanted: 3, voters: { 2: ready, 3: unresponsive }, learners: { 4: ready } },
     ],
     ['a dead voter is replaced', 'promote 4', { wanted: 3, voters: { 2: ready, 3: dead }, learners: { 4: ready } }],
     ['and goes once its place is taken', 'remove 3', { wanted: 3, voters: { 2: ready, 3: dead, 4: ready } }],
@@ -71,8 +71,12 @@ t.test('each situation leads to the expected step', async (t) => {
       'remove 3',
       { wanted: 3, voters: { 2: dead, 3: { ...dead, heardAtMs: 1 }, 4: ready, 5: ready } },
     ],
-    ['too many, all healthy: the youngest is demoted', 'demote 4', { wanted: 3, voters: { 2: ready, 3: ready, 4: young } }],
-    ['too many, one silent: nobody is demoted', 'nothing', { wanted: 3, voters: { 2: ready, 3: silent, 4: ready } }],
+    [
+      'too many, all healthy: the youngest is demoted',
+      'demote 4',
+      { wanted: 3, voters: { 2: ready, 3: ready, 4: justCaughtUp } },
+    ],
+    ['too many, one silent: nobody is demoted', 'nothing', { wanted: 3, voters: { 2: ready, 3: unresponsive, 4: ready } }],
     ['two voters, one dead: no quorum, no step', 'nothing', { wanted: 2, voters: { 2: dead } }],
     [
       'four voters, two dead: no quorum, no step',
@@ -116,14 +120,14 @@ t.test('inside a joint configuration nothing is planned', async (t) => {
 t.test('the plan gives a reason for each wait', async (t) => {
   const reasons = (situation: Situation): readonly string[] =>
     plan(situation).waiting.map(({ id, why }) => `${id ?? 'all'}: ${why}`)
-  t.same(reasons({ wanted: 3, voters: { 2: ready, 3: silent } }), [
+  t.same(reasons({ wanted: 3, voters: { 2: ready, 3: unresponsive } }), [
     '3: unresponsive for 5000 ms; it counts as dead after 30000 ms',
   ])
   t.same(reasons({ wanted: 3, voters: { 2: ready, 3: dead } }), [
     '3: unresponsive for 60000 ms: dead; it keeps its place until a stable learner takes it',
     'all: 2 of 3 wanted voters live, and there is no learner to promote',
   ])
-  t.same(reasons({ wanted: 5, voters: { 2: ready, 3: ready }, learners: { 4: young, 5: behind, 6: silent } }), [
+  t.same(reasons({ wanted: 5, voters: { 2: ready, 3: ready }, learners: { 4: justCaughtUp, 5: behind, 6: unresponsive } }), [
     '4: it has caught up for 500 of 10000 ms',
     '5: it is catching up',
     '6: unresponsive for 5000 ms',
@@ -152,7 +156,7 @@ t.test('options out of range are refused by name', async (t) => {
   t.match(resolveAutopilotOptions({ voters: 3 }, 50_000), { deadMs: 100_000 }, 'the default follows slow timings')
 })
 
-const health = fc.constantFrom(ready, young, behind, silent, dead)
+const health = fc.constantFrom(ready, justCaughtUp, behind, unresponsive, dead)
 const situation = fc.record({
   wanted: fc.integer({ min: 1, max: 7 }),
   members: fc.dictionary(fc.integer({ min: 2, max: 12 }).map(String), fc.record({ health, isVoter: fc.boolean() }), {
@@ -198,13 +202,13 @@ t.test('no step leaves the healthy voters without a majority, adds anybody, or t
 })
 
 t.test('following the plan converges on the wanted number of live voters, if enough members are alive', async (t) => {
-  const comesToRest = () =>
+  const converges = () =>
     fc.assert(
       fc.property(situation, ({ wanted, members }) => {
         let conf = confOf(members)
         const known = new Map(Object.entries(members).map(([id, { health }]) => [Number(id), health]))
         const isAlive = (id: RaftId): boolean => id === 1 || known.get(id) !== dead
-        const isHealthy = (id: RaftId): boolean => isAlive(id) && known.get(id) !== silent
+        const isHealthy = (id: RaftId): boolean => isAlive(id) && known.get(id) !== unresponsive
         const hasQuorum = conf.voters.filter(isHealthy).length * 2 > conf.voters.length
         for (let i = 0; ; i++) {
           const { step } = planAutopilot({ self: 1, conf, members: known }, nowMs, options(wanted))
@@ -218,5 +222,5 @@ t.test('following the plan converges on the wanted number of live voters, if eno
       }),
       { numRuns: 2_000 },
     )
-  t.doesNotThrow(comesToRest)
+  t.doesNotThrow(converges)
 })

@@ -28,12 +28,12 @@ class Processes {
     this.#children.set(id, child)
     child.on('message', (message: ChildMessage) => {
       if (message.type === 'frame') this.#send(message.to, { type: 'frame', from: id, frame: message.frame })
-      else this.#hear(id, message)
+      else this.#onReport(id, message)
       for (const check of [...this.#checks]) check()
     })
   }
 
-  #hear(from: number, message: Exclude<ChildMessage, { type: 'frame' }>): void {
+  #onReport(from: number, message: Exclude<ChildMessage, { type: 'frame' }>): void {
     if (message.type === 'answer') this.#response.resolve(message.value)
     if (message.type === 'leads' && message.term > this.#term) [this.leader, this.#term] = [from, message.term]
     if (message.type === 'members' && from === this.leader) ({ voters: this.voters, learners: this.learners } = message)
@@ -59,10 +59,10 @@ class Processes {
     await Promise.all([...this.#children.keys()].map((id) => this.kill(id)))
   }
 
-  until(claim: () => boolean): Promise<void> {
+  until(condition: () => boolean): Promise<void> {
     const { promise, resolve } = deferred()
     const check = (): void => {
-      if (!claim()) return
+      if (!condition()) return
       this.#checks.delete(check)
       resolve()
     }

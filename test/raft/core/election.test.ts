@@ -425,7 +425,7 @@ t.test('an election timeout can be set for a test', (t) => {
 })
 
 t.test('only a peer that is the single voter by every entry of its log may campaign without an election timeout', (t) => {
-  const adds = (id: number, index: number) => ({
+  const addVoterEntry = (id: number, index: number) => ({
     ...encodeConfChange({ v1: true, changes: [{ type: 'v', nodeId: id }] }),
     term: 1,
     index,
@@ -440,7 +440,7 @@ t.test('only a peer that is the single voter by every entry of its log may campa
 
   const withTail = (committed: number): boolean | undefined => {
     const { raft } = new Peer(1, { voters: [1] }).node
-    raft.log.append([adds(2, raft.log.lastIndex() + 1)])
+    raft.log.append([addVoterEntry(2, raft.log.lastIndex() + 1)])
     raft.log.committed += committed
     return votesAlone(raft)
   }

@@ -31,7 +31,7 @@ const actions: fc.Arbitrary<Action> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ type: fc.constantFrom('truncate' as const, 'drop' as const), at: fc.nat(100) }) },
 )
 
-function print(entries: readonly Entry[]): string {
+function summarise(entries: readonly Entry[]): string {
   return JSON.stringify(entries.map(({ type, term, index, data }) => [type, term, index, data.length, data[0], data.at(-1)]))
 }
 
@@ -64,14 +64,14 @@ t.test('packed entries read back unchanged after appends, truncation and compact
         }
         packed += model.length > 2048 ? 1 : 0
         if (pages.firstIndex !== firstIndex || pages.lastIndex !== firstIndex + model.length - 1) throw new Error('wrong bounds')
-        if (print(pages.slice(firstIndex, firstIndex + model.length, Number.POSITIVE_INFINITY)) !== print(model))
+        if (summarise(pages.slice(firstIndex, firstIndex + model.length, Number.POSITIVE_INFINITY)) !== summarise(model))
           throw new Error('wrong entries')
         for (const index of [firstIndex - 1, firstIndex + model.length]) {
           if (pages.term(index) !== undefined) throw new Error('a term of nothing')
         }
         const lo = firstIndex + (from % (model.length + 1))
         const hi = Math.min(firstIndex + model.length, lo + (length % 700))
-        if (print(pages.slice(lo, hi, Number.POSITIVE_INFINITY)) !== print(model.slice(lo - firstIndex, hi - firstIndex)))
+        if (summarise(pages.slice(lo, hi, Number.POSITIVE_INFINITY)) !== summarise(model.slice(lo - firstIndex, hi - firstIndex)))
           throw new Error('wrong slice')
         if (lo < hi && pages.term(lo) !== model[lo - firstIndex]?.term) throw new Error('wrong term')
       }

@@ -10,15 +10,15 @@ import t from 'tap'
 import type { Moment } from '../../../lib/raft/core/index.js'
 import { type Group, group, Peer } from './harness.js'
 
-const promise = 800
-const bound = { votePromise: promise, checkQuorum: true }
+const promiseMs = 800
+const leaseOptions = { votePromise: promiseMs, checkQuorum: true }
 
 function at(monotonicMs: number, wallMs = monotonicMs): Moment {
   return { monotonicMs, wallMs }
 }
 
 /** Three peers whose startup promises have expired. Peer 1 leads. */
-function led(start: ConstructorParameters<typeof Peer>[1] = bound): Group {
+function groupWithLeader(start: ConstructorParameters<typeof Peer>[1] = leaseOptions): Group {
   const peers = group(3, start)
   for (const peer of peers.peers) peer.node.raft.ticksSincePromise = 1_000
   peers.elect(1)
@@ -26,17 +26,17 @@ function led(start: ConstructorParameters<typeof Peer>[1] = bound): Group {
 }
 
 /** Runs one round of heartbeats, sent at `leftAtMs`. */
-function beat(peers: Group, leftAtMs: number): void {
+function heartbeatRound(peers: Group, leftAtMs: number): void {
   peers.peer(1).tick()
   peers.peer(1).node.heartbeatsLeave(at(leftAtMs))
   peers.settle()
 }
 
 t.test('§6.4.1: a lease lasts nine tenths of what a quorum promised, counted from when the heartbeat left', (t) => {
-  const peers = led()
+  const peers = groupWithLeader()
   const { node } = peers.peer(1)
   t.equal(node.leaseIndex(at(0)), undefined, 'nobody has promised yet')
-  beat(peers, 1_000)
+  heartbeatRound(peers, 1_000)
   t.equal(node.leaseIndex(at(1_000)), node.raft.log.committed)
   t.equal(node.leaseIndex(at(1_719)), node.raft.log.committed)
   t.equal(node.leaseIndex(at(1_720)), undefined)
@@ -48,8 +48,8 @@ t.test('§6.4.1: a lease lasts nine tenths of what a quorum promised, counted fr
  * Returns a leader that has committed its first entry and has sent a heartbeat at each of these times. `respond(n)` delivers peer
  * 2's response to heartbeat n.
  */
-function beaten(leftAtMs: readonly number[]): { leader: Peer; respond: (at: number) => void } {
-  const leader = new Peer(1, bound)
+function leaderWithHeartbeats(leftAtMs: readonly number[]): { leader: Peer; respond: (at: number) => void } {
+  const leader = new Peer(1, leaseOptions)
   leader.tick(10)
   leader.becomeLeader().settle()
   leader.step('MsgAppResp', 2, leader.term, { index: 1 })
@@ -59,12 +59,12 @@ function beaten(leftAtMs: readonly number[]): { leader: Peer; respond: (at: numb
     return leader.take().find((m) => m.type === 'MsgHeartbeat' && m.to === 2)?.context ?? null
   })
   const respond = (beat: number) =>
-    leader.step('MsgHeartbeatResp', 2, leader.term, { context: contexts[beat] as Uint8Array, index: promise })
+    leader.step('MsgHeartbeatResp', 2, leader.term, { context: contexts[beat] as Uint8Array, index: promiseMs })
   return { leader, respond }
 }
 
 t.test('a late response does not extend a lease, and a reordered response does not shorten it', (t) => {
-  const { leader, respond } = beaten([100, 200])
+  const { leader, respond } = leaderWithHeartbeats([100, 200])
   respond(1)
   respond(0)
   t.ok(leader.node.leaseIndex(at(919)))
@@ -73,7 +73,7 @@ t.test('a late response does not extend a lease, and a reordered response does n
 })
 
 t.test('a lease counts from the heartbeat that was answered, however many have left since', (t) => {
-  const { leader, respond } = beaten([100, 200, 300])
+  const { leader, respond } = leaderWithHeartbeats([100, 200, 300])
   respond(0)
   t.ok(leader.node.leaseIndex(at(819)))
   t.equal(leader.node.leaseIndex(at(820)), undefined)
@@ -86,8 +86,8 @@ t.test('a lease counts from the heartbeat that was answered, however many have l
 })
 
 t.test('a lease uses the clock that shows more elapsed time', (t) => {
-  const peers = led()
-  beat(peers, 1_000)
+  const peers = groupWithLeader()
+  heartbeatRound(peers, 1_000)
   const { node } = peers.peer(1)
   t.equal(node.leaseIndex(at(1_001, 600_000)), undefined, 'the machine was suspended')
   t.equal(node.leaseIndex(at(1_800, 0)), undefined, 'somebody set the time back')
@@ -97,21 +97,21 @@ t.test('a lease uses the clock that shows more elapsed time', (t) => {
 
 t.test('followers that make no vote promise give no lease, even if the leader has leases enabled', (t) => {
   const voters = [1, 2, 3]
-  const mixed = (id: number, votePromise: number) => new Peer(id, { ...bound, voters, votePromise })
+  const mixed = (id: number, votePromise: number) => new Peer(id, { ...leaseOptions, voters, votePromise })
   const peers = group(3)
-  const some = [mixed(1, promise), mixed(2, 0), mixed(3, 0)]
+  const some = [mixed(1, promiseMs), mixed(2, 0), mixed(3, 0)]
   Object.assign(peers, { peers: some })
   for (const { node } of some) node.raft.ticksSincePromise = 1_000
   peers.elect(1)
-  beat(peers, 0)
+  heartbeatRound(peers, 0)
   t.equal(peers.peer(1).state, 'StateLeader')
   t.equal(peers.peer(1).node.leaseIndex(at(1)), undefined)
   t.end()
 })
 
 t.test('a peer neither votes, campaigns nor forgets its leader until its promise expires', (t) => {
-  const peers = led()
-  beat(peers, 0)
+  const peers = groupWithLeader()
+  heartbeatRound(peers, 0)
   const follower = peers.peer(2)
   follower.node.forgetLeader()
   t.equal(follower.node.basicStatus().lead, 1)
@@ -130,8 +130,8 @@ t.test('a peer neither votes, campaigns nor forgets its leader until its promise
 })
 
 t.test('a new term without a leader does not release a promise', (t) => {
-  const peers = led()
-  beat(peers, 0)
+  const peers = groupWithLeader()
+  heartbeatRound(peers, 0)
   const follower = peers.peer(2)
   const { term } = follower
   follower.step('MsgPreVoteResp', 3, term + 1, { reject: true })
@@ -145,7 +145,7 @@ t.test('a new term without a leader does not release a promise', (t) => {
 })
 
 t.test('a starting peer is bound by promises it may have made before the restart', (t) => {
-  const peer = new Peer(2, { ...bound, log: [1], hardState: { term: 1, vote: 0, commit: 1 } })
+  const peer = new Peer(2, { ...leaseOptions, log: [1], hardState: { term: 1, vote: 0, commit: 1 } })
   peer.step('MsgPreVote', 3, 2, { index: 9, logTerm: 1 })
   peer.node.campaign()
   t.same(peer.take(), [])
@@ -158,15 +158,15 @@ t.test('a starting peer is bound by promises it may have made before the restart
 t.test(
   'a leader that told another to take over has no lease for the rest of its term, and its successor is elected at once',
   (t) => {
-    const peers = led()
-    beat(peers, 0)
+    const peers = groupWithLeader()
+    heartbeatRound(peers, 0)
     const leader = peers.peer(1)
     peers.lost = ({ type }) => type === 'MsgTimeoutNow'
     leader.node.transferLeader(2)
     peers.settle()
     leader.tick(10)
     peers.heal()
-    beat(peers, 1_000)
+    heartbeatRound(peers, 1_000)
     t.equal(leader.state, 'StateLeader', 'the message is late')
     t.equal(leader.node.leaseIndex(at(1_000)), undefined)
     peers.peer(2).step('MsgTimeoutNow', 1, leader.term)
@@ -177,8 +177,8 @@ t.test(
 )
 
 t.test('a lease does not outlast its term, and begins with the first commit of the next', (t) => {
-  const peers = led()
-  beat(peers, 0)
+  const peers = groupWithLeader()
+  heartbeatRound(peers, 0)
   const leader = peers.peer(1)
   leader.step('MsgAppResp', 3, leader.term + 1)
   t.equal(leader.node.leaseIndex(at(1)), undefined)
@@ -190,7 +190,7 @@ t.test('a lease does not outlast its term, and begins with the first commit of t
   leader.tick()
   leader.node.heartbeatsLeave(at(2_000))
   const [first] = leader.take().filter(({ type }) => type === 'MsgHeartbeat')
-  leader.step('MsgHeartbeatResp', 2, leader.term, { context: first?.context ?? null, index: promise })
+  leader.step('MsgHeartbeatResp', 2, leader.term, { context: first?.context ?? null, index: promiseMs })
   t.equal(leader.node.leaseIndex(at(2_001)), undefined, 'promised, but what came before may not be known to be committed')
   leader.step('MsgAppResp', 2, leader.term, { index: leader.node.raft.log.lastIndex() })
   t.equal(leader.node.leaseIndex(at(2_001)), leader.committed)
@@ -198,8 +198,8 @@ t.test('a lease does not outlast its term, and begins with the first commit of t
 })
 
 t.test('promises of an earlier term are no lease in a later one', (t) => {
-  const peers = led()
-  beat(peers, 1_000)
+  const peers = groupWithLeader()
+  heartbeatRound(peers, 1_000)
   const leader = peers.peer(1)
   t.ok(leader.node.leaseIndex(at(1_001)))
   leader.step('MsgAppResp', 3, leader.term + 1)
@@ -214,6 +214,6 @@ t.test('promises of an earlier term are no lease in a later one', (t) => {
 
 t.test('a promise needs check-quorum, and is a whole number', (t) => {
   t.throws(() => new Peer(1, { votePromise: 10 }), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'votePromise' } })
-  t.throws(() => new Peer(1, { ...bound, votePromise: -1 }), { code: 'ERR_SKEIN_INVALID_OPTION' })
+  t.throws(() => new Peer(1, { ...leaseOptions, votePromise: -1 }), { code: 'ERR_SKEIN_INVALID_OPTION' })
   t.end()
 })

@@ -11,7 +11,7 @@ import t from 'tap'
 import { type ConfChange, isRaftError } from '../../../lib/raft/core/index.js'
 import { conf, type Group, group, Peer, snapshotAt } from './harness.js'
 
-const one = (type: 'v' | 'l' | 'r', nodeId: number): ConfChange => ({ changes: [{ type, nodeId }] })
+const singleChange = (type: 'v' | 'l' | 'r', nodeId: number): ConfChange => ({ changes: [{ type, nodeId }] })
 
 function elected(count: number, start: Parameters<typeof group>[1] = {}): Group {
   const cluster = group(count, start)
@@ -23,10 +23,10 @@ t.test('the single-server change bug of 2015: a change of a lost leader and one 
   const cluster = elected(4)
   const [first, second] = [cluster.peer(1), cluster.peer(2)]
   cluster.isolate(1)
-  first.node.proposeConfChange(one('v', 5)) // only in its own log
+  first.node.proposeConfChange(singleChange('v', 5)) // only in its own log
   cluster.settle()
   cluster.elect(2)
-  second.node.proposeConfChange(one('r', 1))
+  second.node.proposeConfChange(singleChange('r', 1))
   cluster.settle()
   t.same(second.conf.voters, [2, 3, 4], 'committed by an entry of its own term first')
   cluster.heal()
@@ -45,7 +45,7 @@ t.test('the single-server change bug of 2015: a change of a lost leader and one 
 t.test('an uncommitted change takes effect once a peer that has it in its log becomes leader', (t) => {
   const cluster = elected(3)
   cluster.lost = ({ from, to }) => from === 3 || to === 3 || (from === 2 && to === 1)
-  cluster.peer(1).node.proposeConfChange(one('r', 3)) // reaches 2, whose answer is lost
+  cluster.peer(1).node.proposeConfChange(singleChange('r', 3)) // reaches 2, whose answer is lost
   cluster.settle()
   cluster.lost = ({ from, to }) => from === 2 || to === 2
   cluster.peer(3).node.campaign()
@@ -84,7 +84,7 @@ t.test('a snapshot is sent with the configuration of its own index, not with the
   leader.becomeLeader().settle()
   leader.step('MsgAppResp', 3, leader.term, { index: 6 })
   leader.take()
-  leader.node.proposeConfChange(one('r', 3))
+  leader.node.proposeConfChange(singleChange('r', 3))
   leader.take()
   leader.step('MsgAppResp', 3, leader.term, { index: 7 })
   leader.take()
@@ -97,7 +97,7 @@ t.test('a snapshot is sent with the configuration of its own index, not with the
 
 t.test('a former voter cannot disrupt the group, however high its term', (t) => {
   const cluster = elected(4, { checkQuorum: true, preVote: true })
-  cluster.peer(1).node.proposeConfChange(one('r', 4))
+  cluster.peer(1).node.proposeConfChange(singleChange('r', 4))
   cluster.settle()
   const left = [1, 2, 3].map((id) => cluster.peer(id))
   const { term } = cluster.peer(1)

@@ -6,9 +6,9 @@
 import t from 'tap'
 import { Inflights, Progress } from '../../../lib/raft/core/progress.js'
 
-const wide = { maxMessages: 256, maxBytes: Number.POSITIVE_INFINITY }
+const wideWindow = { maxMessages: 256, maxBytes: Number.POSITIVE_INFINITY }
 
-function progress(match: number, next: number, limits = wide): Progress {
+function progress(match: number, next: number, limits = wideWindow): Progress {
   const made = new Progress(2, next, false, limits)
   made.match = match
   return made

@@ -15,7 +15,7 @@ function asyncPeer(id: number, start: PeerStart = {}): Peer {
 }
 
 /** Takes the next Ready, and splits its messages into the local append, the local apply and those for other peers. */
-function next(peer: Peer): { ready: Ready; append: Message | undefined; apply: Message | undefined; others: Message[] } {
+function nextReady(peer: Peer): { ready: Ready; append: Message | undefined; apply: Message | undefined; others: Message[] } {
   const ready = peer.node.ready()
   return {
     ready,
@@ -80,7 +80,7 @@ t.test('an append is acknowledged only after its write; other messages are sent 
   const follower = asyncPeer(2)
   follower.step('MsgApp', 1, 1, { entries: [entry(1, 1)] })
   follower.step('MsgHeartbeat', 1, 1)
-  const { append, others } = next(follower)
+  const { append, others } = nextReady(follower)
   t.match(others, [{ type: 'MsgHeartbeatResp' }])
   t.match(append, { term: 1, vote: 0, entries: [{ index: 1 }], responses: [{ type: 'MsgAppResp', to: 1, index: 1 }, { to: 2 }] })
   t.end()
@@ -90,7 +90,7 @@ t.test('a vote response, granted or refused, waits for the write of term and vot
   const voter = asyncPeer(2, { log: [1], hardState: { term: 1, vote: 0, commit: 0 } })
   voter.step('MsgVote', 1, 2, { logTerm: 1, index: 1 })
   voter.step('MsgVote', 3, 2, { logTerm: 1, index: 1 })
-  const { append, others } = next(voter)
+  const { append, others } = nextReady(voter)
   t.same(others, [])
   const responses = [
     { type: 'MsgVoteResp', to: 1, reject: false },
@@ -104,7 +104,7 @@ t.test('a candidate asks for votes, and has its own, only once its term, vote an
   // Else it could forget all three in a crash, ask again in the same term with a shorter log, and be elected by old grants.
   const candidate = asyncPeer(1)
   candidate.node.campaign()
-  const { append, others } = next(candidate)
+  const { append, others } = nextReady(candidate)
   t.same(others, [])
   const responses = [
     { type: 'MsgVoteResp', to: 1 },
@@ -122,10 +122,10 @@ t.test('a candidate asks for votes, and has its own, only once its term, vote an
 t.test('entries committed by others are applied only once they are on this disk', (t) => {
   const follower = asyncPeer(2)
   follower.step('MsgApp', 1, 1, { entries: entriesOf([1, 1]), commit: 2 })
-  const { append, apply } = next(follower)
+  const { append, apply } = nextReady(follower)
   t.equal(apply, undefined)
   write(follower, append!)
-  const after = next(follower)
+  const after = nextReady(follower)
   t.match(after.apply, { entries: [{ index: 1 }, { index: 2 }], responses: [{ type: 'MsgStorageApplyResp', to: 2 }] })
   t.equal(follower.node.raft.log.applied, 0)
   follower.node.step(after.apply!.responses[0]!)
@@ -136,12 +136,12 @@ t.test('entries committed by others are applied only once they are on this disk'
 t.test('a confirmation of an earlier term does not make entries stable', (t) => {
   const follower = asyncPeer(2)
   follower.step('MsgApp', 1, 1, { entries: [entry(1, 1)] })
-  const first = next(follower).append!
+  const first = nextReady(follower).append!
   // The entry is replaced, and comes back under a later leader, while the first write is still under way.
   follower.step('MsgApp', 3, 2, { entries: [entry(2, 1)] })
-  const second = next(follower).append!
+  const second = nextReady(follower).append!
   follower.step('MsgApp', 1, 3, { entries: [entry(1, 1)] })
-  const third = next(follower).append!
+  const third = nextReady(follower).append!
   write(follower, first)
   t.equal(follower.node.raft.log.unstable.length, 1, 'the second write will still replace it')
   write(follower, second)
@@ -155,9 +155,9 @@ t.test('a confirmation of an earlier term does not make entries stable', (t) => 
 t.test('a write confirmation in the current term also covers earlier writes', (t) => {
   const follower = asyncPeer(2)
   follower.step('MsgApp', 1, 1, { entries: [entry(1, 1)] })
-  const first = next(follower).append!
+  const first = nextReady(follower).append!
   follower.step('MsgHeartbeat', 3, 2)
-  const second = next(follower).append!
+  const second = nextReady(follower).append!
   t.equal(second.entries.length, 0)
   write(follower, first)
   t.equal(follower.node.raft.log.unstable.length, 1, 'its confirmation came in another term')
@@ -169,7 +169,7 @@ t.test('a write confirmation in the current term also covers earlier writes', (t
 t.test('a snapshot written in an earlier term is in place all the same', (t) => {
   const follower = asyncPeer(2)
   follower.step('MsgSnap', 1, 1, { snapshot: snapshotAt(10, 1, conf([1, 2, 3])) })
-  const { append } = next(follower)
+  const { append } = nextReady(follower)
   t.equal(append?.snapshot?.index, 10)
   follower.step('MsgHeartbeat', 3, 2)
   write(follower, append!)
@@ -183,10 +183,10 @@ t.test('a snapshot written in an earlier term is in place all the same', (t) => 
 t.test('entries being applied when a snapshot arrives do not lower the applied index', (t) => {
   const follower = asyncPeer(2)
   follower.step('MsgApp', 1, 1, { entries: entriesOf([1, 1]), commit: 2 })
-  write(follower, next(follower).append!)
-  const { apply } = next(follower)
+  write(follower, nextReady(follower).append!)
+  const { apply } = nextReady(follower)
   follower.step('MsgSnap', 1, 1, { snapshot: snapshotAt(10, 1, conf([1, 2, 3])) })
-  write(follower, next(follower).append!)
+  write(follower, nextReady(follower).append!)
   t.equal(follower.node.raft.log.applied, 10)
   follower.node.step(apply!.responses[0]!)
   t.equal(follower.node.raft.log.applied, 10)
@@ -211,11 +211,11 @@ t.test(
 t.test('without an answer from the applier no more than the bound is handed out', (t) => {
   const hardState = { term: 1, vote: 0, commit: 3 }
   const peer = asyncPeer(1, { log: [1, 1, 1], hardState, maxCommittedSizePerReady: 32 })
-  const { apply } = next(peer)
+  const { apply } = nextReady(peer)
   t.equal(apply?.entries.length, 2)
   t.notOk(peer.node.hasReady())
   peer.node.step(apply!.responses[0]!)
-  t.match(next(peer).apply?.entries, [{ index: 3 }])
+  t.match(nextReady(peer).apply?.entries, [{ index: 3 }])
   t.end()
 })
 

@@ -10,7 +10,7 @@ import { entrySizeBytes, type Message } from '../../../lib/raft/core/index.js'
 import { entry, Group, group, Peer } from './harness.js'
 
 /** The leader of three peers. Follower 2 is up to date and in streaming mode, and follower 3 never responds. */
-function leaderOfTwo(start: ConstructorParameters<typeof Peer>[1] = {}): Peer {
+function leaderStreamingToTwo(start: ConstructorParameters<typeof Peer>[1] = {}): Peer {
   const leader = new Peer(1, start).becomeLeader()
   leader.take()
   leader.step('MsgAppResp', 2, leader.term, { index: leader.node.raft.log.lastIndex() })
@@ -42,7 +42,7 @@ t.test('a single peer commits only once its own write is done', (t) => {
 })
 
 t.test('the leader does not count its own write before it is done', (t) => {
-  const leader = leaderOfTwo({ voters: [1, 2, 3, 4, 5] })
+  const leader = leaderStreamingToTwo({ voters: [1, 2, 3, 4, 5] })
   for (const from of [3, 4]) leader.step('MsgAppResp', from, 1, { index: 1 })
   leader.take()
   leader.propose('x')
@@ -54,7 +54,7 @@ t.test('the leader does not count its own write before it is done', (t) => {
 })
 
 t.test('an acknowledgement to oneself from an earlier term is ignored [LeaderMsgAppSelfAckAfterTermChange]', (t) => {
-  const leader = leaderOfTwo()
+  const leader = leaderStreamingToTwo()
   leader.propose('x')
   const ready = leader.node.ready() // its advance will acknowledge the entry in term 1
   leader.step('MsgApp', 2, 2, { index: 1, logTerm: 1, entries: [entry(2, 2)] })
@@ -68,7 +68,7 @@ t.test('an acknowledgement to oneself from an earlier term is ignored [LeaderMsg
 t.test(
   'a window full of messages lets nothing through but an empty append for each heartbeat [MsgAppFlowControlFull, MsgAppFlowControlRecvHeartbeat]',
   (t) => {
-    const leader = leaderOfTwo({ maxInflightMsgs: 3 })
+    const leader = leaderStreamingToTwo({ maxInflightMsgs: 3 })
     for (const text of ['a', 'b', 'c', 'd', 'e']) leader.propose(text)
     t.same(
       toTwo(leader.take()).map((m) => m.entries.length),
@@ -97,7 +97,7 @@ t.test(
 )
 
 t.test('late acknowledgements do not move the window back [MsgAppFlowControlMoveForward]', (t) => {
-  const leader = leaderOfTwo({ maxInflightMsgs: 4 })
+  const leader = leaderStreamingToTwo({ maxInflightMsgs: 4 })
   for (const text of ['a', 'b', 'c', 'd']) leader.propose(text)
   leader.take()
   leader.step('MsgAppResp', 2, 1, { index: 4 })
@@ -110,7 +110,7 @@ t.test('late acknowledgements do not move the window back [MsgAppFlowControlMove
 })
 
 t.test('a window full of bytes lets nothing through', (t) => {
-  const leader = leaderOfTwo({ maxSizePerMsg: 10, maxInflightBytes: 10 })
+  const leader = leaderStreamingToTwo({ maxSizePerMsg: 10, maxInflightBytes: 10 })
   for (let i = 0; i < 4; i++) leader.propose('12345')
   t.equal(toTwo(leader.take()).length, 2, 'ten bytes of data are under way')
   t.ok(progressOf(leader).inflightFull)
@@ -160,7 +160,7 @@ t.test('a probed follower gets one message until it answers or a heartbeat passe
 })
 
 t.test('a follower reported unreachable is probed from what it is known to have', (t) => {
-  const leader = leaderOfTwo()
+  const leader = leaderStreamingToTwo()
   leader.propose('a')
   leader.take()
   t.equal(progressOf(leader).next, 3)
@@ -197,7 +197,7 @@ t.test('diverged logs are brought together in a few probes, not one for each ent
 t.test(
   'proposals past the bound of uncommitted bytes are dropped, but empty and first ones never [RawNodeBoundedLogGrowthWithPartition]',
   (t) => {
-    const leader = leaderOfTwo({ maxUncommittedEntriesSize: 20 })
+    const leader = leaderStreamingToTwo({ maxUncommittedEntriesSize: 20 })
     leader.propose('0123456789012345678901234') // larger than the bound, and the first
     t.equal(
       leader.proposalRejected(() => leader.propose('1')),

@@ -10,7 +10,7 @@ import { Succession } from '../../../lib/raft/core/index.js'
 import { type Group, group } from './harness.js'
 
 /** Three peers led by the first, as the runner configures them. */
-function led(start = {}): Group {
+function groupWithLeader(start = {}): Group {
   const peers = group(3, { preVote: true, checkQuorum: true, ...start })
   for (const { node } of peers.peers) node.raft.ticksSincePromise = 1_000
   peers.elect(1)
@@ -20,7 +20,7 @@ function led(start = {}): Group {
 }
 
 t.test('the remaining voters campaign in turn, and the first wins without a tick', (t) => {
-  const peers = led()
+  const peers = groupWithLeader()
   const [second, third] = [2, 3].map((id) => new Succession(peers.peer(id).node)) as [Succession, Succession]
   t.equal(third.dead(1), 1)
   t.equal(second.dead(1), 0)
@@ -37,7 +37,7 @@ t.test('the remaining voters campaign in turn, and the first wins without a tick
 })
 
 t.test('a peer that has just voted does not campaign at its turn', (t) => {
-  const peers = led()
+  const peers = groupWithLeader()
   const follower = peers.peer(3)
   const succession = new Succession(follower.node)
   succession.dead(1)
@@ -50,7 +50,7 @@ t.test('a peer that has just voted does not campaign at its turn', (t) => {
 })
 
 t.test('a leader reported dead is followed again when its message arrives', (t) => {
-  const peers = led()
+  const peers = groupWithLeader()
   const succession = new Succession(peers.peer(3).node)
   succession.dead(1)
   t.equal(peers.peer(3).node.basicStatus().lead, 0)
@@ -64,14 +64,14 @@ t.test('a leader reported dead is followed again when its message arrives', (t) 
 })
 
 t.test('a peer with a vote promise ignores reports that its leader is dead', (t) => {
-  const peers = led({ votePromise: 800 })
+  const peers = groupWithLeader({ votePromise: 800 })
   t.equal(new Succession(peers.peer(2).node).dead(1), undefined)
   t.equal(peers.peer(2).node.basicStatus().lead, 1)
   t.end()
 })
 
 t.test('a candidate skips one turn to wait for votes, and campaigns again at the next', (t) => {
-  const peers = led()
+  const peers = groupWithLeader()
   const { node } = peers.peer(2)
   const succession = new Succession(node)
   succession.dead(1)

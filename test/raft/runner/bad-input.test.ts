@@ -17,7 +17,7 @@ async function clusterFor(t: Test): Promise<Cluster> {
   return cluster
 }
 
-const good = {
+const validOptions = {
   id: 1,
   clusterId,
   stateMachine: new ListMachine(),
@@ -60,7 +60,7 @@ t.test('every number among the options is refused outside its range, by its name
       [from],
       {},
     ]) {
-      t.throws(() => resolveRunnerOptions({ ...good, [option]: got }), {
+      t.throws(() => resolveRunnerOptions({ ...validOptions, [option]: got }), {
         code: 'ERR_SKEIN_INVALID_OPTION',
         message: new RegExp(`^${option}: expected a whole number from ${from} to ${to}, got `),
         detail: { option, got: Number.isNaN(got) ? Number.NaN : got },
@@ -68,17 +68,17 @@ t.test('every number among the options is refused outside its range, by its name
     }
     for (const value of [from, to, undefined]) {
       if (value === undefined && option === 'id') continue
-      t.doesNotThrow(() => resolveRunnerOptions({ ...good, [option]: value }), `${option}: ${value}`)
+      t.doesNotThrow(() => resolveRunnerOptions({ ...validOptions, [option]: value }), `${option}: ${value}`)
     }
   }
   t.end()
 })
 
 t.test('every flag among the options is refused when it is neither true nor false', (t) => {
-  for (const option of flags.filter((name) => Object.hasOwn(resolveRunnerOptions(good), name))) {
+  for (const option of flags.filter((name) => Object.hasOwn(resolveRunnerOptions(validOptions), name))) {
     for (const got of [0, 1, 'true', null, {}]) {
       const rejection = { code: 'ERR_SKEIN_INVALID_OPTION', message: new RegExp(`^${option}: expected `), detail: { option } }
-      t.throws(() => resolveRunnerOptions({ ...good, [option]: got } as never), rejection, `${option}: ${String(got)}`)
+      t.throws(() => resolveRunnerOptions({ ...validOptions, [option]: got } as never), rejection, `${option}: ${String(got)}`)
     }
   }
   t.end()
@@ -99,7 +99,7 @@ t.test('every other option is refused when its value is invalid', (t) => {
   for (const [option, values] of rows) {
     for (const got of values) {
       t.throws(
-        () => resolveRunnerOptions({ ...good, [option]: got }),
+        () => resolveRunnerOptions({ ...validOptions, [option]: got }),
         { code: 'ERR_SKEIN_INVALID_OPTION', message: new RegExp(`^${option}: expected `), detail: { option } },
         `${option}: ${String(got)}`,
       )
@@ -123,13 +123,13 @@ t.test('the test tables cover every option', (t) => {
     'files',
   ]
   const known = new Set([...Object.keys(integerOptions), ...others, ...flags])
-  for (const option of Object.keys(resolveRunnerOptions(good))) t.ok(known.has(option), `${option} has a row`)
+  for (const option of Object.keys(resolveRunnerOptions(validOptions))) t.ok(known.has(option), `${option} has a row`)
   t.end()
 })
 
 t.test('Raft.open refuses an invalid id, bootstrap list or state machine by name', async (t) => {
   const machine = { codec: { encode: bytes, decode: String }, apply: () => 0, snapshot: () => [], restore: async () => {} }
-  const options = { id: 1, clusterId, transport: good.transport, stateMachine: machine as never }
+  const options = { id: 1, clusterId, transport: validOptions.transport, stateMachine: machine as never }
   for (const [option, values] of [
     ['id', [0, Number.NaN, '1', undefined, 2 ** 48]],
     ['bootstrap', [[], [2], [1, 1], [1, 0], [1, '2'], 'all', 7]],

@@ -12,7 +12,7 @@ const ids = [1, 2, 3]
 const options = { tickMs: 10, snapshotEveryEntries: 15, trailingEntries: 3, segmentBytes: 600 }
 
 /** Power cuts, partitions and writes in random order, on disks that forget what was not synced. */
-async function storm(seed: number, rounds: number): Promise<{ acknowledged: number; restores: number; cuts: number }> {
+async function runChaos(seed: number, rounds: number): Promise<{ acknowledged: number; restores: number; cuts: number }> {
   const random = seededRandom(seed)
   const disks = new Map(ids.map((id) => [id, new FaultyDisk()]))
   const cluster = await Cluster.create((id) => disks.get(id) as FaultyDisk)
@@ -82,7 +82,7 @@ t.test('nothing that was acknowledged is ever lost, whatever happens to power an
   const seeds = Number(process.env.SKEIN_CHAOS_SEEDS ?? 3)
   for (let seed = 1; seed <= seeds; seed++) {
     try {
-      const { acknowledged, restores, cuts } = await storm(seed, 12)
+      const { acknowledged, restores, cuts } = await runChaos(seed, 12)
       total.acknowledged += acknowledged
       total.restores += restores
       total.cuts += cuts

@@ -65,10 +65,10 @@ export class ListMachine implements StateMachine {
 }
 
 /** Wraps a disk to simulate a killed process: after `kill`, new file operations neither run nor resolve. */
-export class MortalFiles implements WalFiles {
+export class KillableFiles implements WalFiles {
   readonly #disk: WalFiles
   #dead = false
-  #underWay = 0
+  #pendingCalls = 0
   readonly #settled = deferred()
   readonly #open = new Set<WalFile>()
   /** Awaited before every sync. */
@@ -81,65 +81,65 @@ export class MortalFiles implements WalFiles {
   /** Resolves when nothing of the dead process touches the disk any more. */
   async kill(): Promise<void> {
     this.#dead = true
-    if (this.#underWay > 0) await this.#settled.promise
+    if (this.#pendingCalls > 0) await this.#settled.promise
     // The kernel closes what a dead process had open.
     for (const file of this.#open) await file.close()
   }
 
   makeDir(dir: string): Promise<void> {
-    return this.#do(() => this.#disk.makeDir(dir))
+    return this.#unlessKilled(() => this.#disk.makeDir(dir))
   }
 
   list(dir: string): Promise<readonly string[]> {
-    return this.#do(() => this.#disk.list(dir))
+    return this.#unlessKilled(() => this.#disk.list(dir))
   }
 
   async create(path: string): Promise<WalFile> {
-    return this.#mortal(await this.#do(() => this.#disk.create(path)))
+    return this.#wrapFile(await this.#unlessKilled(() => this.#disk.create(path)))
   }
 
   async open(path: string): Promise<WalFile> {
-    return this.#mortal(await this.#do(() => this.#disk.open(path)))
+    return this.#wrapFile(await this.#unlessKilled(() => this.#disk.open(path)))
   }
 
   rename(from: string, to: string): Promise<void> {
-    return this.#do(() => this.#disk.rename(from, to))
+    return this.#unlessKilled(() => this.#disk.rename(from, to))
   }
 
   remove(path: string): Promise<void> {
-    return this.#do(() => this.#disk.remove(path))
+    return this.#unlessKilled(() => this.#disk.remove(path))
   }
 
   syncDir(dir: string): Promise<void> {
-    return this.#do(() => this.#disk.syncDir(dir))
+    return this.#unlessKilled(() => this.#disk.syncDir(dir))
   }
 
-  #mortal(file: WalFile): WalFile {
+  #wrapFile(file: WalFile): WalFile {
     this.#open.add(file)
     return {
-      write: (bytes, position) => this.#do(() => file.write(bytes, position)),
-      read: (position, sizeBytes) => this.#do(() => file.read(position, sizeBytes)),
-      size: () => this.#do(() => file.size()),
-      truncate: (sizeBytes) => this.#do(() => file.truncate(sizeBytes)),
-      sync: () => this.#do(() => this.beforeSync().then(() => file.sync())),
+      write: (bytes, position) => this.#unlessKilled(() => file.write(bytes, position)),
+      read: (position, sizeBytes) => this.#unlessKilled(() => file.read(position, sizeBytes)),
+      size: () => this.#unlessKilled(() => file.size()),
+      truncate: (sizeBytes) => this.#unlessKilled(() => file.truncate(sizeBytes)),
+      sync: () => this.#unlessKilled(() => this.beforeSync().then(() => file.sync())),
       close: () => (this.#open.delete(file) ? file.close() : Promise.resolve()),
     }
   }
 
-  async #do<T>(action: () => Promise<T>): Promise<T> {
+  async #unlessKilled<T>(action: () => Promise<T>): Promise<T> {
     if (this.#dead) return new Promise<T>(() => {})
-    this.#underWay++
+    this.#pendingCalls++
     try {
       return await action()
     } finally {
-      this.#underWay--
-      if (this.#dead && this.#underWay === 0) this.#settled.resolve()
+      this.#pendingCalls--
+      if (this.#dead && this.#pendingCalls === 0) this.#settled.resolve()
     }
   }
 }
 
 /** A real clock whose timers can all be cancelled at once. */
-class MortalClock implements Clock {
+class KillableClock implements Clock {
   readonly #timers = new Set<NodeJS.Timeout>()
 
   now(): number {
@@ -175,12 +175,12 @@ export interface Peer {
   readonly id: RaftId
   readonly runner: RaftRunner
   readonly machine: ListMachine
-  readonly files: MortalFiles
+  readonly files: KillableFiles
   readonly events: RaftEvent[]
 }
 
 interface LivePeer extends Peer {
-  readonly clock: MortalClock
+  readonly clock: KillableClock
 }
 
 /** Peers in one process with real files, real time and a network of function calls that can be cut. */
@@ -222,8 +222,8 @@ export class Cluster {
   async start(id: RaftId, options: Partial<RaftRunnerOptions> = {}): Promise<Peer> {
     const changed = () => this.#notify()
     const machine = new ListMachine(changed)
-    const clock = new MortalClock()
-    const files = new MortalFiles(this.#diskOf(id))
+    const clock = new KillableClock()
+    const files = new KillableFiles(this.#diskOf(id))
     const runner = await RaftRunner.open({
       id,
       clusterId,
@@ -292,10 +292,10 @@ export class Cluster {
   }
 
   /** Resolves once `condition` holds. Checks whenever a peer receives a frame, applies an entry or emits an event. */
-  until(claim: () => boolean): Promise<void> {
+  until(condition: () => boolean): Promise<void> {
     const { promise, resolve } = deferred()
     const check = () => {
-      if (!claim()) return
+      if (!condition()) return
       this.#waiting.delete(check)
       resolve()
     }

@@ -19,7 +19,7 @@ async function clusterFor(t: Test): Promise<Cluster> {
 }
 
 /** Bootstraps three voters, led by peer 1. Their election timeout is half an hour, so no timer starts or ends an election. */
-async function foundPatient(cluster: Cluster): Promise<Peer> {
+async function bootstrapWithLongTimeout(cluster: Cluster): Promise<Peer> {
   for (const id of [1, 2, 3]) await cluster.start(id, { bootstrap: voters(1, 2, 3), tickMs: 60_000, electionTicks: 30 })
   cluster.peer(1).runner.campaign()
   return await cluster.leader()
@@ -104,10 +104,10 @@ t.test('a write on an isolated leader has an unknown outcome, and the other peer
 t.test('a minority refuses reads in bounded time and writes at once', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3])
-  const lonely = cluster.peers.find(({ id }) => id !== leader.id) as Peer
-  cluster.isolate(lonely.id)
-  await t.rejects(lonely.runner.propose(bytes('no')), { code: 'ERR_SKEIN_NOT_LEADER' })
-  await t.rejects(lonely.runner.read(), { code: 'ERR_SKEIN_NO_QUORUM', detail: { voters: 3 } })
+  const isolated = cluster.peers.find(({ id }) => id !== leader.id) as Peer
+  cluster.isolate(isolated.id)
+  await t.rejects(isolated.runner.propose(bytes('no')), { code: 'ERR_SKEIN_NOT_LEADER' })
+  await t.rejects(isolated.runner.read(), { code: 'ERR_SKEIN_NO_QUORUM', detail: { voters: 3 } })
 })
 
 t.test('a read on any peer sees what was acknowledged before it', async (t) => {
@@ -216,7 +216,7 @@ t.test('one change of members at a time', async (t) => {
 
 t.test('leadership is handed over on request', async (t) => {
   const cluster = await clusterFor(t)
-  const leader = await foundPatient(cluster)
+  const leader = await bootstrapWithLongTimeout(cluster)
   const target = cluster.peers.find(({ id }) => id !== leader.id) as Peer
   await t.rejects(leader.runner.transferLeadership(99), { code: 'ERR_SKEIN_PRECONDITION' })
   await t.rejects(target.runner.transferLeadership(leader.id), {
@@ -426,7 +426,7 @@ t.test('without a directory everything lives in memory', async (t) => {
 
 t.test('peers that know of the death of their leader elect another without waiting for the timeout', async (t) => {
   const cluster = await clusterFor(t)
-  const first = await foundPatient(cluster)
+  const first = await bootstrapWithLongTimeout(cluster)
   const [second, third] = [cluster.peer(2), cluster.peer(3)]
   await first.runner.propose(bytes('before'))
   await cluster.kill(1)

@@ -139,14 +139,14 @@ export class FaultyDisk implements WalFiles {
   #handle(path: string, inode: Inode): WalFile {
     const writeDurably = async (bytes: Uint8Array, position: number): Promise<void> => {
       this.#operate('write', path)
-      inode.cached = written(inode.cached, bytes, position)
+      inode.cached = withBytesAt(inode.cached, bytes, position)
       this.#operate('sync', path)
-      inode.durable = written(inode.durable, bytes, position)
+      inode.durable = withBytesAt(inode.durable, bytes, position)
     }
     return {
       write: async (bytes, position) => {
         this.#operate('write', path)
-        inode.cached = written(inode.cached, bytes, position)
+        inode.cached = withBytesAt(inode.cached, bytes, position)
       },
       ...(this.#hasDurableWrites && { writeDurably }),
       read: async (position, sizeBytes) => {
@@ -187,7 +187,7 @@ export function cutPowerAfter(disk: FaultyDisk, count: number): void {
   disk.fault = (operation) => (operation.count < last ? undefined : new Error('power cut'))
 }
 
-function written(before: Buffer, bytes: Uint8Array, position: number): Buffer {
+function withBytesAt(before: Buffer, bytes: Uint8Array, position: number): Buffer {
   const after = Buffer.alloc(Math.max(before.length, position + bytes.length))
   before.copy(after)
   after.set(bytes, position)

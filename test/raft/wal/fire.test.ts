@@ -26,7 +26,7 @@ function entry(index: number, term = 1, sizeBytes = 12): Entry {
 }
 
 /** A log of `count` entries, each acknowledged on its own, in several segments. */
-async function written(count: number, sizeBytes?: number, segmentBytes = sizes.segmentBytes): Promise<FaultyDisk> {
+async function diskWithLog(count: number, sizeBytes?: number, segmentBytes = sizes.segmentBytes): Promise<FaultyDisk> {
   const files = new FaultyDisk()
   const { disk } = await RaftDisk.open({ dir, ...owner, ...sizes, segmentBytes, files })
   for (let index = 1; index <= count; index++) {
@@ -80,7 +80,7 @@ class OutcomeCounter {
   }
 }
 
-async function withFile(files: FaultyDisk, path: string, bytes: Uint8Array): Promise<Outcome> {
+async function openWithReplacedFile(files: FaultyDisk, path: string, bytes: Uint8Array): Promise<Outcome> {
   const damaged = files.copy()
   damaged.put(path, bytes)
   return openAndCheck(damaged)
@@ -91,7 +91,7 @@ function segments(files: FaultyDisk): readonly string[] {
 }
 
 t.test('truncation at any byte loses only the end of the last segment, and is refused in an earlier segment', async (t) => {
-  const files = await written(9)
+  const files = await diskWithLog(9)
   const paths = segments(files)
   t.ok(paths.length >= 3)
   const outcomes = new OutcomeCounter()
@@ -99,7 +99,7 @@ t.test('truncation at any byte loses only the end of the last segment, and is re
     const isLast = path === paths.at(-1)
     const intact = files.bytes(path)
     for (let cut = 0; cut < usedBytes(intact); cut++) {
-      const outcome = await withFile(files, path, intact.subarray(0, cut))
+      const outcome = await openWithReplacedFile(files, path, intact.subarray(0, cut))
       outcomes.add(`${isLast ? 'last' : 'earlier'} ${outcome.kind}`)
       if (!isLast && outcome.kind === 'opened') t.fail(`${path} cut at ${cut} was opened`)
       // The first record of a segment is written before the segment has its name: only a later one can be cut short by a crash.
@@ -111,7 +111,7 @@ t.test('truncation at any byte loses only the end of the last segment, and is re
 
 t.test('after any flipped bit the log is complete or refused; nothing acknowledged disappears', async (t) => {
   const count = 7
-  const files = await written(count)
+  const files = await diskWithLog(count)
   const outcomes = new OutcomeCounter()
   for (const path of segments(files)) {
     const intact = files.bytes(path)
@@ -120,7 +120,7 @@ t.test('after any flipped bit the log is complete or refused; nothing acknowledg
       for (let bit = 0; bit < 8; bit++) {
         const bytes = Buffer.from(intact)
         bytes[at] = (bytes[at] as number) ^ (1 << bit)
-        const outcome = await withFile(files, path, bytes)
+        const outcome = await openWithReplacedFile(files, path, bytes)
         outcomes.add(outcome.kind)
         if (outcome.kind === 'opened' && outcome.entries !== count)
           t.fail(`${path}, bit ${bit} of ${at}: ${outcome.entries} entries`)
@@ -133,7 +133,7 @@ t.test('after any flipped bit the log is complete or refused; nothing acknowledg
 
 t.test('after lost, duplicated or swapped sectors the log is complete, lacks only its last write, or is refused', async (t) => {
   const count = 11
-  const files = await written(count, 700, 3000)
+  const files = await diskWithLog(count, 700, 3000)
   t.ok(segments(files).length >= 2, 'several records in each of several segments')
   const outcomes = new OutcomeCounter()
   const check = (name: string, outcome: Outcome): void => {
@@ -149,15 +149,15 @@ t.test('after lost, duplicated or swapped sectors the log is complete, lacks onl
     for (let at = 0; at < sectors; at++) {
       const lost = Buffer.from(intact)
       lost.fill(0, at * sectorBytes, (at + 1) * sectorBytes)
-      check('lost', await withFile(files, path, lost))
+      check('lost', await openWithReplacedFile(files, path, lost))
       for (let other = 0; other < sectors; other++) {
         if (other === at) continue
         const doubled = Buffer.from(intact)
         sector(other).copy(doubled, at * sectorBytes)
-        check('doubled', await withFile(files, path, doubled))
+        check('doubled', await openWithReplacedFile(files, path, doubled))
         const swapped = Buffer.from(doubled)
         sector(at).copy(swapped, other * sectorBytes)
-        check('swapped', await withFile(files, path, swapped))
+        check('swapped', await openWithReplacedFile(files, path, swapped))
       }
     }
   }
@@ -165,7 +165,7 @@ t.test('after lost, duplicated or swapped sectors the log is complete, lacks onl
 })
 
 t.test('sectors of an older write of the same file in place of newer ones are never taken for them', async (t) => {
-  const before = await written(4, 300)
+  const before = await diskWithLog(4, 300)
   const path = segments(before).at(-1) as string
   const { disk } = await open(before)
   const old = before.bytes(path)
@@ -175,7 +175,7 @@ t.test('sectors of an older write of the same file in place of newer ones are ne
   for (let at = 0; at + sectorBytes <= old.length; at += sectorBytes) {
     const mixed = Buffer.from(intact)
     old.copy(mixed, at, at, at + sectorBytes)
-    const outcome = await withFile(before, path, mixed)
+    const outcome = await openWithReplacedFile(before, path, mixed)
     if (outcome.kind === 'opened') t.ok(outcome.entries >= 4, `sector ${at / sectorBytes}: ${outcome.entries} entries`)
   }
 })
@@ -201,7 +201,7 @@ t.test(
       for (let at = from; at < to; at++) bytes[at] = randomBelow(random, 256)
       // Also what looks like a record: a copy of the first one, which belongs elsewhere in the chain.
       if (times % 3 === 0) bytes.copy(bytes, end, 64, 64 + 88)
-      const outcome = await withFile(files, path, bytes)
+      const outcome = await openWithReplacedFile(files, path, bytes)
       outcomes.add(outcome.kind)
       if (outcome.kind === 'opened' && outcome.entries !== count) t.fail(`${outcome.entries} entries`)
     }
@@ -240,7 +240,7 @@ t.test('the remains of a torn write are removed, so a later, shorter write is no
  * Appends ten entries, with segment rotation, a snapshot and a release in between. Calls `done` with the number acknowledged so
  * far.
  */
-async function work(disk: RaftDisk, done: (acknowledged: number) => void): Promise<void> {
+async function runWorkload(disk: RaftDisk, done: (acknowledged: number) => void): Promise<void> {
   for (let index = 1; index <= 10; index++) {
     await disk.append([{ entries: [entry(index)], hardState: { term: 1, vote: 2, commit: index - 1 } }])
     done(index)
@@ -275,7 +275,7 @@ for (const [method, code] of [
       }
       let acknowledged = 0
       const opened = await open(files)
-        .then(({ disk }) => work(disk, (count) => (acknowledged = count)))
+        .then(({ disk }) => runWorkload(disk, (count) => (acknowledged = count)))
         .then(
           () => undefined,
           (error: unknown) => error,
@@ -303,7 +303,7 @@ for (const [method, code] of [
   ['open', 'EMFILE'],
 ] as const) {
   t.test(`${code} on any ${method} at the start: a refusal that names the place, and nothing has changed`, async (t) => {
-    const files = await written(8)
+    const files = await diskWithLog(8)
     let failures = 0
     for (let skip = 0; ; skip++) {
       const damaged = files.copy()
@@ -337,7 +337,7 @@ for (const code of ['EACCES', 'EPERM', 'EROFS', 'ENOTDIR']) {
 }
 
 t.test('segments left by a crash during a release are harmless, and the next release deletes them', async (t) => {
-  const files = await written(14)
+  const files = await diskWithLog(14)
   const { disk } = await open(files)
   await disk.saveSnapshot({ index: 12, term: 1, confState: conf }, [Buffer.from('state at 12')])
   await disk.append([{ snapshot: { kind: 'taken', index: 12, term: 1, confState: conf } }])
@@ -367,7 +367,7 @@ t.test('segments left by a crash during a release are harmless, and the next rel
 })
 
 t.test('temporary files of a crash, and a snapshot that the log does not know yet, are cleared away', async (t) => {
-  const files = await written(5)
+  const files = await diskWithLog(5)
   const leftovers = [
     `${dir}/log/000000000009.wal.tmp`,
     `${dir}/snapshots/${'3'.padStart(16, '0')}-1.snapshot.1.tmp`,

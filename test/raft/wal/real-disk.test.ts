@@ -21,7 +21,7 @@ async function tempDir(t: Test): Promise<string> {
 /**
  * Spawns a process that opens the directory and prints `held` or the error code. On success it holds the lock until it is killed.
  */
-function holder(t: Test, dir: string) {
+function spawnLockHolder(t: Test, dir: string) {
   const code = `
     const { RaftDisk } = await import(${JSON.stringify(modulePath)})
     try {
@@ -39,12 +39,12 @@ function holder(t: Test, dir: string) {
 
 t.test('two processes on one raft directory: the second is refused, until the first is gone, even by SIGKILL', async (t) => {
   const dir = await tempDir(t)
-  const first = holder(t, dir)
+  const first = spawnLockHolder(t, dir)
   t.equal(await first.output, 'held')
   const before = await readdir(join(dir, 'log'))
   await writeFile(join(dir, 'snapshots', 'being-written.tmp'), 'by the first')
   await t.rejects(RaftDisk.open({ dir, ...owner }), { code: 'ERR_SKEIN_DIR_IN_USE', message: /stop it first/, detail: { dir } })
-  t.equal(await holder(t, dir).output, 'ERR_SKEIN_DIR_IN_USE', 'also to a third process')
+  t.equal(await spawnLockHolder(t, dir).output, 'ERR_SKEIN_DIR_IN_USE', 'also to a third process')
   t.same(await readdir(join(dir, 'log')), before)
   t.ok((await readdir(join(dir, 'snapshots'))).includes('being-written.tmp'), 'nothing of the first was touched')
   first.child.kill('SIGKILL')

@@ -9,7 +9,7 @@ import { ReplayError, WalHead, WalReplay } from '../../../lib/raft/wal/replay.js
 
 const conf = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 
-function run(from: number, to: number, term = 1): Entry[] {
+function entryRange(from: number, to: number, term = 1): Entry[] {
   return Array.from({ length: to - from + 1 }, (_, at) => {
     return { type: 'EntryNormal', term, index: from + at, data: new Uint8Array(0) }
   })
@@ -29,22 +29,22 @@ t.test('intact but inconsistent records are refused with an explanation', (t) =>
   const rows: readonly [string, readonly WalBatch[], RegExp][] = [
     [
       'committed entries behind the last one',
-      [{ entries: run(1, 3), hardState: { term: 1, vote: 0, commit: 5 } }],
+      [{ entries: entryRange(1, 3), hardState: { term: 1, vote: 0, commit: 5 } }],
       /entries 4 to 5 were committed and are missing/,
     ],
     [
       'a gap behind the snapshot',
-      [{ snapshot: mark('taken', 4), entries: run(7, 9), hardState: { term: 1, vote: 0, commit: 4 } }],
+      [{ snapshot: mark('taken', 4), entries: entryRange(7, 9), hardState: { term: 1, vote: 0, commit: 4 } }],
       /entries 5 to 6 are missing/,
     ],
     [
       'entries that begin nowhere',
-      [{ entries: run(3, 4), hardState: { term: 1, vote: 0, commit: 0 } }],
+      [{ entries: entryRange(3, 4), hardState: { term: 1, vote: 0, commit: 0 } }],
       /entries 1 to 2 are missing/,
     ],
     [
       'a snapshot of what was never committed',
-      [{ entries: run(1, 6) }, { snapshot: mark('taken', 5), hardState: { term: 1, vote: 0, commit: 3 } }],
+      [{ entries: entryRange(1, 6) }, { snapshot: mark('taken', 5), hardState: { term: 1, vote: 0, commit: 3 } }],
       /the snapshot at 5 is ahead of the commit index 3/,
     ],
   ]
@@ -58,7 +58,7 @@ t.test('intact but inconsistent records are refused with an explanation', (t) =>
 t.test('an installed snapshot discards the log, and a taken one keeps the later entries', (t) => {
   const hardState = { term: 1, vote: 0, commit: 5 }
   const indexes = (kind: SnapshotMark['kind']) =>
-    contentsOf({ entries: run(1, 8), hardState }, { snapshot: mark(kind, 5) }).entries.map(({ index }) => index)
+    contentsOf({ entries: entryRange(1, 8), hardState }, { snapshot: mark(kind, 5) }).entries.map(({ index }) => index)
   t.same(indexes('taken'), [6, 7, 8])
   t.same(indexes('installed'), [])
   t.end()
@@ -66,7 +66,7 @@ t.test('an installed snapshot discards the log, and a taken one keeps the later 
 
 t.test('an invalid batch is a bug and is not written', (t) => {
   const rows: readonly [WalBatch, RegExp][] = [
-    [{ entries: run(7, 8) }, /follow the log without a gap/],
+    [{ entries: entryRange(7, 8) }, /follow the log without a gap/],
     [{ hardState: { term: 1, vote: 0, commit: 3 } }, /terms never fall/],
     [{ hardState: { term: 2, vote: 1, commit: 6 } }, /what is committed is in the log/],
     [{ snapshot: mark('taken', 9) }, /taken of entries in the log/],
@@ -74,7 +74,7 @@ t.test('an invalid batch is a bug and is not written', (t) => {
   ]
   for (const [batch, message] of rows) {
     const head = new WalHead()
-    head.advance({ entries: run(1, 5), hardState: { term: 2, vote: 1, commit: 3 } })
+    head.advance({ entries: entryRange(1, 5), hardState: { term: 2, vote: 1, commit: 3 } })
     t.throws(() => head.advance(batch), { name: 'SkeinBug', message })
   }
   t.end()

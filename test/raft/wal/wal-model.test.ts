@@ -50,12 +50,12 @@ interface Model {
 
 const emptyModel: Model = { hardState: { term: 0, vote: 0, commit: 0 }, snapshot: undefined, entries: [] }
 
-function base(model: Model): number {
+function snapshotIndexOf(model: Model): number {
   return model.snapshot?.index ?? 0
 }
 
-function last(model: Model): number {
-  return base(model) + model.entries.length
+function lastIndexOf(model: Model): number {
+  return snapshotIndexOf(model) + model.entries.length
 }
 
 function contentsOf(index: number): Buffer[] {
@@ -67,7 +67,7 @@ function plan(model: Model, command: Command): { readonly batch: WalBatch; reado
   const { hardState, entries } = model
   switch (command.type) {
     case 'append': {
-      const first = Math.max(hardState.commit + 1, last(model) + 1 - command.back)
+      const first = Math.max(hardState.commit + 1, lastIndexOf(model) + 1 - command.back)
       const term = Math.max(1, hardState.term)
       const added = Array.from({ length: command.count + 1 }, (_, i): Entry => {
         return { type: 'EntryNormal', term, index: first + i, data: Buffer.alloc(command.sizeBytes, first + i + term) }
@@ -75,7 +75,7 @@ function plan(model: Model, command: Command): { readonly batch: WalBatch; reado
       const next = {
         ...model,
         hardState: { ...hardState, term },
-        entries: [...entries.slice(0, first - 1 - base(model)), ...added],
+        entries: [...entries.slice(0, first - 1 - snapshotIndexOf(model)), ...added],
       }
       return { batch: { entries: added, hardState: next.hardState }, next }
     }
@@ -84,19 +84,19 @@ function plan(model: Model, command: Command): { readonly batch: WalBatch; reado
       return { batch: { hardState: state }, next: { ...model, hardState: state } }
     }
     case 'commit': {
-      const state = { ...hardState, commit: Math.min(last(model), hardState.commit + command.by) }
+      const state = { ...hardState, commit: Math.min(lastIndexOf(model), hardState.commit + command.by) }
       return { batch: { hardState: state }, next: { ...model, hardState: state } }
     }
     case 'take': {
       const index = hardState.commit
-      if (index <= base(model)) return undefined
-      const meta = { index, term: (entries[index - 1 - base(model)] as Entry).term, confState: conf }
-      const next = { ...model, snapshot: meta, entries: entries.slice(index - base(model)) }
+      if (index <= snapshotIndexOf(model)) return undefined
+      const meta = { index, term: (entries[index - 1 - snapshotIndexOf(model)] as Entry).term, confState: conf }
+      const next = { ...model, snapshot: meta, entries: entries.slice(index - snapshotIndexOf(model)) }
       return { batch: { snapshot: { kind: 'taken', ...meta } }, next }
     }
     case 'install': {
       const term = hardState.term + 1
-      const meta = { index: last(model) + command.ahead, term, confState: conf }
+      const meta = { index: lastIndexOf(model) + command.ahead, term, confState: conf }
       const state = { term, vote: 0, commit: meta.index }
       return {
         batch: { snapshot: { kind: 'installed', ...meta }, hardState: state },
@@ -134,12 +134,12 @@ async function play(sequence: readonly Command[], seed: number): Promise<void> {
   for (const command of sequence) {
     if (command.type === 'kill') isKilled = true
     if (command.type === 'power-cut' || command.type === 'kill') cutPowerAfter(files, command.afterOperations)
-    let under: Model = model // what is being written when the power goes
+    let pendingModel: Model = model // what is being written when the power goes
     try {
       if (command.type === 'release') await disk.release()
       const planned = plan(model, command)
       if (planned !== undefined) {
-        under = planned.next
+        pendingModel = planned.next
         if (planned.batch.snapshot !== undefined)
           await disk.saveSnapshot(planned.batch.snapshot, contentsOf(planned.batch.snapshot.index))
         await disk.append([planned.batch])
@@ -155,10 +155,12 @@ async function play(sequence: readonly Command[], seed: number): Promise<void> {
     isKilled = false
     const opened = await openDisk(files)
     const seen = print(opened.contents)
-    if (seen !== print(model) && seen !== print(under)) {
-      throw new Error(`after ${JSON.stringify(command)}:\nfound    ${seen}\nexpected ${print(model)}\nor       ${print(under)}`)
+    if (seen !== print(model) && seen !== print(pendingModel)) {
+      throw new Error(
+        `after ${JSON.stringify(command)}:\nfound    ${seen}\nexpected ${print(model)}\nor       ${print(pendingModel)}`,
+      )
     }
-    model = seen === print(model) ? model : under
+    model = seen === print(model) ? model : pendingModel
     disk = opened.disk
     if (model.snapshot !== undefined) {
       const found: Uint8Array[] = []

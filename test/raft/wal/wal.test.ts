@@ -27,11 +27,11 @@ function entry(index: number, term = 1, text = `entry ${index} of term ${term}`)
   return { type: 'EntryNormal', term, index, data: Buffer.from(text) }
 }
 
-function run(from: number, to: number, term = 1): Entry[] {
+function entryRange(from: number, to: number, term = 1): Entry[] {
   return Array.from({ length: to - from + 1 }, (_, i) => entry(from + i, term))
 }
 
-function hard(term: number, vote: number, commit: number): HardState {
+function hardStateOf(term: number, vote: number, commit: number): HardState {
   return { term, vote, commit }
 }
 
@@ -58,34 +58,34 @@ t.test('what was appended is there after a reopen', async (t) => {
   const disk = new FaultyDisk()
   const { wal, contents } = await open(disk)
   t.equal(contents.hardState, undefined, 'a new log is empty')
-  await wal.append([{ entries: run(1, 3), hardState: hard(1, 7, 0) }])
-  await wal.append([{ hardState: hard(1, 7, 2) }, { entries: run(4, 4) }])
+  await wal.append([{ entries: entryRange(1, 3), hardState: hardStateOf(1, 7, 0) }])
+  await wal.append([{ hardState: hardStateOf(1, 7, 2) }, { entries: entryRange(4, 4) }])
   await wal.close()
 
   const again = await open(disk.afterPowerCut(seededRandom(1)))
-  t.strictSame(again.contents.hardState, hard(1, 7, 2))
-  t.strictSame(texts(again.contents.entries), texts(run(1, 4)))
+  t.strictSame(again.contents.hardState, hardStateOf(1, 7, 2))
+  t.strictSame(texts(again.contents.entries), texts(entryRange(1, 4)))
   t.equal(again.repaired, undefined)
 })
 
 t.test('a lower index replaces the suffix, also across segments', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk, { segmentBytes: 200 })
-  for (let i = 1; i <= 20; i++) await wal.append([{ entries: [entry(i)], hardState: hard(1, 0, 0) }])
+  for (let i = 1; i <= 20; i++) await wal.append([{ entries: [entry(i)], hardState: hardStateOf(1, 0, 0) }])
   t.ok(segmentPaths(disk).length > 3, 'the log has several segments')
-  await wal.append([{ entries: run(8, 9, 2), hardState: hard(2, 0, 0) }])
+  await wal.append([{ entries: entryRange(8, 9, 2), hardState: hardStateOf(2, 0, 0) }])
   await wal.close()
   const { contents } = await open(disk, { segmentBytes: 200 })
-  t.strictSame(texts(contents.entries), texts([...run(1, 7), ...run(8, 9, 2)]))
+  t.strictSame(texts(contents.entries), texts([...entryRange(1, 7), ...entryRange(8, 9, 2)]))
 })
 
 t.test('a batch that carries an older commit index does not take the newer one back', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk)
-  await wal.append([{ entries: run(1, 5), hardState: hard(1, 0, 5) }])
-  await wal.append([{ hardState: hard(2, 0, 3) }])
+  await wal.append([{ entries: entryRange(1, 5), hardState: hardStateOf(1, 0, 5) }])
+  await wal.append([{ hardState: hardStateOf(2, 0, 3) }])
   await wal.close()
-  t.strictSame((await open(disk)).contents.hardState, hard(2, 0, 5))
+  t.strictSame((await open(disk)).contents.hardState, hardStateOf(2, 0, 5))
 })
 
 t.test('cutting the last segment at every byte leaves exactly the acknowledged records before the cut', async (t) => {
@@ -94,7 +94,7 @@ t.test('cutting the last segment at every byte leaves exactly the acknowledged r
   const sizes: number[] = []
   const path = segmentPaths(disk)[0] as string
   for (let i = 1; i <= 12; i++) {
-    await wal.append([{ entries: [entry(i)], hardState: hard(1, 0, i) }])
+    await wal.append([{ entries: [entry(i)], hardState: hardStateOf(1, 0, i) }])
     sizes.push(lastRecordEnd(disk.bytes(path)))
   }
   const intact = disk.bytes(path)
@@ -105,7 +105,7 @@ t.test('cutting the last segment at every byte leaves exactly the acknowledged r
     cutDisk.put(path, intact.subarray(0, cut))
     const { contents, wal } = await open(cutDisk)
     if (contents.entries.length !== expected) t.fail(`cut at ${cut}: ${contents.entries.length} entries, expected ${expected}`)
-    await wal.append([{ entries: [entry(expected + 1, 2)], hardState: hard(2, 0, expected + 1) }])
+    await wal.append([{ entries: [entry(expected + 1, 2)], hardState: hardStateOf(2, 0, expected + 1) }])
     await wal.close()
     const after = await open(cutDisk)
     if (after.contents.entries.length !== expected + 1) t.fail(`cut at ${cut}: the log does not go on`)
@@ -123,7 +123,7 @@ function lastRecordEnd(bytes: Buffer): number {
 t.test('a torn write is truncated, and a copy of the original file is kept', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk)
-  await wal.append([{ entries: run(1, 2), hardState: hard(1, 0, 2) }])
+  await wal.append([{ entries: entryRange(1, 2), hardState: hardStateOf(1, 0, 2) }])
   const path = segmentPaths(disk)[0] as string
   const before = lastRecordEnd(disk.bytes(path))
   await wal.append([{ entries: [entry(3, 1, 'z'.repeat(2000))] }])
@@ -132,18 +132,18 @@ t.test('a torn write is truncated, and a copy of the original file is kept', asy
   disk.put(path, torn)
 
   const { contents, repaired, wal: next } = await open(disk)
-  t.strictSame(texts(contents.entries), texts(run(1, 2)))
+  t.strictSame(texts(contents.entries), texts(entryRange(1, 2)))
   t.match(repaired, { file: path, why: /never reached the disk/ })
   t.ok((repaired?.offset ?? 0) >= before)
   t.strictSame(disk.bytes(repaired?.copy as string), torn)
-  await next.append([{ entries: [entry(3, 2)], hardState: hard(2, 0, 3) }])
+  await next.append([{ entries: [entry(3, 2)], hardState: hardStateOf(2, 0, 3) }])
   t.equal((await open(disk)).contents.entries.length, 3)
 })
 
 t.test('a flipped bit before the tail is refused, naming file, offset and remedy', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk)
-  for (let i = 1; i <= 6; i++) await wal.append([{ entries: [entry(i)], hardState: hard(1, 0, i) }])
+  for (let i = 1; i <= 6; i++) await wal.append([{ entries: [entry(i)], hardState: hardStateOf(1, 0, i) }])
   await wal.close()
   const path = segmentPaths(disk)[0] as string
   const intact = disk.bytes(path)
@@ -173,7 +173,7 @@ t.test('a flipped bit before the tail is refused, naming file, offset and remedy
 t.test('a flipped bit in the last record never loses the records before it', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk)
-  for (let i = 1; i <= 5; i++) await wal.append([{ entries: [entry(i)], hardState: hard(1, 0, 0) }])
+  for (let i = 1; i <= 5; i++) await wal.append([{ entries: [entry(i)], hardState: hardStateOf(1, 0, 0) }])
   const path = segmentPaths(disk)[0] as string
   const start = Math.ceil(lastRecordEnd(disk.bytes(path)) / 8) * 8
   await wal.append([{ entries: [entry(6)] }])
@@ -194,7 +194,7 @@ t.test('a flipped bit in the last record never loses the records before it', asy
 t.test('damage in an earlier segment, a missing one, or one of another place in the chain is refused', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk, { segmentBytes: 200 })
-  for (let i = 1; i <= 20; i++) await wal.append([{ entries: [entry(i)], hardState: hard(1, 0, 0) }])
+  for (let i = 1; i <= 20; i++) await wal.append([{ entries: [entry(i)], hardState: hardStateOf(1, 0, 0) }])
   await wal.close()
   const paths = segmentPaths(disk)
   const [first, second, third] = paths as [string, string, string]
@@ -237,11 +237,14 @@ for (const [method, code] of [
   t.test(`after a failed ${method} every later call is refused, also when the disk is well again`, async (t) => {
     const disk = new FaultyDisk()
     const { wal } = await open(disk)
-    await wal.append([{ entries: run(1, 2), hardState: hard(1, 0, 0) }])
+    await wal.append([{ entries: entryRange(1, 2), hardState: hardStateOf(1, 0, 0) }])
     disk.fault = (operation) => (operation.method === method ? systemError(code, method) : undefined)
-    t.match(await rejection(wal.append([{ entries: run(3, 3) }])), { code: 'ERR_SKEIN_STORAGE', detail: { syscall: method } })
+    t.match(await rejection(wal.append([{ entries: entryRange(3, 3) }])), {
+      code: 'ERR_SKEIN_STORAGE',
+      detail: { syscall: method },
+    })
     disk.fault = () => undefined
-    t.match(await rejection(wal.append([{ entries: run(3, 3) }])), { code: 'ERR_SKEIN_STORAGE' })
+    t.match(await rejection(wal.append([{ entries: entryRange(3, 3) }])), { code: 'ERR_SKEIN_STORAGE' })
     t.match(await rejection(wal.release()), { code: 'ERR_SKEIN_STORAGE' })
   })
 }
@@ -249,57 +252,57 @@ for (const [method, code] of [
 t.test('appends asked for at once are written in the order asked', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk, { segmentBytes: 300 })
-  await Promise.all(run(1, 50).map((one) => wal.append([{ entries: [one], hardState: hard(1, 0, 0) }])))
-  t.strictSame(texts((await open(disk)).contents.entries), texts(run(1, 50)))
+  await Promise.all(entryRange(1, 50).map((one) => wal.append([{ entries: [one], hardState: hardStateOf(1, 0, 0) }])))
+  t.strictSame(texts((await open(disk)).contents.entries), texts(entryRange(1, 50)))
 })
 
 t.test('release frees the segments a snapshot covers and keeps term, vote and the rest', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk, { segmentBytes: 200 })
-  await wal.append([{ hardState: hard(3, 9, 0) }])
+  await wal.append([{ hardState: hardStateOf(3, 9, 0) }])
   for (let i = 1; i <= 30; i++) await wal.append([{ entries: [entry(i, 3)] }])
   const before = segmentPaths(disk).length
   await wal.release()
   t.equal(segmentPaths(disk).length, before, 'nothing goes without a snapshot')
-  await wal.append([{ snapshot: { kind: 'taken', index: 25, term: 3, confState: conf }, hardState: hard(3, 9, 25) }])
+  await wal.append([{ snapshot: { kind: 'taken', index: 25, term: 3, confState: conf }, hardState: hardStateOf(3, 9, 25) }])
   await wal.release()
   t.ok(segmentPaths(disk).length < before / 2, `${segmentPaths(disk).length} of ${before} segments are left`)
   const { contents } = await open(disk.afterPowerCut(seededRandom(3)), { segmentBytes: 200 })
-  t.strictSame(contents.hardState, hard(3, 9, 25))
+  t.strictSame(contents.hardState, hardStateOf(3, 9, 25))
   t.match(contents.snapshot, { index: 25, term: 3, confState: conf })
-  t.strictSame(texts(contents.entries), texts(run(26, 30, 3)))
+  t.strictSame(texts(contents.entries), texts(entryRange(26, 30, 3)))
 })
 
 t.test('an installed snapshot replaces the log, also what followed it', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk)
-  await wal.append([{ entries: run(1, 9), hardState: hard(1, 0, 0) }])
+  await wal.append([{ entries: entryRange(1, 9), hardState: hardStateOf(1, 0, 0) }])
   const batch: WalBatch = {
     snapshot: { kind: 'installed', index: 5, term: 2, confState: conf },
-    entries: run(6, 7, 2),
-    hardState: hard(2, 0, 6),
+    entries: entryRange(6, 7, 2),
+    hardState: hardStateOf(2, 0, 6),
   }
   await wal.append([batch])
-  t.strictSame(texts((await open(disk)).contents.entries), texts(run(6, 7, 2)))
+  t.strictSame(texts((await open(disk)).contents.entries), texts(entryRange(6, 7, 2)))
 })
 
 t.test('term, vote and commit that were last written in a released segment are carried on by the next', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk, { segmentBytes: 200 })
-  await wal.append([{ entries: run(1, 20), hardState: hard(3, 9, 20) }])
+  await wal.append([{ entries: entryRange(1, 20), hardState: hardStateOf(3, 9, 20) }])
   for (let i = 21; i <= 30; i++) await wal.append([{ entries: [entry(i)] }])
   const [first] = segmentPaths(disk)
   await wal.append([{ snapshot: { kind: 'taken', index: 20, term: 1, confState: conf } }])
   await wal.release()
   t.notOk(segmentPaths(disk).includes(first as string), 'the one that said it is gone')
-  t.strictSame((await open(disk, { segmentBytes: 200 })).contents.hardState, hard(3, 9, 20))
+  t.strictSame((await open(disk, { segmentBytes: 200 })).contents.hardState, hardStateOf(3, 9, 20))
 })
 
 t.test('an installed snapshot without later entries leaves an empty log', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk)
-  await wal.append([{ entries: run(1, 9), hardState: hard(1, 0, 0) }])
-  await wal.append([{ snapshot: { kind: 'installed', index: 5, term: 2, confState: conf }, hardState: hard(2, 0, 5) }])
+  await wal.append([{ entries: entryRange(1, 9), hardState: hardStateOf(1, 0, 0) }])
+  await wal.append([{ snapshot: { kind: 'installed', index: 5, term: 2, confState: conf }, hardState: hardStateOf(2, 0, 5) }])
   t.equal(wal.lastIndex, 5)
   const again = await open(disk)
   t.strictSame(again.contents.entries, [])
@@ -315,7 +318,7 @@ t.test('a power cut at any step of a rotation loses nothing that was acknowledge
     cutPowerAfter(disk, cut)
     try {
       for (let i = 1; i <= 12; i++) {
-        await wal.append([{ entries: [entry(i)], hardState: hard(1, 4, 0) }])
+        await wal.append([{ entries: [entry(i)], hardState: hardStateOf(1, 4, 0) }])
         acknowledged = i
       }
     } catch (error) {
@@ -326,7 +329,7 @@ t.test('a power cut at any step of a rotation loses nothing that was acknowledge
       const { contents, wal: next } = await open(after, { segmentBytes: 200 })
       const count = contents.entries.length
       if (count < acknowledged || count > acknowledged + 1) t.fail(`cut ${cut} seed ${seed}: ${count} of ${acknowledged} entries`)
-      await next.append([{ entries: [entry(count + 1)], hardState: hard(1, 4, 0) }])
+      await next.append([{ entries: [entry(count + 1)], hardState: hardStateOf(1, 4, 0) }])
     }
     steps = cut
     if (acknowledged === 12) break
@@ -337,7 +340,7 @@ t.test('a power cut at any step of a rotation loses nothing that was acknowledge
 t.test('what is read back and may have failed to reach the disk is written again, not only synced', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk)
-  await wal.append([{ entries: run(1, 3), hardState: hard(1, 7, 0) }])
+  await wal.append([{ entries: entryRange(1, 3), hardState: hardStateOf(1, 7, 0) }])
   await wal.close()
   const [path = ''] = segmentPaths(disk)
   const before = disk.bytes(path)
@@ -356,14 +359,15 @@ t.test('a snapshot frees a log of many small writes, also one that was written o
   let index = 0
   for (let start = 0; start < 5; start++) {
     const { wal } = await open(disk)
-    for (let count = 0; count < 500; count++) await wal.append([{ entries: [entry(++index)], hardState: hard(1, 0, index) }])
+    for (let count = 0; count < 500; count++)
+      await wal.append([{ entries: [entry(++index)], hardState: hardStateOf(1, 0, index) }])
     await wal.close()
   }
   t.equal(segmentPaths(disk).length, 3)
   const { wal } = await open(disk)
-  await wal.append([{ snapshot: { kind: 'taken', index: 2_400, term: 1, confState: conf }, hardState: hard(1, 0, index) }])
+  await wal.append([{ snapshot: { kind: 'taken', index: 2_400, term: 1, confState: conf }, hardState: hardStateOf(1, 0, index) }])
   await wal.release()
   await wal.close()
   t.equal(segmentPaths(disk).length, 1)
-  t.same(texts((await open(disk)).contents.entries), texts(run(2_401, 2_500)))
+  t.same(texts((await open(disk)).contents.entries), texts(entryRange(2_401, 2_500)))
 })

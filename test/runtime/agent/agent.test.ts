@@ -655,14 +655,14 @@ t.test('the agent ends if a full disk prevents storing tasks', async (t) => {
   t.same([driver.calls, manager.hellos.length], [[], 1])
 })
 
-const oddEnds: readonly (readonly [name: string, end: unknown, exitCode: number, message: RegExp])[] = [
+const malformedExits: readonly (readonly [name: string, end: unknown, exitCode: number, message: RegExp])[] = [
   ['nothing', undefined, 1, /./],
   ['a signal as Node tells it', { code: null }, 1, /./],
   ['no number', { code: Number.NaN }, 1, /./],
   ['an error as the reason', { code: 3, why: new Error('out of memory') }, 3, /out of memory/],
   ['a reason without end', { code: 3, why: 'x'.repeat(5_000_000) }, 3, /^.{0,1000}$/],
 ]
-for (const [name, end, exitCode, message] of oddEnds) {
+for (const [name, end, exitCode, message] of malformedExits) {
   t.test(`a driver that reports an end of ${name} affects no other task and no later start`, async (t) => {
     const { agent, manager, driver, again } = bench(t)
     manager.first = complete([aTask('web.1.1')])

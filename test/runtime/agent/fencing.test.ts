@@ -26,7 +26,7 @@ class SuspendedClock extends SetClock {
   }
 }
 
-function fenced(task: AssignedTask, selfFenceAfterMs = afterMs): AssignedTask {
+function selfFencing(task: AssignedTask, selfFenceAfterMs = afterMs): AssignedTask {
   return { ...task, spec: { ...task.spec, selfFenceAfterMs } }
 }
 
@@ -39,10 +39,10 @@ async function pass({ clock }: Pick<Bench, 'clock'>, ms: number, stepMs = 250): 
 }
 
 /** Starts a self-fencing task, `web.1.1`, and an ordinary task, `web.2.1`. */
-async function running(t: Parameters<typeof bench>[0], more: Parameters<typeof bench>[1] = {}): Promise<Bench> {
+async function startWithTwoTasks(t: Parameters<typeof bench>[0], more: Parameters<typeof bench>[1] = {}): Promise<Bench> {
   const b = bench(t, more)
   b.manager.ledAgoMs = 0
-  b.manager.first = complete([fenced(aTask('web.1.1')), aTask('web.2.1')])
+  b.manager.first = complete([selfFencing(aTask('web.1.1')), aTask('web.2.1')])
   await b.agent.start()
   await b.manager.until(() => ['web.1.1', 'web.2.1'].every((id) => b.manager.stateOf(id) === 'running'))
   return b
@@ -56,7 +56,7 @@ function cutOff(b: Bench): void {
   b.manager.openError = unreachable
 }
 
-const runs = ({ driver }: Bench, id: string): boolean => [...driver.running].some(({ task }) => task === id)
+const isRunning = ({ driver }: Bench, id: string): boolean => [...driver.running].some(({ task }) => task === id)
 
 t.test('a task is due when the last confirmed contact reaches its limit on either clock', async (t) => {
   const tasks: FencedTask[] = [
@@ -102,30 +102,30 @@ t.test('the rule never lets a task run past its deadline, and never schedules a 
 })
 
 t.test('no task is stopped while a confirmed leader answers heartbeats', async (t) => {
-  const b = await running(t)
+  const b = await startWithTwoTasks(t)
   await pass(b, 60_000)
-  t.ok(runs(b, 'web.1.1') && runs(b, 'web.2.1'))
+  t.ok(isRunning(b, 'web.1.1') && isRunning(b, 'web.2.1'))
 })
 
 t.test('a partitioned worker stops only self-fencing tasks, counting from the last answered heartbeat', async (t) => {
-  const b = await running(t)
+  const b = await startWithTwoTasks(t)
   await pass(b, 3_000)
   const { beats } = b.manager
   cutOff(b)
   const before = beats.length
   // The last answered beat was sent within the last second.
   await pass(b, afterMs - 1_250)
-  t.ok(runs(b, 'web.1.1'), 'not before its time')
+  t.ok(isRunning(b, 'web.1.1'), 'not before its time')
   await pass(b, 1_500)
-  t.notOk(runs(b, 'web.1.1'), 'and not after it')
+  t.notOk(isRunning(b, 'web.1.1'), 'and not after it')
   t.ok(beats.length > before, 'though it went on asking')
   await pass(b, 120_000)
-  t.ok(runs(b, 'web.2.1'))
+  t.ok(isRunning(b, 'web.2.1'))
   t.equal(b.driver.calls.filter((call) => call === 'start web.1.1').length, 1)
 })
 
 t.test('a reconnecting worker reports the fenced task before it is ready, and does not run it again', async (t) => {
-  const b = await running(t)
+  const b = await startWithTwoTasks(t)
   cutOff(b)
   await pass(b, 2 * afterMs)
   b.connectError = undefined
@@ -138,7 +138,7 @@ t.test('a reconnecting worker reports the fenced task before it is ready, and do
     b.manager.hellos.at(-1)?.reports.find(({ id }) => id === 'web.1.1'),
     { state: 'shutdown', message: 'fenced: no manager for 10 s', exitCode: 143 },
   )
-  b.manager.push(incremental(1, { set: [fenced(aTask('web.1.1'))] }))
+  b.manager.push(incremental(1, { set: [selfFencing(aTask('web.1.1'))] }))
   await pass(b, 5_000)
   t.same(
     [...b.driver.running].map(({ task }) => task),
@@ -147,35 +147,35 @@ t.test('a reconnecting worker reports the fenced task before it is ready, and do
 })
 
 t.test('answers from a leader that cannot confirm its leadership do not extend the deadline', async (t) => {
-  const b = await running(t)
+  const b = await startWithTwoTasks(t)
   // The leader keeps answering, but has not reached a majority since the start of this loop.
   for (let agoMs = 0; agoMs < afterMs; agoMs += 250) {
     b.manager.ledAgoMs = agoMs
-    t.ok(runs(b, 'web.1.1'), `${agoMs}`)
+    t.ok(isRunning(b, 'web.1.1'), `${agoMs}`)
     await pass(b, 250)
   }
   await pass(b, 250)
-  t.notOk(runs(b, 'web.1.1'))
-  t.ok(runs(b, 'web.2.1'))
+  t.notOk(isRunning(b, 'web.1.1'))
+  t.ok(isRunning(b, 'web.2.1'))
   t.equal(b.manager.hellos.length, 1, 'in the same session')
 })
 
 t.test('answers without ledAgoMs do not extend the deadline', async (t) => {
-  const b = await running(t)
+  const b = await startWithTwoTasks(t)
   b.manager.ledAgoMs = undefined
   await pass(b, afterMs + 1_000)
-  t.notOk(runs(b, 'web.1.1'))
+  t.notOk(isRunning(b, 'web.1.1'))
 })
 
 t.test('a machine that slept past the deadline stops the task on waking, before it accepts any answer', async (t) => {
   const clock = new SuspendedClock()
-  const b = await running(t, { clock })
+  const b = await startWithTwoTasks(t, { clock })
   await pass({ clock }, 2_000)
   clock.suspend(3_600_000)
   // The next timer to fire may be that of a beat, whose answer comes at once.
   await pass({ clock }, 250)
-  t.notOk(runs(b, 'web.1.1'))
-  t.ok(runs(b, 'web.2.1'))
+  t.notOk(isRunning(b, 'web.1.1'))
+  t.ok(isRunning(b, 'web.2.1'))
 })
 
 t.test('an answer after a sleep does not save an overdue task', async (t) => {
@@ -209,19 +209,19 @@ t.test('a late answer to an older request does not shorten the deadline', async 
 
 t.test('an answer in flight during a sleep counts from the time of its request', async (t) => {
   const clock = new SuspendedClock()
-  const b = await running(t, { clock })
+  const b = await startWithTwoTasks(t, { clock })
   await pass({ clock }, 2_000)
   clock.suspend(afterMs - 2_000)
   await pass({ clock }, 250)
-  t.ok(runs(b, 'web.1.1'), 'a short sleep does not stop the task')
+  t.ok(isRunning(b, 'web.1.1'), 'a short sleep does not stop the task')
   await pass({ clock }, 30_000)
-  t.ok(runs(b, 'web.1.1'), 'and beats go on')
+  t.ok(isRunning(b, 'web.1.1'), 'and beats go on')
 })
 
 t.test('a task that has not started by its deadline never starts', async (t) => {
   const b = bench(t)
   b.manager.ledAgoMs = 0
-  b.manager.first = complete([fenced(aTask('web.1.1', 'ready'))])
+  b.manager.first = complete([selfFencing(aTask('web.1.1', 'ready'))])
   await b.agent.start()
   await b.manager.until(() => b.manager.stateOf('web.1.1') === 'ready')
   cutOff(b)
@@ -234,16 +234,16 @@ t.test('a task that has not started by its deadline never starts', async (t) => 
 })
 
 t.test('stopping with leave-tasks still stops self-fencing tasks', async (t) => {
-  const b = await running(t)
+  const b = await startWithTwoTasks(t)
   await b.agent.stop({ drain: 'leave-tasks' })
-  t.notOk(runs(b, 'web.1.1'))
-  t.ok(runs(b, 'web.2.1'))
+  t.notOk(isRunning(b, 'web.1.1'))
+  t.ok(isRunning(b, 'web.2.1'))
 })
 
 t.test('after a crash, pending and running self-fencing tasks are stopped before any manager is found', async (t) => {
   const crashed = bench(t)
   crashed.manager.ledAgoMs = 0
-  crashed.manager.first = complete([fenced(aTask('web.1.1')), fenced(aTask('web.3.1', 'ready')), aTask('web.2.1')])
+  crashed.manager.first = complete([selfFencing(aTask('web.1.1')), selfFencing(aTask('web.3.1', 'ready')), aTask('web.2.1')])
   await crashed.agent.start()
   await crashed.manager.until(
     () => crashed.manager.stateOf('web.3.1') === 'ready' && crashed.manager.stateOf('web.2.1') === 'running',
@@ -264,7 +264,7 @@ t.test('after a crash, pending and running self-fencing tasks are stopped before
 })
 
 t.test('a stopping peer leaves first, so that it gets no replacement tasks, and then reports the ended tasks', async (t) => {
-  const b = await running(t)
+  const b = await startWithTwoTasks(t)
   const order: string[] = []
   const { leave } = b.manager
   b.manager.leave = async (...args) => {
@@ -278,50 +278,50 @@ t.test('a stopping peer leaves first, so that it gets no replacement tasks, and 
 })
 
 t.test('a failed stop is retried, and the task is never reported as ended while it runs', async (t) => {
-  const b = await running(t)
+  const b = await startWithTwoTasks(t)
   b.driver.stopErrors = 3
   cutOff(b)
   await pass(b, afterMs + 500)
-  t.ok(runs(b, 'web.1.1'))
+  t.ok(isRunning(b, 'web.1.1'))
   t.equal(b.agent.tasks().find(({ id }) => id === 'web.1.1')?.state, 'running')
   await pass(b, 60_000)
-  t.notOk(runs(b, 'web.1.1'))
+  t.notOk(isRunning(b, 'web.1.1'))
   t.equal(b.agent.tasks().find(({ id }) => id === 'web.1.1')?.state, 'shutdown')
 })
 
 t.test('no timer remains when no self-fencing task remains', async (t) => {
-  const b = await running(t)
-  b.manager.push(incremental(1, { set: [fenced(aTask('web.1.1', 'shutdown'))] }))
+  const b = await startWithTwoTasks(t)
+  b.manager.push(incremental(1, { set: [selfFencing(aTask('web.1.1', 'shutdown'))] }))
   await b.manager.until(() => b.manager.stateOf('web.1.1') === 'shutdown')
   await pass(b, 1_000)
-  const withOut = b.clock.pending
-  b.manager.push(incremental(2, { set: [fenced(aTask('web.1.2'))] }))
+  const timersWithoutFence = b.clock.pending
+  b.manager.push(incremental(2, { set: [selfFencing(aTask('web.1.2'))] }))
   await b.manager.until(() => b.manager.stateOf('web.1.2') === 'running')
-  t.equal(b.clock.pending, withOut + 1)
+  t.equal(b.clock.pending, timersWithoutFence + 1)
   b.driver.unit('web.1.2').exit({ code: 0 })
   await b.manager.until(() => b.manager.stateOf('web.1.2') === 'complete')
   await pass(b, 1_000)
-  t.equal(b.clock.pending, withOut)
+  t.equal(b.clock.pending, timersWithoutFence)
 })
 
 t.test('a stuck task is not reported as ended at shutdown, even if the cluster had asked to stop it', async (t) => {
-  const b = await running(t)
+  const b = await startWithTwoTasks(t)
   b.driver.stopErrors = 1_000
-  b.manager.push(incremental(1, { set: [{ ...fenced(aTask('web.1.1')), desired: 'shutdown' }] }))
+  b.manager.push(incremental(1, { set: [{ ...selfFencing(aTask('web.1.1')), desired: 'shutdown' }] }))
   await settle()
   let isStopped = false
   void b.agent.stop().then(() => {
     isStopped = true
   })
   while (!isStopped) await pass(b, 1_000)
-  t.ok(runs(b, 'web.1.1'))
+  t.ok(isRunning(b, 'web.1.1'))
   t.equal(b.manager.stateOf('web.1.1'), 'running')
 })
 
 t.test('a task is fenced in time even if the disk stalls as it starts', async (t) => {
   const b = bench(t)
   b.manager.ledAgoMs = 0
-  b.manager.first = complete([fenced(aTask('web.1.1'))])
+  b.manager.first = complete([selfFencing(aTask('web.1.1'))])
   const released = deferred()
   t.teardown(() => released.resolve())
   const start = FakeUnit.prototype.start

@@ -13,7 +13,7 @@ import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import { bench } from './bench.js'
 import { aTask, complete, FakeDriver, incremental, settle } from './fakes.js'
 
-function needing(id: string, gpu: number | 'all', desired: AssignedTask['desired'] = 'running'): AssignedTask {
+function taskWithGpus(id: string, gpu: number | 'all', desired: AssignedTask['desired'] = 'running'): AssignedTask {
   const task = aTask(id, desired)
   return { ...task, spec: { ...task.spec, reserve: { ...task.spec.reserve, generic: { gpu } } } }
 }
@@ -25,20 +25,20 @@ t.test('a GPU id is never allocated twice, even after an agent restart or while 
   const { agent, manager, again } = bench(t, { drivers: [driver], generic: { gpu: ['x', 'y', 'z'] } })
   const runs = (id: string) => manager.until(() => manager.stateOf(id) === 'running')
   const idsOf = (id: string) => prepared.get(id)?.spec.env.SKEIN_RESOURCE_GPU
-  manager.first = complete([needing('web.9.1', 2)])
+  manager.first = complete([taskWithGpus('web.9.1', 2)])
   await agent.start()
   await runs('web.9.1')
   t.match(prepared.get('web.9.1'), { genericIds: { gpu: ['x', 'y'] }, spec: { env: { CUDA_VISIBLE_DEVICES: 'x,y' } } })
   await agent.stop({ drain: 'leave-tasks' })
   driver.recoverable.set('web.9.1', driver.unit('web.9.1'))
-  manager.first = complete([needing('web.1.1', 1), needing('web.2.1', 4), needing('web.9.1', 2)])
+  manager.first = complete([taskWithGpus('web.1.1', 1), taskWithGpus('web.2.1', 4), taskWithGpus('web.9.1', 2)])
   await again(driver).start()
   await runs('web.1.1')
   await manager.until(() => manager.stateOf('web.2.1') === 'rejected')
   t.same([idsOf('web.1.1'), manager.reportOf('web.2.1')?.message], ['z', 'the task reserves 4 gpu, and this node declares 3'])
   const gate = deferred()
   driver.stopGate = gate
-  manager.push(incremental(1, { set: [needing('web.9.1', 2, 'shutdown'), needing('web.9.2', 2)] }))
+  manager.push(incremental(1, { set: [taskWithGpus('web.9.1', 2, 'shutdown'), taskWithGpus('web.9.2', 2)] }))
   await manager.until(() => manager.stateOf('web.9.2') === 'preparing')
   await settle()
   t.equal(idsOf('web.9.2'), undefined)
@@ -66,6 +66,6 @@ t.test('a node declares counts or ids, and nothing else', async (t) => {
 t.test('a reused container gets its ids again, unless another slot has them', async (t) => {
   const pool = new GenericPool({ gpu: ['x', 'y'] }, () => ({ gpu: ['y'] }))
   const claim = async (slot: number, generation: number) =>
-    await pool.claim({ ...needing(`web.${slot}.${generation}`, 1), service: 'web', slot }, new AbortController().signal)
+    await pool.claim({ ...taskWithGpus(`web.${slot}.${generation}`, 1), service: 'web', slot }, new AbortController().signal)
   t.strictSame([await claim(1, 1), await claim(1, 2), await claim(2, 1)], [{ gpu: ['y'] }, { gpu: ['y'] }, { gpu: ['x'] }])
 })

@@ -5,7 +5,7 @@
 import t from 'tap'
 import { PayloadVault } from '../../../lib/runtime/agent/payload-vault.js'
 
-const never = new AbortController().signal
+const neverAborted = new AbortController().signal
 const refs = [
   { id: 'a', target: 'password' },
   { id: 'b', target: 'key.pem' },
@@ -14,7 +14,7 @@ const refs = [
 t.test('a task gets copies of its secrets once the last of them is here', async (t) => {
   const vault = new PayloadVault('secret')
   let isThere = false
-  const gathered = vault.gather('web.1.1', refs, never).then((found) => {
+  const gathered = vault.gather('web.1.1', refs, neverAborted).then((found) => {
     isThere = true
     return found
   })
@@ -33,7 +33,7 @@ t.test('a task gets copies of its secrets once the last of them is here', async 
   )
   found.get('key.pem')?.fill(9)
   t.same(second, Uint8Array.of(2), 'changing one copy does not affect the others')
-  t.same((await vault.gather('other.1.1', [], never)).size, 0, 'a task without secrets waits for nothing')
+  t.same((await vault.gather('other.1.1', [], neverAborted)).size, 0, 'a task without secrets waits for nothing')
 })
 
 t.test('a dropped value is zeroed and no longer available', async (t) => {
@@ -58,12 +58,16 @@ t.test('a value is complete with its last piece, and a drop or a new stream disc
     { id: 'a', data: third },
     { id: 'b', data: fourth, hasMore: true },
   ])
-  const found = await vault.gather('web.1.1', [{ id: 'a', target: 'password' }], never)
+  const found = await vault.gather('web.1.1', [{ id: 'a', target: 'password' }], neverAborted)
   t.same(found.get('password'), Uint8Array.of(2, 3))
   vault.keepOnly(new Set(['a']))
   t.same(pieces, new Array(4).fill(Uint8Array.of(0)), 'overwritten')
   vault.take([{ id: 'b', data: Uint8Array.of(5) }])
-  t.same((await vault.gather('web.1.1', [{ id: 'b', target: 'b' }], never)).get('b'), Uint8Array.of(5), 'without what was before')
+  t.same(
+    (await vault.gather('web.1.1', [{ id: 'b', target: 'b' }], neverAborted)).get('b'),
+    Uint8Array.of(5),
+    'without what was before',
+  )
 })
 
 t.test('an unavailable secret rejects the task, and a stopped task stops waiting', async (t) => {
@@ -73,5 +77,5 @@ t.test('an unavailable secret rejects the task, and a stopped task stops waiting
   stop.abort()
   await t.rejects(waiting, { code: 'ERR_SKEIN_ABORTED' })
   vault.take([{ id: 'a' }, { id: 'b', data: Uint8Array.of(2) }])
-  await t.rejects(vault.gather('web.1.1', refs, never), { code: 'ERR_SKEIN_TASK_REJECTED', message: /password/ })
+  await t.rejects(vault.gather('web.1.1', refs, neverAborted), { code: 'ERR_SKEIN_TASK_REJECTED', message: /password/ })
 })

@@ -11,21 +11,21 @@ import { bench } from './bench.js'
 import { aTask, complete, incremental, settle } from './fakes.js'
 
 const text = 'a secret known to this test'
-const secretIn = (): { id: string; data: Uint8Array } => ({ id: 'secret000001', data: Buffer.from(text) })
-const isGone = (data: Uint8Array): boolean => data.every((byte) => byte === 0)
+const newSecret = (): { id: string; data: Uint8Array } => ({ id: 'secret000001', data: Buffer.from(text) })
+const isZeroed = (data: Uint8Array): boolean => data.every((byte) => byte === 0)
 
-function needy(id: string, driver = 'fake'): AssignedTask {
+function taskWithSecret(id: string, driver = 'fake'): AssignedTask {
   const task = aTask(id, 'running', driver)
   return { ...task, spec: { ...task.spec, secrets: [{ id: 'secret000001', target: 'password' }] } }
 }
 
 t.test('a task is prepared when its secrets have come, and not before', async (t) => {
   const { agent, manager, driver } = bench(t)
-  manager.first = complete([needy('web.1.1'), aTask('web.2.1')])
+  manager.first = complete([taskWithSecret('web.1.1'), aTask('web.2.1')])
   await agent.start()
   await manager.until(() => manager.stateOf('web.2.1') === 'running')
   t.same(driver.calls, ['prepare web.2.1', 'start web.2.1'], 'the other does not wait for it')
-  manager.push({ ...incremental(1, {}), secrets: [secretIn()] })
+  manager.push({ ...incremental(1, {}), secrets: [newSecret()] })
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
 })
 
@@ -41,62 +41,62 @@ t.test('a function finds its secrets in its context; they are overwritten there 
     },
   })
   const { agent, manager } = bench(t, { drivers: [driver] })
-  manager.first = { ...complete([needy('web.1.1', 'inline')]), secrets: [secretIn()] }
+  manager.first = { ...complete([taskWithSecret('web.1.1', 'inline')]), secrets: [newSecret()] }
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'complete')
   t.equal(read, text)
-  t.ok(seen !== undefined && isGone(seen))
+  t.ok(seen !== undefined && isZeroed(seen))
 })
 
 t.test('the agent forgets a secret when the manager says that no task here needs it', async (t) => {
   const { agent, manager } = bench(t)
-  const secret = secretIn()
-  manager.first = { ...complete([needy('web.1.1')]), secrets: [secret] }
+  const secret = newSecret()
+  manager.first = { ...complete([taskWithSecret('web.1.1')]), secrets: [secret] }
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
-  t.notOk(isGone(secret.data))
+  t.notOk(isZeroed(secret.data))
   manager.push({ ...incremental(1, {}), dropSecrets: [secret.id] })
   await settle()
-  t.ok(isGone(secret.data))
+  t.ok(isZeroed(secret.data))
 })
 
 t.test('a new stream that omits a task drops the secret of that task', async (t) => {
   const { agent, manager } = bench(t)
-  const secret = secretIn()
-  manager.first = { ...complete([needy('web.1.1')]), secrets: [secret] }
+  const secret = newSecret()
+  manager.first = { ...complete([taskWithSecret('web.1.1')]), secrets: [secret] }
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
   manager.first = complete([aTask('web.2.1')])
   manager.push(incremental(7, {})) // a gap: the agent asks for everything again
   await manager.until(() => manager.stateOf('web.2.1') === 'running')
   t.equal(agent.session, 's1', 'in the same session')
-  t.ok(isGone(secret.data))
+  t.ok(isZeroed(secret.data))
 })
 
 t.test('the agent keeps only the secrets of unfinished tasks without a session, and none after stop', async (t) => {
   const fixture = bench(t)
   const { agent, manager, driver } = fixture
-  const [retained, over] = [secretIn(), { id: 'secret000002', data: Buffer.from(text) }]
-  const ending = needy('web.2.1')
-  const second = { ...ending, spec: { ...ending.spec, secrets: [{ id: over.id, target: 'other' }] } }
-  manager.first = { ...complete([needy('web.1.1'), second]), secrets: [retained, over] }
+  const [retained, ofFinishedTask] = [newSecret(), { id: 'secret000002', data: Buffer.from(text) }]
+  const ending = taskWithSecret('web.2.1')
+  const second = { ...ending, spec: { ...ending.spec, secrets: [{ id: ofFinishedTask.id, target: 'other' }] } }
+  manager.first = { ...complete([taskWithSecret('web.1.1'), second]), secrets: [retained, ofFinishedTask] }
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running' && manager.stateOf('web.2.1') === 'running')
   driver.unit('web.2.1').exit({ code: 0 })
   await manager.until(() => manager.stateOf('web.2.1') === 'complete')
-  t.notOk(isGone(over.data), 'until somebody says so, or nobody can')
+  t.notOk(isZeroed(ofFinishedTask.data), 'until somebody says so, or nobody can')
   fixture.connectError = new Error('nobody leads')
   fixture.loseLeader()
   await settle()
-  t.ok(isGone(over.data))
-  t.notOk(isGone(retained.data))
+  t.ok(isZeroed(ofFinishedTask.data))
+  t.notOk(isZeroed(retained.data))
   await agent.stop()
-  t.ok(isGone(retained.data))
+  t.ok(isZeroed(retained.data))
 })
 
 t.test('the agent stores the ids of secrets on disk, but never their values', async (t) => {
   const { agent, manager, storage } = bench(t)
-  manager.first = { ...complete([needy('web.1.1')]), secrets: [secretIn()] }
+  manager.first = { ...complete([taskWithSecret('web.1.1')]), secrets: [newSecret()] }
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
   const rows: Buffer[] = []
@@ -105,20 +105,20 @@ t.test('the agent stores the ids of secrets on disk, but never their values', as
   t.notOk(Buffer.concat(rows).includes(text.slice(0, 8)))
 })
 
-const configIn = () => ({ id: 'config000001', data: Buffer.from('listen 80;') })
+const newConfig = () => ({ id: 'config000001', data: Buffer.from('listen 80;') })
 
-function configured(id: string, driver = 'fake'): AssignedTask {
-  const task = needy(id, driver)
+function taskWithSecretAndConfig(id: string, driver = 'fake'): AssignedTask {
+  const task = taskWithSecret(id, driver)
   return { ...task, spec: { ...task.spec, configs: [{ id: 'config000001', target: 'etc/app.conf' }] } }
 }
 
 t.test('a task is prepared when both its secrets and its configs have come', async (t) => {
   const { agent, manager, driver } = bench(t)
-  manager.first = { ...complete([configured('web.1.1'), needy('web.2.1')]), secrets: [secretIn()] }
+  manager.first = { ...complete([taskWithSecretAndConfig('web.1.1'), taskWithSecret('web.2.1')]), secrets: [newSecret()] }
   await agent.start()
   await manager.until(() => manager.stateOf('web.2.1') === 'running')
   t.same(driver.calls, ['prepare web.2.1', 'start web.2.1'])
-  manager.push({ ...incremental(1, {}), configs: [configIn()] })
+  manager.push({ ...incremental(1, {}), configs: [newConfig()] })
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
 })
 
@@ -133,17 +133,17 @@ t.test('a function finds private copies of its configs in its context', async (t
     },
   })
   const { agent, manager } = bench(t, { drivers: [driver] })
-  manager.first = { ...complete([configured('web.1.1', 'inline')]), secrets: [secretIn()], configs: [configIn()] }
+  manager.first = { ...complete([taskWithSecretAndConfig('web.1.1', 'inline')]), secrets: [newSecret()], configs: [newConfig()] }
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'complete')
-  manager.push(incremental(1, { set: [configured('web.2.1', 'inline')] }))
+  manager.push(incremental(1, { set: [taskWithSecretAndConfig('web.2.1', 'inline')] }))
   await manager.until(() => manager.stateOf('web.2.1') === 'complete')
   t.same(read, ['listen 80;', 'listen 80;'])
 })
 
 t.test('an unavailable config rejects the task, and the error names the config', async (t) => {
   const { agent, manager } = bench(t)
-  manager.first = { ...complete([configured('web.1.1')]), secrets: [secretIn()], configs: [{ id: 'config000001' }] }
+  manager.first = { ...complete([taskWithSecretAndConfig('web.1.1')]), secrets: [newSecret()], configs: [{ id: 'config000001' }] }
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'rejected')
   t.match(manager.reportOf('web.1.1'), { message: /config etc\/app\.conf \(config000001\): the cluster has it no more/ })
@@ -151,16 +151,16 @@ t.test('an unavailable config rejects the task, and the error names the config',
 
 t.test('the agent forgets a config when the manager says so, and a task that comes later waits for it again', async (t) => {
   const { agent, manager, driver } = bench(t)
-  const config = configIn()
-  manager.first = { ...complete([configured('web.1.1')]), secrets: [secretIn()], configs: [config] }
+  const config = newConfig()
+  manager.first = { ...complete([taskWithSecretAndConfig('web.1.1')]), secrets: [newSecret()], configs: [config] }
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
   manager.push({ ...incremental(1, {}), dropConfigs: [config.id] })
   await settle()
-  t.ok(isGone(config.data))
-  manager.push(incremental(2, { set: [configured('web.2.1')] }))
+  t.ok(isZeroed(config.data))
+  manager.push(incremental(2, { set: [taskWithSecretAndConfig('web.2.1')] }))
   await settle()
   t.notOk(driver.calls.includes('prepare web.2.1'))
-  manager.push({ ...incremental(3, {}), configs: [configIn()] })
+  manager.push({ ...incremental(3, {}), configs: [newConfig()] })
   await manager.until(() => manager.stateOf('web.2.1') === 'running')
 })

@@ -74,7 +74,7 @@ function nodeOn(store: SegmentStore, { bytesMax = 100 * mib, nowMs = startMs + 1
   return { archive, collector, timers, tick, write, query, texts }
 }
 
-const flood = (count: number, chars = 1_000) => Array.from({ length: count }, (_, n) => lineOf(`${n} `.padEnd(chars, 'x'), n))
+const manyLines = (count: number, chars = 1_000) => Array.from({ length: count }, (_, n) => lineOf(`${n} `.padEnd(chars, 'x'), n))
 
 t.test('a search finds lines by text, time, stream and task', async (t) => {
   const { write, texts, query } = nodeOn(segmentsInMemory())
@@ -117,21 +117,21 @@ t.test('a search also matches the displayed form of a line, and with traces retu
 t.test('a long line matches across its pieces, also where a segment is full, and comes whole', async (t) => {
   const { write, texts } = nodeOn(segmentsInMemory(), { bytesMax: mib })
   const long = `${'x'.repeat(16 * 1024 - 3)}needle${'y'.repeat(50_000)}`
-  await write(`${web}.1.1`, [...flood(60), lineOf(long, 100), lineOf('after', 101)])
+  await write(`${web}.1.1`, [...manyLines(60), lineOf(long, 100), lineOf('after', 101)])
   t.equal((await texts({ grep: 'needle' })).join(''), long)
 })
 
 t.test('a trace stays whole where a segment is full', async (t) => {
   const { write, texts } = nodeOn(segmentsInMemory(), { bytesMax: mib })
   const trace = ['boom', ...Array.from({ length: 20 }, () => '  at'.padEnd(500, 'x'))]
-  await write(`${web}.1.1`, [...flood(60), ...trace.map((text) => lineOf(text, 100))])
+  await write(`${web}.1.1`, [...manyLines(60), ...trace.map((text) => lineOf(text, 100))])
   t.same(await texts({ grep: 'boom', traces: true }), trace)
 })
 
 t.test('a trace that comes line by line stays whole too', async (t) => {
   const { write, texts } = nodeOn(segmentsInMemory(), { bytesMax: mib })
   const trace = ['boom', ...Array.from({ length: 20 }, () => '  at'.padEnd(500, 'x'))]
-  await write(`${web}.1.1`, flood(60))
+  await write(`${web}.1.1`, manyLines(60))
   for (const text of trace) await write(`${web}.1.1`, [lineOf(text, 100)])
   t.same(await texts({ grep: 'boom', traces: true }), trace)
 })
@@ -140,7 +140,7 @@ t.test('a search that matches everything yields the newest lines, says so, and l
   const store = segmentsInMemory()
   let reads = 0
   const { write, texts, archive } = nodeOn({ ...store, read: (segment) => store.read(segment).finally(() => reads++) })
-  await write(`${web}.1.1`, flood(25_000, 200))
+  await write(`${web}.1.1`, manyLines(25_000, 200))
   const found = await texts({ grep: 'x' })
   t.equal(found.length, searchLimit.lines + 1)
   t.match([found[0], found.at(-2), found.at(-1)], [/^15000 /, /^24999 /, /^full$/])
@@ -152,7 +152,7 @@ t.test('log files respect the size limit, survive a torn write and a restart, an
   const dir = t.testdir()
   const first = nodeOn(segmentsOnDisk(dir), { bytesMax: mib })
   await first.write(`${api}.1.1`, [lineOf('quiet')])
-  await first.write(`${web}.1.1`, flood(3_000))
+  await first.write(`${web}.1.1`, manyLines(3_000))
   const bytes = readdirSync(join(dir, web)).reduce((sum, name) => sum + statSync(join(dir, web, name)).size, 0)
   t.ok(bytes <= mib && bytes > 0.8 * mib, `${bytes} bytes`)
   appendFileSync(join(dir, api, readdirSync(join(dir, api))[0] as string), `${new Date().toISOString()} stdout torn`)
@@ -169,7 +169,7 @@ t.test('log files respect the size limit, survive a torn write and a restart, an
 t.test('when the node runs out of space, the logs of the largest service are evicted', async (t) => {
   const { write, texts } = nodeOn({ ...segmentsInMemory(), availableBytes: async (usedBytes) => 2 * mib - usedBytes })
   await write(`${api}.1.1`, [lineOf('quiet')])
-  await write(`${web}.1.1`, flood(4_000))
+  await write(`${web}.1.1`, manyLines(4_000))
   t.same(await texts({}, api), ['quiet'])
   t.same(await texts({ untilMs: startMs + 1_000 }), [])
   t.match(await texts({ tail: 1 }), [/^3999 /])
@@ -220,7 +220,7 @@ t.test('lines that a driver has dropped before their copy leave a notice, which 
 
 t.test('a search asks the driver of a large log only for its newest lines', async (t) => {
   const { write, texts, collector } = nodeOn(segmentsInMemory())
-  const [lines, tails] = [flood(3_000), new Set<number | undefined>()]
+  const [lines, tails] = [manyLines(3_000), new Set<number | undefined>()]
   await write(`${web}.1.1`, lines.slice(0, -1))
   collector.add(assigned(`${web}.1.1`), (options) => {
     if (options.since) tails.add(options.tail)

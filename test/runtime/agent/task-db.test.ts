@@ -89,22 +89,22 @@ t.test(
     await before.write({ put: [{ ...row('a.1.1'), report: { id: 'a.1.1', state: 'failed', message: 'x' } }] })
     const newer = await storage.get(key)
     if (older === undefined || newer === undefined) throw new Error('no row')
-    const forgets = async (): Promise<boolean> => {
+    const detectsLoss = async (): Promise<boolean> => {
       const copy = new MemoryStorage()
       for await (const { key, value } of storage.range({})) await copy.batch([{ type: 'put', key, value }], { sync: false })
       const db = new TaskDb(copy)
       await db.load()
       return db.hasForgotten
     }
-    t.notOk(await forgets())
+    t.notOk(await detectsLoss())
     await storage.batch([{ type: 'put', key, value: older }], { sync: false })
-    t.ok(await forgets())
+    t.ok(await detectsLoss())
     await storage.batch([{ type: 'delete', key }], { sync: false })
-    t.ok(await forgets())
+    t.ok(await detectsLoss())
     await storage.batch([{ type: 'put', key, value: newer }], { sync: false })
-    t.notOk(await forgets())
+    t.notOk(await detectsLoss())
     await storage.batch([{ type: 'delete', key: digest }], { sync: false })
-    t.ok(await forgets())
+    t.ok(await detectsLoss())
   },
 )
 

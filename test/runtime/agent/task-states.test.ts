@@ -129,7 +129,7 @@ t.test(
         let desired = first
         let hasUnit = false
         let starts = 0
-        const to = (observation: ObservedTaskState | undefined): void => {
+        const advanceTo = (observation: ObservedTaskState | undefined): void => {
           if (observation === undefined) return
           if (!canAdvance(state, observation.state)) throw new Error(`${state} → ${observation.state}`)
           state = observation.state
@@ -146,15 +146,15 @@ t.test(
             const refused: TaskStepResult = { type: 'refused', reason: { code: 'other', detail: 'no' } }
             if (action.type === 'advance') {
               if (action.to === 'starting' && desired !== 'running') return false
-              to({ state: action.to, reason: { code: action.to } })
+              advanceTo({ state: action.to, reason: { code: action.to } })
             } else if (action.type === 'prepare') {
-              to(stateAfterStep(state, step.goesWell ? { type: 'prepared' } : refused))
+              advanceTo(stateAfterStep(state, step.goesWell ? { type: 'prepared' } : refused))
               hasUnit = step.goesWell
             } else if (action.type === 'start') {
               if (desired !== 'running' || ++starts > 1) return false
-              to(stateAfterStep(state, step.goesWell ? { type: 'started' } : refused))
-            } else if (action.type === 'wait') to(stateAfterStep(state, { type: 'ended', code: step.code }))
-            else if (action.type === 'stop') to(stateAfterStep(state, { type: 'stopped' }))
+              advanceTo(stateAfterStep(state, step.goesWell ? { type: 'started' } : refused))
+            } else if (action.type === 'wait') advanceTo(stateAfterStep(state, { type: 'ended', code: step.code }))
+            else if (action.type === 'stop') advanceTo(stateAfterStep(state, { type: 'stopped' }))
             else if (action.type === 'hold' && desired !== 'ready') return false
             if (action.type === 'stop' && state !== 'shutdown') return false
           }

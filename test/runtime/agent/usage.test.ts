@@ -86,17 +86,17 @@ t.test('ready and unready tasks are summed separately, and figures that a driver
   const clock = new ManualClock()
   const taskOf = (id: string, state: string, usage?: () => Promise<UnitUsage>): MeteredTask =>
     ({ task: { service: id[0] }, report: { id, state, message: '' }, unit: { usage }, isStopping: false }) as never
-  const half = async () => ({ cpuSeconds: clock.now() / 2_000, memoryBytes: 100 })
+  const halfCpuUsage = async () => ({ cpuSeconds: clock.now() / 2_000, memoryBytes: 100 })
   let stuck = false
   const runners = [
-    taskOf('a1', 'running', half),
-    taskOf('a2', 'running', half),
-    taskOf('a3', 'starting', half),
-    taskOf('a4', 'failed', half),
+    taskOf('a1', 'running', halfCpuUsage),
+    taskOf('a2', 'running', halfCpuUsage),
+    taskOf('a3', 'starting', halfCpuUsage),
+    taskOf('a4', 'failed', halfCpuUsage),
     taskOf('b1', 'running'),
     taskOf('c1', 'running', () => Promise.reject(new Error('gone'))),
     taskOf('d1', 'running', async () => ({ cpuSeconds: 1e6 - clock.now(), memoryBytes: Number.NaN })),
-    taskOf('e1', 'running', () => (stuck ? new Promise(() => undefined) : half())),
+    taskOf('e1', 'running', () => (stuck ? new Promise(() => undefined) : halfCpuUsage())),
   ]
   const meter = new TaskMeter({ clock, runners: () => runners, gaugeOf: () => undefined })
   await meter.measure()
@@ -129,7 +129,7 @@ function writer() {
   }
 }
 
-const using = (cpus: number, tasks = 1): UsageRow => ({ cpus: { total: cpus, tasks } })
+const rowWithCpus = (cpus: number, tasks = 1): UsageRow => ({ cpus: { total: cpus, tasks } })
 const rowWithRate = (requestsPerSecond: number): UsageRow => ({ traffic: { ...noTraffic, requestsPerSecond } })
 
 t.test('a row is written when its values change, and an idle node writes almost nothing', async (t) => {
@@ -137,10 +137,10 @@ t.test('a row is written when its values change, and an idle node writes almost 
   for (const [nowMs, rows, expected, title] of [
     [0, {}, ['meter undefined'], 'a node says once that it measures'],
     [600_000, {}, [], 'and then nothing'],
-    [602_000, { a: using(0) }, ['a', 'meter 30000'], 'a new row'],
-    [604_000, { a: using(0.005) }, [], 'one clock tick'],
-    [632_000, { a: using(0.005) }, ['a', 'meter 30000'], 'a small difference does not last'],
-    [634_000, { a: using(0.005, 2) }, ['a'], 'another task'],
+    [602_000, { a: rowWithCpus(0) }, ['a', 'meter 30000'], 'a new row'],
+    [604_000, { a: rowWithCpus(0.005) }, [], 'one clock tick'],
+    [632_000, { a: rowWithCpus(0.005) }, ['a', 'meter 30000'], 'a small difference does not last'],
+    [634_000, { a: rowWithCpus(0.005, 2) }, ['a'], 'another task'],
     [635_000, { a: rowWithRate(100) }, ['a', 'meter 2000'], 'requests'],
     [636_000, { a: rowWithRate(103) }, [], 'steady requests'],
     [637_000, { a: rowWithRate(106) }, ['a', 'meter 2000'], 'small steps add up'],

@@ -30,19 +30,25 @@ t.test('the built-in drivers declare what is assumed of them, so their nodes rec
   t.strictSame(declarationsOf(drivers), {})
 })
 
-t.test('a driver keeps its abilities under another name, but only a peer’s first driver with a store keeps that ability', async (t) => {
-  const declared = declarationsOf([
-    { ...dockerDriver(), name: 'first' },
-    { ...dockerDriver(), name: 'second' },
-  ])
-  t.strictSame(abilitiesOf('first', declared), abilitiesOf('docker'))
-  t.strictSame(abilitiesOf('second', declared), { ...abilitiesOf('docker'), store: false })
-})
+t.test(
+  'a driver keeps its abilities under another name, but only a peer’s first driver with a store keeps that ability',
+  async (t) => {
+    const declared = declarationsOf([
+      { ...dockerDriver(), name: 'first' },
+      { ...dockerDriver(), name: 'second' },
+    ])
+    t.strictSame(abilitiesOf('first', declared), abilitiesOf('docker'))
+    t.strictSame(abilitiesOf('second', declared), { ...abilitiesOf('docker'), store: false })
+  },
+)
 
-t.test('unknown abilities of a later release are ignored, and a driver may be named like a property of every object', async (t) => {
-  t.strictSame(abilityNamesOf(abilitiesOf('mine', { mine: ['gpus', 'exec'] })), ['exec'])
-  t.ok(abilitiesOf('constructor', {}).isAssumed)
-})
+t.test(
+  'unknown abilities of a later release are ignored, and a driver may be named like a property of every object',
+  async (t) => {
+    t.strictSame(abilityNamesOf(abilitiesOf('mine', { mine: ['gpus', 'exec'] })), ['exec'])
+    t.ok(abilitiesOf('constructor', {}).isAssumed)
+  },
+)
 
 t.test('a task needs of its driver what its spec uses', async (t) => {
   // Columns: the task, the abilities that the driver declares, and what it lacks for that task.
@@ -63,10 +69,10 @@ t.test('a task needs of its driver what its spec uses', async (t) => {
     [{ image: 'web', selfFenceAfterMs: 9_000 }, kubernetesAbilities, 'cannot promise to stop a task in time'],
     [{ image: 'web', mounts, networks: ['back'], health: { command: ['true'] } }, undefined, undefined],
   ]
-  for (const [task, message, lack] of cases) {
+  for (const [task, declared, lack] of cases) {
     const { resolved } = resolveServiceSpec({ name: 'web', task: { driver: 'mine', ...task } })
-    const found = unmetNeed(resolved.task, abilitiesOf('mine', message && { mine: message }))
-    t.equal(found, lack && `the mine driver ${lack}`, JSON.stringify([task, message]))
+    const found = unmetNeed(resolved.task, abilitiesOf('mine', declared && { mine: declared }))
+    t.equal(found, lack && `the mine driver ${lack}`, JSON.stringify([task, declared]))
   }
 })
 

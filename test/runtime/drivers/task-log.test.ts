@@ -78,11 +78,11 @@ t.test('invalid UTF-8 is kept as raw bytes, together with readable text', async 
   )
 })
 
-for (const body of ['memory', 'files'] as const) {
+for (const storage of ['memory', 'files'] as const) {
   const make = (t: { testdir(): string }, filesMax = 2): TaskLog =>
-    new TaskLog({ dir: body === 'files' ? t.testdir() : undefined, bytesMax, filesMax })
+    new TaskLog({ dir: storage === 'files' ? t.testdir() : undefined, bytesMax, filesMax })
 
-  t.test(`${body}: what is kept is always the newest lines, whole and in order, within the bound`, async (t) => {
+  t.test(`${storage}: what is kept is always the newest lines, whole and in order, within the bound`, async (t) => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.array(fc.integer({ min: 0, max: 3000 }), { maxLength: 20 }), { maxLength: 30 }),
@@ -105,11 +105,11 @@ for (const body of ['memory', 'files'] as const) {
           )
         },
       ),
-      { numRuns: body === 'files' ? 30 : 100 },
+      { numRuns: storage === 'files' ? 30 : 100 },
     )
   })
 
-  t.test(`${body}: a follower sees each line once, across rotation, and ends with the log`, async (t) => {
+  t.test(`${storage}: a follower sees each line once, across rotation, and ends with the log`, async (t) => {
     const taskLog = make(t, 100)
     const followed = texts(taskLog, { follow: true })
     const written: string[] = []
@@ -122,7 +122,7 @@ for (const body of ['memory', 'files'] as const) {
     t.same(await followed, written)
   })
 
-  t.test(`${body}: a tail goes on where it ended`, async (t) => {
+  t.test(`${storage}: a tail goes on where it ended`, async (t) => {
     const taskLog = make(t)
     for (const text of ['1', '2', '3', '4']) await taskLog.append('stdout', [lineOf(text)])
     const lines = taskLog.read({ tail: 2, follow: true })
@@ -134,7 +134,7 @@ for (const body of ['memory', 'files'] as const) {
     t.equal((await lines.next()).done, true)
   })
 
-  t.test(`${body}: a follower overtaken by rotation gets a notice of missing lines`, async (t) => {
+  t.test(`${storage}: a follower overtaken by rotation gets a notice of missing lines`, async (t) => {
     const taskLog = make(t)
     const lines = taskLog.read({ follow: true })
     await taskLog.append('stdout', [lineOf('first')])
@@ -147,7 +147,7 @@ for (const body of ['memory', 'files'] as const) {
     t.match(rest.at(-1), /^199 /)
   })
 
-  t.test(`${body}: after its end a log takes no more lines`, async (t) => {
+  t.test(`${storage}: after its end a log takes no more lines`, async (t) => {
     const taskLog = make(t)
     await taskLog.append('stdout', [lineOf('in time')])
     await taskLog.close()

@@ -11,7 +11,7 @@ import { MirrorReceiver } from '../../../lib/runtime/files/mirror/receiver.js'
 import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
 import { archiveEnd, headerOf } from '../../../lib/runtime/files/tar.js'
 import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
-import { archiveOf, imported, pass, stateOf } from './trees.js'
+import { archiveOf, importArchive, mirrorPass, readTree } from './trees.js'
 
 const tar = (dir: string, ...names: string[]) => execFileSync('tar', ['-cf', '-', '-C', dir, ...names])
 const read = (...chunks: Buffer[]) => RemoteIndex.of(changesOfTar(chunks, new RemoteIndex(), { allowsOutsideLinks: false }))
@@ -38,14 +38,14 @@ t.test('zeros in the place of a header do not end an archive that has no checksu
 
 t.test('an archive without files replaces no files', async (t) => {
   const dir = t.testdir({ empty: {} })
-  await t.rejects(imported(`${dir}/to`, tar(`${dir}/empty`, '.'), { isSent: false, top }), /the archive is empty/)
-  await t.resolves(imported(`${dir}/to`, tar(`${dir}/empty`, '.'), { isSent: false, top: { ...top, holds: 'nothing' } }))
+  await t.rejects(importArchive(`${dir}/to`, tar(`${dir}/empty`, '.'), { isSent: false, top }), /the archive is empty/)
+  await t.resolves(importArchive(`${dir}/to`, tar(`${dir}/empty`, '.'), { isSent: false, top: { ...top, holds: 'nothing' } }))
 })
 
 t.test("an archive without a top directory keeps the destination's owner and mode", async (t) => {
   const dir = t.testdir({ from: { a: '' } })
-  await imported(`${dir}/to`, tar(`${dir}/from`, 'a'), { isSent: false, top })
-  t.match(stateOf(`${dir}/to`)[0], { mode: 0o710, uid: top.uid })
+  await importArchive(`${dir}/to`, tar(`${dir}/from`, 'a'), { isSent: false, top })
+  t.match(readTree(`${dir}/to`)[0], { mode: 0o710, uid: top.uid })
 })
 
 t.test('plain archives and exports of uploaded files are both imported into the directory that tasks mount', async (t) => {
@@ -63,7 +63,7 @@ t.test('plain archives and exports of uploaded files are both imported into the 
   t.equal(await laidOut(plain, true), '0 0/C 0/C/a 0/C/b=0/C/a')
   t.equal(await laidOut(sent, true), '0 0/sent-0.json 0/C 0/C/a 0/C/b=0/C/a')
   t.equal(await laidOut(sent, false), '0 0/a 0/b=0/a')
-  await t.rejects(imported(`${dir}/to`, plain, { isSent: true, top: { ...top, holds: 'one-file' } }), /a single file/)
+  await t.rejects(importArchive(`${dir}/to`, plain, { isSent: true, top: { ...top, holds: 'one-file' } }), /a single file/)
 })
 
 t.test("an archive's ACLs cause a warning, and their mask does not become the group's permissions", async (t) => {
@@ -94,7 +94,7 @@ t.test('an import cannot complete an upload that a later import has taken over',
   const receiver = new MirrorReceiver([`${dir}/to`])
   const [first, second] = [await RemoteIndex.of(receiver.inventory()), await RemoteIndex.of(receiver.inventory())]
   const feed = (remote: RemoteIndex) =>
-    pass(receiver, changesOfTar([tar(`${dir}/from`, '.')], remote, { allowsOutsideLinks: false }))
+    mirrorPass(receiver, changesOfTar([tar(`${dir}/from`, '.')], remote, { allowsOutsideLinks: false }))
   await t.rejects(feed(first), /another import/)
   t.equal(await feed(second), 1)
 })

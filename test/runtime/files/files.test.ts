@@ -14,7 +14,7 @@ import { readTar } from '../../../lib/runtime/files/tar-reader.js'
 const options = { name: './x', use: 'mount' } as const
 const seeded = { seed: 39, numRuns: 100 }
 
-async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   const found: T[] = []
   for await (const item of items) found.push(item)
   return found
@@ -24,12 +24,12 @@ t.test('what is packed is read again, whatever the order of the files and the si
   const name = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 60 }).filter((text) => !/[/\0.]/.test(text))
   const files = fc.dictionary(name, fc.uint8Array({ maxLength: 700 }), { maxKeys: 4 })
   const property = fc.asyncProperty(files, fc.integer({ min: 100, max: 900 }), async (input, size) => {
-    const bytes = Buffer.concat(await all(packFolder(folderInMemory(input, options))))
+    const bytes = Buffer.concat(await collect(packFolder(folderInMemory(input, options))))
     const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) => bytes.subarray(at * size, (at + 1) * size))
     let count = 0
     for await (const { path, type, content } of readTar(chunks)) {
       const wanted = input[Buffer.from(path.slice(rootName.length + 1), 'latin1').toString()]
-      if (type === 'file' && wanted && Buffer.concat(await all(content)).equals(wanted)) count++
+      if (type === 'file' && wanted && Buffer.concat(await collect(content)).equals(wanted)) count++
     }
     const reversed = Object.fromEntries(Object.entries(input).reverse())
     const [a, b] = await Promise.all([input, reversed].map((each) => digestOf(folderInMemory(each, options))))
@@ -39,10 +39,10 @@ t.test('what is packed is read again, whatever the order of the files and the si
 })
 
 t.test('a damaged archive is read or refused as damaged, and nothing else happens', async (t) => {
-  const full = Buffer.concat(await all(packFolder(folderInMemory({ ['é'.repeat(80)]: Buffer.from('text') }, options))))
+  const full = Buffer.concat(await collect(packFolder(folderInMemory({ ['é'.repeat(80)]: Buffer.from('text') }, options))))
   const property = fc.asyncProperty(fc.nat(full.length - 1), fc.nat(255), fc.nat(2 * full.length), async (at, byte, end) => {
     const bytes = Buffer.from(full).fill(byte, at, at + 1)
-    return await all(readTar([bytes.subarray(0, end)])).then(Boolean, ({ code }) => code === 'ERR_SKEIN_BAD_MESSAGE')
+    return await collect(readTar([bytes.subarray(0, end)])).then(Boolean, ({ code }) => code === 'ERR_SKEIN_BAD_MESSAGE')
   })
   await t.resolves(fc.assert(property, { ...seeded, numRuns: 400 }))
 })
@@ -54,7 +54,7 @@ t.test('an archive that leads outside its folder is refused by name', async (t) 
       yield headerOf({ path: rootName + path, type, link, mode: 0o6755, sizeBytes: 0, modifiedMs: 0 })
     yield archiveEnd
   }
-  const read = (...rows: readonly Row[]) => all(readSent(archive(rows), './x', { bytesMax: 1, entriesMax: 4 }))
+  const read = (...rows: readonly Row[]) => collect(readSent(archive(rows), './x', { bytesMax: 1, entriesMax: 4 }))
   await t.rejects(read(['/../a', 'file']), /\.\.\/a lies outside/)
   await t.rejects(read(['/..', 'directory']), /\.\. lies outside/)
   await t.rejects(read(['/a', 'link', '.'], ['/a/b', 'file']), /a\/b lies outside/)

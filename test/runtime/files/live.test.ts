@@ -7,12 +7,12 @@ import { RemoteIndex } from '../../../lib/runtime/files/mirror/remote-index.js'
 import { sendChanges } from '../../../lib/runtime/files/mirror/send.js'
 import { walkTrees } from '../../../lib/runtime/files/mirror/walk.js'
 import { tarOf } from '../../../lib/runtime/files/mirror-to-tar.js'
-import { imported, stateOf } from './trees.js'
+import { importArchive, readTree } from './trees.js'
 
 const long = 'x'.repeat(3 * mirrorBlockBytes)
 const live = (root: string) => sendChanges([root], new RemoteIndex(), { withExtents: true, isLive: true })
 const filesIn = (root: string) =>
-  Object.fromEntries(stateOf(root).flatMap(({ path, content }) => (path === '0' ? [] : [[path.slice(2), content]])))
+  Object.fromEntries(readTree(root).flatMap(({ path, content }) => (path === '0' ? [] : [[path.slice(2), content]])))
 
 /** Exports the files `a` and `b`, and calls `edit` each time the header of `a` has been sent. Returns the archive's files. */
 async function exportedDuring(t: Test, edit: (a: string, b: string) => void) {
@@ -25,7 +25,7 @@ async function exportedDuring(t: Test, edit: (a: string, b: string) => void) {
   }
   const pieces: Buffer[] = []
   for await (const change of tarOf(changes(), new Uint8Array())) if (change.type === 'data') pieces.push(change.bytes)
-  await imported(`${dir}/to`, Buffer.concat(pieces))
+  await importArchive(`${dir}/to`, Buffer.concat(pieces))
   execFileSync('tar', ['-xC', `${dir}/tar`], { input: Buffer.concat(pieces) })
   t.strictSame(filesIn(`${dir}/tar`), filesIn(`${dir}/to`), 'tar and an import agree')
   return filesIn(`${dir}/to`)

@@ -16,7 +16,7 @@ import { sendChanges } from '../../../lib/runtime/files/mirror/send.js'
 import { walkTrees } from '../../../lib/runtime/files/mirror/walk.js'
 import { archiveEnd, headerOf, type TarEntry } from '../../../lib/runtime/files/tar.js'
 import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
-import { archiveOf, imported, pass, stateOf } from './trees.js'
+import { archiveOf, importArchive, mirrorPass, readTree } from './trees.js'
 
 t.test('after any edits, a pass makes the trees equal, and so does an archive', async (t) => {
   for (let seed = 1; seed <= 8; seed++) {
@@ -43,11 +43,11 @@ t.test('after any edits, a pass makes the trees equal, and so does an archive', 
         receiver = new MirrorReceiver([`${dir}/to`])
         remote = await RemoteIndex.of(receiver.inventory())
       }
-      await pass(receiver, sendChanges([`${dir}/from`], remote, { withExtents: seed % 2 === 0 }))
-      t.strictSame(stateOf(`${dir}/to`), stateOf(`${dir}/from`), `seed ${seed}`)
+      await mirrorPass(receiver, sendChanges([`${dir}/from`], remote, { withExtents: seed % 2 === 0 }))
+      t.strictSame(readTree(`${dir}/to`), readTree(`${dir}/from`), `seed ${seed}`)
     }
-    await imported(`${dir}/again`, await archiveOf(`${dir}/from`))
-    t.strictSame(stateOf(`${dir}/again`), stateOf(`${dir}/from`))
+    await importArchive(`${dir}/again`, await archiveOf(`${dir}/from`))
+    t.strictSame(readTree(`${dir}/again`), readTree(`${dir}/from`))
   }
 })
 
@@ -57,7 +57,7 @@ t.test("a change that keeps the file's size and time is detected, and only its b
   for (const expected of [content.length, mirrorBlockBytes]) {
     fs.writeFileSync(`${dir}/from/f`, content.fill(expected % 251, 5, 6))
     fs.utimesSync(`${dir}/from/f`, 1_000, 1_000)
-    t.equal(await pass(receiver, sendChanges([`${dir}/from`], remote)), expected)
+    t.equal(await mirrorPass(receiver, sendChanges([`${dir}/from`], remote)), expected)
   }
   t.ok(fs.readFileSync(`${dir}/to/f`).equals(content))
 })
@@ -76,7 +76,7 @@ t.test('files shrink before others grow, and a file that grows again meanwhile a
     }
   }
   for await (const _ of receiver.receive(watched(await RemoteIndex.of(receiver.inventory()))));
-  t.strictSame(stateOf(`${dir}/to`), stateOf(`${dir}/from`))
+  t.strictSame(readTree(`${dir}/to`), readTree(`${dir}/from`))
 })
 
 const hasGnuTar = String(spawnSync('tar', ['--version']).stdout).includes('GNU tar')
@@ -87,7 +87,7 @@ t.test("tar's sparse files keep their holes", { skip: !hasGnuTar && 'needs GNU t
   for (let at = 1; at < 9; at++) fs.writeSync(fd, 'data', at * 1_000_000)
   fs.closeSync(fd)
   for (const format of ['gnu', 'pax']) {
-    await imported(
+    await importArchive(
       `${dir}/${format}`,
       execFileSync('tar', ['-cSf', '-', `--format=${format}`, '-C', `${dir}/from`, '.'], { maxBuffer: 2e7 }),
     )
@@ -116,20 +116,23 @@ t.test('an entry that escapes its directory is rejected with an error that names
   fs.symlinkSync('..', `${dir}/to/l`)
   const [{ entry } = t.bailout('no entry') as never] = walkTrees([`${dir}/secret`])
   for (const path of ['0/l/secret', '0/../secret', '0/l\u012fsecret', '1/secret'])
-    await t.rejects(pass(new MirrorReceiver([`${dir}/to`]), [{ type: 'entry', entry: { ...entry, path } }]), PermanentMirrorError)
+    await t.rejects(
+      mirrorPass(new MirrorReceiver([`${dir}/to`]), [{ type: 'entry', entry: { ...entry, path } }]),
+      PermanentMirrorError,
+    )
   t.equal(fs.readFileSync(`${dir}/secret`, 'utf8'), 'kept')
 })
 
 t.test('a volume inside another is read and written as a part of it', async (t) => {
   const dir = t.testdir({ from: { a: '1', data: { hidden: '' } }, inner: { rows: '2' }, to: {}, toInner: { old: '' } })
   const receiver = new MirrorReceiver([`${dir}/to`], new Map([['0/data', `${dir}/toInner`]]))
-  await pass(
+  await mirrorPass(
     new MirrorReceiver([`${dir}/copy`]),
     sendChanges([`${dir}/from`], new RemoteIndex(), { grafts: new Map([['0/data', `${dir}/inner`]]) }),
   )
   t.same(fs.readdirSync(`${dir}/copy/data`), ['rows'])
-  await pass(receiver, sendChanges([`${dir}/copy`], await RemoteIndex.of(receiver.inventory())))
-  t.same([fs.readdirSync(`${dir}/to`), stateOf(`${dir}/toInner`)], [['a'], stateOf(`${dir}/inner`)])
+  await mirrorPass(receiver, sendChanges([`${dir}/copy`], await RemoteIndex.of(receiver.inventory())))
+  t.same([fs.readdirSync(`${dir}/to`), readTree(`${dir}/toInner`)], [['a'], readTree(`${dir}/inner`)])
 })
 
 t.test('nobody gains a permission when an ACL is dropped', async (t) => {

@@ -9,7 +9,7 @@ import { tarOf } from '../../../lib/runtime/files/mirror-to-tar.js'
 import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
 
 /** Lists a tree's entries with their contents, so that two trees can be compared. */
-export const stateOf = (root: string) =>
+export const readTree = (root: string) =>
   Array.from(walkTrees([root]), ({ entry }) => ({
     ...entry,
     isSparse: false,
@@ -17,7 +17,7 @@ export const stateOf = (root: string) =>
   }))
 
 /** Sends the changes to the receiver through the wire encoding. Resolves with the number of bytes that had changed. */
-export async function pass(
+export async function mirrorPass(
   receiver: MirrorReceiver,
   changes: Iterable<MirrorChange> | AsyncIterable<MirrorChange>,
 ): Promise<number> {
@@ -34,5 +34,5 @@ export async function archiveOf(root: string): Promise<Buffer> {
   return Buffer.concat(pieces)
 }
 
-export const imported = (root: string, archive: Buffer, destination: ImportDestination = { isSent: false }) =>
-  pass(new MirrorReceiver([root]), changesOfTar([archive], new RemoteIndex(), { allowsOutsideLinks: true, destination }))
+export const importArchive = (root: string, archive: Buffer, destination: ImportDestination = { isSent: false }) =>
+  mirrorPass(new MirrorReceiver([root]), changesOfTar([archive], new RemoteIndex(), { allowsOutsideLinks: true, destination }))

@@ -10,7 +10,7 @@ import { IngressCounters } from '../../../lib/runtime/ingress/proxy/counters.js'
 import type { RequestContext } from '../../../lib/runtime/ingress/proxy/http/request-context.js'
 import { RequestTrace } from '../../../lib/runtime/ingress/proxy/http/request-trace.js'
 
-function visit(service: string, path: string): RequestContext {
+function fakeRequest(service: string, path: string): RequestContext {
   const client = { address: '192.0.2.1', scheme: 'http' }
   const fixed = { id: 'id', method: 'GET', status: 200, durationMs: 1, sentBytes: 0, header: () => undefined, client }
   return {
@@ -27,27 +27,30 @@ async function pathsOf(logs: AccessLogs, service: string): Promise<readonly stri
   return paths
 }
 
-t.test("the newest lines are buffered while the peer is down, survive its restart, and evict no other service's lines", async (t) => {
-  const dir = t.testdir()
-  const [logs, counters] = [new AccessLogs(dir), new IngressCounters()]
-  let isAway = true
-  const trace = new RequestTrace({ catalog: new Catalog(), counters, warn: () => undefined }, async (records) => {
-    if (isAway) throw new Error('away')
-    await logs.append(records)
-  })
-  const odd = '/"\n\x1b[2J\xff'
-  trace.record(visit('quiet', odd))
-  await trace.flush()
-  for (let index = 0; index < 10_000; index++) trace.record(visit('busy', `/${index}`))
-  isAway = false
-  await trace.flush()
-  await logs.close()
+t.test(
+  "the newest lines are buffered while the peer is down, survive its restart, and evict no other service's lines",
+  async (t) => {
+    const dir = t.testdir()
+    const [logs, counters] = [new AccessLogs(dir), new IngressCounters()]
+    let isAway = true
+    const trace = new RequestTrace({ catalog: new Catalog(), counters, warn: () => undefined }, async (records) => {
+      if (isAway) throw new Error('away')
+      await logs.append(records)
+    })
+    const odd = '/"\n\x1b[2J\xff'
+    trace.record(fakeRequest('quiet', odd))
+    await trace.flush()
+    for (let index = 0; index < 10_000; index++) trace.record(fakeRequest('busy', `/${index}`))
+    isAway = false
+    await trace.flush()
+    await logs.close()
 
-  const again = new AccessLogs(dir)
-  const busy = await pathsOf(again, 'busy')
-  t.same(await pathsOf(again, 'quiet'), [odd])
-  t.ok(busy.length > 2_000 && busy.length < 8_000 && busy.every((path, index) => path === `/${10_000 - busy.length + index}`))
-  t.ok(counters.metrics().skein_ingress_cut_access_logs_total)
-  await again.keepOnly((service) => service === 'quiet')
-  t.same(await readdir(dir), ['quiet'])
-})
+    const again = new AccessLogs(dir)
+    const busy = await pathsOf(again, 'busy')
+    t.same(await pathsOf(again, 'quiet'), [odd])
+    t.ok(busy.length > 2_000 && busy.length < 8_000 && busy.every((path, index) => path === `/${10_000 - busy.length + index}`))
+    t.ok(counters.metrics().skein_ingress_cut_access_logs_total)
+    await again.keepOnly((service) => service === 'quiet')
+    t.same(await readdir(dir), ['quiet'])
+  },
+)

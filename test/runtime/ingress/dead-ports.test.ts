@@ -50,12 +50,12 @@ await t.test('a dead port closes beside a working one, and its failure to reopen
   await eventually('the ports are open', async () => proxy.ping())
 
   proxy.closeDeadPorts(10_000)
-  const stranger = await eventually('the dead port is free', () => listen(dead))
+  const otherListener = await eventually('the dead port is free', () => listen(dead))
   await t.rejects(listen(working), { code: 'EADDRINUSE' })
 
   proxy.peerReturned()
   t.match(await eventually('a report', async () => proxy.ping()), [{ why: String(dead), isIntended: false }])
-  stranger.close()
+  otherListener.close()
   await eventually('the port is open again', async () => proxy.ping()?.length === 0)
   await t.rejects(listen(dead), { code: 'EADDRINUSE' })
 })

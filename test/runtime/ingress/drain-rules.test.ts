@@ -31,25 +31,28 @@ t.test('whether a drain waits for a connection depends on its kind, its idle tim
   }
 })
 
-t.test('in an outage, pools and subscriptions get 3 s, and a transfer on a published port gets the full drain time', async (t) => {
-  // `exchangeMs` is short for queries and responses, and keeps growing during a one-way transfer. A `session` is TCP from a task
-  // or app that called the service by name.
-  for (const [drainMs, isOutage, elapsedMs, carries, exchangeMs, waits] of [
-    [undefined, true, 2_999, 'tcp', 10, true],
-    [undefined, true, 3_000, 'tcp', 10, false],
-    [undefined, true, 3_000, 'tcp', 3_000, false],
-    [undefined, true, 29_999, 'tcp', 3_001, true],
-    [undefined, true, 2_999, 'session', Infinity, true],
-    [undefined, true, 3_000, 'session', Infinity, false],
-    [undefined, false, 29_999, 'session', 10, true],
-    [undefined, true, 29_999, 'http', 10, true],
-    [undefined, false, 29_999, 'tcp', 10, true],
-    [60_000, true, 59_999, 'tcp', 10, true],
-  ] as const) {
-    const drain = { drainMs, isOutage, elapsedMs }
-    t.equal(waitsFor(drain, carries, { silentMs: 5, exchangeMs }), waits, JSON.stringify([drain, carries, exchangeMs]))
-  }
-})
+t.test(
+  'in an outage, pools and subscriptions get 3 s, and a transfer on a published port gets the full drain time',
+  async (t) => {
+    // `exchangeMs` is short for queries and responses, and keeps growing during a one-way transfer. A `session` is TCP from a task
+    // or app that called the service by name.
+    for (const [drainMs, isOutage, elapsedMs, carries, exchangeMs, waits] of [
+      [undefined, true, 2_999, 'tcp', 10, true],
+      [undefined, true, 3_000, 'tcp', 10, false],
+      [undefined, true, 3_000, 'tcp', 3_000, false],
+      [undefined, true, 29_999, 'tcp', 3_001, true],
+      [undefined, true, 2_999, 'session', Infinity, true],
+      [undefined, true, 3_000, 'session', Infinity, false],
+      [undefined, false, 29_999, 'session', 10, true],
+      [undefined, true, 29_999, 'http', 10, true],
+      [undefined, false, 29_999, 'tcp', 10, true],
+      [60_000, true, 59_999, 'tcp', 10, true],
+    ] as const) {
+      const drain = { drainMs, isOutage, elapsedMs }
+      t.equal(waitsFor(drain, carries, { silentMs: 5, exchangeMs }), waits, JSON.stringify([drain, carries, exchangeMs]))
+    }
+  },
+)
 
 t.test('a node serves unless an HTTP port or every port has failed', async (t) => {
   const failed = { state: 'failed', why: 'taken', code: 'EADDRINUSE' } as const
@@ -64,19 +67,19 @@ t.test('a node serves unless an HTTP port or every port has failed', async (t) =
 
 t.test('the watchdog reports an unresponsive proxy, but not after the peer itself has stalled', async (t) => {
   const [clock, ended] = [new ManualClock(), deferred<string>()]
-  let [response, accusations] = [deferred<void>(), 0]
+  let [response, hangReports] = [deferred<void>(), 0]
   const proxy = { call: (() => response.promise) as StartedProxy['call'], ended: ended.promise }
-  watchProxy(proxy, clock, () => accusations++)
+  watchProxy(proxy, clock, () => hangReports++)
   clock.advance(14_000)
   response.resolve()
   await response.promise
   response = deferred()
   clock.stall(600_000)
   clock.advance(10_000)
-  t.equal(accusations, 0)
+  t.equal(hangReports, 0)
   clock.advance(60_000)
-  t.same([accusations, clock.pending], [1, 0])
-  watchProxy(proxy, clock, () => accusations++)
+  t.same([hangReports, clock.pending], [1, 0])
+  watchProxy(proxy, clock, () => hangReports++)
   ended.resolve('exit code 0')
   await ended.promise
   t.equal(clock.pending, 0, 'an ended proxy leaves no timer')
@@ -84,14 +87,14 @@ t.test('the watchdog reports an unresponsive proxy, but not after the peer itsel
 
 t.test('a new proxy may start slowly, and then has the usual limit', async (t) => {
   const clock = new ManualClock()
-  let [response, accusations] = [deferred<void>(), 0]
+  let [response, hangReports] = [deferred<void>(), 0]
   const proxy = { call: (() => response.promise) as StartedProxy['call'], ended: deferred<string>().promise }
-  watchProxy(proxy, clock, () => accusations++, undefined, { isStarting: true })
+  watchProxy(proxy, clock, () => hangReports++, undefined, { isStarting: true })
   clock.advance(100_000)
-  t.equal(accusations, 0)
+  t.equal(hangReports, 0)
   response.resolve()
   await response.promise
   response = deferred()
   clock.advance(17_000)
-  t.equal(accusations, 1)
+  t.equal(hangReports, 1)
 })

@@ -8,13 +8,13 @@ import { HttpFrontend } from '../../../lib/runtime/ingress/proxy/http/frontend.j
 import { httpLimits } from '../../../lib/runtime/ingress/proxy/http/limits.js'
 import { sendRaw } from '../../support/web.js'
 
-const full = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'
+const completeRequest = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'
 
 for (const [client, scheme, bytes, limits, counter] of [
   ['sends nothing', 'http', '', { headMs: 30 }, 'slow_requests'],
   ['never ends its head', 'http', 'GET / HTTP/1.1\r\n', { headMs: 30 }, 'slow_requests'],
   ['never ends its handshake', 'https', '\x16', { handshakeMs: 30 }, 'failed_handshakes'],
-  ['pipelines without end', 'http', full.repeat(100), {}, 'malformed_requests'],
+  ['pipelines without end', 'http', completeRequest.repeat(100), {}, 'malformed_requests'],
 ] as const) {
   t.test(`a client that ${client} is dropped and counted`, async (t) => {
     const counters = new IngressCounters()

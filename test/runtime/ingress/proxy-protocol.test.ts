@@ -87,8 +87,8 @@ t.test('the client is the last address that is not a trusted proxy', async (t) =
     ],
   ] as const) {
     t.has(forwardedClient(sent, origin, isTrusted), expected, JSON.stringify(sent))
-    const stranger = { ...origin, isTrusted: false }
-    t.equal(forwardedClient(sent, stranger, isTrusted), stranger)
+    const untrusted = { ...origin, isTrusted: false }
+    t.equal(forwardedClient(sent, untrusted, isTrusted), untrusted)
   }
   const items = fc
     .array(fc.oneof(fc.string(), fc.ipV4(), fc.ipV6(), fc.constantFrom('for=', ';', ',', '"', '[', ']', '%')))

@@ -34,8 +34,10 @@ t.test('an older node without route options sends requests for a protected host 
     { host: 'a.test', path: '/admin', portIndex: 0, allow: ['::1'] },
     { host: 'b.test', path: '/', portIndex: 0, compress: true },
   ]
-  const wide = service('wide', { routes: [{ host: '*', path: '/', portIndex: 0 }] })
-  const sent = [...withGuardsHidden(service('web', { routes })), ...withGuardsHidden(wide)].filter((each) => each !== undefined)
+  const wildcard = service('wide', { routes: [{ host: '*', path: '/', portIndex: 0 }] })
+  const sent = [...withGuardsHidden(service('web', { routes })), ...withGuardsHidden(wildcard)].filter(
+    (each) => each !== undefined,
+  )
   const old = new RouteIndex(sent.flatMap(({ id, routes = [] }) => routes.map((route) => ({ ...route, id }))))
   t.same(
     [old.find('a.test', '/admin')?.id, old.find('a.test', '/ADMIN')?.id, old.find('b.test', '/')?.id],
@@ -44,7 +46,7 @@ t.test('an older node without route options sends requests for a protected host 
   const copy = catalogOf(catalogOf(sent).snapshot().services)
   t.same(
     copy.services().map((each) => each.routes),
-    [routes, wide.routes],
+    [routes, wildcard.routes],
   )
 })
 

@@ -11,7 +11,7 @@ import { LocalTasks } from '../../../lib/runtime/ingress/proxy/local-tasks.js'
 import { SleepingServices, waitersMax } from '../../../lib/runtime/ingress/proxy/sleeping-services.js'
 
 const web = { id: 'web', name: 'web', networks: [], ports: [], wakeTimeoutMs: 1 }
-const never = Number.POSITIVE_INFINITY
+const noTimeout = Number.POSITIVE_INFINITY
 
 function asleep(wake: (service: string) => Promise<void>) {
   const catalog = new Catalog()
@@ -19,19 +19,22 @@ function asleep(wake: (service: string) => Promise<void>) {
   return { catalog, sleepers: new SleepingServices(catalog, wake) }
 }
 
-await t.test('many waiting clients cause one wake call, one of them tries the task first, and their number is bounded', async (t) => {
-  let [calls, resumed] = [0, 0]
-  const { catalog, sleepers } = asleep(async () => void calls++)
-  const waits = Array.from({ length: waitersMax }, () => sleepers.wait('web', never, undefined).then(() => resumed++))
-  t.throws(() => sleepers.wait('web', never, undefined), /4096 clients wait/)
-  t.equal(sleepers.idleMs('web'), 0)
-  const tasks = [{ id: 'one', service: 'web', node: 'n', address: '', state: 'ready' as const }]
-  catalog.apply({ isComplete: true, services: [web], tasks, removed: [] })
-  await waits[0]
-  t.strictSame({ calls, resumed }, { calls: 1, resumed: 1 })
-  sleepers.release('web')
-  t.equal((await Promise.all(waits)).length, waitersMax)
-})
+await t.test(
+  'many waiting clients cause one wake call, one of them tries the task first, and their number is bounded',
+  async (t) => {
+    let [calls, resumed] = [0, 0]
+    const { catalog, sleepers } = asleep(async () => void calls++)
+    const waits = Array.from({ length: waitersMax }, () => sleepers.wait('web', noTimeout, undefined).then(() => resumed++))
+    t.throws(() => sleepers.wait('web', noTimeout, undefined), /4096 clients wait/)
+    t.equal(sleepers.idleMs('web'), 0)
+    const tasks = [{ id: 'one', service: 'web', node: 'n', address: '', state: 'ready' as const }]
+    catalog.apply({ isComplete: true, services: [web], tasks, removed: [] })
+    await waits[0]
+    t.strictSame({ calls, resumed }, { calls: 1, resumed: 1 })
+    sleepers.release('web')
+    t.equal((await Promise.all(waits)).length, waitersMax)
+  },
+)
 
 await t.test('a failed wake call is retried and its reason kept, and a client that disconnects stops waiting', async (t) => {
   const client = { destroyed: false }
@@ -40,13 +43,13 @@ await t.test('a failed wake call is retried and its reason kept, and a client th
     client.destroyed = ++calls === 2
     throw new Error('no quorum')
   })
-  await sleepers.wait('web', never, client)
+  await sleepers.wait('web', noTimeout, client)
   t.strictSame([calls, sleepers.sleepReason('web')], [2, 'no quorum'])
 })
 
 await t.test('the removal of the service ends the wait', async (t) => {
   const { catalog, sleepers } = asleep(async () => undefined)
-  const waiting = sleepers.wait('web', never, undefined)
+  const waiting = sleepers.wait('web', noTimeout, undefined)
   catalog.apply({ isComplete: true, services: [], tasks: [], removed: [] })
   await t.resolves(waiting)
 })
@@ -57,7 +60,7 @@ function awake() {
   const { catalog, sleepers } = asleep(async (service) => void woken.push(service))
   const show = (id: string, more = {}): void => {
     const tasks = [{ id, service: 'web', node: 'n', address: '', state: 'ready' as const }]
-    catalog.apply({ isComplete: true, services: [{ ...web, wakeTimeoutMs: never, ...more }], tasks, removed: [] })
+    catalog.apply({ isComplete: true, services: [{ ...web, wakeTimeoutMs: noTimeout, ...more }], tasks, removed: [] })
   }
   const local = new LocalTasks()
   local.connect = () => {
@@ -91,7 +94,7 @@ await t.test('a connection on its way to a task keeps the service busy', async (
 await t.test('a held client gets the old task only if the leader cancels the sleep', async (t) => {
   for (const task of ['old', 'next']) {
     const { sleepers, show, dial } = awake()
-    sleepers.hold('web', never)
+    sleepers.hold('web', noTimeout)
     const client = dial()
     if (task === 'old') sleepers.hold('web', 0)
     else show(task)

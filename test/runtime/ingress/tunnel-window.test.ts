@@ -51,20 +51,20 @@ function simulate(seed: number, roundTripMs: number, megabits: number) {
     return stream
   }
 
-  function pass(forMs: number): void {
+  function advance(forMs: number): void {
     const end = (): void => {}
     events.after(forMs, end)
     for (let action = events.next(); action !== end; action = events.next()) action?.()
   }
 
   function megabitsOf(stream: { readonly readBytes: number }): number {
-    pass(2_000)
+    advance(2_000)
     const before = stream.readBytes
-    pass(1_000)
+    advance(1_000)
     return (8 * (stream.readBytes - before)) / 1e6
   }
 
-  return { random, path, link, open, pass, megabitsOf, queuedMs: () => link.busyUntilMs - events.now }
+  return { random, path, link, open, pass: advance, megabitsOf, queuedMs: () => link.busyUntilMs - events.now }
 }
 
 t.test('a window fills its path without building a long queue', async (t) => {

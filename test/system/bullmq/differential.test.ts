@@ -29,7 +29,7 @@ async function runAll(queue: ComparedQueue): Promise<void> {
 async function playSeed(open: Open, seed: number): Promise<string> {
   const random = seededRandom(seed)
   const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)]!
-  const [story, attempts, handles] = [[] as string[], [] as string[], new Map<string, () => Promise<unknown>>()]
+  const [transcript, attempts, handles] = [[] as string[], [] as string[], new Map<string, () => Promise<unknown>>()]
   const onAttempt: Settings['onAttempt'] = ({ value }, attempt) => attempts.push(`${String(value)}#${attempt}`)
   const queue = await open({ freesIds: seed % 2 === 0, onAttempt })
   let serial = 0
@@ -70,15 +70,15 @@ async function playSeed(open: Open, seed: number): Promise<string> {
   for (let count = 0; count < 80; count++) {
     const [name, id] = [pick(names), pick(ids)]
     const seen = [await steps[name](id), await Promise.all(ids.map((each) => queue.get(each))), await queue.schedules()]
-    story.push(...seen.map((each) => `${count} ${name} ${id}: ${JSON.stringify(each)}`))
+    transcript.push(...seen.map((each) => `${count} ${name} ${id}: ${JSON.stringify(each)}`))
   }
   await queue.add(['z', 'x', 'y'].map((id) => ({ id, data: { value: id }, rank: 9 })))
-  story.push(`first in, first out: ${await steps.run()}`)
+  transcript.push(`first in, first out: ${await steps.run()}`)
   const runsMax = pick([1, 2])
   await queue.resume()
   await queue.schedule('last', { value: 'scheduled' }, { cron: everySecond, runsMax })
   await eventually('the schedule has run', async () => attempts.length >= runsMax)
-  return [...story, ...attempts].join('\n').replaceAll('FinalError: ', '')
+  return [...transcript, ...attempts].join('\n').replaceAll('FinalError: ', '')
 }
 
 interface Difference {
@@ -215,13 +215,13 @@ t.test('skein compared with BullMQ', { timeout: 600_000, skip: !hasRedis() && 'n
   let count = 0
   async function onBoth<T>(play: (open: Open) => Promise<T>): Promise<T[]> {
     const [name, opened] = [`q${count++}`, [] as ComparedQueue[]]
-    const retained = (queue: ComparedQueue) => {
+    const track = (queue: ComparedQueue) => {
       opened.push(queue)
       return queue
     }
     return await Promise.all([
-      play((settings) => openBullMq(redis.connection, name, settings).then(retained)),
-      play((settings) => openSkein(peer, name, settings).then(retained)),
+      play((settings) => openBullMq(redis.connection, name, settings).then(track)),
+      play((settings) => openSkein(peer, name, settings).then(track)),
     ]).finally(() => Promise.all(opened.map((queue) => queue.close())))
   }
 

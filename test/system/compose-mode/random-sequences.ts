@@ -22,8 +22,8 @@ function lineOf(command: string | undefined): string {
 }
 
 /** Adds a test for each seed from the first argument to the second. SKEIN_TEST_SEQUENCES=101-120 overrides the range. */
-export function playRandomSequences(...usual: readonly [number, number]): void {
-  const [firstSeed = 0, lastSeed = firstSeed] = process.env.SKEIN_TEST_SEQUENCES?.split('-').map(Number) ?? usual
+export function playRandomSequences(...defaultSeeds: readonly [number, number]): void {
+  const [firstSeed = 0, lastSeed = firstSeed] = process.env.SKEIN_TEST_SEQUENCES?.split('-').map(Number) ?? defaultSeeds
   for (let seed = firstSeed; seed <= lastSeed; seed++)
     t.test(`random sequence ${seed}`, { timeout }, async (t) => {
       const random = seededRandom(seed)

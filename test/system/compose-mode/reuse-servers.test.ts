@@ -57,7 +57,7 @@ async function fill(project: Project): Promise<void> {
   await query(project, 'mq', 'rabbitmqctl add_vhost orders')
 }
 
-async function disturb(t: Test, project: Project, host: LabHost): Promise<void> {
+async function checkDataSurvivesRestarts(t: Test, project: Project, host: LabHost): Promise<void> {
   const steps = {
     reboot: () => host.reboot(),
     restart: () => project.run('skein compose restart redis mq'),
@@ -84,7 +84,7 @@ t.test('servers keep their data through a reboot, a restart and a crash', { time
     await project.run(`'${process.execPath}' ${oldCli} compose up -d`)
     await fill(project)
     const id = await project.running('app')
-    await disturb(t, project, host)
+    await checkDataSurvivesRestarts(t, project, host)
 
     await project.crash('app')
     await eventually('the app recovers from its PID file', async () => (await project.running('app')) !== id)
@@ -98,6 +98,6 @@ t.test('servers keep their data through a reboot, a restart and a crash', { time
     const project = projectOf('new', servers, volumes)
     await project.run('skein compose up -d')
     await fill(project)
-    await disturb(t, project, host)
+    await checkDataSurvivesRestarts(t, project, host)
   })
 })

@@ -78,7 +78,7 @@ export class Project {
   readonly #t: Test
   readonly #name: string
   readonly #sides: readonly Side[]
-  readonly #story: string[] = []
+  readonly #history: string[] = []
 
   constructor(t: Test, name: string, sides: readonly Side[]) {
     this.#t = t
@@ -98,10 +98,10 @@ export class Project {
    * @returns False at a difference, after which later steps would tell nothing.
    */
   async step(line: string, prints?: string): Promise<boolean> {
-    this.#story.push(line)
+    this.#history.push(line)
     const outcomes = await Promise.all(this.#sides.map((side) => run(side, line)))
     const displayed = outcomes.map(({ code, stdout }) => ({ code, ...(prints !== undefined && { stdout }) }))
-    const diagnostics = { story: this.#story, output: outcomes.map(({ stdout, stderr }) => stdout + stderr) }
+    const diagnostics = { story: this.#history, output: outcomes.map(({ stdout, stderr }) => stdout + stderr) }
     if (prints !== undefined) this.#t.equal(outcomes[1]?.stdout, prints, `Compose: ${line}`, diagnostics)
     let states: (string | { readonly seen: object; readonly ids: ReadonlyMap<string, string> })[] = []
     const seen = () => states.map((state) => (typeof state === 'string' ? state : state.seen))

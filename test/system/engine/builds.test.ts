@@ -8,7 +8,7 @@ import t from 'tap'
 import { type BuildSpec, createPeer, type DeployOptions, dockerDriver } from '../../../lib/index.js'
 import { engineNameOf } from '../../../lib/model/data/stored-image.js'
 import { enterLab, eventually } from '../../support/engine.js'
-import { publish, runOn } from '../../support/engine-cli.js'
+import { publish, runInImage } from '../../support/engine-cli.js'
 
 const lab = await enterLab()
 t.setTimeout(600_000)
@@ -47,7 +47,7 @@ t.test("BuildKit's syntax builds, also when its frontend cannot be pulled", asyn
   ]
   await build(text.join('\n'), { context: contextWith('1') })
   t.match(lines.join('\n'), new RegExp(`^#\\d+ ${Arch} v$`, 'm'))
-  t.equal(await runOn(engine, 'app', 'stat -c %a /v; cat /out'), `751\n${Arch} v`)
+  t.equal(await runInImage(engine, 'app', 'stat -c %a /v; cat /out'), `751\n${Arch} v`)
 })
 
 t.test('a heredoc is built correctly, or refused by a builder that lacks support', async (t) => {
@@ -55,7 +55,7 @@ t.test('a heredoc is built correctly, or refused by a builder that lacks support
   await t.rejects(build(text, { network: 'own' }), /heredoc in line 2 needs BuildKit/)
   if (ApiVersion === '1.41') return await t.rejects(build(text), /knows no heredocs; install Docker 23/)
   await build(text)
-  return t.equal(await runOn(engine, 'app', 'cat /a /b'), 'first\nsecond')
+  return t.equal(await runInImage(engine, 'app', 'cat /a /b'), 'first\nsecond')
 })
 
 t.test('the context arrives whole, and a change is seen although size and time are the same', async (t) => {
@@ -71,22 +71,22 @@ t.test('the context arrives whole, and a change is seen although size and time a
   await build('FROM base:1\nCOPY . /in', { context })
   t.notMatch(lines.join('\n'), 'classic')
   const script = 'cd /in; echo $(ls -A) $(find d -type f | sort) $(cat many/* | wc -c) $(stat -c "%s %a" large) $(cat link)'
-  t.equal(await runOn(engine, 'app', script), 'd d.txt large link many v d/ignored/kept d/ä 300 6000000 4750 a')
+  t.equal(await runInImage(engine, 'app', script), 'd d.txt large link many v d/ignored/kept d/ä 300 6000000 4750 a')
   await build('FROM base:1\nCOPY . /in', { context: contextWith('a') })
   await build('FROM base:1\nCOPY . /in', { context: contextWith('b') })
-  t.equal(await runOn(engine, 'app', 'cat /in/v'), 'b')
+  t.equal(await runInImage(engine, 'app', 'cat /in/v'), 'b')
 })
 
 t.test('a file whose name is not UTF-8 is copied', async (t) => {
   const context = lab.dir()
   writeFileSync(Buffer.from(`${context}/caf\xe9`, 'latin1'), 'found')
   await build('FROM base:1\nCOPY . /in', { context })
-  t.equal(await runOn(engine, 'app', 'cat /in/caf$(printf "\\351")'), 'found')
+  t.equal(await runInImage(engine, 'app', 'cat /in/caf$(printf "\\351")'), 'found')
 })
 
 t.test('what only the classic builder can do still builds, and a failed command runs once', async (t) => {
   await build('FROM base:1\nARG TARGETARCH\nRUN echo "10.0.0.1 db" >>/etc/hosts && echo $TARGETARCH >/arch')
-  t.equal(await runOn(engine, 'app', 'cat /arch'), Arch)
+  t.equal(await runInImage(engine, 'app', 'cat /arch'), Arch)
   await t.rejects(build('FROM base:1\nRUN exit 7'), /exit code: 7/)
   t.notMatch(lines.join('\n'), 'classic')
 })
@@ -120,7 +120,7 @@ t.test('a build on a private base image works, and works again while its registr
   }
   // Only BuildKit can expand this name, so it queries the registry itself, with the credentials from the build session.
   await build(`ARG A=1\nFROM ${base}\nFROM ${registry.address}/\${A:+mounted}:1\nRUN --mount=type=tmpfs,target=/t true`)
-  t.equal(await runOn(engine, 'app', 'cat /from'), mounted)
+  t.equal(await runInImage(engine, 'app', 'cat /from'), mounted)
   const text = `FROM ${base}\nCOPY --chmod=644 v /v`
   const pushed = await build(text, { image, context: contextWith('1') })
   await registry.stop()
@@ -128,7 +128,7 @@ t.test('a build on a private base image works, and works again while its registr
   await t.rejects(build(text, { image, context: contextWith('2') }), /the push failed.*cannot be reached/)
   await t.rejects(build(text, { context: contextWith('3'), pull: true }), /was not pulled.*cannot be reached/)
   await build(text, { context: contextWith('3') })
-  t.equal(await runOn(engine, 'app', 'cat /from /v'), `${base}3`)
+  t.equal(await runInImage(engine, 'app', 'cat /from /v'), `${base}3`)
 })
 
 t.test('a stack that is given as text is built from the files that come with it', async (t) => {
@@ -137,7 +137,7 @@ t.test('a stack that is given as text is built from the files that come with it'
   const files = { 'web/Dockerfile': 'FROM base:1\nCOPY . /in', 'web/d/ä.sh': '#!/bin/sh\necho enclosed', other: '' }
   const { converged } = await peer.stacks.deploy({ name: 'text', text, files })
   t.ok(converged)
-  t.equal(await runOn(engine, 'text_web', 'echo $(ls -A /in) $(/in/d/ä.sh)'), 'Dockerfile d enclosed')
+  t.equal(await runInImage(engine, 'text_web', 'echo $(ls -A /in) $(/in/d/ä.sh)'), 'Dockerfile d enclosed')
   await peer.stacks.remove('text')
 })
 

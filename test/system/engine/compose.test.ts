@@ -28,7 +28,7 @@ async function skein(cwd: string, line: string, ...args: readonly string[]): Pro
   return deps.err() + deps.out()
 }
 
-async function open(output: string, path: string): Promise<string> {
+async function fetchPrintedUrl(output: string, path: string): Promise<string> {
   return await (await fetch(`${/http:\/\/\S+/.exec(output)?.[0]}${path}`, { headers: { connection: 'close' } })).text()
 }
 
@@ -65,7 +65,7 @@ t.test('a Compose file is built, started in order, updated with a new secret, an
   writeFileSync(join(dir, 'key.txt'), 'one')
   const first = await skein(dir, 'deploy --yes')
   t.match(first, /shop_web: image shop_web\S*: .* sent/)
-  t.strictSame([await open(first, '/site/'), await open(first, '/key')], ['db-1\n', 'one'])
+  t.strictSame([await fetchPrintedUrl(first, '/site/'), await fetchPrintedUrl(first, '/key')], ['db-1\n', 'one'])
   const before = (await peer.tasks.list({})).items.map(({ id }) => id)
   t.match(await skein(dir, 'deploy --yes'), '= shop_db unchanged\n= shop_seed unchanged\n= shop_web unchanged')
   t.strictSame(
@@ -75,7 +75,7 @@ t.test('a Compose file is built, started in order, updated with a new secret, an
   writeFileSync(join(dir, 'key.txt'), 'two')
   const second = await skein(dir, 'deploy --yes --no-build')
   t.match(second, '+ secret shop_key-2 created\n~ shop_web updated')
-  t.equal(await open(second, '/key'), 'two')
+  t.equal(await fetchPrintedUrl(second, '/key'), 'two')
   await skein(dir, 'stack rm shop')
   t.strictSame((await peer.secrets.list()).items, [])
   await eventually('the engine is empty', async () => (await engine.leftovers()).length === 0)
@@ -83,7 +83,7 @@ t.test('a Compose file is built, started in order, updated with a new secret, an
 
 t.test('skein run prints a working URL', async (t) => {
   const output = await skein('/', 'run busybox --name hello --publish 80 --init --hostname hello -- httpd -f -h /etc')
-  t.equal(await open(output, '/hostname'), 'hello\n')
+  t.equal(await fetchPrintedUrl(output, '/hostname'), 'hello\n')
 })
 
 t.test('old generations of a secret stay exactly as long as a kept release needs them', async (t) => {

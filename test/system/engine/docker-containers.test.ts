@@ -112,9 +112,10 @@ t.test('every setting is in force inside the container, and its secret is on no 
   t.strictSame((await inside('full.1', Object.keys(expected).join('\n'))).split('\n'), Object.values(expected))
   const { Config } = await docker.getContainer(`full.1.${task.id}`).inspect()
   t.has(Config.Labels, { team: 'blue', 'skein.node.id': b.id, 'skein.task.id': task.id, 'skein.service.name': 'full' })
-  const holders = (dir: string): string => spawnSync('grep', ['-rlF', '-D', 'skip', secret, dir], { encoding: 'utf8' }).stdout
-  t.equal(holders('/run/lab'), '', 'neither the engine nor a peer has written the secret')
-  t.match(holders('/dev/shm'), /skein-container-/)
+  const filesWithSecret = (dir: string): string =>
+    spawnSync('grep', ['-rlF', '-D', 'skip', secret, dir], { encoding: 'utf8' }).stdout
+  t.equal(filesWithSecret('/run/lab'), '', 'neither the engine nor a peer has written the secret')
+  t.match(filesWithSecret('/dev/shm'), /skein-container-/)
 })
 
 t.test('exec passes bytes, both streams and the exit code through a manager to a worker', async (t) => {

@@ -12,14 +12,14 @@ import { enterLab, eventually } from '../../support/engine.js'
 t.setTimeout(600_000)
 const lab = await enterLab()
 const engines = await Promise.all([lab.sharedEngine(), lab.sharedEngine('far')])
-const [near, far] = engines
-const manager = await createPeer({ name: 'm', dir: lab.dir(), drivers: [dockerDriver({ socket: near.socket })] })
+const [managerEngine, workerEngine] = engines
+const manager = await createPeer({ name: 'm', dir: lab.dir(), drivers: [dockerDriver({ socket: managerEngine.socket })] })
 const invite = await manager.invite('worker')
 const worker = await createPeer({
   name: 'w',
   dir: lab.dir(),
   join: invite,
-  drivers: [dockerDriver({ socket: far.socket })],
+  drivers: [dockerDriver({ socket: workerEngine.socket })],
 })
 t.teardown(async () => {
   await worker.stop()
@@ -34,7 +34,7 @@ function write(files: Readonly<Record<string, string>>): void {
     writeFileSync(join(dir, path), text)
   }
 }
-const textOf = (mounts: readonly string[], more = '') => `services:
+const composeFileWith = (mounts: readonly string[], more = '') => `services:
   app:
     image: busybox
     command: [sh, -c, 'trap "exit 0" TERM; sleep 1000 & wait']
@@ -71,7 +71,11 @@ const filesVolumes = async () =>
   )
 
 t.test('read-only files arrive on every node with owners, modes and links, and come back with a rollback', async (t) => {
-  write({ 'compose.yaml': textOf(['./site:/site:ro', './key:/etc/key:ro'], 'replicas: 2'), 'site/page': 'one', key: 'k' })
+  write({
+    'compose.yaml': composeFileWith(['./site:/site:ro', './key:/etc/key:ro'], 'replicas: 2'),
+    'site/page': 'one',
+    key: 'k',
+  })
   symlinkSync('page', join(dir, 'site', 'index'))
   mkdirSync(join(dir, 'site', 'empty'))
   chownSync(join(dir, 'key'), 1000, 1000)
@@ -93,7 +97,7 @@ t.test('read-only files arrive on every node with owners, modes and links, and c
 t.test("a task's changes in a writable mount are kept, and everything else follows the deployed version", async (t) => {
   const files = ['edited', 'deleted', 'same', 'old/file'].map((name) => `conf/${name}`)
   write({
-    'compose.yaml': textOf(['./conf:/conf', './conf/same:/same:ro']),
+    'compose.yaml': composeFileWith(['./conf:/conf', './conf/same:/same:ro']),
     ...Object.fromEntries(files.map((name) => [name, '1'])),
   })
   for (const path of ['conf', ...files]) chownSync(join(dir, path), 1000, 1000)
@@ -137,7 +141,7 @@ t.test("a task's changes in a writable mount are kept, and everything else follo
 })
 
 t.test('a task that has not changed its writable file leaves a drained node', async (t) => {
-  await deploy({ name: 'text', text: textOf(['./app.conf:/app.conf']), files: { 'app.conf': 'given' } })
+  await deploy({ name: 'text', text: composeFileWith(['./app.conf:/app.conf']), files: { 'app.conf': 'given' } })
   const [task] = await running('text_app')
   await nodes.drain(task?.node ?? '')
   await eventually('it has moved', async () => (await running('text_app')).some(({ node }) => node !== task?.node))
@@ -147,27 +151,27 @@ t.test('a task that has not changed its writable file leaves a drained node', as
 })
 
 t.test('a path that is already mounted from its node is not uploaded until x-skein-send asks for it', async (t) => {
-  write({ 'compose.yaml': textOf(['./data:/data']) })
+  write({ 'compose.yaml': composeFileWith(['./data:/data']) })
   const source = { name: 'own', file: join(dir, 'compose.yaml') }
   await deploy(source)
   write({ 'data/rows': 'r' })
   t.match(await stacks.plan(source), { hasChanges: false, files: [{ path: './data', action: 'stay' }] })
   await stacks.remove('own')
   t.match(await stacks.plan(source), { files: [{ action: 'stay' }] }, 'also after the stack was removed')
-  write({ 'compose.yaml': `${textOf(['./data:/data'])}\n    x-skein-send: true` })
+  write({ 'compose.yaml': `${composeFileWith(['./data:/data'])}\n    x-skein-send: true` })
   t.match(await stacks.plan(source), { files: [{ action: 'send' }] })
 })
 
 t.test('a task leaves a lost node, unless it has changed its writable file', async (t) => {
   await nodes.pause('m')
   for (const name of ['plain', 'edited'])
-    await deploy({ name, text: textOf(['./conf:/conf']).replace('"1000"', 'root'), files: { conf: 'given' } })
+    await deploy({ name, text: composeFileWith(['./conf:/conf']).replace('"1000"', 'root'), files: { conf: 'given' } })
   await nodes.activate('m')
-  const follows = async () =>
+  const changedFlags = async () =>
     (await volumes.list()).items.flatMap(({ name, isUnchanged }) => (/plain|edited/.test(name) ? !isUnchanged : []))
-  await eventually('both copies are checked', async () => (await follows()).join() === 'false,false')
+  await eventually('both copies are checked', async () => (await changedFlags()).join() === 'false,false')
   await sh('edited_app', 'echo changed > /conf')
-  await eventually('the change is seen', async () => (await follows()).join() === 'true,false')
+  await eventually('the change is seen', async () => (await changedFlags()).join() === 'true,false')
   await worker.stop()
   await eventually('the task has moved', async () => (await running('plain_app')).some(({ nodeName }) => nodeName === 'm'))
   t.same(await sh('plain_app', 'cat /conf'), ['given'])

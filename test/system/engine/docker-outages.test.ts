@@ -11,15 +11,15 @@ import { enterLab, eventually } from '../../support/engine.js'
 import { upInLab } from '../../support/lab-peer.js'
 
 const lab = await enterLab()
-const [spare, engine] = await Promise.all([lab.startEngine(), lab.addMachine().startEngine({ diskBytes: 64 * 2 ** 20 })])
+const [managerEngine, engine] = await Promise.all([lab.startEngine(), lab.addMachine().startEngine({ diskBytes: 64 * 2 ** 20 })])
 await engine.importBusybox()
-await spare.docker.loadImage(await engine.docker.getImage('busybox').get()).then((response) => response.resume())
+await managerEngine.docker.loadImage(await engine.docker.getImage('busybox').get()).then((response) => response.resume())
 const manager = await createPeer({
   name: 'm',
   dir: lab.dir(),
   listen: `${lab.here.address}:0`,
   availability: 'pause',
-  drivers: [dockerDriver({ socket: spare.socket })],
+  drivers: [dockerDriver({ socket: managerEngine.socket })],
 })
 const join = ['--join', await manager.invite('worker')]
 let worker = await upInLab(engine, 'w', [...join, '--keep-tasks'])
@@ -64,16 +64,19 @@ t.test('--keep-tasks leaves containers to the next start, and stops processes', 
   t.strictSame(lines, ['hello'])
 })
 
-t.test('a restarted peer adopts its containers after a crash, except a self-fencing one, which is removed when the peer dies', async (t) => {
-  await manager.services.create({ name: 'single', task: { ...task, selfFenceAfterMs: 60_000 } })
-  await runsOn('w', 'single')
-  await worker.end('SIGKILL')
-  await eventually('the guard has removed its container', async () => (await containers()).length === 1)
-  await manager.services.remove('single')
-  worker = await upInLab(engine, 'w', join)
-  t.equal((await runsOn('w')).id, first.id)
-  t.strictSame(await containers(), original)
-})
+t.test(
+  'a restarted peer adopts its containers after a crash, except a self-fencing one, which is removed when the peer dies',
+  async (t) => {
+    await manager.services.create({ name: 'single', task: { ...task, selfFenceAfterMs: 60_000 } })
+    await runsOn('w', 'single')
+    await worker.end('SIGKILL')
+    await eventually('the guard has removed its container', async () => (await containers()).length === 1)
+    await manager.services.remove('single')
+    worker = await upInLab(engine, 'w', join)
+    t.equal((await runsOn('w')).id, first.id)
+    t.strictSame(await containers(), original)
+  },
+)
 
 t.test('a peer that returns after its tasks were replaced removes their containers', async (t) => {
   await manager.nodes.activate('m')
@@ -87,7 +90,7 @@ t.test('a peer that returns after its tasks were replaced removes their containe
 t.test('a dead engine is reported, its containers move without using an attempt, and it is cleaned on its return', async (t) => {
   await manager.nodes.drain('m')
   const { id } = await runsOn('w')
-  await eventually('the old container is gone', async () => (await spare.leftovers()).length === 0)
+  await eventually('the old container is gone', async () => (await managerEngine.leftovers()).length === 0)
   await manager.nodes.activate('m')
   await engine.kill()
   await nodeReports(/engine at .* is down/)
@@ -123,5 +126,5 @@ t.test('SIGTERM and stop() leave no container, network or secret', async (t) => 
   await t.rejects(manager.stop({ tasks: 'keep', drain: true }), { code: 'ERR_SKEIN_INVALID_OPTION' })
   t.equal(await worker.end('SIGTERM'), 0)
   await manager.stop()
-  t.strictSame([await engine.leftovers(), await spare.leftovers(), readdirSync('/dev/shm')], [[], [], []])
+  t.strictSame([await engine.leftovers(), await managerEngine.leftovers(), readdirSync('/dev/shm')], [[], [], []])
 })

@@ -79,29 +79,29 @@ await Promise.all([
   }),
   shop.services.create(server('own', '80', { task: { image } }), { wait: true }),
 ])
-const everybody = ['box1 1', ...[1, 2, 3, 4, 5, 6].map((slot) => `proc${slot} 1`)]
+const allTaskMetrics = ['box1 1', ...[1, 2, 3, 4, 5, 6].map((slot) => `proc${slot} 1`)]
 const socket = await skein(edge, 'docker-socket', host, '--dir', `${dir}/edge`)
 const api = apiAt(t, `${dir}/docker.sock`)
 
-async function reported(): Promise<readonly string[]> {
+async function reportedAddresses(): Promise<readonly string[]> {
   const tasks: readonly { NetworksAttachments: { Addresses: string[] }[] }[] = (await api.request('GET /tasks')).body
   return tasks.map(({ NetworksAttachments }) => NetworksAttachments[0]?.Addresses[0]?.replace('/32', '') ?? '')
 }
 
 await t.test('addresses work as soon as they are reported, and outlast the socket and the proxy', async (t) => {
-  const addresses = await reported()
+  const addresses = await reportedAddresses()
   const responses = () => Promise.all(addresses.map((address) => fetchOnEdge(`http://${address}/metrics`)))
-  t.same(await responses(), everybody)
+  t.same(await responses(), allTaskMetrics)
   const [{ Addr }] = (await api.request('GET /services/box')).body.Endpoint.VirtualIPs
   t.equal(await fetchOnEdge(`http://${Addr.replace('/32', '')}/metrics`), 'box1 1')
   socket.kill('SIGKILL')
   const proxy = Number(spawnSync('pgrep', ['-P', String(edgePeer.pid), '-f', 'proxy'], { encoding: 'utf8' }).stdout)
   process.kill(proxy || Number.NaN, 'SIGKILL')
-  await eventually('a new proxy serves', async () => (await fetchOnEdge(`http://${addresses[0]}/metrics`)) === everybody[0])
-  t.same(await responses(), everybody)
+  await eventually('a new proxy serves', async () => (await fetchOnEdge(`http://${addresses[0]}/metrics`)) === allTaskMetrics[0])
+  t.same(await responses(), allTaskMetrics)
   // With a join string, the command has to find its node by itself.
   await skein(edge, 'docker-socket', host, '--connect', await peer.invite('manager'))
-  t.same(await reported(), addresses)
+  t.same(await reportedAddresses(), addresses)
 })
 
 await t.test('a container reaches the tasks of its networks and no others, and names keep their addresses', async (t) => {
@@ -118,7 +118,7 @@ await t.test('a container reaches the tasks of its networks and no others, and n
     await cluster.tasks.exec(service, ['sh', '-c', script], { onOutput: (_stream, data) => (output += Buffer.from(data)) })
     return output.trim().split('\n')
   }
-  t.same(await reached(peer, 'box', hosts), everybody)
+  t.same(await reached(peer, 'box', hosts), allTaskMetrics)
   t.same(await reached(shop, 'own', hosts), ['own1 1'])
   t.match(await reached(peer, 'box', ['proc']), [/^proc\d 1$/])
 })
@@ -129,9 +129,9 @@ await t.test('Traefik balances over the tasks of all nodes', needs(traefik), asy
   const seen = new Set<string>()
   await eventually('every task has answered', async () => {
     const response = (await fetchText(`http://${edge.address}/metrics`))?.trim() ?? ''
-    return everybody.includes(response) && seen.add(response).size === everybody.length
+    return allTaskMetrics.includes(response) && seen.add(response).size === allTaskMetrics.length
   })
-  t.same([...seen].sort(), everybody)
+  t.same([...seen].sort(), allTaskMetrics)
   child.kill('SIGKILL')
 })
 

@@ -35,7 +35,7 @@ const { docker } = engine
 const requests: string[] = []
 /** While set, the fake Docker Hub responds to every request with this HTTP status. */
 let outage: number | undefined
-const front = createServer({ key: readFileSync(`${dir}/key`), cert: readFileSync(`${dir}/cert`) }, (incoming, response) => {
+const fakeHub = createServer({ key: readFileSync(`${dir}/key`), cert: readFileSync(`${dir}/cert`) }, (incoming, response) => {
   const { method, url, headers } = incoming
   requests.push(`${method} ${url}`)
   if (outage !== undefined) return void response.writeHead(outage).end()
@@ -47,7 +47,7 @@ const front = createServer({ key: readFileSync(`${dir}/key`), cert: readFileSync
   )
   incoming.pipe(outgoing.on('error', () => response.destroy()))
 })
-await once(front.listen(443), 'listening')
+await once(fakeHub.listen(443), 'listening')
 const peer = await createPeer({
   name: 'one',
   dir: `${dir}/peer`,
@@ -56,17 +56,17 @@ const peer = await createPeer({
 })
 t.teardown(async () => {
   await peer.stop()
-  front.close().closeAllConnections()
+  fakeHub.close().closeAllConnections()
 })
 const { services, images } = peer
 const skein = cliOf(`${dir}/peer`)
 const wait = { wait: true }
 
-const make = (name: string, who: string) => engine.importBusybox(name, { files: { '/who': who } })
+const importLabelled = (name: string, who: string) => engine.importBusybox(name, { files: { '/who': who } })
 const who = (service: string) => runIn(engine, service, 'cat /who')
 
-async function release(name: string, version: string): Promise<string> {
-  await make(name, version)
+async function pushVersion(name: string, version: string): Promise<string> {
+  await importLabelled(name, version)
   return await publish(engine, name)
 }
 
@@ -84,7 +84,7 @@ function specOf(name: string, image: string, task: Partial<ServiceSpec['task']> 
  */
 async function untilPruned(): Promise<void> {
   const image = `${registry.address}/bait`
-  const digest = await release(image, 'bait')
+  const digest = await pushVersion(image, 'bait')
   await services.create(specOf('bait', image), wait)
   await services.remove('bait', wait)
   await eventually('the bait is removed', async () => !JSON.stringify(await engine.images()).includes(digest))
@@ -93,9 +93,9 @@ async function untilPruned(): Promise<void> {
 t.test(
   "a stranger's image on the Hub replaces neither an imported nor a built image, but a pulled tag is followed",
   async (t) => {
-    await release('shop/api', 'stranger')
-    await release('shop/web', 'stranger')
-    await make('shop/api', 'mine')
+    await pushVersion('shop/api', 'stranger')
+    await pushVersion('shop/web', 'stranger')
+    await importLabelled('shop/api', 'mine')
     await services.create(specOf('api', 'shop/api'), wait)
     t.equal(await who('api'), 'mine')
     await images.build({ context: lab.dir(), image: 'shop/web', dockerfileInline: 'FROM shop/api\nENV A=1' })
@@ -103,37 +103,40 @@ t.test(
     t.match((await images.pin(specOf('web', 'shop/web'))).task, { image: /^shop\/web$/, localImage: Object })
     t.same(requests, [], 'the Hub is not asked about a build')
 
-    await release('shop/db', 'old')
+    await pushVersion('shop/db', 'old')
     await once((await docker.pull('shop/db')).resume(), 'end')
-    const latest = await release(`${registry.address}/shop/db`, 'new')
+    const latest = await pushVersion(`${registry.address}/shop/db`, 'new')
     t.equal((await images.pin(specOf('db', 'shop/db'))).task.image, `shop/db@${latest}`)
   },
 )
 
-t.test("an app migrated from Compose keeps the engine's image, and its removal warns if Compose would run an older one", async (t) => {
-  const image = `${registry.address}/adopted`
-  await release(image, 'installed')
-  await once((await docker.pull(`${image}:latest`)).resume(), 'end')
-  await release(`${registry.address}/other`, 'published')
-  await republish('other', 'adopted')
-  const app = { image, command: 'sleep 1000', network_mode: 'host', stop_signal: 'SIGKILL' }
-  const source = { name: 'old', file: `${lab.dir()}/compose.yaml` }
-  writeFileSync(source.file, JSON.stringify({ 'x-skein-mode': 'compose', services: { app } }))
-  const up = () => peer.stacks.deploy(source, { pull: 'missing' })
-  const down = async () => (await peer.stacks.remove('old', { keepHistory: true })).warnings
+t.test(
+  "an app migrated from Compose keeps the engine's image, and its removal warns if Compose would run an older one",
+  async (t) => {
+    const image = `${registry.address}/adopted`
+    await pushVersion(image, 'installed')
+    await once((await docker.pull(`${image}:latest`)).resume(), 'end')
+    await pushVersion(`${registry.address}/other`, 'published')
+    await republish('other', 'adopted')
+    const app = { image, command: 'sleep 1000', network_mode: 'host', stop_signal: 'SIGKILL' }
+    const source = { name: 'old', file: `${lab.dir()}/compose.yaml` }
+    writeFileSync(source.file, JSON.stringify({ 'x-skein-mode': 'compose', services: { app } }))
+    const up = () => peer.stacks.deploy(source, { pull: 'missing' })
+    const down = async () => (await peer.stacks.remove('old', { keepHistory: true })).warnings
 
-  await up()
-  t.equal(await who('old_app'), 'installed')
-  t.equal(await down(), undefined)
-  await peer.stacks.pull(source)
-  await up()
-  t.equal(await who('old_app'), 'published')
-  t.match(await down(), [/Docker has another image under .*adopted .*docker compose pull/])
-})
+    await up()
+    t.equal(await who('old_app'), 'installed')
+    t.equal(await down(), undefined)
+    await peer.stacks.pull(source)
+    await up()
+    t.equal(await who('old_app'), 'published')
+    t.match(await down(), [/Docker has another image under .*adopted .*docker compose pull/])
+  },
+)
 
 t.test("a user's image that a kept version needs outlasts a rebuild and `docker image prune`", async (t) => {
   await eventually('the image is held', async () => (await docker.getImage('shop/api').inspect()).RepoTags.length > 1)
-  await make('shop/api', 'rebuilt')
+  await importLabelled('shop/api', 'rebuilt')
   await services.update('api', () => specOf('api', 'shop/api'), wait)
   t.equal(await who('api'), 'rebuilt')
   await docker.pruneImages()
@@ -156,8 +159,8 @@ t.test('a registry outage blocks no deploy or rollback whose image the cluster h
     writeFileSync(`${dir}/stack.json`, JSON.stringify({ services: { app } }))
     return skein(`stack deploy -c ${dir}/stack.json ${stack}`)
   }
-  await release('shop/app:1', 'first')
-  await release('shop/app:2', 'second')
+  await pushVersion('shop/app:1', 'first')
+  await pushVersion('shop/app:2', 'second')
   await deploy('a', 'shop/app:1', 1)
   await deploy('a', 'shop/app:2', 1)
   requests.length = 0
@@ -184,7 +187,7 @@ t.test('a registry outage blocks no deploy or rollback whose image the cluster h
   t.match(await skein('service update a_app --image shop/app:1'), { code: 0, text: /warning: .*HTTP 503/ }, 'a kept version')
   t.equal(await who('a_app'), 'first')
   t.match(await deploy('a', 'shop/app:3', 1), { code: 1, text: /a_app was not changed/ })
-  await make('shop/app:1', 'rebuilt')
+  await importLabelled('shop/app:1', 'rebuilt')
   t.match(await deploy('a', 'shop/app:1', 1), { code: 0 })
   t.equal(await who('a_app'), 'rebuilt', 'a rebuild replaces the digest')
   for (const name of ['a_app', 'b_app']) await services.remove(name, wait)

@@ -29,7 +29,7 @@ await one.importBusybox('base:1')
 const dir = lab.dir()
 const manager = await createPeer({ name: 'm', dir: join(dir, 'm'), listen: '127.0.0.1:0' })
 /** The nodes that received the password, in any kind of call. */
-const informed = new Set<string>()
+const nodesWithPassword = new Set<string>()
 const first = await startWorker('one', one)
 const second = await startWorker('two', two)
 t.teardown(async () => {
@@ -42,7 +42,8 @@ async function startWorker(name: string, { socket }: TestEngine) {
   const driver = dockerDriver({ socket })
   const store = driver.store as NonNullable<typeof driver.store>
   const seen = <T>(value: T): T => {
-    if (JSON.stringify(value ?? '', (key, part: unknown) => (key === 'data' ? '' : part)).includes(password)) informed.add(name)
+    if (JSON.stringify(value ?? '', (key, part: unknown) => (key === 'data' ? '' : part)).includes(password))
+      nodesWithPassword.add(name)
     return value
   }
   const calls = Object.entries(store.calls).map(([method, call]) => [
@@ -106,7 +107,7 @@ async function build(image: string, version: string | Buffer, dockerfileInline =
   return await images.build({ context, image, dockerfileInline }).finally(() => nodes.activate('two'))
 }
 
-const has = ({ docker }: TestEngine, image: string): Promise<boolean> =>
+const hasImage = ({ docker }: TestEngine, image: string): Promise<boolean> =>
   docker
     .getImage(image)
     .inspect()
@@ -129,10 +130,10 @@ t.test('a login is checked with the registry', async (t) => {
 t.test('replicas keep the digest of the deploy when the tag moves, and only a node that pulls gets the password', async (t) => {
   const v1 = await build(app, 'v1')
   t.match(v1, { isPushed: true, nodeName: 'one', image: /:latest@sha256:/ })
-  informed.clear()
+  nodesWithPassword.clear()
   t.equal((await services.create(specOf('web', { image: app }, undefined, { mode: { replicas: 2 } }))).spec.task.image, v1.image)
   t.same(await printed('web', 2), ['v1', 'v1'])
-  t.same([...informed], ['two'], 'the builder has the image already')
+  t.same([...nodesWithPassword], ['two'], 'the builder has the image already')
   const v2 = await build(app, 'v2')
   await services.scale('web', 3)
   t.same(await printed('web', 3), ['v1', 'v1', 'v1'])
@@ -149,12 +150,15 @@ t.test('replicas keep the digest of the deploy when the tag moves, and only a no
   await services.create(specOf('other', { image: other.image }, undefined, on(second)))
   await tasksIn('running', 'other')
   await services.remove('other')
-  await eventually('the unneeded image is removed', async () => !(await has(two, other.image)))
-  t.ok(await has(two, v1.image), 'the previous version keeps its image')
+  await eventually('the unneeded image is removed', async () => !(await hasImage(two, other.image)))
+  t.ok(await hasImage(two, v1.image), 'the previous version keeps its image')
   await services.remove('web')
   await eventually('the second engine is empty', async () => (await two.images()).length === 0)
-  await eventually('the built images are removed', async () => !(await has(one, v1.image)) && !(await has(one, v2.image)))
-  t.ok(await has(one, 'base:1'), 'an imported image stays')
+  await eventually(
+    'the built images are removed',
+    async () => !(await hasImage(one, v1.image)) && !(await hasImage(one, v2.image)),
+  )
+  t.ok(await hasImage(one, 'base:1'), 'an imported image stays')
 })
 
 t.test('a slow pull reports its progress', async (t) => {

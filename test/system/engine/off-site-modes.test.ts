@@ -31,7 +31,7 @@ await peer.services.create(
   { wait: true },
 )
 const sh = (lines: string) => shellIn(peer, 'app', lines)
-const printing = (lines: string, more = {}) => ({ mode: 'command', command: ['sh', '-c', lines], ...more }) as const
+const commandMode = (lines: string, more = {}) => ({ mode: 'command', command: ['sh', '-c', lines], ...more }) as const
 const restore = (name: string) => peer.rebuild.restoreVolume(name, target, { force: true })
 
 /** Runs a backup with these modes, by mount target. The other mounts are skipped. */
@@ -51,7 +51,10 @@ t.test('one service mixes modes, and its hook runs for the paused and the live v
 
 t.test('a file and a subdirectory are restored with the owners of their directories', async (t) => {
   await sh('mkdir -m 750 /host/sub; echo rows > /host/sub/a; chown 70 /host/sub; chown 71 /one')
-  await backUp({ '/one': printing('echo dump', { file: 'dump.sql' }), '/host': printing('tar -cC /host/sub a', { path: 'sub' }) })
+  await backUp({
+    '/one': commandMode('echo dump', { file: 'dump.sql' }),
+    '/host': commandMode('tar -cC /host/sub a', { path: 'sub' }),
+  })
   await sh('rm -r /host/sub')
   await restore('one')
   await restore(host)
@@ -59,17 +62,17 @@ t.test('a file and a subdirectory are restored with the owners of their director
 })
 
 t.test('two backups run their commands in turn', async (t) => {
-  await backUp({ '/one': printing('mkdir /tmp/lock && sleep 2 && rmdir /tmp/lock && tar -cC /one .') })
+  await backUp({ '/one': commandMode('mkdir /tmp/lock && sleep 2 && rmdir /tmp/lock && tar -cC /one .') })
   await t.resolves(Promise.all([peer.backups.run(target), peer.backups.run(target)]))
 })
 
 t.test('a bad command makes the backup incomplete, and leaves no process', async (t) => {
   const cases = [
-    [printing('tar -cC /one .; echo no access >&2; exit 3'), /exited with code 3: no access/],
-    [printing('true'), /printed nothing/],
-    [printing('yes'), /cannot be restored/],
-    [printing('tar -cC /one .', { path: 'typo' }), /\/one\/typo is not a directory/],
-    [printing('sleep 777 | cat; sleep 777', { timeoutMs: 4_000 }), /did not finish within/],
+    [commandMode('tar -cC /one .; echo no access >&2; exit 3'), /exited with code 3: no access/],
+    [commandMode('true'), /printed nothing/],
+    [commandMode('yes'), /cannot be restored/],
+    [commandMode('tar -cC /one .', { path: 'typo' }), /\/one\/typo is not a directory/],
+    [commandMode('sleep 777 | cat; sleep 777', { timeoutMs: 4_000 }), /did not finish within/],
   ] as const
   for (const [mode, message] of cases)
     await t.rejects(backUp({ '/one': mode }), { message, detail: { reason: 'backup-incomplete' } })
@@ -80,9 +83,9 @@ t.test('a bad command makes the backup incomplete, and leaves no process', async
 
 t.test('an archive that does not fit its mount fails the backup, and only a named backup restores it', async (t) => {
   await sh('mkdir /one/pg; echo 17 > /one/pg/PG_VERSION')
-  t.match(await backUp({ '/one': printing('tar -cC "$SKEIN_BACKUP_DIR" .', { path: 'pg' }) }), { volumes: ['one'] })
+  t.match(await backUp({ '/one': commandMode('tar -cC "$SKEIN_BACKUP_DIR" .', { path: 'pg' }) }), { volumes: ['one'] })
   await sh('echo 18 > /one/pg/PG_VERSION')
-  await t.rejects(backUp({ '/one': printing('tar -cC /one/pg .') }), {
+  await t.rejects(backUp({ '/one': commandMode('tar -cC /one/pg .') }), {
     message: /restored as \/one\/PG_VERSION.*set path/,
     detail: { reason: 'backup-incomplete' },
   })

@@ -57,7 +57,7 @@ async function fileIn(name: string, file: string): Promise<string> {
     .trim()
 }
 
-const hasNoCopies = () =>
+const untilSnapshotsAreGone = () =>
   eventually('the temporary copies are gone', async () => {
     const { Volumes } = await engine.docker.listVolumes()
     return !Volumes.some(({ Name }) => Name.startsWith('skein-copy-')) && (await peer.volumes.transfers()).items.length === 0
@@ -87,8 +87,8 @@ t.test('a backup holds every volume that is bound to a node, and those of one se
     [`${host}/outer/inner/f`, `${engine.dir}/data/volumes/wal/_data/n`].every((file) => existsSync(file)),
   )
   await peer.services.scale('files', 0, wait)
-  const isUnsaved = async () => (await peer.doctor()).findings.find(({ check }) => check === 'backups')?.text
-  t.match(await isUnsaved(), /no off-site backup holds .*rows/)
+  const backupFinding = async () => (await peer.doctor()).findings.find(({ check }) => check === 'backups')?.text
+  t.match(await backupFinding(), /no off-site backup holds .*rows/)
 
   const { code, text } = await skein(['backup', '--to', target.url])
   t.equal(code, 0, text)
@@ -109,8 +109,8 @@ t.test('a backup holds every volume that is bound to a node, and those of one se
   t.equal(await fileIn('wal', 'dump'), 'dumped')
   t.equal(await fileIn('posts', 'f'), 'posts')
   t.equal(await fileIn(`${host}/outer@files.1`, 'inner/f'), 'inner')
-  t.match(await isUnsaved(), /^no off-site backup holds (\/spool of agent|\/host of files|, ){3}$/)
-  await hasNoCopies()
+  t.match(await backupFinding(), /^no off-site backup holds (\/spool of agent|\/host of files|, ){3}$/)
+  await untilSnapshotsAreGone()
 })
 
 t.test('a backup whose hook fails names the missing volumes, and does not become the last good backup', async (t) => {
@@ -123,7 +123,7 @@ t.test('a backup whose hook fails names the missing volumes, and does not become
   t.same((await peer.backups.status()).lastGood, lastGood)
   t.equal((await peer.volumes.get('rows')).restorePoints?.length, 1)
   t.equal((await peer.namespace('team').volumes.get('posts')).restorePoints?.length, 2, 'it counts for the volumes that it holds')
-  await hasNoCopies()
+  await untilSnapshotsAreGone()
 })
 
 t.test('the temporary snapshot of a killed backup command is discarded', async (t) => {
@@ -132,7 +132,7 @@ t.test('the temporary snapshot of a killed backup command is discarded', async (
   await eventually('it copies', async () => (await peer.volumes.transfers()).items.length > 0)
   child.kill('SIGKILL')
   await once(child, 'exit')
-  await hasNoCopies()
+  await untilSnapshotsAreGone()
   t.match(await listBackups({ url: 's3://vault', s3: standIn.s3 }), [{ state: 'unfinished' }])
 })
 
@@ -145,7 +145,7 @@ t.test('the leader writes, verifies and removes scheduled backups on the real se
   )
   t.type((await peer.backups.status()).schedule?.verifiedAt, Date)
   await peer.backups.unschedule()
-  await hasNoCopies()
+  await untilSnapshotsAreGone()
   t.match(readFileSync(`${rclone.dir}/shop's (new) a+b&c/ü/skein-marker`, 'utf8'), /^[-0-9a-f]{36}\n$/)
 })
 

@@ -18,17 +18,20 @@ import { enterLab, eventually, type TestEngine } from '../../support/engine.js'
 import { upInLab } from '../../support/lab-peer.js'
 
 const lab = await enterLab()
-const [near, far] = await Promise.all([lab.startEngine(), lab.addMachine().startEngine({ diskBytes: 256 * 1024 ** 2 })])
-const declared = ['/image', '/named/inner']
-await near.importBusybox('store:1', { changes: declared.map((path) => `VOLUME ${path}`) })
-for await (const _ of await far.docker.loadImage(await near.docker.getImage('store:1').get()));
+const [managerEngine, workerEngine] = await Promise.all([
+  lab.startEngine(),
+  lab.addMachine().startEngine({ diskBytes: 256 * 1024 ** 2 }),
+])
+const imageVolumePaths = ['/image', '/named/inner']
+await managerEngine.importBusybox('store:1', { changes: imageVolumePaths.map((path) => `VOLUME ${path}`) })
+for await (const _ of await workerEngine.docker.loadImage(await managerEngine.docker.getImage('store:1').get()));
 const manager = await createPeer({
   name: 'm',
   dir: lab.dir(),
   listen: `${lab.here.address}:0`,
-  drivers: [dockerDriver({ socket: near.socket })],
+  drivers: [dockerDriver({ socket: managerEngine.socket })],
 })
-const worker = await upInLab(far, 'w', ['--join', await manager.invite('worker')])
+const worker = await upInLab(workerEngine, 'w', ['--join', await manager.invite('worker')])
 t.teardown(async () => {
   await worker.end('SIGKILL')
   await manager.stop()
@@ -66,9 +69,9 @@ t.test('each operation keeps or loses each kind of storage as fateOf predicts', 
     { type: 'tmpfs', target: '/scratch' },
   ]
   const spec = { ...specOf('all', mounts), labels: { [modeLabels.mode]: 'compose' } }
-  const locations = storageLocationsOf(resolveServiceSpec(spec).resolved, declared)
+  const locations = storageLocationsOf(resolveServiceSpec(spec).resolved, imageVolumePaths)
   await createOn('m', spec)
-  const [container] = await near.docker.listContainers({ filters: { label: ['skein.service.name=all'] } })
+  const [container] = await managerEngine.docker.listContainers({ filters: { label: ['skein.service.name=all'] } })
   const mounted = container?.Mounts.map(({ Destination }) => Destination).filter((path) => !path.startsWith('/run/'))
   t.same(mounted?.sort(), locations.map(({ target }) => target).sort(), 'every mount of the engine appears once')
   const steps: Partial<Record<DataOperation, () => Promise<unknown>>> = {
@@ -128,12 +131,12 @@ t.test('retired volumes are deleted when the disk fills up, and an event names t
   await sh('cache', 'head -c 10000000 /dev/urandom > /image/token')
   await services.remove('cache')
   const { id } = await eventually('it is retired', async () => (await retired()).find(({ sizeBytes }) => sizeBytes > 1e6))
-  const filler = `${far.dir}/data/filler`
+  const filler = `${workerEngine.dir}/data/filler`
   mkdirSync(filler)
   writeFileSync(`${filler}/big`, Buffer.alloc(170 * 1024 ** 2, 1))
   await eventually(
     'the node deletes it',
-    async () => !tokensOn(far).includes('skein-') || !(await retired()).some((each) => each.id === id),
+    async () => !tokensOn(workerEngine).includes('skein-') || !(await retired()).some((each) => each.id === id),
   )
   rmSync(filler, { recursive: true })
   await eventually('an event names it', async () => {
@@ -146,7 +149,7 @@ t.test('retired volumes are deleted when the disk fills up, and an event names t
 t.test('a purge erases the volumes of slots, also the retired ones', async (t) => {
   await manager.namespaces.create({ name: 'shop' })
   const shop = manager.namespace('shop')
-  process.env.DOCKER_HOST = `unix://${near.socket}`
+  process.env.DOCKER_HOST = `unix://${managerEngine.socket}`
   await shop.images.push('store:1')
   for (const name of ['one', 'two']) {
     await shop.services.create(specOf(name, [{ type: 'volume', target: '/anonymous' }]), wait)
@@ -158,7 +161,7 @@ t.test('a purge erases the volumes of slots, also the retired ones', async (t) =
     async () => (await shop.volumes.copies({ retired: true })).items.filter(({ sizeBytes }) => sizeBytes > 0).length === 2,
   )
   await manager.namespaces.remove('shop', { purge: true })
-  t.notMatch(tokensOn(near) + tokensOn(far), /skein-ns\.shop/)
+  t.notMatch(tokensOn(managerEngine) + tokensOn(workerEngine), /skein-ns\.shop/)
 })
 
 t.test('`docker volume prune` spares the volumes of a stopped service, and skein can still remove them', async (t) => {
@@ -166,10 +169,10 @@ t.test('`docker volume prune` spares the volumes of a stopped service, and skein
     { type: 'volume', source: 'kept', target: '/named' },
     { type: 'volume', target: '/anonymous' },
   ]
-  const paths = ['/named', '/anonymous', ...declared]
-  const holders = () => near.docker.listContainers({ all: true, filters: { label: ['skein.holds'] } })
-  const hasAll = Number((await near.docker.version()).ApiVersion) >= 1.42
-  const prune = () => near.docker.pruneVolumes({ filters: hasAll ? { all: ['true'] } : {} })
+  const paths = ['/named', '/anonymous', ...imageVolumePaths]
+  const holders = () => managerEngine.docker.listContainers({ all: true, filters: { label: ['skein.holds'] } })
+  const hasAll = Number((await managerEngine.docker.version()).ApiVersion) >= 1.42
+  const prune = () => managerEngine.docker.pruneVolumes({ filters: hasAll ? { all: ['true'] } : {} })
   await createOn('m', { ...specOf('resting', mounts), labels: { [modeLabels.mode]: 'compose' } })
   await sh('resting', paths.map((path) => `echo ${path} > ${path}/kept`).join('; '))
   await services.stop('resting', wait)

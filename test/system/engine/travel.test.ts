@@ -78,7 +78,7 @@ t.test('a built image runs on other hosts, and a rollback works after the buildi
   await eventually('the lost copies are made again', async () => (await laptop.images.list()).items[0]?.copies === 2)
 })
 
-async function addForeignImage(): Promise<void> {
+async function addWrongPlatformImage(): Promise<void> {
   if (await b.hasContainerdStore()) return await b.importBusybox('foreign', { platform: 'linux/s390x' })
   // An import by Docker 20.10 ignores the architecture.
   const root = lab.dir()
@@ -91,7 +91,7 @@ async function addForeignImage(): Promise<void> {
 }
 
 t.test('a client that is no peer pushes an image into its namespace, unless its platform is wrong', async (t) => {
-  await addForeignImage()
+  await addWrongPlatformImage()
   t.match(await skein(`image push foreign --docker ${b.socket}`), { text: /wrong platform: it is built for linux\/s390x/ })
 
   await b.importBusybox('tool:1', { files: { '/version': 'pushed' } })

@@ -14,7 +14,7 @@ t.setTimeout(900_000)
 const engine = await lab.startEngine({ flags: ['--live-restore'] })
 await engine.importBusybox()
 const peer = await startPeer(t, { dir: lab.dir(), drivers: [dockerDriver({ socket: engine.socket })] })
-const signs = lab.dir()
+const triggerDir = lab.dir()
 const monitorMs = 10_000
 const outageMs = 30_000
 
@@ -29,13 +29,13 @@ for (const [name, outage, fault, more] of [
   ['frozen', freeze, 'exit 1', {}],
 ] as const)
   await t.test(`${name}: the rollout waits for the engine, and then rolls back`, { timeout: 280_000 }, async (t) => {
-    const mounts = [{ type: 'bind', source: signs, target: '/signs', readOnly: true }] as const
+    const mounts = [{ type: 'bind', source: triggerDir, target: '/signs', readOnly: true }] as const
     const specOf = (script: string): ServiceSpec => ({
       name,
       task: { image: 'busybox', command: ['sh', '-c', script], mounts, stopGraceMs: 1_000, ...more },
       update: { monitorMs, order: name === 'self-fencing' ? 'stop-first' : 'start-first' },
     })
-    rmSync(join(signs, 'break'), { force: true })
+    rmSync(join(triggerDir, 'break'), { force: true })
     await peer.services.create(specOf('sleep 999'), { wait: true })
     const broken = specOf(`until [ -e /signs/break ]; do sleep .2; done; ${fault}`)
     const deployed = peer.services.update(name, () => broken, { wait: true }).catch((error: unknown) => error)
@@ -46,7 +46,7 @@ for (const [name, outage, fault, more] of [
     )
     await outage.begin()
     try {
-      writeFileSync(join(signs, 'break'), '')
+      writeFileSync(join(triggerDir, 'break'), '')
       // The length of the outage is the input of this test.
       await new Promise((resolve) => setTimeout(resolve, outageMs))
       t.match((await peer.services.get(name)).rollout, { phase: 'updating', done: 0, reason: /can be observed again/ })

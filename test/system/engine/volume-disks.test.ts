@@ -43,13 +43,13 @@ async function containerOf(name: string): Promise<string | undefined> {
   return (await engine.docker.listContainers({ filters: { label: [`skein.service.name=${name}`] } }))[0]?.Id
 }
 
-const listed = (text: string) =>
+const untilProblemListed = (text: string) =>
   eventually(text, async () => (await peer.problems()).items.some(({ title }) => title.includes(text)))
 const team = peer.namespace('team')
-const waits = (task: string, reason: RegExp) =>
+const untilWaitingWith = (task: string, reason: RegExp) =>
   eventually(`${task} waits`, async () => reason.test((await team.tasks.why(task).catch(() => undefined))?.text ?? ''))
 /** The container of a well-behaved service, which none of the tests may disturb. */
-let quiet: string | undefined
+let quietContainer: string | undefined
 
 t.test('the volumes of an earlier namespace of the same name are reported, and adopted only on request', async (t) => {
   await engine.docker.createVolume({ Name: 'skein-ns.team.earlier00000.quiet' })
@@ -60,15 +60,15 @@ t.test('the volumes of an earlier namespace of the same name are reported, and a
   await peer.namespaces.create({ name: 'team', adopt: 'earlier00000', quota: { volumeBytes: 5 * mebibyte } })
   await team.images.push('busybox')
   await team.services.create(service('quiet'), wait)
-  quiet = await containerOf('quiet')
+  quietContainer = await containerOf('quiet')
   await eventually('the task has written', async () => existsSync(`${disk}/volumes/skein-ns.team.earlier00000.quiet/_data/begun`))
 })
 
 t.test('over the quota only the writer stops, and it returns after a clean-up', async (t) => {
   await team.services.create(service('uploads', 'fallocate -l 8M /data/big'))
-  await waits('uploads.1', /hold 8 MiB, and its quota volumeBytes is 5 MiB; delete files with/)
+  await untilWaitingWith('uploads.1', /hold 8 MiB, and its quota volumeBytes is 5 MiB; delete files with/)
   t.equal((await team.volumes.get('uploads')).sizeBytes, 8 * mebibyte)
-  await listed('Namespace team is over its quota volumeBytes')
+  await untilProblemListed('Namespace team is over its quota volumeBytes')
   await t.rejects(
     team.volumes.import('more', [spawnSync('tar', ['-c', '-C', `${disk}/volumes`, 'metadata.db']).stdout]),
     /over the quota volumeBytes/,
@@ -81,7 +81,7 @@ t.test('over the quota only the writer stops, and it returns after a clean-up', 
   client.close()
   await team.services.run('uploads', ['rm', '/data/big'])
   await eventually('the writer is back', async () => (await team.services.get('uploads')).running === 1)
-  t.equal(await containerOf('quiet'), quiet)
+  t.equal(await containerOf('quiet'), quietContainer)
   await peer.namespaces.update('team', { quota: { volumeBytes: null } })
 })
 
@@ -92,11 +92,11 @@ t.test('a task that fills the disk is killed, and its successor waits for space'
   )
   const reader = await containerOf('reader')
   await team.services.create(service('filler', 'for n in $(seq 28); do head -c 10485760 /dev/zero >> /data/big; sleep 0.1; done'))
-  await waits('filler.1', /its service was filling the node's disk/)
-  await listed('team/filler was filling the disk of m')
+  await untilWaitingWith('filler.1', /its service was filling the node's disk/)
+  await untilProblemListed('team/filler was filling the disk of m')
   await team.services.run('filler', ['rm', '/data/big'])
   await eventually('the filler is back', async () => (await team.services.get('filler')).running === 1)
-  t.same([await containerOf('quiet'), await containerOf('reader')], [quiet, reader])
+  t.same([await containerOf('quiet'), await containerOf('reader')], [quietContainer, reader])
 })
 
 t.test('a snapshot gets a metadata volume, and is no longer listed once its own volume is deleted', async (t) => {
@@ -129,8 +129,8 @@ t.test('a peer that cannot write stops, but leaves its ports and containers runn
   t.match(await peer.ended, { code: 'ERR_SKEIN_STORAGE' })
   t.equal(await page(), 'open\n')
   rmSync(`${disk}/junk`)
-  t.same([await containerOf('quiet'), await containerOf('fenced')], [quiet, undefined])
+  t.same([await containerOf('quiet'), await containerOf('fenced')], [quietContainer, undefined])
   peer = await start()
   await eventually('the fenced task is replaced', async () => (await containerOf('fenced')) !== undefined)
-  t.equal(await containerOf('quiet'), quiet)
+  t.equal(await containerOf('quiet'), quietContainer)
 })

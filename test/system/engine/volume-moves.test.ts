@@ -11,19 +11,22 @@ import { enterLab, eventually, type TestEngine } from '../../support/engine.js'
 import { cliFile, upInLab } from '../../support/lab-peer.js'
 
 const lab = await enterLab()
-const [near, far] = await Promise.all([lab.startEngine(), lab.addMachine().startEngine({ diskBytes: 96 * 1024 ** 2 })])
-await near.importBusybox()
-for await (const _ of await far.docker.loadImage(await near.docker.getImage('busybox').get()));
-await near.importBusybox('store:1', { changes: ['VOLUME /lib/db/data'] })
-for await (const _ of await far.docker.loadImage(await near.docker.getImage('store:1').get()));
+const [managerEngine, workerEngine] = await Promise.all([
+  lab.startEngine(),
+  lab.addMachine().startEngine({ diskBytes: 96 * 1024 ** 2 }),
+])
+await managerEngine.importBusybox()
+for await (const _ of await workerEngine.docker.loadImage(await managerEngine.docker.getImage('busybox').get()));
+await managerEngine.importBusybox('store:1', { changes: ['VOLUME /lib/db/data'] })
+for await (const _ of await workerEngine.docker.loadImage(await managerEngine.docker.getImage('store:1').get()));
 const dir = lab.dir()
 const manager = await createPeer({
   name: 'm',
   dir,
   listen: `${lab.here.address}:0`,
-  drivers: [dockerDriver({ socket: near.socket })],
+  drivers: [dockerDriver({ socket: managerEngine.socket })],
 })
-const worker = await upInLab(far, 'w', ['--join', await manager.invite('worker')])
+const worker = await upInLab(workerEngine, 'w', ['--join', await manager.invite('worker')])
 t.teardown(async () => {
   await worker.end('SIGKILL')
   await manager.stop()
@@ -54,24 +57,24 @@ t.test('a move keeps every line and every property of the files, and leaves noth
   await nodes.activate('w')
   const fill =
     'mkdir d; echo one > f; ln f d/g; ln -s /etc/passwd l; mkfifo p; truncate -s 200M sparse; echo end >> sparse; chown -h 70:71 f d l; chmod 4750 f; touch -hd 2001-02-03 f d l'
-  sh(fill, pathOf(near, 'rows'))
-  expected = listing(pathOf(near, 'rows'))
+  sh(fill, pathOf(managerEngine, 'rows'))
+  expected = listing(pathOf(managerEngine, 'rows'))
 
-  await far.docker.createVolume({ Name: 'rows' })
+  await workerEngine.docker.createVolume({ Name: 'rows' })
   await t.rejects(volumes.move('rows', 'w'), /w already has a volume rows/)
-  await far.docker.getVolume('rows').remove()
-  sh('head -c 100M /dev/zero > big', pathOf(near, 'rows'))
+  await workerEngine.docker.getVolume('rows').remove()
+  sh('head -c 100M /dev/zero > big', pathOf(managerEngine, 'rows'))
   await t.rejects(volumes.move('rows', 'w', wait), /has failed: w: the disk is full/)
-  sh('rm big', pathOf(near, 'rows'))
+  sh('rm big', pathOf(managerEngine, 'rows'))
 
   t.match(await volumes.move('rows', 'w', wait), { phase: 'done', from: 'm', to: 'w' })
-  t.equal(listing(pathOf(far, 'rows')), expected)
-  const lines = linesIn(pathOf(far, 'rows'))
+  t.equal(listing(pathOf(workerEngine, 'rows')), expected)
+  const lines = linesIn(pathOf(workerEngine, 'rows'))
   t.same(
     lines,
     Array.from(lines, (_line, index) => index + 1),
   )
-  t.notOk(existsSync(pathOf(near, 'rows')))
+  t.notOk(existsSync(pathOf(managerEngine, 'rows')))
 })
 
 t.test('a volume exported from a running task can be imported, and a bad archive changes nothing', async (t) => {
@@ -84,7 +87,7 @@ t.test('a volume exported from a running task can be imported, and a bad archive
   await t.rejects(volumes.import('again', [readFileSync(file)], { to: 'm' }), /the link "\.\/l" leads outside its directory/)
   const line = `gzip -1 < ${file} | "${process.execPath}" ${cliFile} volume import again --to m --outside-links --dir ${dir}`
   await new Promise((resolve, reject) => execFile('sh', ['-c', line], (error) => (error ? reject(error) : resolve(null))))
-  t.equal(listing(pathOf(near, 'again')), expected)
+  t.equal(listing(pathOf(managerEngine, 'again')), expected)
 
   const full = await buffer(volumes.export('again'))
   writeFileSync(`${file}.part`, full)
@@ -97,22 +100,22 @@ t.test('an import takes the output of a program that ends at once, and reports a
   const source = lab.dir()
   writeFileSync(`${source}/f`, 'small')
   await volumes.import('small', spawn('tar', ['-c', '-C', source, '.']).stdout, { to: 'm' })
-  t.equal(readFileSync(`${pathOf(near, 'small')}/f`, 'utf8'), 'small')
+  t.equal(readFileSync(`${pathOf(managerEngine, 'small')}/f`, 'utf8'), 'small')
   await t.rejects(volumes.import('small', createReadStream(`${source}/none`), { force: true }), /ENOENT/)
   for (const { id } of (await volumes.copies()).items) await volumes.discard(id)
 })
 
 t.test('a snapshot that was damaged on its node is not restored', async (t) => {
   const { id } = await volumes.copy('small', wait)
-  sh('printf smell > 0/f', pathOf(far, `skein-copy-${id}`))
+  sh('printf smell > 0/f', pathOf(workerEngine, `skein-copy-${id}`))
   await t.rejects(volumes.restore('small', { force: true, wait: true }), new RegExp(`the snapshot ${id} on w .* damaged`))
-  t.equal(sh('cat f', pathOf(near, 'small')), 'small')
+  t.equal(sh('cat f', pathOf(managerEngine, 'small')), 'small')
   await volumes.discard(id)
 })
 
 t.test('an export fails if its volume is restored meanwhile', async (t) => {
   const archive = await buffer(volumes.export('small'))
-  sh('head -c 64M /dev/zero > big', pathOf(near, 'small'))
+  sh('head -c 64M /dev/zero > big', pathOf(managerEngine, 'small'))
   const stalled = volumes.export('small')[Symbol.asyncIterator]()
   await stalled.next()
   await volumes.import('small', [archive], { force: true })
@@ -129,11 +132,11 @@ t.test("a move takes the image's VOLUME inside a mount along, and names the ACLs
   await nodes.pause('w')
   await services.create({ ...db, name: 'store', task: { image: 'store:1', command, stopGraceMs: 0, mounts } }, wait)
   await nodes.activate('w')
-  await eventually('it has written', async () => seenOn(near) === 'start\n')
-  sh('umask 77; touch é.pdf; setfacl -m u:33:rw é.pdf', pathOf(near, 'outer'))
+  await eventually('it has written', async () => seenOn(managerEngine) === 'start\n')
+  sh('umask 77; touch é.pdf; setfacl -m u:33:rw é.pdf', pathOf(managerEngine, 'outer'))
   t.match(await volumes.move('outer', 'w', wait), { omissions: [/ACLs or extended attributes of "\.\/é\.pdf" are not kept/] })
-  await eventually('it goes on with its rows', async () => seenOn(far) === 'start\nstart\n')
-  t.equal(sh('stat -c %a é.pdf', pathOf(far, 'outer')), '600\n')
+  await eventually('it goes on with its rows', async () => seenOn(workerEngine) === 'start\nstart\n')
+  t.equal(sh('stat -c %a é.pdf', pathOf(workerEngine, 'outer')), '600\n')
   await services.remove('store')
 })
 
@@ -158,15 +161,15 @@ t.test('on a small disk an archive that is too large is refused, and a forced im
   const source = lab.dir()
   const archiveOf = (script: string) => spawn('sh', ['-c', `${script}; tar -c .`], { cwd: source }).stdout
   await volumes.import('tight', archiveOf('echo first > f'), { to: 'w' })
-  sh('head -c 60M /dev/zero > big', pathOf(far, 'tight'))
+  sh('head -c 60M /dev/zero > big', pathOf(workerEngine, 'tight'))
   await t.rejects(
     volumes.import('tight', [await buffer(archiveOf('head -c 40M /dev/zero > f'))], { force: true }),
     /the disk is full/,
   )
-  t.same([sh('ls; cat f', pathOf(far, 'tight')), (await volumes.copies()).items], ['big\nf\nfirst\n', []])
+  t.same([sh('ls; cat f', pathOf(workerEngine, 'tight')), (await volumes.copies()).items], ['big\nf\nfirst\n', []])
   const { warnings, undo } = await volumes.import('tight', archiveOf('echo second > f'), { force: true })
   t.match(warnings, [/cannot be undone: w needs .* more disk space/])
-  t.same([sh('ls; cat f', pathOf(far, 'tight')), undo], ['f\nsecond\n', undefined])
+  t.same([sh('ls; cat f', pathOf(workerEngine, 'tight')), undo], ['f\nsecond\n', undefined])
 })
 
 t.test('after its host is lost, a task suggests the newest snapshot, which is restored only on request', async (t) => {
@@ -177,13 +180,13 @@ t.test('after its host is lost, a task suggests the newest snapshot, which is re
   await eventually('the copy is offered', async () =>
     /the newest snapshot of the volume rows is \d+ s old, on m: `skein volume restore rows`/.test((await tasks.why('db.1')).text),
   )
-  t.notOk(existsSync(pathOf(near, 'rows')))
+  t.notOk(existsSync(pathOf(managerEngine, 'rows')))
   t.match(await volumes.restore('rows', wait), { phase: 'done', to: 'm' })
-  t.equal(readFileSync(`${pathOf(near, 'rows')}/dump`, 'utf8'), 'dumped\n')
+  t.equal(readFileSync(`${pathOf(managerEngine, 'rows')}/dump`, 'utf8'), 'dumped\n')
   t.match((await volumes.copies()).items, [{ kind: 'replaced', nodeName: 'w' }, { kind: 'copy' }])
 
   await t.rejects(volumes.restore('rows'), /replace its data with --force/)
-  sh('rm dump', pathOf(near, 'rows'))
+  sh('rm dump', pathOf(managerEngine, 'rows'))
   await volumes.restore('rows', { ...wait, force: true })
-  t.ok(existsSync(`${pathOf(near, 'rows')}/dump`))
+  t.ok(existsSync(`${pathOf(managerEngine, 'rows')}/dump`))
 })

@@ -78,11 +78,11 @@ const ordersIn = async (cluster: Cluster, name: Name) => Number(await sql(cluste
 const responds = (cluster: Cluster, name: Name) =>
   eventually(`${name} responds`, () => sql(cluster, name, 'select 1').catch(() => undefined), 180_000)
 
-async function checkRestored(t: Test, cluster: Cluster, name: Name, owed = Number.NaN): Promise<void> {
+async function checkRestored(t: Test, cluster: Cluster, name: Name, ordersBeforeBackup = Number.NaN): Promise<void> {
   await responds(cluster, name)
   t.equal(await shellIn(cluster, `db_${name}`, databases[name].check), databases[name].intact, `${name} passes its own check`)
   const orders = await ordersIn(cluster, name)
-  t.ok(orders >= owed, `${name} has every order from before the backup`)
+  t.ok(orders >= ordersBeforeBackup, `${name} has every order from before the backup`)
   t.equal(await sql(cluster, name, `${order}; select n from counter`), String(orders + 1), `${name} is consistent and writable`)
 }
 
@@ -126,7 +126,9 @@ t.test('each recipe survives a restore over its data, and a rebuild', { skip: wi
     const { client, churn } = databases[name]
     return shellIn(cluster, `db_${name}`, `until [ -e /tmp/stop ]; do ${client} "${order}"; ${churn}; sleep 0.1; done`)
   })
-  const owed = await forEach((name) => eventually('orders arrive', async () => (await ordersIn(cluster, name)) || undefined))
+  const ordersBeforeBackup = await forEach((name) =>
+    eventually('orders arrive', async () => (await ordersIn(cluster, name)) || undefined),
+  )
   const since = Date.now() / 1000
   t.match(await skein(`backup --to ${url}`), 'no tasks are paused during a backup')
   const filters = { event: ['pause'] }
@@ -135,10 +137,10 @@ t.test('each recipe survives a restore over its data, and a rebuild', { skip: wi
   await t.resolves(writing, 'no transaction has failed')
 
   await forEach(async (name, at) => {
-    t.ok((await ordersIn(cluster, name)) > Number(owed[at]), `${name} was written during the backup`)
+    t.ok((await ordersIn(cluster, name)) > Number(ordersBeforeBackup[at]), `${name} was written during the backup`)
     await sql(cluster, name, 'drop table orders')
     await skein(`volume restore db_${name} --from ${url} --force`)
-    await checkRestored(t, cluster, name, owed[at])
+    await checkRestored(t, cluster, name, ordersBeforeBackup[at])
   })
   // A restored database has leftovers of its backup, which must not break the next one.
   await skein(`backup --to file://${lab.dir()}`)
@@ -149,5 +151,5 @@ t.test('each recipe survives a restore over its data, and a rebuild', { skip: wi
   await up.prints(/restored all data from \S+/, 300_000)
   const [, invitation = ''] = await up.prints(/manager: .* --join (\S+)/)
   await using rebuilt = await connect(invitation)
-  await forEach((name, at) => checkRestored(t, rebuilt, name, owed[at]))
+  await forEach((name, at) => checkRestored(t, rebuilt, name, ordersBeforeBackup[at]))
 })

@@ -20,7 +20,7 @@ t.setTimeout(850_000)
 const [here, far] = await Promise.all([lab.sharedEngine(), lab.sharedEngine('far')])
 const target = lab.dir()
 const restore = `--restore file://${target} --invite`
-const allBack = /restored all data from \S+/
+const allRestored = /restored all data from \S+/
 const volumeDir = (name: string): string => `${here.dir}/data/volumes/${name}/_data`
 
 const first = await upInLab(here, 'old', ['--label', 'disk=fast'])
@@ -55,7 +55,7 @@ async function isIntact(service: string, engine = here): Promise<boolean> {
   return (await runIn(engine, service, 'cd /data; md5sum -c whole; ls empty-start 2>/dev/null')) === 'bytes: OK'
 }
 
-const moments: Readonly<Record<string, (output: string) => boolean>> = {
+const killPoints: Readonly<Record<string, (output: string) => boolean>> = {
   'the directory is being founded': () => existsSync(join(here.dir, 'new', 'db')),
   'the peer has started': (output) => output.includes('is a manager'),
   'the plan is shown': (output) => output.includes('→'),
@@ -63,13 +63,13 @@ const moments: Readonly<Record<string, (output: string) => boolean>> = {
   'one volume is back': (output) => output.includes('restored on'),
 }
 
-for (const [moment, hasCome] of Object.entries(moments))
+for (const [moment, hasCome] of Object.entries(killPoints))
   t.test(`the same command goes on after a kill when ${moment}`, async (t) => {
     const flags = `${restore} --label disk=fast`
     const killed = startUp(t, here, 'new', flags)
     while (!hasCome(killed.output())) await sleep(2)
     await killed.kill()
-    await startUp(t, here, 'new', flags).prints(allBack)
+    await startUp(t, here, 'new', flags).prints(allRestored)
     for (const service of ['big', 'small', 'picky']) t.ok(await isIntact(service), service)
     t.match((await skeinAt(here, 'new')('volume copies --quiet')).text, /^\s*$/, 'nothing is left over')
   })
@@ -88,7 +88,7 @@ t.test('a volume waits for a node that meets its constraints, and existing data 
   startUp(t, far, 'old', `--join ${(await up.prints(/a worker: .* --join (\S+)/))[1]}`)
   t.ok(await isIntact('picky', far))
   await here.docker.getVolume('small').remove()
-  await up.prints(allBack)
+  await up.prints(allRestored)
   t.ok(await isIntact('small', far))
 })
 
@@ -109,11 +109,11 @@ const flip = (): void =>
   )
 
 // Each of these undoes its own damage when it is called again.
-for (const [fault, spoil] of Object.entries({ swapped: swap, changed: flip }))
+for (const [fault, toggleDamage] of Object.entries({ swapped: swap, changed: flip }))
   t.test(`a ${fault} object is named, and its half restored volume is not used`, async (t) => {
-    spoil()
+    toggleDamage()
     const up = startUp(t, here, 'new', `${restore} --label disk=fast`)
-    t.match((await up.prints(/big is not restored.*/).finally(spoil))[0], one.slice(target.length + 1))
+    t.match((await up.prints(/big is not restored.*/).finally(toggleDamage))[0], one.slice(target.length + 1))
     await up.prints(/another backup with skein volume restore big --from/)
     t.ok(await isIntact('small'), 'the other data returns')
     t.strictSame(await containersOf(here, 'big'), [])

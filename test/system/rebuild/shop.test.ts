@@ -70,8 +70,8 @@ t.test('one command brings the shop back on fewer hosts with other names', { ski
   const joining = ['--join', first.invite?.worker ?? '', '--label', 'zone=old']
   const oldPeers = [first, ...(await Promise.all([upInLab(h2, 'h2', joining), upInLab(h3, 'h3', joining)]))]
   t.teardown(() => Promise.all(oldPeers.map((peer) => peer.end('SIGKILL'))))
-  const old = skeinAt(h1, 'h1', s3.env)
-  t.match(await old(`stack deploy -c ${writeShop(lab.dir(), logs)} shop`), { code: 0 })
+  const skeinOnOldCluster = skeinAt(h1, 'h1', s3.env)
+  t.match(await skeinOnOldCluster(`stack deploy -c ${writeShop(lab.dir(), logs)} shop`), { code: 0 })
   {
     await using cluster = await connect(first.invite?.manager ?? '')
     const write = 'echo new > /uploads/photo; echo outer > /files/a; echo inner > /files/inner/b; echo line > /logs/log'
@@ -93,11 +93,11 @@ t.test('one command brings the shop back on fewer hosts with other names', { ski
       if ((await sql(oldHosts, `insert into orders values (${acknowledged + 1})`)) !== undefined) acknowledged++
   })()
   await eventually('orders arrive', () => acknowledged >= 10)
-  const owed = acknowledged
-  t.match(await old(`backup --to ${url}`), { code: 0 })
+  const ordersBeforeBackup = acknowledged
+  t.match(await skeinOnOldCluster(`backup --to ${url}`), { code: 0 })
   isOrdering = false
   await ordering
-  t.ok(acknowledged > owed, 'orders arrived during the run')
+  t.ok(acknowledged > ordersBeforeBackup, 'orders arrived during the run')
 
   await Promise.all(oldPeers.map((peer) => peer.end('SIGKILL')))
   await Promise.all(oldHosts.map((engine) => killContainers(engine).then(() => engine.kill())))
@@ -121,8 +121,8 @@ t.test('one command brings the shop back on fewer hosts with other names', { ski
   t.match(founder.output(), /team\/notes: restored on n\d/)
 
   const count = () =>
-    eventually('PostgreSQL answers again', () => sql(newHosts, `select count(*) from orders where id <= ${owed}`))
-  t.equal(await count(), String(owed), 'every order that was acknowledged before the run is back')
+    eventually('PostgreSQL answers again', () => sql(newHosts, `select count(*) from orders where id <= ${ordersBeforeBackup}`))
+  t.equal(await count(), String(ordersBeforeBackup), 'every order that was acknowledged before the run is back')
   const read = async (files: string) => {
     await eventually('the shop runs', async () => (await skein('task exec shop_web -- true')).code === 0)
     return (await skein(`task exec shop_web -- cat ${files}`)).text

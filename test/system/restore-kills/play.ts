@@ -32,7 +32,7 @@ type Site = Awaited<ReturnType<typeof startSite>>
 
 const copiedRows = 5_000
 
-export async function playKills(cases: readonly (readonly [Victim, Moment])[]): Promise<void> {
+export async function testKillsDuringRestore(cases: readonly (readonly [Victim, Moment])[]): Promise<void> {
   const lab = await enterLab()
   if (postgresVersion() === undefined) return void t.pass('restores of PostgreSQL', { skip: 'not installed: postgresql' })
   const site = await startSite(lab)
@@ -43,10 +43,11 @@ export async function playKills(cases: readonly (readonly [Victim, Moment])[]): 
   )
   database.marker = 'copy'
   await cluster.volumes.copy('rows', { to: 'source', wait: true })
-  for (const [victim, moment] of cases) t.test(`the ${victim} is killed in "${moment}"`, (t) => playKill(t, site, victim, moment))
+  for (const [victim, moment] of cases)
+    t.test(`the ${victim} is killed in "${moment}"`, (t) => killDuringRestore(t, site, victim, moment))
 }
 
-async function playKill(t: Test, site: Site, victim: Victim, moment: Moment): Promise<void> {
+async function killDuringRestore(t: Test, site: Site, victim: Victim, moment: Moment): Promise<void> {
   const {
     database,
     cluster: { volumes },
@@ -54,7 +55,7 @@ async function playKill(t: Test, site: Site, victim: Victim, moment: Moment): Pr
   database.marker = 'old!'
   const endWrites = await database.write()
   const begun = await volumes.restore('rows', { force: true })
-  const seen = await reach(site, begun, moment)
+  const seen = await advanceTo(site, begun, moment)
   await site.kill(victim)
   t.comment(`last seen before the kill: ${momentOf(seen)}`)
   // Once the snapshot has been fetched, the restore can finish without the source.
@@ -75,7 +76,7 @@ async function playKill(t: Test, site: Site, victim: Victim, moment: Moment): Pr
 }
 
 /** On a busy machine a short moment may pass unseen. The kill then comes in the next moment, for which the same must hold. */
-async function reach({ cluster, database }: Site, begun: VolumeTransfer, moment: Moment): Promise<VolumeTransfer> {
+async function advanceTo({ cluster, database }: Site, begun: VolumeTransfer, moment: Moment): Promise<VolumeTransfer> {
   let now = begun
   const isBefore = (goal: Moment): boolean => moments.slice(0, moments.indexOf(goal)).includes(momentOf(now) as Moment)
   const waitWhile = async (holds: () => boolean): Promise<void> => {

@@ -14,7 +14,17 @@ import { eventually } from '../../support/engine.js'
 import { cliMain, cliOf, publish } from '../../support/engine-cli.js'
 import { labAddress } from '../../support/lab.js'
 import { upInLab } from '../../support/lab-peer.js'
-import { addressOf, deploy, enterRoutedLab, type Host, server, startHost, startPair, tracesOn, who } from './hosts.js'
+import {
+  addressOf,
+  deploy,
+  enterRoutedLab,
+  type Host,
+  routingStateOn,
+  server,
+  startHost,
+  startPair,
+  whoCommand,
+} from './hosts.js'
 
 const lab = await enterRoutedLab('tcpdump')
 t.setTimeout(1_500_000)
@@ -47,7 +57,7 @@ await Promise.all([
 ])
 
 async function reaches(from: Host, to: Host, service = 'web', target = service): Promise<boolean> {
-  const response = await from.run(service, who(await addressOf(to, target)))
+  const response = await from.run(service, whoCommand(await addressOf(to, target)))
   return !response.endsWith('unreachable')
 }
 const untilReached = (from = h1, to = h2) =>
@@ -164,7 +174,7 @@ t.test('a removed node loses access, although its containers and its device run 
     await text(h2.engine.machine.spawn(process.execPath, [cliMain, 'down', '--dir', `${h2.engine.dir}/h2`]).stdout!),
     'container',
   )
-  t.notMatch(await tracesOn(h2), /skeinwg|SKEIN_NET/)
+  t.notMatch(await routingStateOn(h2), /skeinwg|SKEIN_NET/)
 })
 
 t.test('a restore keeps the networks and their subnets, on a host that has the old bridge', async (t) => {
@@ -174,7 +184,7 @@ t.test('a restore keeps the networks and their subnets, on a host that has the o
   t.match(await skein(`backup ${dir}/backup`), { code: 0 })
   await h1.peer.end('SIGKILL')
   for (const { Id } of await docker.listContainers({ all: true })) await docker.getContainer(Id).remove({ force: true })
-  await eventually('the device goes with the last container', async () => !/skeinwg|SKEIN_NET/.test(await tracesOn(h1)))
+  await eventually('the device goes with the last container', async () => !/skeinwg|SKEIN_NET/.test(await routingStateOn(h1)))
   t.match(await cliOf(`${dir}/new`)(`restore ${dir}/backup --name new`), { code: 0 })
   h1.peer = await upInLab(h1.engine, 'new')
   await using restored = await connect(h1.peer.invite!.manager)

@@ -80,7 +80,7 @@ export async function deploy(cluster: Cluster, ...specs: readonly ServiceSpec[])
  * A shell command that calls the web server at `target`. It prints the server's host name and the caller's address, or
  * `unreachable`.
  */
-export function who(target: string): string {
+export function whoCommand(target: string): string {
   return `timeout 3 wget -qO- http://${target}/cgi-bin/who 2>/dev/null || echo unreachable`
 }
 
@@ -89,6 +89,6 @@ export async function addressOf(host: Host, service: string): Promise<string> {
 }
 
 /** Lists the devices, routes and firewall rules that routed networks have created on the host. */
-export function tracesOn(host: Host): Promise<string> {
+export function routingStateOn(host: Host): Promise<string> {
   return host.sh("{ ip -o link; ip rule; ip route show table all; iptables-save; } | grep -E 'skeinwg|SKEIN_NET|br-s'")
 }

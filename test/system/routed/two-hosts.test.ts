@@ -6,7 +6,7 @@
  */
 import t from 'tap'
 import { eventually } from '../../support/engine.js'
-import { addressOf, deploy, enterRoutedLab, server, startPair, tracesOn, who } from './hosts.js'
+import { addressOf, deploy, enterRoutedLab, routingStateOn, server, startPair, whoCommand } from './hosts.js'
 
 await enterRoutedLab()
 t.setTimeout(600_000)
@@ -27,7 +27,7 @@ function members(name: string, network: string) {
 t.test('on an ordinary network, replicas reach each other before they are healthy, and WireGuard is not set up', async (t) => {
   await cluster.networks.create({ name: 'plain' })
   await deploy(cluster, members('near', 'plain'))
-  t.same([await tracesOn(h1), await tracesOn(h2)], ['', ''])
+  t.same([await routingStateOn(h1), await routingStateOn(h2)], ['', ''])
   await cluster.services.remove('near')
 })
 
@@ -35,8 +35,8 @@ t.test("an address, a host name and a reverse lookup work on the other host, whi
   t.match(await skein('network create net --routed'), { code: 0, text: /routed with the subnet 10\.\d+\.\d+\.0\/20/ })
   await deploy(cluster, server('web', ['plain', 'net']), members('far', 'net'))
   const [caller, address, hostname] = [await addressOf(h1, 'web'), await addressOf(h2, 'web'), await h2.run('web', 'hostname')]
-  t.equal(await h1.run('web', who(address)), `${hostname} ${caller}`)
-  t.equal(await h1.run('web', who(hostname)), `${hostname} ${caller}`)
+  t.equal(await h1.run('web', whoCommand(address)), `${hostname} ${caller}`)
+  t.equal(await h1.run('web', whoCommand(hostname)), `${hostname} ${caller}`)
   t.match(await h1.run('web', `nslookup ${address}`), `name = ${hostname}`)
   t.match(await h1.run('web', 'nslookup -type=a tasks.web'), address)
   const { Networks } = (await h2.engine.docker.getContainer(hostname).inspect()).NetworkSettings
@@ -52,6 +52,6 @@ t.test("removing the last routed network cleans up the hosts, but keeps another 
   for (const name of ['web', 'far']) await cluster.services.remove(name, { wait: true })
   await cluster.networks.remove('net')
   const foreign = ':SKEIN_NET_00000000 - [0:0]\n-A PREROUTING -j SKEIN_NET_00000000'
-  await eventually('the hosts are clean', async () => (await tracesOn(h1)) === foreign && (await tracesOn(h2)) === '')
+  await eventually('the hosts are clean', async () => (await routingStateOn(h1)) === foreign && (await routingStateOn(h2)) === '')
   t.ok(await eventually('no process is left', async () => (await h1.sh("pgrep -f '[w]ireguard-go|[s]kein-routes'")) === ''))
 })

@@ -10,8 +10,9 @@ import { bootServers, outcomeOf, serversBlocker } from '../../support/servers.js
 const [skip, timeout] = [serversBlocker() ?? false, 600_000]
 t.setTimeout(timeout)
 
-const written = 'ls -d /opt/skein /var/lib/skein /etc/skein* /etc/systemd/system/skein* /usr/local/bin/skein 2>/dev/null; true'
-const peer = '/proc/$(systemctl show -P MainPID skein)'
+const listInstalledFiles =
+  'ls -d /opt/skein /var/lib/skein /etc/skein* /etc/systemd/system/skein* /usr/local/bin/skein 2>/dev/null; true'
+const peerProcDir = '/proc/$(systemctl show -P MainPID skein)'
 
 t.test('two servers', { skip, timeout }, async (t) => {
   const servers = await bootServers(2)
@@ -47,31 +48,34 @@ t.test('two servers', { skip, timeout }, async (t) => {
     )
     await rejects('admin@h1 admin@h2 -y', /admin@h1: it cannot reach 10.77.0.2:7470/)
     await on(2, 'iptables -F INPUT')
-    t.strictSame([await on(1, written), await on(2, written)], ['', ''])
+    t.strictSame([await on(1, listInstalledFiles), await on(2, listInstalledFiles)], ['', ''])
   })
 
   const hook = `/bin/echo "a b" $HOME %H \\" ; \`id\``
   const secret = `top "secret" $x \\n '`
-  await t.test('settings are passed on literally, without shell or systemd expansion, also to a server that is added later', async (t) => {
-    const settings = ['--acme-directory', 'https://127.0.0.1:1/dir', '--acme-dns-command', hook, '--env', 'DNS_TOKEN']
-    const first = await servers.skein(['server', 'add', 'admin@h1', '--ssh-config', sshConfig, '-y', ...settings], {
-      DNS_TOKEN: secret,
-    })
-    t.match(first, { code: 0, stderr: /plan: bootstrap a new cluster, and put the new context servers in use/ })
-    t.match(await server('add root@h2 -y'), { code: 0, stderr: /plan: join the cluster/ })
-    t.ok((await on(2, `cat ${peer}/cmdline`)).split('\0').includes(hook))
-    t.ok((await on(2, `cat ${peer}/environ`)).split('\0').includes(`DNS_TOKEN=${secret}`))
-    t.notMatch(
-      first.stderr + (await on(2, `journalctl; cat ${peer}/cmdline /etc/systemd/system/skein.service`)),
-      /top "secret|SKN-/,
-    )
-    t.equal(await on(2, 'stat -c %a /etc/skein.*'), '600', 'the join string is gone, and only root reads the rest')
-    t.match(
-      await on(2, `readlink ${peer}/exe; cat ${peer}/cmdline`),
-      /^(\/opt\/skein\/[\d.]+-\w{10}-node-[\d.]+)\/bin\/node\n.*\1\/dist/,
-    )
-    t.match(await on(2, 'runuser -u admin sudo skein node ls'), /h1 +manager.*\n.*h2 +worker/)
-  })
+  await t.test(
+    'settings are passed on literally, without shell or systemd expansion, also to a server that is added later',
+    async (t) => {
+      const settings = ['--acme-directory', 'https://127.0.0.1:1/dir', '--acme-dns-command', hook, '--env', 'DNS_TOKEN']
+      const first = await servers.skein(['server', 'add', 'admin@h1', '--ssh-config', sshConfig, '-y', ...settings], {
+        DNS_TOKEN: secret,
+      })
+      t.match(first, { code: 0, stderr: /plan: bootstrap a new cluster, and put the new context servers in use/ })
+      t.match(await server('add root@h2 -y'), { code: 0, stderr: /plan: join the cluster/ })
+      t.ok((await on(2, `cat ${peerProcDir}/cmdline`)).split('\0').includes(hook))
+      t.ok((await on(2, `cat ${peerProcDir}/environ`)).split('\0').includes(`DNS_TOKEN=${secret}`))
+      t.notMatch(
+        first.stderr + (await on(2, `journalctl; cat ${peerProcDir}/cmdline /etc/systemd/system/skein.service`)),
+        /top "secret|SKN-/,
+      )
+      t.equal(await on(2, 'stat -c %a /etc/skein.*'), '600', 'the join string is gone, and only root reads the rest')
+      t.match(
+        await on(2, `readlink ${peerProcDir}/exe; cat ${peerProcDir}/cmdline`),
+        /^(\/opt\/skein\/[\d.]+-\w{10}-node-[\d.]+)\/bin\/node\n.*\1\/dist/,
+      )
+      t.match(await on(2, 'runuser -u admin sudo skein node ls'), /h1 +manager.*\n.*h2 +worker/)
+    },
+  )
 
   await t.test('a second run changes nothing', async (t) => {
     const state = `systemctl show -P MainPID skein; find /opt/skein /etc/systemd/system /usr/local/bin -printf '%p %C@\\n' | cksum`
@@ -87,7 +91,7 @@ t.test('two servers', { skip, timeout }, async (t) => {
 
   await t.test('removal keeps the data, and server install bootstraps a cluster only with --found', async (t) => {
     t.match(await server('rm h2 -y'), { code: 0 })
-    t.equal(await on(2, written), '/etc/skein.env\n/var/lib/skein')
+    t.equal(await on(2, listInstalledFiles), '/etc/skein.env\n/var/lib/skein')
     t.match((await server('ls')).stdout, /WHY\nadmin@h1 +h1 +manager +ready +running .*\n$/)
     const pack = 'tar -C /opt/skein/current -c --exclude=./bin .'
     const copy = `ssh -F $0 root@h1 '${pack}' | ssh -F $0 root@h2 'mkdir /srv/skein; tar -C /srv/skein -x'`

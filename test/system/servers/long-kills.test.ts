@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { outcomeOf, serversBlocker } from '../../support/servers.js'
-import { open, roles } from './support.js'
+import { roles, startTestServers } from './support.js'
 
 const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
@@ -28,7 +28,7 @@ exit $code
 `
 
 t.test('server add resumes after a kill at each step', { skip, timeout }, async (t) => {
-  const servers = await open(t, 3)
+  const servers = await startTestServers(t, 3)
   writeFileSync(join(servers.home, 'bin/ssh'), killingSsh, { mode: 0o755 })
   const add = ['skein', 'server', 'add', 'admin@h1', 'admin@h2', 'admin@h3', '-y', '--ssh-config', servers.sshConfig]
   const seen = new Set<string>()

@@ -9,7 +9,7 @@ import { pinnedNode } from '../../../lib/frontends/servers/node-source.js'
 import { lacksRelease, releaseArchive } from '../../support/earlier-releases.js'
 import { eventually } from '../../support/engine.js'
 import { outcomeOf, serversBlocker } from '../../support/servers.js'
-import { open } from './support.js'
+import { startTestServers } from './support.js'
 
 const withoutRelease = lacksRelease('0.5.0')
 const modules = fileURLToPath(new URL('../../../../node_modules', import.meta.url))
@@ -20,7 +20,7 @@ t.setTimeout(timeout)
  * Repackages the server's Docker and Node, serves the packages on loopback, and uninstalls both. Prints the SHA-256 of the Node
  * archive.
  */
-const strip = `set -e; exec 3>&1 >&2; mkdir -p /srv/www/v${pinnedNode.version} /srv/deb/DEBIAN /srv/node/bin; cd /srv
+const uninstallDockerAndNode = `set -e; exec 3>&1 >&2; mkdir -p /srv/www/v${pinnedNode.version} /srv/deb/DEBIAN /srv/node/bin; cd /srv
   dpkg -L docker.io | grep -vxE '/(lib|bin|sbin)' | tar -c --no-recursion --ignore-failed-read -T - 2>/dev/null | tar -x -C deb
   for part in postinst conffiles; do cp /var/lib/dpkg/info/docker.io.$part deb/DEBIAN/$part; done
   dpkg -s docker.io | grep -E '^(Package|Version|Architecture|Maintainer|Description|Depends):' >deb/DEBIAN/control
@@ -31,29 +31,33 @@ const strip = `set -e; exec 3>&1 >&2; mkdir -p /srv/www/v${pinnedNode.version} /
   mv /usr/bin/node node/bin; archive=www/v${pinnedNode.version}/node-v${pinnedNode.version}-linux-x64.tar.gz; tar -c node | gzip -1 >$archive
   systemd-run busybox httpd -fp 127.0.0.1:8000 -h /srv/www; sha256sum <$archive | cut -c -64 >&3`
 
-t.test('Docker is installed from the distribution, and Node from an archive with the right checksum', { skip, timeout }, async (t) => {
-  const { server, on } = await open(t, 2)
-  const sum = await on(1, strip)
-  const add = 'add admin@h1 -y --node-mirror http://127.0.0.1:8000'
-  t.match(await server(add), {
-    code: 1,
-    stderr: new RegExp(`install Docker from the distribution.*does not have the SHA-256 ${pinnedNode.x64}`, 's'),
-  })
-  t.equal(await on(1, 'systemctl is-active docker; ls -A /opt/skein'), 'active', 'no part of the wrong archive stays')
-  t.match(await server(`${add}/nothing`), { code: 1, stderr: /cannot be downloaded; bring one with --node FILE/ })
-  await on(1, 'rm /usr/bin/curl')
-  t.match(await server(`${add} --node-sha256 ${sum}`), { code: 0 }, 'apt downloads it where curl is missing')
-  await on(2, 'rm /usr/bin/node')
-  t.match(await server('add h2 -y --node /etc/passwd'), { code: 1, stderr: /neither the program nor an archive/ })
-  t.match(await server(`add h2 -y --node ${process.execPath}`), { code: 0 })
-  const liveRestore = (n: number) => on(n, "docker info -f '{{.LiveRestoreEnabled}}'")
-  t.strictSame(
-    [await liveRestore(1), await liveRestore(2)],
-    ['true', 'false'],
-    'only the engine that skein installs is configured',
-  )
-  t.match((await server('ls')).stdout, /h1 +manager +ready.*\n.*h2 +worker +ready/)
-})
+t.test(
+  'Docker is installed from the distribution, and Node from an archive with the right checksum',
+  { skip, timeout },
+  async (t) => {
+    const { server, on } = await startTestServers(t, 2)
+    const sum = await on(1, uninstallDockerAndNode)
+    const add = 'add admin@h1 -y --node-mirror http://127.0.0.1:8000'
+    t.match(await server(add), {
+      code: 1,
+      stderr: new RegExp(`install Docker from the distribution.*does not have the SHA-256 ${pinnedNode.x64}`, 's'),
+    })
+    t.equal(await on(1, 'systemctl is-active docker; ls -A /opt/skein'), 'active', 'no part of the wrong archive stays')
+    t.match(await server(`${add}/nothing`), { code: 1, stderr: /cannot be downloaded; bring one with --node FILE/ })
+    await on(1, 'rm /usr/bin/curl')
+    t.match(await server(`${add} --node-sha256 ${sum}`), { code: 0 }, 'apt downloads it where curl is missing')
+    await on(2, 'rm /usr/bin/node')
+    t.match(await server('add h2 -y --node /etc/passwd'), { code: 1, stderr: /neither the program nor an archive/ })
+    t.match(await server(`add h2 -y --node ${process.execPath}`), { code: 0 })
+    const liveRestore = (n: number) => on(n, "docker info -f '{{.LiveRestoreEnabled}}'")
+    t.strictSame(
+      [await liveRestore(1), await liveRestore(2)],
+      ['true', 'false'],
+      'only the engine that skein installs is configured',
+    )
+    t.match((await server('ls')).stdout, /h1 +manager +ready.*\n.*h2 +worker +ready/)
+  },
+)
 
 /** The installation steps from the 0.5.0 tutorial. The laptop's packages replace those that npm would fetch. */
 const byTheManual = (unit: string) => `set -e; root=/usr/local/lib/node_modules; mkdir -p $root/skein
@@ -70,7 +74,7 @@ ExecStart=/usr/bin/env skein up --dir /var/lib/skein --listen 0.0.0.0:7470 --doc
 `
 
 t.test('an installation by the manual of 0.5.0 is adopted', { skip: skip || withoutRelease, timeout }, async (t) => {
-  const { server, skein, on, copy, start, sshConfig } = await open(t, 3)
+  const { server, skein, on, copy, start, sshConfig } = await startTestServers(t, 3)
   const pack = `import { packSkein } from '${new URL('../../../lib/frontends/servers/tarball.js', import.meta.url)}'
     process.stdout.write(packSkein()[process.argv[1]].archive())`
   const send = `node --input-type=module -e "$1" skein | ssh -F $0 $2 'tar -xz node_modules'

@@ -7,21 +7,21 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { serversBlocker } from '../../support/servers.js'
-import { open } from './support.js'
+import { startTestServers } from './support.js'
 
 const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
 t.test('an upgrade rejects a bad Node, and replaces Node and an outdated unit', { skip, timeout }, async (t) => {
-  const { server, on, home } = await open(t, 1)
+  const { server, on, home } = await startTestServers(t, 1)
   t.match(await server('add h1 -y'), { code: 0 })
   const state = () => on(1, 'systemctl show -P MainPID skein; ls -A /opt/skein')
   const before = await state()
   const program = readFileSync(process.execPath)
-  const foreign = Buffer.from(program.subarray(0, 2 ** 20))
-  foreign.writeUInt16LE(process.arch === 'x64' ? 183 : 62, 18) // the ELF header's e_machine
+  const otherArchBinary = Buffer.from(program.subarray(0, 2 ** 20))
+  otherArchBinary.writeUInt16LE(process.arch === 'x64' ? 183 : 62, 18) // the ELF header's e_machine
   mkdirSync(join(home, 'node/bin'), { recursive: true })
-  writeFileSync(join(home, 'node/bin/node'), foreign)
+  writeFileSync(join(home, 'node/bin/node'), otherArchBinary)
   const archive = execFileSync('tar', ['-czC', home, 'node'])
   for (const [bytes, stderr] of [
     [archive, /built for another system/],

@@ -11,13 +11,13 @@ import { eventually } from '../../cluster/support.js'
 import { imagesBlocker } from '../../drill/images/index.js'
 import { outcomeOf, serversBlocker } from '../../support/servers.js'
 import { all, prepareSite, sql, underLoad } from './patched-site.js'
-import { open, roles } from './support.js'
+import { roles, startTestServers } from './support.js'
 
 const [skip, timeout] = [serversBlocker() ?? imagesBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
 t.test('three servers run a site and a database', { skip, timeout }, async (t) => {
-  const servers = await open(t, 3)
+  const servers = await startTestServers(t, 3)
   const { server, skein, on } = servers
   // The test system comes with Docker, whose settings skein leaves alone.
   for (const n of all) await on(n, `echo '{"live-restore": true}' >/etc/docker/daemon.json; systemctl restart docker`)
@@ -33,11 +33,11 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
   const serves = async (n: number): Promise<boolean> =>
     (await outcomeOf(servers.start(['curl', '-fsm', '5', '-H', 'Host: site.test', `http://10.77.0.${n}/`]))).code === 0 &&
     (await sql(servers, n, 'select 1')).code === 0
-  const full = async (): Promise<void> => {
+  const untilFullyServing = async (): Promise<void> => {
     for (const n of all) await eventually(`h${n} serves`, () => serves(n))
     await eventually('all tasks run', async () => (await running()).length === 3)
   }
-  await full()
+  await untilFullyServing()
   t.match(await sql(servers, 1, 'create table orders (id bigint); create unlogged table clean as select 1'), { code: 0 })
   t.match(await skein(['task', 'exec', 'site_notes.1', '--', 'touch', '/notes/kept']), { code: 0 })
   const dbHost = await hostOf('site_db')
@@ -58,7 +58,7 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
    * must not respond with an HTTP error.
    */
   const step = async (t: Test, name: string, work: () => Promise<unknown>, rebooted = 0): Promise<void> => {
-    const { visits, rows, failedInserts } = await underLoad(servers, (rebooted % 3) + 1, () => work().then(full))
+    const { visits, rows, failedInserts } = await underLoad(servers, (rebooted % 3) + 1, () => work().then(untilFullyServing))
     acknowledged.push(...rows)
     const failed = visits.filter(({ server, outcome }) => outcome !== 200 && (server !== rebooted || typeof outcome === 'number'))
     t.ok(visits.length > 0 && rows.length + failedInserts.length > 0, `${name}: ${visits.length} requests, ${rows.length} rows`)
@@ -102,7 +102,7 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
   await t.test('they all reboot at once', { timeout }, async (t) => {
     // This also covers an engine that stops its containers itself.
     await on(dbHost, `echo '{"live-restore": false}' >/etc/docker/daemon.json; systemctl reload docker`)
-    const { rows } = await underLoad(servers, 1, () => Promise.all(all.map((n) => reboot(t, n))).then(full))
+    const { rows } = await underLoad(servers, 1, () => Promise.all(all.map((n) => reboot(t, n))).then(untilFullyServing))
     acknowledged.push(...rows)
     await checkData(t)
   })
@@ -116,7 +116,7 @@ t.test('three servers run a site and a database', { skip, timeout }, async (t) =
     const isDown = async () => new RegExp(`h${last} .*\\bdown\\b`).test((await skein(['node', 'ls'])).stdout)
     await eventually(`h${last} is down`, isDown)
     await servers.up(last)
-    await full()
+    await untilFullyServing()
     await checkData(t)
   })
 })

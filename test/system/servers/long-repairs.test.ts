@@ -6,13 +6,13 @@
 import { appendFileSync } from 'node:fs'
 import t from 'tap'
 import { serversBlocker } from '../../support/servers.js'
-import { open, roles } from './support.js'
+import { roles, startTestServers } from './support.js'
 
 const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
 t.test('firewalls are repaired, and removals keep services and the quorum', { skip, timeout }, async (t) => {
-  const servers = await open(t, 3)
+  const servers = await startTestServers(t, 3)
   const { server, skein, on, sshConfig } = servers
   t.match(await server('add h1 h2 h3 -y'), { code: 0 })
   const onAll = (script: string) => Promise.all([1, 2, 3].map((n) => on(n, script)))

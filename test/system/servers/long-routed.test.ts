@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { type Servers, serversBlocker } from '../../support/servers.js'
-import { open } from './support.js'
+import { startTestServers } from './support.js'
 
 // On an emulated CPU, a boot and the peer's start take about eight minutes.
 const [skip, timeout] = [serversBlocker() ?? false, 3_500_000]
@@ -75,7 +75,7 @@ async function reboot({ shutDown, up }: Servers): Promise<void> {
 }
 
 t.test('servers are prepared by an upgrade, and when they join later', { skip, timeout }, async (t) => {
-  const servers = await open(t, 2)
+  const servers = await startTestServers(t, 2)
   const { server, skein, on } = servers
   const traces = 'ufw show added | grep 7471; ls /etc/modules-load.d/skein.conf /etc/tmpfiles.d/skein.conf 2>/dev/null; true'
   await onBoth(servers, `${prepareHost}\n${removeTools}`)
@@ -102,7 +102,7 @@ t.test('servers are prepared by an upgrade, and when they join later', { skip, t
 })
 
 t.test("the kernel's WireGuard carries traffic after a reboot", { skip: skip || lacksQemu, timeout }, async (t) => {
-  const servers = await open(t, 2, 'qemu')
+  const servers = await startTestServers(t, 2, 'qemu')
   await onBoth(servers, `${prepareHost}; rm /usr/bin/wireguard-go`)
   t.match(await servers.server('add admin@h1 admin@h2 --routed -y'), { code: 0, stderr: /load the kernel module wireguard/ })
   t.match(await deploy(servers, ['--routed']), { code: 0, stderr: /subnet/ })

@@ -7,13 +7,13 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { serversBlocker } from '../../support/servers.js'
-import { open, roles } from './support.js'
+import { roles, startTestServers } from './support.js'
 
 const [skip, timeout] = [serversBlocker() ?? false, 840_000]
 t.setTimeout(timeout)
 
 t.test('servers are added one at a time, and then removed', { skip, timeout }, async (t) => {
-  const servers = await open(t, 4)
+  const servers = await startTestServers(t, 4)
   const { server, skein, on } = servers
   for (const target of ['h1', 'h2']) t.match(await server(`add ${target} -y`), { code: 0 })
   t.equal(await roles(servers), 'h1 manager ready, h2 worker ready')

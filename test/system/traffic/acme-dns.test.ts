@@ -35,11 +35,15 @@ t.test('wildcards are ordered by dns-01 with an external account', { skip: !hasP
   const texts = (name: string) => (existsSync(at(`${name}.txt`)) ? [readFileSync(at(`${name}.txt`), 'utf8')] : [])
   const newPebble = () => startPebble(dir, acmePort, 1, {}, '127.0.0.1', { texts, accounts: { customer: hmacKey } })
   let pebble = await newPebble()
-  const plain = { directory: `https://127.0.0.1:${acmePort}/dir`, externalAccount: { keyId: 'customer', hmacKey }, dnsWaitMs: 0 }
-  const able = { ...plain, dnsCommand: ['sh', at('hook')] }
+  const withoutHook = {
+    directory: `https://127.0.0.1:${acmePort}/dir`,
+    externalAccount: { keyId: 'customer', hmacKey },
+    dnsWaitMs: 0,
+  }
+  const withHook = { ...withoutHook, dnsCommand: ['sh', at('hook')] }
   const start = (acme: NonNullable<PeerOptions['acme']>) =>
     createPeer({ dir: at('peer'), httpPort: 0, httpsPort, publishAddress: '127.0.0.1', logger: silentLogger, acme })
-  let peer = await start(plain)
+  let peer = await start(withoutHook)
   t.teardown(async () => {
     await peer.stop({ timeoutMs: 0 })
     await pebble.stop()
@@ -68,11 +72,11 @@ t.test('wildcards are ordered by dns-01 with an external account', { skip: !hasP
   t.equal(pebble.orders(), 0)
 
   writeFileSync(at('hang'), '')
-  await restart(able)
+  await restart(withHook)
   await eventually('the record is set', () => existsSync(record('shop.test')))
   await peer.stop({ timeoutMs: 0 })
   rmSync(at('hang'))
-  await restart(able)
+  await restart(withHook)
   const first = await reaches('valid')
   await eventually('the record is removed', () => !existsSync(record('shop.test')))
   const calls = ['present', 'cleanup', 'present', 'cleanup'].map((action) => `${action} _acme-challenge.shop.test.\n`)

@@ -1,12 +1,12 @@
 /**
  * Tests certificate orders against Pebble, the ACME test server of Let's Encrypt. The imported fixture runs two peers, at the
  * addresses `near` (the manager `a`) and `far`. `addRoutes` sets the extra routes of their web service, `serves` waits for a 200
- * response, and `broken` returns the first failing step that `skein why` finds for a URL.
+ * response, and `firstBrokenStep` returns the first failing step that `skein why` finds for a URL.
  */
 import t from 'tap'
 import type { Route } from '../../../lib/index.js'
 import { acmeSecretName } from '../../../lib/model/traffic/http-route.js'
-import { a, acmePort, addRoutes, broken, far, httpPort, https, near, serves } from '../../cluster/traffic/http-site.js'
+import { a, acmePort, addRoutes, far, firstBrokenStep, httpPort, https, near, serves } from '../../cluster/traffic/http-site.js'
 import { eventually } from '../../support/engine.js'
 import { hasPebble, startPebble } from '../../support/pebble.js'
 
@@ -22,7 +22,9 @@ t.test('ACME orders each name once for all nodes', { skip: !hasPebble && 'needs 
   for (const node of [near, far]) await serves(node, https('auto.test'), { ca: pebble.root })
   t.equal(pebble.orders(), 1)
   await addRoutes(...ordered, { host: 'lost.test', tls: 'acme' })
-  await eventually('why names the refusal', async () => (await broken(https('lost.test')))?.text.includes('refused the order'))
+  await eventually('why names the refusal', async () =>
+    (await firstBrokenStep(https('lost.test')))?.text.includes('refused the order'),
+  )
   t.equal(pebble.orders(), 2)
   await addRoutes()
 })

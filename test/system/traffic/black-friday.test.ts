@@ -20,75 +20,81 @@ const hasPerl = process.platform === 'linux' && spawnSync('perl', ['-MSocket', '
 /** The tasks of a killed peer end a moment after it, and may accept a request until then. */
 const dyingMs = 1_000
 
-t.test('a service scales from 10 to 50 replicas and back, although the leader is killed', { skip: hasPerl ? false : 'needs Linux and perl', timeout: 300_000 }, async (t) => {
-  const fleet = await openFleet()
-  t.teardown(() => fleet.stop())
-  const port = await freePort()
-  const addressOf = (name: string): string => `127.0.44.${name.slice(1)}`
-  const start = (name: string, join?: string) =>
-    fleet.start(fleet.add(name, 'manager'), join, [
-      '--listen',
-      `${addressOf(name)}:0`,
-      '--http-port',
-      String(port),
-      '--https-port',
-      '0',
-    ])
-  const { invite } = await start('m1')
-  await Promise.all(['m2', 'm3'].map((name) => start(name, invite?.manager)))
-  const cluster = await connect(clientUrl(fleet))
-  t.teardown(() => cluster[Symbol.asyncDispose]())
-  await eventually('three managers vote', async () => (await cluster.clusterStatus()).quorum.voters === 3)
-  const autoscale = { min: 10, max: 50, requestsPerSecond: 2, downAfterMs: 3_000 }
-  const spec = {
-    name: 'shop',
-    task: { command: ['perl', '-e', server] },
-    routes: [{ host: 'shop.test' }],
-    update: { monitorMs: 200 },
-  }
-  t.equal((await cluster.services.create({ ...spec, autoscale }, { wait: true })).running, 10)
+t.test(
+  'a service scales from 10 to 50 replicas and back, although the leader is killed',
+  { skip: hasPerl ? false : 'needs Linux and perl', timeout: 300_000 },
+  async (t) => {
+    const fleet = await openFleet()
+    t.teardown(() => fleet.stop())
+    const port = await freePort()
+    const addressOf = (name: string): string => `127.0.44.${name.slice(1)}`
+    const start = (name: string, join?: string) =>
+      fleet.start(fleet.add(name, 'manager'), join, [
+        '--listen',
+        `${addressOf(name)}:0`,
+        '--http-port',
+        String(port),
+        '--https-port',
+        '0',
+      ])
+    const { invite } = await start('m1')
+    await Promise.all(['m2', 'm3'].map((name) => start(name, invite?.manager)))
+    const cluster = await connect(clientUrl(fleet))
+    t.teardown(() => cluster[Symbol.asyncDispose]())
+    await eventually('three managers vote', async () => (await cluster.clusterStatus()).quorum.voters === 3)
+    const autoscale = { min: 10, max: 50, requestsPerSecond: 2, downAfterMs: 3_000 }
+    const spec = {
+      name: 'shop',
+      task: { command: ['perl', '-e', server] },
+      routes: [{ host: 'shop.test' }],
+      update: { monitorMs: 200 },
+    }
+    t.equal((await cluster.services.create({ ...spec, autoscale }, { wait: true })).running, 10)
 
-  const leader = fleet.peer((await cluster.clusterStatus()).leaderName ?? '')
-  const doors = fleet.peers.filter((peer) => peer !== leader).map(({ name }) => addressOf(name))
-  const visit = (door: string) => get(door, `http://shop.test:${port}/`).then(({ status }) => status, String)
-  for (const door of doors) await eventually(`${door} serves`, async () => (await visit(door)) === 200)
-  const visits: Promise<{ beganMs: number; endedMs: number; status: unknown }>[] = []
-  let [perSecond, owed, lastMs] = [21, 0, performance.now()]
-  const timer = setInterval(() => {
-    const beganMs = performance.now()
-    for (owed += ((beganMs - lastMs) * perSecond) / 1_000; owed >= 1; owed--)
-      visits.push(visit(doors[visits.length % 2] as string).then((status) => ({ beganMs, endedMs: performance.now(), status })))
-    lastMs = beganMs
-  }, 25)
-  t.teardown(() => clearInterval(timer))
-  const has = (what: string, holds: (desired: number, running: number) => boolean) =>
-    eventually(what, () => cluster.services.get('shop').then(({ desired, running }) => holds(desired, running)))
+    const leader = fleet.peer((await cluster.clusterStatus()).leaderName ?? '')
+    const proxyAddresses = fleet.peers.filter((peer) => peer !== leader).map(({ name }) => addressOf(name))
+    const visit = (door: string) => get(door, `http://shop.test:${port}/`).then(({ status }) => status, String)
+    for (const door of proxyAddresses) await eventually(`${door} serves`, async () => (await visit(door)) === 200)
+    const visits: Promise<{ beganMs: number; endedMs: number; status: unknown }>[] = []
+    let [perSecond, owed, lastMs] = [21, 0, performance.now()]
+    const timer = setInterval(() => {
+      const beganMs = performance.now()
+      for (owed += ((beganMs - lastMs) * perSecond) / 1_000; owed >= 1; owed--)
+        visits.push(
+          visit(proxyAddresses[visits.length % 2] as string).then((status) => ({ beganMs, endedMs: performance.now(), status })),
+        )
+      lastMs = beganMs
+    }, 25)
+    t.teardown(() => clearInterval(timer))
+    const untilReplicas = (what: string, holds: (desired: number, running: number) => boolean) =>
+      eventually(what, () => cluster.services.get('shop').then(({ desired, running }) => holds(desired, running)))
 
-  await eventually('the usual load is served', async () => visits.length > 50)
-  perSecond *= 5
-  await has('the service grows', (desired) => desired >= 20)
-  await fleet.kill(leader)
-  await eventually('the dead node is down', async () => (await cluster.nodes.get(leader.name)).state === 'down')
-  await has('50 replicas run', (desired, running) => desired === 50 && running === 50)
-  perSecond = 10
-  await has('10 replicas run', (desired, running) => desired === 10 && running === 10)
-  await eventually('the other 40 have ended', async () => {
-    const { items } = await cluster.tasks.list({ service: 'shop' })
-    return items.filter(({ observed, away }) => observed === 'running' && !away).length === 10
-  })
-  clearInterval(timer)
+    await eventually('the usual load is served', async () => visits.length > 50)
+    perSecond *= 5
+    await untilReplicas('the service grows', (desired) => desired >= 20)
+    await fleet.kill(leader)
+    await eventually('the dead node is down', async () => (await cluster.nodes.get(leader.name)).state === 'down')
+    await untilReplicas('50 replicas run', (desired, running) => desired === 50 && running === 50)
+    perSecond = 10
+    await untilReplicas('10 replicas run', (desired, running) => desired === 10 && running === 10)
+    await eventually('the other 40 have ended', async () => {
+      const { items } = await cluster.tasks.list({ service: 'shop' })
+      return items.filter(({ observed, away }) => observed === 'running' && !away).length === 10
+    })
+    clearInterval(timer)
 
-  const failed = (await Promise.all(visits)).filter(({ status }) => status !== 200)
-  const { lastKillMs } = fleet
-  t.comment(`${failed.length} of ${visits.length} requests failed`)
-  t.strictSame(
-    failed.filter(({ beganMs, endedMs }) => beganMs > lastKillMs + dyingMs || endedMs < lastKillMs - dyingMs),
-    [],
-    'only requests that the killed node held have failed',
-  )
-  t.match(await cluster.services.get('shop'), {
-    specVersion: 1,
-    rollout: undefined,
-    scaling: { reason: /requests a second, target 2/ },
-  })
-})
+    const failed = (await Promise.all(visits)).filter(({ status }) => status !== 200)
+    const { lastKillMs } = fleet
+    t.comment(`${failed.length} of ${visits.length} requests failed`)
+    t.strictSame(
+      failed.filter(({ beganMs, endedMs }) => beganMs > lastKillMs + dyingMs || endedMs < lastKillMs - dyingMs),
+      [],
+      'only requests that the killed node held have failed',
+    )
+    t.match(await cluster.services.get('shop'), {
+      specVersion: 1,
+      rollout: undefined,
+      scaling: { reason: /requests a second, target 2/ },
+    })
+  },
+)

@@ -79,16 +79,16 @@ const noHaproxy = spawnSync('haproxy', ['-v'], { env }).error !== undefined && '
 
 t.test('behind HAProxy, a task sees the client and its scheme', { skip: noHaproxy }, async (t) => {
   const dir = t.testdir({ pem: ca })
-  const ends = `ssl crt ${join(dir, 'pem')}`
+  const terminatesTls = `ssl crt ${join(dir, 'pem')}`
   const forwards = 'mode http\n option forwardfor\n http-request set-header X-Forwarded-Proto https'
-  const ways = [
-    { name: 'headers', scheme: 'https', bind: ends, settings: forwards, server: `${httpPort}` },
-    { name: 'headers over h2c', scheme: 'https', bind: ends, settings: forwards, server: `${httpPort} proto h2` },
+  const setups = [
+    { name: 'headers', scheme: 'https', bind: terminatesTls, settings: forwards, server: `${httpPort}` },
+    { name: 'headers over h2c', scheme: 'https', bind: terminatesTls, settings: forwards, server: `${httpPort} proto h2` },
     { name: 'PROXY v1', scheme: 'http', bind: '', settings: '', server: `${httpPort} send-proxy` },
     { name: 'PROXY v2 before TLS', scheme: 'https', bind: '', settings: '', server: `${httpsPort} send-proxy-v2` },
-    { name: 'PROXY v2 after TLS', scheme: 'https', bind: ends, settings: '', server: `${httpPort} send-proxy-v2-ssl` },
+    { name: 'PROXY v2 after TLS', scheme: 'https', bind: terminatesTls, settings: '', server: `${httpPort} send-proxy-v2-ssl` },
   ]
-  const all = [...ways, { bind: '', settings: '', server: `${published} send-proxy-v2` }]
+  const all = [...setups, { bind: '', settings: '', server: `${published} send-proxy-v2` }]
   const portOf = (index: number): number => 9_000 + index
   const sections = all.map(
     ({ bind, settings, server }, index) =>
@@ -99,14 +99,14 @@ t.test('behind HAProxy, a task sees the client and its scheme', { skip: noHaprox
   const haproxy = spawn('haproxy', ['-db', '-f', join(dir, 'config')], { env, stdio: ['ignore', 'ignore', 'inherit'] })
   t.teardown(() => void haproxy.kill('SIGKILL'))
 
-  for (const [index, { name, scheme }] of ways.entries()) {
+  for (const [index, { name, scheme }] of setups.entries()) {
     const url = `${scheme}://${scheme === 'https' ? 'safe' : 'web'}.test:${portOf(index)}/`
     await eventually(`${name} answers`, () => responds(balancer, url))
     const { seen } = await get(balancer, url, { ca, localAddress: client, headers: { 'x-forwarded-for': '192.0.2.66' } })
     t.has(seen, { 'x-real-ip': client, 'x-forwarded-proto': scheme }, name)
     t.notMatch(seen['x-forwarded-for'], '192.0.2.66')
   }
-  const socket = connect({ host: balancer, port: portOf(ways.length), localAddress: client })
+  const socket = connect({ host: balancer, port: portOf(setups.length), localAddress: client })
   t.teardown(() => void socket.destroy())
   const [header] = await once(socket, 'data')
   t.match(parseProxyHeader(header), {

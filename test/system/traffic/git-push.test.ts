@@ -14,7 +14,7 @@ import { selfSigned } from '../../support/self-signed.js'
 t.setTimeout(300_000)
 
 /** A minimal git server. It delays reading the request body, as a server does that first checks a password. */
-const forge = `
+const gitServer = `
 require('http').createServer((request, response) => {
   const isList = request.method === 'GET'
   response.setHeader('Content-Type', 'application/x-git-receive-pack-' + (isList ? 'advertisement' : 'result'))
@@ -33,7 +33,7 @@ t.test('a push completes even if the flow-control window is full when its last b
   await git('init', '--bare', 'bare')
   const peer = await startPeer(t, { httpPort: 0, httpsPort, publishAddress: '127.0.0.1' })
   await peer.secrets.create({ name: 'pem', data: selfSigned('IP:127.0.0.1') })
-  const task = { command: [process.execPath, '-e', forge, join(dir, 'bare')] }
+  const task = { command: [process.execPath, '-e', gitServer, join(dir, 'bare')] }
   await deploy(peer, { name: 'git', task, routes: [{ host: '127.0.0.1', tls: { secret: 'pem' } }], update: { monitorMs: 0 } })
   for (let round = 0; round < 10; round++) {
     const work = `work-${round}`

@@ -141,17 +141,21 @@ t.test('containers reach the services of their networks on any node and any port
 
 t.test('UDP reaches an undeclared port', long, async (t) => {
   // Busybox has no UDP server, so Node runs in the containers' network namespaces.
-  const beside = async (engine: TestEngine, service: string, script: string) => {
+  const runInNetworkOf = async (engine: TestEngine, service: string, script: string) => {
     const { State } = await (await containerOf(engine, service)).inspect()
     const program = [process.execPath, '-e', `const udp = dgram.createSocket('udp4'); ${script}`]
     const child = spawn('nsenter', [`--net=/proc/${State.Pid}/ns/net`, ...program])
     t.teardown(() => child.kill())
     return String(await once(child.stdout, 'data', { signal: AbortSignal.timeout(60_000) })).trim()
   }
-  await beside(c, 'shop_api', `udp.on('message', (data, to) => udp.send(data, to.port, to.address)).bind(8125, console.log)`)
+  await runInNetworkOf(
+    c,
+    'shop_api',
+    `udp.on('message', (data, to) => udp.send(data, to.port, to.address)).bind(8125, console.log)`,
+  )
   const address = await inside(a, 'shop_client', lookUp('api'))
   const script = `udp.on('message', (data) => console.log(String(data))).connect(8125, '${address}', () => udp.send('ping'))`
-  for (const way of ['looked up', 'known']) t.equal(await beside(a, 'shop_client', script), 'ping', way)
+  for (const way of ['looked up', 'known']) t.equal(await runInNetworkOf(a, 'shop_client', script), 'ping', way)
 })
 
 t.test('other names resolve as without skein', long, async (t) => {
@@ -170,24 +174,28 @@ t.test("a container's very first query finds a service on its second network", l
   await manager.services.remove(id)
 })
 
-t.test('an address that a container has resolved still works after restarts of the peer and the proxy, and a firewall reload', long, async (t) => {
-  const { id } = await containerOf(b, 'shop_web')
-  const held = await inside(b, 'shop_web', lookUp('api'))
-  // After a kill, a slow restart would get new containers.
-  peerB.kill('SIGTERM')
-  await once(peerB, 'exit')
-  await up('b', b)
-  t.equal((await containerOf(b, 'shop_web')).id, id)
-  await t.resolves(eventually('the new peer serves it', async () => (await inside(b, 'shop_web', wget(held))) === 'api1'))
+t.test(
+  'an address that a container has resolved still works after restarts of the peer and the proxy, and a firewall reload',
+  long,
+  async (t) => {
+    const { id } = await containerOf(b, 'shop_web')
+    const held = await inside(b, 'shop_web', lookUp('api'))
+    // After a kill, a slow restart would get new containers.
+    peerB.kill('SIGTERM')
+    await once(peerB, 'exit')
+    await up('b', b)
+    t.equal((await containerOf(b, 'shop_web')).id, id)
+    await t.resolves(eventually('the new peer serves it', async () => (await inside(b, 'shop_web', wget(held))) === 'api1'))
 
-  const address = await inside(a, 'shop_client', lookUp('api'))
-  const responds = () => eventually('api answers', async () => (await inside(a, 'shop_client', wget(address))) === 'api1')
-  process.kill(manager.metrics().skein_ingress_pid as number, 'SIGKILL')
-  await t.resolves(responds())
-  execFileSync('sh', ['-c', 'iptables-save | grep -v SKEIN | iptables-restore'])
-  t.match(await inside(a, 'shop_client', wget(address)), /^api1$|^wget: /, 'web, which publishes port 80, does not answer')
-  await t.resolves(responds())
-})
+    const address = await inside(a, 'shop_client', lookUp('api'))
+    const responds = () => eventually('api answers', async () => (await inside(a, 'shop_client', wget(address))) === 'api1')
+    process.kill(manager.metrics().skein_ingress_pid as number, 'SIGKILL')
+    await t.resolves(responds())
+    execFileSync('sh', ['-c', 'iptables-save | grep -v SKEIN | iptables-restore'])
+    t.match(await inside(a, 'shop_client', wget(address)), /^api1$|^wget: /, 'web, which publishes port 80, does not answer')
+    await t.resolves(responds())
+  },
+)
 
 for (const seconds of (process.env.NAMES_CUTS ?? '0').split(',').map(Number))
   t.test(`names are right again after a cut of at least ${seconds} s`, long, async (t) => {
@@ -240,15 +248,19 @@ t.test('the voting app works through each node, with every call crossing to anot
   await skein('stack rm voting')
 })
 
-t.test('a peer without CAP_NET_ADMIN causes a warning, and its containers resolve only services on their own node', long, async (t) => {
-  peerC.kill('SIGKILL')
-  await up('c', c, ['--bounding-set', '-net_admin'])
-  const file = {
-    services: { one: echoService('one', 80, 'c'), two: echoService('two', 80, 'c'), far: echoService('far', 80, 'a') },
-  }
-  const output = await deploy('plain', file)
-  t.match(output, /containers on c find each other by name only on that node: .*CAP_NET_ADMIN/)
-  t.match(output, 'plain_one on c will not find plain_far')
-  t.equal(await inside(c, 'plain_one', wget('two')), 'two1')
-  t.equal(await inside(a, 'plain_far', wget('one')), 'one1', 'other nodes still reach it')
-})
+t.test(
+  'a peer without CAP_NET_ADMIN causes a warning, and its containers resolve only services on their own node',
+  long,
+  async (t) => {
+    peerC.kill('SIGKILL')
+    await up('c', c, ['--bounding-set', '-net_admin'])
+    const file = {
+      services: { one: echoService('one', 80, 'c'), two: echoService('two', 80, 'c'), far: echoService('far', 80, 'a') },
+    }
+    const output = await deploy('plain', file)
+    t.match(output, /containers on c find each other by name only on that node: .*CAP_NET_ADMIN/)
+    t.match(output, 'plain_one on c will not find plain_far')
+    t.equal(await inside(c, 'plain_one', wget('two')), 'two1')
+    t.equal(await inside(a, 'plain_far', wget('one')), 'one1', 'other nodes still reach it')
+  },
+)

@@ -29,7 +29,7 @@ let peerB = await upB()
 const [dirA, dirB] = [`${a.dir}/a`, `${b.dir}/b`]
 const skein = cliOf(dirA)
 
-const proxiesIn = (dir: string) => readdirSync(`${dir}/proxy`).map((name) => Number.parseInt(name, 10))
+const proxyPidsIn = (dir: string) => readdirSync(`${dir}/proxy`).map((name) => Number.parseInt(name, 10))
 const rulesOf = ({ machine }: TestEngine) => text(machine.spawn('iptables-save', []).stdout as NodeJS.ReadableStream)
 const isDirect = async () => /SKEIN_TO-.* --dport 5432 /.test(await rulesOf(a))
 const echo = (port: number, node: string, more: object = {}) => ({
@@ -83,7 +83,7 @@ const byName = async () => [
 
 t.test('a connection to the only task bypasses the proxy, with and without br_netfilter', long, async (t) => {
   await eventually('the rule is there', isDirect)
-  const [proxy = 0] = proxiesIn(dirA)
+  const [proxy = 0] = proxyPidsIn(dirA)
   await runIn(a, 's_app', 'nslookup db | sed -n "s/^Address: //p" >/tmp/db')
   process.kill(proxy, 'SIGSTOP')
   for (const value of [0, 1]) {
@@ -97,7 +97,7 @@ t.test('restarts, crashes and an upgrade break no connection', long, async (t) =
   const held = await Promise.all([open(a.machine.address, 81), open(b.machine.address, 5432), open(a.machine.address, 5432)])
   const over = new AbortController()
   const visits = visit(over.signal)
-  const [first] = proxiesIn(dirA)
+  const [first] = proxyPidsIn(dirA)
   t.equal(statSync(`${dirA}/proxy`).mode & 0o777, 0o700)
 
   await peerB.end('SIGTERM')
@@ -106,12 +106,12 @@ t.test('restarts, crashes and an upgrade break no connection', long, async (t) =
   await peerA.end('SIGKILL')
   t.same(await byName(), ['1\n2', '3'], 'while all peers are away')
   peerA = await upInLab(a, 'a', ['--keep-tasks'], program)
-  t.same(proxiesIn(dirA), [first], 'the same build keeps its proxy')
+  t.same(proxyPidsIn(dirA), [first], 'the same build keeps its proxy')
 
   await peerA.end('SIGTERM')
   install(software)
   peerA = await upInLab(a, 'a', ['--keep-tasks'], program)
-  t.equal(proxiesIn(dirA).length, 2, 'another build starts its own')
+  t.equal(proxyPidsIn(dirA).length, 2, 'another build starts its own')
   t.same(await byName(), ['1\n2', '3'], "the new proxy uses the old one's tunnel to a node without a peer")
   peerB = await upB()
   t.same(await byName(), ['1\n2', '3'])
@@ -121,8 +121,8 @@ t.test('restarts, crashes and an upgrade break no connection', long, async (t) =
   t.same([await visits, broken], [[], []])
   t.same(await Promise.all(held.map(({ request }) => request())), ['x', 'x', 'x'])
   for (const { close } of held) close()
-  await eventually('the old proxies have ended', () => proxiesIn(dirA).length + proxiesIn(dirB).length === 2)
-  t.notSame(proxiesIn(dirA), [first])
+  await eventually('the old proxies have ended', () => proxyPidsIn(dirA).length + proxyPidsIn(dirB).length === 2)
+  t.notSame(proxyPidsIn(dirA), [first])
 })
 
 t.test('a draining task waits for a direct connection, and new connections go through the proxy', long, async (t) => {
@@ -145,24 +145,24 @@ t.test('a draining task waits for a direct connection, and new connections go th
 t.test('after skein down, the cluster does not wait for the containers', long, async (t) => {
   t.match(await cliOf(dirB)('down'), { code: 0, text: /the peer has stopped; containers removed: 1; proxies stopped: 1/ })
   t.match((await skein('node ls --wide')).text, / b .* down .* stopped$/m)
-  t.same([proxiesIn(dirB), await b.leftovers()], [[], []])
+  t.same([proxyPidsIn(dirB), await b.leftovers()], [[], []])
   peerB = await upB()
   await eventually('the task is back', async () => (await runIn(a, 's_app', 'echo 2 | nc far 81').catch(() => '')) === '2')
 })
 
 t.test('the proxy ends with the last container, or at skein down, and leaves nothing', long, async (t) => {
-  const proxies = [...proxiesIn(dirA), ...proxiesIn(dirB)]
+  const proxies = [...proxyPidsIn(dirA), ...proxyPidsIn(dirB)]
   await peerB.end('SIGKILL')
   for (const id of await containersOf(b, 's_far')) await b.docker.getContainer(id).kill()
-  await eventually("b's proxy has ended", () => proxiesIn(dirB).length === 0)
+  await eventually("b's proxy has ended", () => proxyPidsIn(dirB).length === 0)
   t.match(await skein('down'), { code: 0, text: /the peer has stopped; containers removed: 1; proxies stopped: 1/ })
-  t.same([proxiesIn(dirA), await a.leftovers()], [[], []])
+  t.same([proxyPidsIn(dirA), await a.leftovers()], [[], []])
   for (const engine of [a, b]) t.notMatch(await rulesOf(engine), 'SKEIN')
-  await t.resolves(eventually('the processes are gone', () => !proxies.some(runs)))
+  await t.resolves(eventually('the processes are gone', () => !proxies.some(isRunning)))
 })
 
 /** A process that nobody has reaped yet has no command line. */
-function runs(pid: number): boolean {
+function isRunning(pid: number): boolean {
   try {
     return readFileSync(`/proc/${pid}/cmdline`).length > 0
   } catch {

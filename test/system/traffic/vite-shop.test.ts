@@ -16,15 +16,15 @@ import { freePort } from '../../support/ports.js'
 import { buildShop, installShop, noPostgres } from './vite-shop.js'
 
 const cli = fileURLToPath(new URL('../../../npm/cli.js', import.meta.url))
-const bad = 4
+const buggyVersion = 4
 
-interface Load {
+interface PageLoad {
   readonly title: string
   /** Each failed request, with the version that answered it. */
   readonly failures: readonly string[]
 }
 
-async function load(page: Page, url: string): Promise<Load> {
+async function load(page: Page, url: string): Promise<PageLoad> {
   const failures: string[] = []
   const record = (response: Response): void => {
     if (!response.ok())
@@ -43,7 +43,7 @@ async function load(page: Page, url: string): Promise<Load> {
 }
 
 /** Resolves with the version at the other end. */
-async function request(socket: WebSocket): Promise<string> {
+async function askVersion(socket: WebSocket): Promise<string> {
   if (socket.readyState === WebSocket.CONNECTING) await once(socket, 'open')
   if (socket.readyState !== WebSocket.OPEN) return 'closed'
   socket.send('version')
@@ -58,8 +58,8 @@ t.test(
     const [dir, httpPort, databasePort] = [freshDir(t), await freePort(), await freePort()]
     await installShop(dir)
     const files: string[] = []
-    for (const version of [1, 2, 3, bad])
-      files[version] = await buildShop(dir, databasePort, { version, isSplit: version >= 3, hasBug: version === bad })
+    for (const version of [1, 2, 3, buggyVersion])
+      files[version] = await buildShop(dir, databasePort, { version, isSplit: version >= 3, hasBug: version === buggyVersion })
     const { services, stacks } = await startPeer(t, { dir: join(dir, 'peer'), httpPort })
     const skein = (...args: string[]) => {
       const child = spawn(process.execPath, [cli, '--dir', join(dir, 'peer'), 'stack', ...args])
@@ -72,7 +72,7 @@ t.test(
     const first = await deploy(1).ended
     if (!t.equal(first.code, 0, 'the first deploy', first)) return
 
-    const [browser, url, loads] = [await launchBrowser(), `http://localhost:${httpPort}/`, [] as Load[]]
+    const [browser, url, loads] = [await launchBrowser(), `http://localhost:${httpPort}/`, [] as PageLoad[]]
     const left = new AbortController()
     const visitors = [await browser.newPage(), await browser.newPage()].map(async (page) => {
       while (!left.signal.aborted) loads.push(await load(page, url))
@@ -91,7 +91,7 @@ t.test(
         () => new WebSocket(`ws://127.0.0.1:${httpPort}/`, { headers: { host: 'localhost' } }),
       )
       try {
-        await Promise.all(sockets.map(request))
+        await Promise.all(sockets.map(askVersion))
         const { ended } = await begin()
         for (const name of to >= 3 ? ['shop_api', 'shop_web'] : ['shop_web'])
           await eventually(`${name} has version ${to}`, async () => {
@@ -100,10 +100,10 @@ t.test(
               spec.task.env?.VERSION === String(to) && (rollout === undefined ? running === 2 : rollout.phase === 'completed')
             )
           })
-        const [count, title] = [loads.length, to === bad ? 'error' : `v${to} tea`]
+        const [count, title] = [loads.length, to === buggyVersion ? 'error' : `v${to} tea`]
         await eventually(`visitors see "${title}"`, async () => loads.slice(count).some((each) => each.title === title))
         t.strictSame(
-          new Set(await Promise.all(sockets.map(request))),
+          new Set(await Promise.all(sockets.map(askVersion))),
           new Set([String(from)]),
           `WebSockets outlast the change to ${to}`,
         )
@@ -116,9 +116,12 @@ t.test(
 
     t.match(await change(1, 2, async () => deploy(2)), { code: 0 }, 'an update')
     t.match(await change(2, 3, async () => deploy(3)), { code: 0 }, 'a split into two services')
-    await change(3, bad, async () => {
-      const client = deploy(bad)
-      await eventually('the first write', async () => (await services.get('shop_migrate')).spec.task.env?.VERSION === String(bad))
+    await change(3, buggyVersion, async () => {
+      const client = deploy(buggyVersion)
+      await eventually(
+        'the first write',
+        async () => (await services.get('shop_migrate')).spec.task.env?.VERSION === String(buggyVersion),
+      )
       client.child.kill('SIGKILL')
       return client
     })
@@ -127,13 +130,13 @@ t.test(
       async () => (await stacks.history('shop')).items[0]?.outcome === 'succeeded',
     )
     t.match(
-      await change(bad, 3, async () => skein('rollback', 'shop')),
+      await change(buggyVersion, 3, async () => skein('rollback', 'shop')),
       { output: /migration directory is corrupt/ },
       'a rollback reports the failed rerun',
     )
     await leave()
 
-    const isExcused = ({ failures }: Load): boolean => failures.join() === `500 /api/items from ${bad}`
+    const isExcused = ({ failures }: PageLoad): boolean => failures.join() === `500 /api/items from ${buggyVersion}`
     const failed = loads.filter((each) => !isExcused(each) && (each.failures.length > 0 || !each.title.endsWith(' tea')))
     t.strictSame(failed, [], `${loads.length} page loads`)
   },

@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { rows } from './rows.js'
-import { allMistakes, play } from './table.js'
+import { allMistakes, testCallbacks } from './table.js'
 
 t.setTimeout(900_000)
-play(t, rows, allMistakes)
+testCallbacks(t, rows, allMistakes)

@@ -11,7 +11,7 @@ import { deferred } from '../../../lib/base/async/deferred.js'
 import { inlineDriver, type Peer, type RuntimeDriver } from '../../../lib/index.js'
 import type { ExecOptions, InlineContext, UnitEnd } from '../../../lib/runtime/drivers/index.js'
 import { pass } from '../support.js'
-import { all, awaited, badResult, type Cell, cancelling, failing, type Outcomes, promising, type Row } from './table.js'
+import { all, awaited, badResult, type Cell, cancelling, type Outcomes, type Row, whenAsync, whenThrowing } from './table.js'
 
 type Methods = Record<string, (...args: never[]) => unknown>
 type Change = (correct: Methods) => object
@@ -109,23 +109,23 @@ function driverRow(method: string, outcomes: Outcomes): Row {
 }
 
 export const driverRows: readonly Row[] = [
-  unitRow('start', { ...failing('fails'), never: 'stalls' }),
-  unitRow('wait', { ...failing('fails'), never: 'stalls' }),
-  unitRow('stop', { ...failing('stalls'), never: 'stalls' }),
-  unitRow('remove', { ...failing('warns'), never: 'warns' }),
-  unitRow('logs', { ...failing('warns'), wrongType: 'warns', never: 'waits' }, (peer) => all(peer.services.logs('web'))),
+  unitRow('start', { ...whenThrowing('fails'), never: 'stalls' }),
+  unitRow('wait', { ...whenThrowing('fails'), never: 'stalls' }),
+  unitRow('stop', { ...whenThrowing('stalls'), never: 'stalls' }),
+  unitRow('remove', { ...whenThrowing('warns'), never: 'warns' }),
+  unitRow('logs', { ...whenThrowing('warns'), wrongType: 'warns', never: 'waits' }, (peer) => all(peer.services.logs('web'))),
   unitRow('exec', { ...awaited, ...badResult('fails') }, async (peer, task) =>
     assert.equal(await peer.tasks.exec(task, ['3']), 3),
   ),
   unitRow('stats', { ...awaited, ...badResult('fails') }, async (peer, task) =>
     assert.equal((await peer.tasks.stats(task)).memoryBytes, 1),
   ),
-  unitRow('usage', failing('warns'), (_peer, _task, cell) => cell.called),
+  unitRow('usage', whenThrowing('warns'), (_peer, _task, cell) => cell.called),
   {
     covers: ['Unit.wasPausedWithin'],
     named: /unit\.wasPausedWithin/,
     // Any truthy result means that the task is paused.
-    outcomes: { ...failing('warns'), ...promising('warns'), wrongType: 'waits' },
+    outcomes: { ...whenThrowing('warns'), ...whenAsync('warns'), wrongType: 'waits' },
     async run({ faulty, startPeer, until }) {
       const peer = await startPeer({ drivers: [toyDriver(() => ({ wasPausedWithin: faulty(() => false) })).driver] })
       await peer.services.create({
@@ -137,19 +137,19 @@ export const driverRows: readonly Row[] = [
   },
   driverRow('prepare', { ...awaited, ...badResult('fails') }),
   driverRow('attach', cancelling),
-  driverRow('status', { ...failing('warns'), ...promising('warns') }),
-  driverRow('recover', { ...failing('fails'), wrongType: 'fails', never: 'stalls' }),
-  driverRow('kept', { ...failing('warns'), wrongType: 'warns', never: 'stalls' }),
+  driverRow('status', { ...whenThrowing('warns'), ...whenAsync('warns') }),
+  driverRow('recover', { ...whenThrowing('fails'), wrongType: 'fails', never: 'stalls' }),
+  driverRow('kept', { ...whenThrowing('warns'), wrongType: 'warns', never: 'stalls' }),
   {
-    ...driverRow('describe', { ...failing('stalls'), wrongType: 'stalls', never: 'stalls' }),
+    ...driverRow('describe', { ...whenThrowing('stalls'), wrongType: 'stalls', never: 'stalls' }),
     run: ({ faulty, startPeer }) =>
       startPeer({
         drivers: [toyDriver(undefined, ({ describe }) => ({ describe: faulty(describe), abilities: ['remote'] })).driver],
       }),
   },
   // A failed ping means that the engine is unavailable. The rollout waits, and shows the reason.
-  driverRow('ping', { ...failing('waits'), never: 'waits' }),
-  driverRow('close', { ...failing('warns'), never: 'warns' }),
+  driverRow('ping', { ...whenThrowing('waits'), never: 'waits' }),
+  driverRow('close', { ...whenThrowing('warns'), never: 'warns' }),
   {
     covers: ['TaskExecOptions.onStart'],
     named: /onStart/,

@@ -16,7 +16,7 @@ import { Mailbox } from '../../../lib/features/topics/mailbox.js'
 import { TopicChannel } from '../../../lib/frontends/adapters/socket-io/channel.js'
 import type { Peer, Registration } from '../../../lib/index.js'
 import { connect, freshDir, pass } from '../support.js'
-import { all, awaited, badResult, cancelling, failing, type Row } from './table.js'
+import { all, awaited, badResult, cancelling, type Row, whenThrowing } from './table.js'
 
 function jobRow(stopped: 'worker' | 'peer' | 'client'): Row {
   return {
@@ -47,7 +47,7 @@ function dutyRows(name: string, register: (peer: Peer, work: never) => Registrat
     covers: [name],
     variant: `with its ${stopped}`,
     named: /the work (failed|ignores)/,
-    outcomes: { ...failing('warns'), never: 'warns', stops: 'works' },
+    outcomes: { ...whenThrowing('warns'), never: 'warns', stops: 'works' },
     ...(stopped === 'peer' && { only: ['stops'] }),
     async run({ faulty, startPeer, called }) {
       const peer = await startPeer()
@@ -70,7 +70,7 @@ export const handlerRows: readonly Row[] = [
   {
     covers: ['WorkOptions.onFailed'],
     named: /onFailed/,
-    outcomes: { ...failing('warns'), stops: 'works' },
+    outcomes: { ...whenThrowing('warns'), stops: 'works' },
     async run({ faulty, startPeer, called }) {
       const queue = createQueue(await startPeer(), 'mail')
       const worker: { stop(): unknown } = queue.work(() => Promise.reject(new Error('no')), {
@@ -116,7 +116,7 @@ export const handlerRows: readonly Row[] = [
     (method): Row => ({
       covers: [`Peer.${method}(listener)`, 'Peer.off(listener)'],
       named: /a listener for 'member'/,
-      outcomes: { ...failing('warns'), stops: 'works' },
+      outcomes: { ...whenThrowing('warns'), stops: 'works' },
       async run({ faulty, startPeer, called }) {
         const leader = await startPeer()
         const worker = await startPeer({ join: await leader.invite('worker') })
@@ -131,7 +131,7 @@ export const handlerRows: readonly Row[] = [
   {
     covers: ['Logger.info', 'Logger.debug', 'Logger.warn', 'Logger.error'],
     named: /the logger/,
-    outcomes: failing('warns'),
+    outcomes: whenThrowing('warns'),
     run: async ({ faulty, startPeer }) =>
       await (await startPeer({ logger: { ...silentLogger, info: faulty() } })).kv.put('a', 'b'),
   },
@@ -166,7 +166,7 @@ export const handlerRows: readonly Row[] = [
   {
     covers: ['KV.onLost(listener)'],
     named: /a listener of kv\.onLost/,
-    outcomes: failing('warns'),
+    outcomes: whenThrowing('warns'),
     async run({ faulty, logger }) {
       const [keys, lease] = [new EphemeralKeys(logger), new AbortController()]
       keys.onLost(faulty())
@@ -190,7 +190,7 @@ export const handlerRows: readonly Row[] = [
   {
     covers: ['AdapterOptions.onError'],
     named: /onError/,
-    outcomes: failing('warns'),
+    outcomes: whenThrowing('warns'),
     async run({ faulty, startPeer }) {
       new TopicChannel(await startPeer(), { prefix: '', deadlineMs: 1, app: undefined, onError: faulty() }).report(
         new Error('lost'),

@@ -16,11 +16,11 @@ import {
   badResult,
   type Cell,
   cancelling,
-  failing,
   type Outcomes,
-  promising,
   type Row,
   synchronous,
+  whenAsync,
+  whenThrowing,
 } from './table.js'
 
 type Method = (...args: never[]) => unknown
@@ -49,7 +49,7 @@ export function counter(change: (name: string, correct: Method) => Method = (_na
 const faultyCounter = (cell: Cell, method: string) =>
   counter((name, correct) => (name === method ? cell.faulty(correct) : correct))
 
-const alone = {
+const singleMemberOptions = {
   id: 1,
   clusterId: 'test',
   bootstrap: [1],
@@ -58,7 +58,7 @@ const alone = {
 }
 
 export async function startRaft({ atEnd }: Pick<Cell, 'atEnd'>, options: object = {}, listener = () => {}) {
-  const raft = await Raft.open<unknown, unknown>({ ...alone, stateMachine: counter(), ...options })
+  const raft = await Raft.open<unknown, unknown>({ ...singleMemberOptions, stateMachine: counter(), ...options })
   atEnd(() => raft.stop())
   raft.observe(listener)
   raft.start()
@@ -156,18 +156,18 @@ function transportRow(method: keyof RaftTransport, outcomes: Outcomes): Row {
 export const machineRows: readonly Row[] = [
   raftRow('StateMachine.codec.encode', { ...synchronous, ...badResult('fails') }),
   raftRow('StateMachine.codec.decode', synchronous),
-  raftRow('StateMachine.apply', { ...promising('warns'), ...failing('fails'), never: 'stalls' }),
+  raftRow('StateMachine.apply', { ...whenAsync('warns'), ...whenThrowing('fails'), never: 'stalls' }),
   raftRow('StateMachine.snapshot', { ...awaited, ...badResult('fails') }),
   raftRow('StateMachine.restore', { ...awaited, never: 'stalls' }),
   replicateRow('Codec.encode', { ...synchronous, ...badResult('fails') }),
   replicateRow('Codec.decode', synchronous),
   replicateRow('StateMachine.apply', synchronous),
   replicateRow('StateMachine.query', synchronous),
-  replicateRow('StateMachine.snapshot', { ...failing('fails'), ...badResult('fails'), never: 'fails' }),
-  replicateRow('StateMachine.restore', { ...failing('fails'), never: 'fails' }),
+  replicateRow('StateMachine.snapshot', { ...whenThrowing('fails'), ...badResult('fails'), never: 'fails' }),
+  replicateRow('StateMachine.restore', { ...whenThrowing('fails'), never: 'fails' }),
   // A transport may lose frames, so one that never sends looks like a partition.
   transportRow('send', { ...awaited, rejects: 'stalls' }),
-  transportRow('sendSnapshotPiece', { ...failing('stalls'), ...badResult('stalls'), never: 'waits' }),
+  transportRow('sendSnapshotPiece', { ...whenThrowing('stalls'), ...badResult('stalls'), never: 'waits' }),
   {
     covers: ['PeerOptions.machines'],
     named: /machines?[. ]count/,
@@ -214,7 +214,7 @@ export const machineRows: readonly Row[] = [
   {
     covers: ['RaftRunnerOptions.onSnapshotFailed'],
     named: /onSnapshotFailed/,
-    outcomes: failing('warns'),
+    outcomes: whenThrowing('warns'),
     async run(cell) {
       const raft = await startRaft(cell, { stateMachine: { ...counter(), snapshot() {} }, onSnapshotFailed: cell.faulty() })
       await assert.rejects(raft.snapshot())
@@ -228,7 +228,7 @@ export const machineRows: readonly Row[] = [
     async run({ faulty, atEnd }) {
       const bootstrap = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
       const stateMachine = { ...counter(), appliedIndex: 0, applied: faulty() }
-      const runner = await RaftRunner.open({ ...alone, bootstrap, stateMachine, random: () => 0.5 })
+      const runner = await RaftRunner.open({ ...singleMemberOptions, bootstrap, stateMachine, random: () => 0.5 })
       atEnd(() => runner.stop())
       runner.start()
       await pass(100)

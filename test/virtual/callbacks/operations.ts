@@ -18,7 +18,7 @@ import { removeServers } from '../../../lib/frontends/servers/index.js'
 import type { Peer } from '../../../lib/index.js'
 import { FileHost } from '../file-hosts.js'
 import { clock, freshDir } from '../support.js'
-import { all, awaited, badResult, type Cell, cancelling, failing, type Outcomes, type Row, synchronous } from './table.js'
+import { all, awaited, badResult, type Cell, cancelling, type Outcomes, type Row, synchronous, whenThrowing } from './table.js'
 
 const web = { name: 'web', task: { command: ['sleep'] }, update: { monitorMs: 0 } }
 const stackText = JSON.stringify({ services: { web: { command: 'sleep' } } })
@@ -69,19 +69,19 @@ function serverRow(option: string, outcomes: Outcomes): Row {
   return { covers: [`ChangeOptions.${option}`], named: new RegExp(option), outcomes, run }
 }
 
-const requested = { ...awaited, ...badResult('fails') }
+const needsResult = { ...awaited, ...badResult('fails') }
 
 export const operationRows: readonly Row[] = [
-  onPeer(['DeployOptions.confirm'], /not confirmed/, requested, async (peer, cell) => {
+  onPeer(['DeployOptions.confirm'], /not confirmed/, needsResult, async (peer, cell) => {
     await peer.stacks.deploy(stackOf(cell), { confirm: cell.faulty(() => true) })
     assert.equal((await peer.services.get('shop_web')).running, 1)
   }),
-  onPeer(['RemoveStackOptions.confirm'], /not confirmed/, requested, async (peer, cell) => {
+  onPeer(['RemoveStackOptions.confirm'], /not confirmed/, needsResult, async (peer, cell) => {
     await peer.stacks.deploy(stackOf(cell))
     await peer.stacks.remove('shop', { confirm: cell.faulty(() => true) })
     assert.deepEqual((await peer.services.list()).items, [])
   }),
-  onPeer(['LongCall.onProgress', 'RestoreVolumesOptions.onProgress'], /onProgress/, failing('warns'), async (peer, cell) => {
+  onPeer(['LongCall.onProgress', 'RestoreVolumesOptions.onProgress'], /onProgress/, whenThrowing('warns'), async (peer, cell) => {
     await peer.stacks.deploy(stackOf(cell), { onProgress: cell.faulty() })
     assert.equal((await peer.services.get('shop_web')).running, 1)
   }),
@@ -111,7 +111,7 @@ export const operationRows: readonly Row[] = [
   onVolume(['TransferCall.onProgress', 'DrainCall.onProgress'], /onProgress/, (peer, { faulty }) =>
     all(peer.volumes.export('data', { onProgress: faulty() })),
   ),
-  onPeer(['WarningOptions.onWarning'], /onWarning/, failing('warns'), ({ services }, { faulty }) =>
+  onPeer(['WarningOptions.onWarning'], /onWarning/, whenThrowing('warns'), ({ services }, { faulty }) =>
     services.create(
       { ...web, mode: { replicas: 1 }, autoscale: { min: 1, max: 2, queue: { name: 'mail', target: 1 } } },
       { onWarning: faulty() },
@@ -151,7 +151,7 @@ export const operationRows: readonly Row[] = [
   {
     covers: ['LoadStackOptions.read'],
     named: /the option read/,
-    outcomes: requested,
+    outcomes: needsResult,
     async run({ faulty }) {
       const read = faulty((file: string) => Buffer.from(file.endsWith('.yml') ? stackText : ''))
       assert.equal((await loadStack('stack.yml', { stack: 'shop', read })).services.length, 1)
@@ -160,7 +160,7 @@ export const operationRows: readonly Row[] = [
   {
     covers: ['loadEnvFile.read'],
     named: /the option read/,
-    outcomes: requested,
+    outcomes: needsResult,
     run: async ({ faulty }) =>
       assert.equal((await loadEnvFile('.env', { env: {}, read: faulty(() => Buffer.from('A=b')) })).vars.A, 'b'),
   },
@@ -168,7 +168,7 @@ export const operationRows: readonly Row[] = [
     (option): Row => ({
       covers: [`LoadStackOptions.${option}`, `LoadStackTextOptions.${option}`],
       named: new RegExp(`${option}: expected`),
-      outcomes: requested,
+      outcomes: needsResult,
       run(cell) {
         const text = JSON.stringify({
           services: { web: { build: '.', command: 'serve', volumes: ['data:/data'] } },

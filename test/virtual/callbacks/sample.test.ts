@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { exemptions, rows } from './rows.js'
-import { play } from './table.js'
+import { testCallbacks } from './table.js'
 
 t.setTimeout(240_000)
 
@@ -26,4 +26,4 @@ t.test('every callback in the public types has a row, or a reason to have none',
   )
 })
 
-play(t, rows, ['rejects', 'stops'])
+testCallbacks(t, rows, ['rejects', 'stops'])

@@ -9,7 +9,7 @@ import { MemoryStorage, type RaftOptions, RawNode } from '../../../lib/raft/inde
 import { MemoryFiles, type WalFile } from '../../../lib/raft/wal/index.js'
 import { clock } from '../support.js'
 import { joinBySnapshot, startRaft } from './machines.js'
-import { type Cell, cancelling, failing, type Row, synchronous } from './table.js'
+import { type Cell, cancelling, type Row, synchronous, whenThrowing } from './table.js'
 
 type Faulty = Cell['faulty']
 
@@ -60,7 +60,7 @@ function diskRow(owner: 'WalFiles' | 'WalFile', method: string): Row {
     covers: [`${owner}.${method}`],
     named: /\/memory/,
     // A file that cannot be removed only takes disk space. A failed transfer is retried.
-    outcomes: method === 'remove' ? {} : failing(method === 'readInto' ? 'waits' : 'fails'),
+    outcomes: method === 'remove' ? {} : whenThrowing(method === 'readInto' ? 'waits' : 'fails'),
     only: ['correct', 'async', 'throws', 'rejects', 'nonError'],
     async run(cell) {
       const files = Object.assign(new MemoryFiles(), { lock: async () => async () => {} })

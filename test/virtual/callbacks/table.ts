@@ -60,15 +60,15 @@ type Outcome = 'works' | 'warns' | 'fails' | 'waits' | 'stalls'
 export type Outcomes = Partial<Record<Mistake, Outcome>>
 
 /** Expects `outcome` for every mistake that throws or rejects. */
-export const failing = (outcome: Outcome): Outcomes => ({ throws: outcome, rejects: outcome, nonError: outcome })
-export const promising = (outcome: Outcome): Outcomes => ({ async: outcome, rejects: outcome, late: outcome, never: outcome })
+export const whenThrowing = (outcome: Outcome): Outcomes => ({ throws: outcome, rejects: outcome, nonError: outcome })
+export const whenAsync = (outcome: Outcome): Outcomes => ({ async: outcome, rejects: outcome, late: outcome, never: outcome })
 export const badResult = (outcome: Outcome): Outcomes => ({ nothing: outcome, wrongType: outcome })
 /** The outcomes for a listener that is not awaited: a throw fails the operation, and a rejection only causes a warning. */
-export const cancelling: Outcomes = { ...failing('fails'), rejects: 'warns' }
+export const cancelling: Outcomes = { ...whenThrowing('fails'), rejects: 'warns' }
 /** The outcomes for a callback that skein awaits. */
-export const awaited: Outcomes = { ...failing('fails'), never: 'waits' }
+export const awaited: Outcomes = { ...whenThrowing('fails'), never: 'waits' }
 /** The outcomes for a callback that must not return a promise. */
-export const synchronous: Outcomes = { ...failing('fails'), ...promising('fails') }
+export const synchronous: Outcomes = { ...whenThrowing('fails'), ...whenAsync('fails') }
 
 export interface Cell {
   readonly t: Test
@@ -100,19 +100,19 @@ export interface Row {
   run(cell: Cell): unknown
 }
 
-export function play(t: Test, rows: readonly Row[], columns: readonly Mistake[]): void {
+export function testCallbacks(t: Test, rows: readonly Row[], columns: readonly Mistake[]): void {
   for (const row of rows)
     t.test([row.covers[0], row.variant].join(' ').trim(), async (t) => {
       for (const mistake of columns)
         if ((row.only ?? allMistakes).includes(mistake) && (mistake !== 'stops' || 'stops' in row.outcomes))
-          await t.test(mistake, (t) => playCell(t, row, mistake))
+          await t.test(mistake, (t) => testCell(t, row, mistake))
     })
 }
 
 let warningWindows = 0
 
 /** tap fails the cell for an unhandled rejection. */
-async function playCell(t: Test, row: Row, mistake: Mistake): Promise<void> {
+async function testCell(t: Test, row: Row, mistake: Mistake): Promise<void> {
   const messages: string[] = []
   t.capture(process, 'emitWarning', (warning: unknown) => void messages.push(messageOf(warning)))
   // Warnings are rate-limited in real time, so each cell moves `performance.now` on by another minute.

@@ -103,20 +103,20 @@ export async function testSessions(t: Test, members: Members, start: StartApp, p
     resume.resolve()
     t.equal((await slow).status, 200)
   }
-  const crowd = (cookie: string | undefined) => Promise.all([a, b, c, a, b, c].map((url) => visit(`${url}/`, cookie)))
+  const visitConcurrently = (cookie: string | undefined) => Promise.all([a, b, c, a, b, c].map((url) => visit(`${url}/`, cookie)))
 
   await visit(`${a}/as-ada/brief`)
   await eventually('the brief session has expired', async () => (await stored()).length === 0)
 
   const cookie = await login()
   writes.count = 0
-  t.same(new Set((await crowd(cookie)).map(({ text }) => text)), new Set(['ada']), 'every process knows the session')
+  t.same(new Set((await visitConcurrently(cookie)).map(({ text }) => text)), new Set(['ada']), 'every process knows the session')
   t.equal(writes.count, 0, 'a fresh session is not renewed')
 
   await age(maxAge / 5)
   const watch = members[0].kv.watch(prefix, { since: (await members[0].kv.read('any')).version })
-  await crowd(cookie)
-  await crowd(cookie)
+  await visitConcurrently(cookie)
+  await visitConcurrently(cookie)
   const { expiresAt } = await members[0].kv.read((await stored())[0]?.key as string)
   t.ok((expiresAt as Date).getTime() > Date.now() + 0.9 * maxAge, 'an older session is renewed')
   await visit(`${b}/destroy`, cookie)
@@ -125,9 +125,9 @@ export async function testSessions(t: Test, members: Members, start: StartApp, p
   t.strictSame(changes, ['set', 'removed'], 'one of the processes renews it, once')
   t.equal(await userOf(cookie), 'nobody')
 
-  const isUnguarded = isOldest && start === fastifyApp
-  t.equal(/can undo a logout/.test(warnings.splice(0).join()), isUnguarded, 'a package that cannot guard a logout is named')
-  if (isUnguarded) return
+  const canUndoLogout = isOldest && start === fastifyApp
+  t.equal(/can undo a logout/.test(warnings.splice(0).join()), canUndoLogout, 'a package that cannot guard a logout is named')
+  if (canUndoLogout) return
 
   for (const [path, meanwhile, user, name] of [
     ['', '/destroy', 'nobody', 'a renewal does not bring back a destroyed session'],

@@ -97,10 +97,13 @@ t.test('an unanswered read never reports an unknown outcome', async (t) => {
 })
 
 t.test('the outcome of a write stays unknown when a retry is refused', async (t) => {
-  const open = { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', detail: { requestId: 'r-1' } }
-  await t.rejects(follower([lost, noQuorum]).call('kv.put', put, head), open)
-  await t.rejects(follower([lost, fail('ERR_SKEIN_BUSY', { limit: 'maxPendingProposals' })]).call('kv.put', put, head), open)
-  await t.rejects(follower([lost, fail('ERR_SKEIN_NOT_LEADER', { leader: undefined })]).call('kv.put', put, head), open)
+  const outcomeUnknown = { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', detail: { requestId: 'r-1' } }
+  await t.rejects(follower([lost, noQuorum]).call('kv.put', put, head), outcomeUnknown)
+  await t.rejects(
+    follower([lost, fail('ERR_SKEIN_BUSY', { limit: 'maxPendingProposals' })]).call('kv.put', put, head),
+    outcomeUnknown,
+  )
+  await t.rejects(follower([lost, fail('ERR_SKEIN_NOT_LEADER', { leader: undefined })]).call('kv.put', put, head), outcomeUnknown)
 })
 
 t.test('a write whose attempts were all refused reports a definite failure', async (t) => {

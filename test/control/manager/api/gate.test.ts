@@ -53,7 +53,7 @@ function gateOf(role: 'manager' | 'worker' = 'manager'): ApiGate {
   })
 }
 
-async function pass(
+async function sendThrough(
   gate: ApiGate,
   origin: CallOrigin,
   method: AnyMethod,
@@ -70,7 +70,9 @@ t.test('from every origin, every method and stream refuses the roles that it doe
     for (const origin of origins)
       for (const role of roles) {
         const scopes: RoleScopes = accessPresets[traitsOf(method).access]
-        const code = await pass(gateOf(), origin, method, { no: 'sense' }, { role, node: 'n1' }).catch((error) => error.code)
+        const code = await sendThrough(gateOf(), origin, method, { no: 'sense' }, { role, node: 'n1' }).catch(
+          (error) => error.code,
+        )
         if (code !== (scopes[role] ? 'ERR_SKEIN_INVALID_OPTION' : 'ERR_SKEIN_FORBIDDEN'))
           wrong.push(`${method} ${origin} ${role}`)
       }
@@ -83,7 +85,7 @@ t.test('calls and streams are routed by their origin, and keep their principal',
   for (const role of ['manager', 'worker'] as const)
     for (const method of ['nodes.list', 'watch'] as const)
       t.same(
-        await Promise.all(origins.map((origin) => pass(gateOf(role), origin, method, {}, principal))),
+        await Promise.all(origins.map((origin) => sendThrough(gateOf(role), origin, method, {}, principal))),
         routes[role].map((at) => ({ at, params: {}, principal })),
       )
 })
@@ -106,7 +108,8 @@ t.test('a manager’s process is an operator, unless it asks to act as its node'
 t.test('restrictedTo is set from a restricted caller’s role, and a value that is already set is kept', async (t) => {
   const restriction = async (role: Principal['role'], claimed?: string) => {
     const params = { after: 0, sinceMs: 0, ...(claimed && { restrictedTo: claimed }) }
-    return ((await pass(gateOf(), 'link', 'events.list', params, { role })).params as { restrictedTo?: string }).restrictedTo
+    return ((await sendThrough(gateOf(), 'link', 'events.list', params, { role })).params as { restrictedTo?: string })
+      .restrictedTo
   }
   t.same(
     [

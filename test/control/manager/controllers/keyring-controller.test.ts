@@ -6,15 +6,15 @@ import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
 import { rotationPeriodMs } from '../../../../lib/model/nodes/keyring.js'
 import type { Store } from '../../../../lib/protocol/store/index.js'
 
-type Follow = Parameters<Store['onChange']>[0]
+type StoreListener = Parameters<Store['onChange']>[0]
 
 /** A controller with a fake record of when rotation is due. `state.failures` makes that many rotations fail. */
 function setUp() {
   const clock = new ManualClock()
   const rotations: number[] = []
-  const followers = new Set<Follow>()
+  const followers = new Set<StoreListener>()
   const state = { dueAtMs: 0, failures: 0, isFounded: true }
-  const desk = {
+  const rotator = {
     get rotationDueInMs() {
       return Math.max(0, state.dueAtMs - clock.now())
     },
@@ -26,12 +26,12 @@ function setUp() {
   }
   const store = {
     view: () => ({ cluster: state.isFounded ? {} : undefined }) as unknown as ReturnType<Store['view']>,
-    onChange: (follow: Follow) => {
+    onChange: (follow: StoreListener) => {
       followers.add(follow)
       return () => followers.delete(follow)
     },
   }
-  const controller = keyringController({ store: store as unknown as Store, clock, logger: silentLogger }, desk)
+  const controller = keyringController({ store: store as unknown as Store, clock, logger: silentLogger }, rotator)
   const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
   const pass = async (ms: number): Promise<void> => {
     clock.advance(ms)

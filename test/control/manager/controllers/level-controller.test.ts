@@ -10,7 +10,7 @@ import { holdLabel, levelOf, ownSoftware } from '../../../../lib/model/level.js'
 import { description, found, node, openHarness } from '../../../protocol/store/harness.js'
 
 /** The operation that records that a node runs this release. */
-const seen = (id: string) =>
+const upgraded = (id: string) =>
   ({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software: ownSoftware } }) as const
 
 t.test('the leader raises the level once all managers are upgraded and no hold is set', async (t) => {
@@ -22,11 +22,11 @@ t.test('the leader raises the level once all managers are upgraded and no hold i
   for (const id of managers)
     await submit(...node(id).map((op) => ('role' in op ? { ...op, role: 'manager' as const, raftId: Number(id.slice(-1)) } : op)))
   controller.start()
-  await submit(seen('node00000001'))
+  await submit(upgraded('node00000001'))
   await tick()
   t.equal(levelOf(store.view().cluster), 1)
   await submit({ op: 'node.update', id: 'node00000002', labels: { [holdLabel]: '1' } })
-  await submit(seen('node00000002'))
+  await submit(upgraded('node00000002'))
   await tick()
   t.equal(levelOf(store.view().cluster), 1, 'held')
   await submit({ op: 'node.update', id: 'node00000002', labels: { [holdLabel]: null } })

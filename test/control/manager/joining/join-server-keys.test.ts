@@ -19,7 +19,7 @@ import { openHarness } from '../../../protocol/store/harness.js'
 const authority = await TestAuthority.make()
 
 /** A join server over a newly bootstrapped store, or over `input`. `at(ms)` sets its wall clock. */
-async function desk(confirm: () => Promise<void> = async () => undefined, input?: Store) {
+async function setUp(confirm: () => Promise<void> = async () => undefined, input?: Store) {
   const harness = await openHarness()
   const { cluster, access, dataKey } = authority
   await harness.submit({ op: 'cluster.found', id: cluster, access, settings: defaultClusterSettings })
@@ -43,7 +43,7 @@ async function desk(confirm: () => Promise<void> = async () => undefined, input?
 }
 
 t.test('only members get the datagram keys; strangers, clients and readers of the record do not', async (t) => {
-  const { server, harness } = await desk()
+  const { server, harness } = await setUp()
   t.equal(server.rotationDueInMs, 0, 'there are none yet')
   t.equal(server.trust('member').keyring, undefined)
   await server.rotateKeyring()
@@ -58,12 +58,12 @@ t.test('only members get the datagram keys; strangers, clients and readers of th
   const secrets = [ring.primary, ring.next].map(({ secret }) => Buffer.from(secret))
   const hex = (value: unknown): string =>
     JSON.stringify(value, (_key, each: unknown) => (each instanceof Uint8Array ? Buffer.from(each).toString('hex') : each))
-  const open = [server.describe(), server.trust('stranger'), harness.store.view().cluster].map(hex).join()
-  for (const secret of secrets) t.notOk(open.includes(secret.toString('hex')))
+  const publicData = [server.describe(), server.trust('stranger'), harness.store.view().cluster].map(hex).join()
+  for (const secret of secrets) t.notOk(publicData.includes(secret.toString('hex')))
 })
 
 t.test('no trust update is built for changes that members do not need at once', async (t) => {
-  const { server, harness } = await desk()
+  const { server, harness } = await setUp()
   const trust = server.trust.bind(server)
   let made = 0
   server.trust = (to) => {
@@ -93,7 +93,7 @@ t.test('no trust update is built for changes that members do not need at once', 
 })
 
 t.test('an unknown token is checked again after the manager has caught up', async (t) => {
-  const { server: leader, harness } = await desk()
+  const { server: leader, harness } = await setUp()
   const { cluster, dataKey } = authority
   const before = harness.store.view().cluster
   await leader.rotateToken('worker')
@@ -103,7 +103,7 @@ t.test('an unknown token is checked again after the manager has caught up', asyn
   const catchUp = async (): Promise<void> => {
     isBehind = false
   }
-  const { server: follower } = await desk(catchUp, { view } as unknown as Store)
+  const { server: follower } = await setUp(catchUp, { view } as unknown as Store)
   const request = async (secret: string) => {
     const keys = await makeKeyPair()
     const { publicKey } = keys
@@ -119,7 +119,7 @@ t.test('an unknown token is checked again after the manager has caught up', asyn
 })
 
 t.test('a rotation is due after twelve hours, whichever manager leads', async (t) => {
-  const { server, at } = await desk()
+  const { server, at } = await setUp()
   await server.rotateKeyring()
   t.equal(server.rotationDueInMs, rotationPeriodMs)
   at(1_000 + rotationPeriodMs)
@@ -132,7 +132,7 @@ t.test('a rotation is due after twelve hours, whichever manager leads', async (t
 })
 
 t.test('a node and its key are recorded in one command, and a record without a key cannot be claimed', async (t) => {
-  const { server, harness } = await desk()
+  const { server, harness } = await setUp()
   const { cluster, access, dataKey } = authority
   const send = async (id: string, role: 'manager' | 'worker', name: string) => {
     const keys = await makeKeyPair()
@@ -156,7 +156,7 @@ t.test('a node and its key are recorded in one command, and a record without a k
   await t.rejects(server.join(...(await send('newmanager01', 'worker', 'thief'))), taken)
   const reinstalled = { code: taken.code, message: /installed anew, run `skein node rm --force m2`/ }
   await t.rejects(server.join(...(await send('newmanager02', 'manager', 'm2'))), reinstalled)
-  const half = {
+  const keylessManager = {
     id: 'halfmanager1',
     role: 'manager',
     raftId: 77,
@@ -165,12 +165,12 @@ t.test('a node and its key are recorded in one command, and a record without a k
     availability: 'active',
     labels: {},
   } as const
-  await harness.submit({ op: 'node.create', ...half })
+  await harness.submit({ op: 'node.create', ...keylessManager })
   await t.rejects(server.join(...(await send('halfmanager1', 'worker', 'thief'))), taken)
 })
 
 t.test('the labels of a joining node are limited, also on a rename, and operator labels are kept', async (t) => {
-  const { server, harness } = await desk()
+  const { server, harness } = await setUp()
   const { cluster, access, dataKey } = authority
   const keys = await makeKeyPair()
   const { publicKey } = keys
@@ -204,7 +204,7 @@ t.test('the labels of a joining node are limited, also on a rename, and operator
 t.test(
   'a node renews with its latest key, or with the previous key until the latest is used, but with no older key',
   async (t) => {
-    const { server, harness } = await desk()
+    const { server, harness } = await setUp()
     const { cluster, access, dataKey } = authority
     const id = 'worker000001'
     const prove = async (purpose: 'join' | 'renew') => {
@@ -238,7 +238,7 @@ t.test(
 )
 
 t.test('a join succeeds if it is retried while the first request is still committing', async (t) => {
-  const { harness } = await desk()
+  const { harness } = await setUp()
   const { cluster, access, dataKey } = authority
   const begun = deferred()
   const committed = deferred()

@@ -15,7 +15,7 @@ const authority = await TestAuthority.make()
 const [manager, worker] = ['node00000001', 'node00000002']
 
 /** A join server whose cluster has one manager and one worker. `unit` reads the role from a certificate. */
-async function desk() {
+async function setUp() {
   const harness = await openHarness()
   const { cluster, access, dataKey } = authority
   const blank = { availability: 'active', labels: {}, address: 'a:1' } as const
@@ -42,7 +42,7 @@ async function desk() {
 }
 
 t.test('a promoted worker is notified and becomes a manager with its next certificate', async (t) => {
-  const { server, harness, renew, unit } = await desk()
+  const { server, harness, renew, unit } = await setUp()
   const before = await renew(worker)
   t.match([before.role, before.raftId, before.dataKey, unit(before.certificate)], ['worker', undefined, undefined, 'worker'])
   await harness.submit({ op: 'node.desire', id: worker, role: 'manager' })
@@ -55,7 +55,7 @@ t.test('a promoted worker is notified and becomes a manager with its next certif
 })
 
 t.test('a promoted outbound-only node stays a worker until it has an address', async (t) => {
-  const { harness, renew } = await desk()
+  const { harness, renew } = await setUp()
   await harness.submit({ op: 'node.desire', id: worker, role: 'manager' })
   await harness.submit({ op: 'node.status', id: worker, state: 'ready', message: '', address: '' })
   t.match(await renew(worker), { role: 'worker', raftId: undefined })
@@ -64,7 +64,7 @@ t.test('a promoted outbound-only node stays a worker until it has an address', a
 })
 
 t.test('a retried renewal returns the same Raft id', async (t) => {
-  const { harness, renew } = await desk()
+  const { harness, renew } = await setUp()
   await harness.submit({ op: 'node.desire', id: worker, role: 'manager' })
   const [first, second] = [await renew(worker), await renew(worker)]
   t.type(first.raftId, 'number')
@@ -72,7 +72,7 @@ t.test('a retried renewal returns the same Raft id', async (t) => {
 })
 
 t.test('a demoted node gets a worker certificate and no data key, and a new Raft id if promoted again', async (t) => {
-  const { server, harness, renew, unit } = await desk()
+  const { server, harness, renew, unit } = await setUp()
   await harness.submit({ op: 'node.desire', id: worker, role: 'manager' })
   const { raftId = 0 } = await renew(worker)
   await harness.submit({ op: 'node.desire', id: worker, role: 'worker' })

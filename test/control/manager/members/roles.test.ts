@@ -31,7 +31,7 @@ const view = (part: Partial<RolesView>): RolesView => ({
 const change = (type: 'v' | 'l' | 'r', nodeId: number): RolesStep => ({ type: 'change', change: { type, nodeId } })
 const wanted = (...ids: number[]) => ids.map((raftId) => ({ raftId, node: `n${raftId}` }))
 /** A member's replication progress: the last log index that it has acknowledged, and whether it responded recently. */
-const seen = (match: number, recentActive = true) => ({ match, recentActive })
+const replicatedTo = (match: number, recentActive = true) => ({ match, recentActive })
 
 t.test('a new manager is a learner before it votes', async (t) => {
   t.same(planRoles(view({ wanted: wanted(1, 2) })), change('l', 2))
@@ -39,18 +39,18 @@ t.test('a new manager is a learner before it votes', async (t) => {
 
 t.test('a learner becomes a voter only once it has caught up and is responsive', async (t) => {
   const learning = { conf: conf([1], [2]), wanted: wanted(1, 2) }
-  t.equal(planRoles(view({ ...learning, progress: new Map([[2, seen(100)]]) })), undefined, 'far behind')
-  t.equal(planRoles(view({ ...learning, progress: new Map([[2, seen(1_000, false)]]) })), undefined, 'silent')
+  t.equal(planRoles(view({ ...learning, progress: new Map([[2, replicatedTo(100)]]) })), undefined, 'far behind')
+  t.equal(planRoles(view({ ...learning, progress: new Map([[2, replicatedTo(1_000, false)]]) })), undefined, 'silent')
   t.equal(
-    planRoles(view({ ...learning, commitIndex: 3, progress: new Map([[2, seen(0)]]) })),
+    planRoles(view({ ...learning, commitIndex: 3, progress: new Map([[2, replicatedTo(0)]]) })),
     undefined,
     'never acknowledged anything',
   )
-  t.same(planRoles(view({ ...learning, progress: new Map([[2, seen(990)]]) })), change('v', 2))
+  t.same(planRoles(view({ ...learning, progress: new Map([[2, replicatedTo(990)]]) })), change('v', 2))
 })
 
 t.test('if voters are chosen elsewhere, a new manager only becomes a learner', async (t) => {
-  const learning = { conf: conf([1], [2]), votes: 'chosen' as const, progress: new Map([[2, seen(1_000)]]) }
+  const learning = { conf: conf([1], [2]), votes: 'chosen' as const, progress: new Map([[2, replicatedTo(1_000)]]) }
   t.equal(planRoles(view({ ...learning, wanted: wanted(1, 2) })), undefined)
   t.same(planRoles(view({ ...learning, wanted: wanted(1, 2, 3) })), change('l', 3))
 })
@@ -91,8 +91,8 @@ t.test('a demoted manager leaves Raft before its record changes, and is not adde
 t.test('a demoted leader transfers leadership only to the remaining voter with the longest log', async (t) => {
   const demoted = { conf: conf([1, 2, 3]), wanted: wanted(2, 3), leaving: wanted(1) }
   const progress = new Map([
-    [2, seen(900)],
-    [3, seen(950)],
+    [2, replicatedTo(900)],
+    [3, replicatedTo(950)],
   ])
   t.same(planRoles(view({ ...demoted, progress })), { type: 'hand-over', to: 3 })
   const few = { ...demoted, progress, responsive: new Set([1, 3]) }
@@ -117,7 +117,7 @@ t.test('following the plan reaches the wanted voters, whatever the start, one sa
       const desired = wanted(...(stay.length === 0 ? [first] : stay))
       let leaving = wanted(...leave.filter((id) => !desired.some(({ raftId }) => raftId === id)))
       for (let steps = 0; steps < 60; steps++) {
-        const progress = new Map([...state.voters, ...state.learners].map((id) => [id, seen(1_000)]))
+        const progress = new Map([...state.voters, ...state.learners].map((id) => [id, replicatedTo(1_000)]))
         const responsive = new Set(state.voters)
         const step = planRoles(view({ self, conf: state, wanted: desired, leaving, progress, responsive }))
         if (step === undefined) break

@@ -82,8 +82,8 @@ t.test('log entries and snapshot chunks contain no plaintext', async (t) => {
   const entries = await history()
   const one = await replica()
   applyAll(one, entries)
-  const displayed = Buffer.concat([...entries.slice(0, -1), ...(await chunksOf(one.machine))])
-  t.notOk(displayed.includes(marker))
+  const encrypted = Buffer.concat([...entries.slice(0, -1), ...(await chunksOf(one.machine))])
+  t.notOk(encrypted.includes(marker))
   t.ok(
     Buffer.concat([...snapshotChunks(one.store.view() as Tables)]).includes(marker),
     'the same search finds the text in unencrypted data',
@@ -138,12 +138,12 @@ t.test('an old unencrypted snapshot is restored, wherever its chunks are split',
       encodeCommand({ requestId: 'r', atMs: 1, by: 'leader', ops: [{ op: 'kv.put', key: 'k', value: Buffer.alloc(100, 0xc1) }] }),
     ),
   ])
-  const open = Buffer.concat([...snapshotChunks(large.store.view() as Tables)])
-  const cut = open.indexOf(0xc1)
+  const plaintext = Buffer.concat([...snapshotChunks(large.store.view() as Tables)])
+  const cut = plaintext.indexOf(0xc1)
   t.not(cut, -1)
   for (const [source, chunks] of [
     [one, [full]],
-    [large, [open.subarray(0, cut), open.subarray(cut)]],
+    [large, [plaintext.subarray(0, cut), plaintext.subarray(cut)]],
   ] as const) {
     const late = await replica()
     await late.machine.restore(streamed(chunks), { index: source.machine.appliedIndex, term: 1 })

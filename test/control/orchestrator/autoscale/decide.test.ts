@@ -197,10 +197,10 @@ t.test(
             overQuota: () => undefined,
           }
           ;({ replicas, history } = decideCount(service, load, history, at * 1_000))
-          const isCarried = ({ requestsPerSecond }: ServiceLoad): boolean => requestsPerSecond <= 11.001 * replicas
+          const isWithinCapacity = ({ requestsPerSecond }: ServiceLoad): boolean => requestsPerSecond <= 11.001 * replicas
           const window = loads.slice(Math.max(0, at - 2), at + 1)
-          if (replicas < min || replicas > autoscale.max || (replicas < autoscale.max && !isCarried(load))) return false
-          return replicas >= was || (at >= 3 && load.silentNode === undefined && window.every(isCarried))
+          if (replicas < min || replicas > autoscale.max || (replicas < autoscale.max && !isWithinCapacity(load))) return false
+          return replicas >= was || (at >= 3 && load.silentNode === undefined && window.every(isWithinCapacity))
         })
       },
     )

@@ -55,7 +55,7 @@ function sharesOf(sim: RolloutSimulation, balance?: 'source' | 'round-robin'): R
 }
 
 /** Plans once with these request counts for the canary, and 5 errors in 500 requests for the old version. */
-function evaluate(sim: RolloutSimulation, requests: number, errors: number, requestedAtMs = sim.nowMs): RolloutSimulation {
+function planWithTraffic(sim: RolloutSimulation, requests: number, errors: number, requestedAtMs = sim.nowMs): RolloutSimulation {
   const traffic = { period: periodOf(sim.web), requestedAtMs, canary: { requests, errors }, old: { requests: 500, errors: 5 } }
   const { ops } = runPlanner((view, nowMs) => planServices(view, nowMs, undefined, () => traffic), sim.tables, sim.nowMs)
   if (ops.length > 0) sim.apply(...resolveServiceOps(sim.tables, ops))
@@ -100,17 +100,20 @@ t.test('requests that hang hold a promotion back until they are answered', async
   t.equal(promotionBlocker(counter.reports()[0]!, 0.05), undefined)
 })
 
-t.test('canaries whose error rate equals the limit rarely fail by chance, although they are judged after each of 49 requests', async (t) => {
-  const random = seededRandom(7)
-  const fails = (): boolean => {
-    for (let requests = 1, errors = 0; requests < 50; requests++) {
-      errors += Number(random() < 0.05)
-      if (trafficFault({ canary: { requests, errors }, old: { requests: 0, errors: 0 } }, 0.05)) return true
+t.test(
+  'canaries whose error rate equals the limit rarely fail by chance, although they are judged after each of 49 requests',
+  async (t) => {
+    const random = seededRandom(7)
+    const fails = (): boolean => {
+      for (let requests = 1, errors = 0; requests < 50; requests++) {
+        errors += Number(random() < 0.05)
+        if (trafficFault({ canary: { requests, errors }, old: { requests: 0, errors: 0 } }, 0.05)) return true
+      }
+      return false
     }
-    return false
-  }
-  t.ok(Array.from({ length: 5_000 }, fails).filter(Boolean).length < 50)
-})
+    t.ok(Array.from({ length: 5_000 }, fails).filter(Boolean).length < 50)
+  },
+)
 
 t.test('a manual canary keeps its share of the traffic indefinitely, and its promotion completes the rollout', async (t) => {
   for (const [order, mode, during] of [
@@ -165,32 +168,35 @@ t.test('an aborted canary gets no requests if further deploys come before its ta
 })
 
 t.test('failed requests roll a canary back, with the numbers', async (t) => {
-  const sim = evaluate(simWith({ percent: 10 }).deploy('v2').run(20_000), 60, 20).run()
+  const sim = planWithTraffic(simWith({ percent: 10 }).deploy('v2').run(20_000), 60, 20).run()
   const failure =
     'the canary failed 20 of 60 requests (33.33%), above maxErrorRate 5%; the old version failed 5 of 500 requests (1%)'
   t.has(sim.rollout, { phase: 'rolled-back', rollback: { failure } })
   t.equal(versions(sim), 'v1 v1 v1')
 })
 
-t.test('a timed canary is promoted only on counts fetched after its period, and reports if there were too few requests', async (t) => {
-  const sim = simWith({ promote: 30_000 }).deploy('v2').run(20_000)
-  const earlyMs = sim.nowMs
-  t.equal(stateOf(evaluate(sim, 10, 0)), 'watching')
-  t.equal(stateOf(evaluate(sim.run(20_000), 10, 0, earlyMs)), 'watching')
-  t.equal(stateOf(evaluate(sim, 10, 0)), 'promoted')
-  t.match(presentService(sim.run().tables, sim.web).rollout, {
-    phase: 'completed',
-    reason: /too few requests.* 10 of the 50/,
-  })
-})
+t.test(
+  'a timed canary is promoted only on counts fetched after its period, and reports if there were too few requests',
+  async (t) => {
+    const sim = simWith({ promote: 30_000 }).deploy('v2').run(20_000)
+    const earlyMs = sim.nowMs
+    t.equal(stateOf(planWithTraffic(sim, 10, 0)), 'watching')
+    t.equal(stateOf(planWithTraffic(sim.run(20_000), 10, 0, earlyMs)), 'watching')
+    t.equal(stateOf(planWithTraffic(sim, 10, 0)), 'promoted')
+    t.match(presentService(sim.run().tables, sim.web).rollout, {
+      phase: 'completed',
+      reason: /too few requests.* 10 of the 50/,
+    })
+  },
+)
 
 t.test('inconclusive errors delay a promotion until more requests decide it or the deadline passes', async (t) => {
-  const doubted = () => evaluate(simWith({ promote: 10_000 }).deploy('v2').run(20_000), 2, 2)
+  const doubted = () => planWithTraffic(simWith({ promote: 10_000 }).deploy('v2').run(20_000), 2, 2)
   t.match(doubted().rollout.reason, 'failed 2 of 2 requests (100%), and needs more requests')
-  t.equal(stateOf(evaluate(doubted(), 40, 2)), 'promoted')
+  t.equal(stateOf(planWithTraffic(doubted(), 40, 2)), 'promoted')
   const sim = doubted()
   sim.nowMs += 60_000
-  t.match(evaluate(sim, 2, 2).run().rollout, { phase: 'rolled-back', rollback: { failure: /failed 2 of 2/ } })
+  t.match(planWithTraffic(sim, 2, 2).run().rollout, { phase: 'rolled-back', rollback: { failure: /failed 2 of 2/ } })
 })
 
 t.test('a second deploy, a scale and a drain keep the canary to its size', async (t) => {

@@ -9,28 +9,33 @@ import t from 'tap'
 import { rejectDrainOverBudget, rejectUpdateOverBudget } from '../../../../lib/control/orchestrator/index.js'
 import { RolloutSimulation, served } from './simulation.js'
 
-const on = (sim: RolloutSimulation, name: string): number => sim.tables.runningOfService(sim.id).get(sim.named(name).id) ?? 0
+const runningOn = (sim: RolloutSimulation, name: string): number =>
+  sim.tables.runningOfService(sim.id).get(sim.named(name).id) ?? 0
 
 t.test('a drain moves one task at a time, replacement first where the order allows it', async (t) => {
   const first = new RolloutSimulation({ replicas: 9, ...served }).drain('n1').run(5_000)
-  t.strictSame([on(first, 'n1'), first.leastServing, first.mostStarted], [0, 9, 10])
+  t.strictSame([runningOn(first, 'n1'), first.leastServing, first.mostStarted], [0, 9, 10])
   const plain = new RolloutSimulation({ replicas: 9 }).drain('n1').run(5_000)
-  t.strictSame([on(plain, 'n1'), plain.leastServing, plain.mostStarted], [0, 8, 9])
+  t.strictSame([runningOn(plain, 'n1'), plain.leastServing, plain.mostStarted], [0, 8, 9])
   t.strictSame(plain.run().named('n1').drain?.stopped, [])
 })
 
 t.test('a task that no other node can take runs until the hold expires, and is then listed as stopped', async (t) => {
   const sim = new RolloutSimulation({ replicas: 2 }, { nodes: 1 }).drain('n1', 20_000)
-  t.equal(on(sim.run(19_999), 'n1'), 2)
-  t.strictSame([on(sim.run(1), 'n1'), sim.named('n1').drain?.stopped], [0, ['web.1', 'web.2']])
+  t.equal(runningOn(sim.run(19_999), 'n1'), 2)
+  t.strictSame([runningOn(sim.run(1), 'n1'), sim.named('n1').drain?.stopped], [0, ['web.1', 'web.2']])
   const unheld = new RolloutSimulation({ replicas: 2 }, { nodes: 1 }).drain('n1').run(500)
-  t.strictSame([on(unheld, 'n1'), unheld.named('n1').drain?.stopped], [0, ['web.1', 'web.2']], 'at once, unless it is held')
+  t.strictSame(
+    [runningOn(unheld, 'n1'), unheld.named('n1').drain?.stopped],
+    [0, ['web.1', 'web.2']],
+    'at once, unless it is held',
+  )
 })
 
 t.test('a held task moves when capacity appears, and stays if the drain is cancelled', async (t) => {
   const sim = new RolloutSimulation({}, { nodes: 1 }).drain('n1', 60_000).run(1_000)
   sim.node('n2')
-  t.strictSame([on(sim.run(1_000), 'n2'), sim.run().named('n1').drain?.stopped], [1, []])
+  t.strictSame([runningOn(sim.run(1_000), 'n2'), sim.run().named('n1').drain?.stopped], [1, []])
   const back = new RolloutSimulation({}, { nodes: 1 }).drain('n1', 60_000).run(1_000)
   back.apply({ op: 'node.update', id: back.named('n1').id, availability: 'active' })
   t.strictSame([back.run().picture(back.id), back.named('n1').drain], [['1.1 running running'], undefined])
@@ -38,23 +43,23 @@ t.test('a held task moves when capacity appears, and stays if the drain is cance
 
 t.test('a successor that fails elsewhere is retried slowly while the task keeps serving', async (t) => {
   const sim = new RolloutSimulation(served, { nodes: 2, first: 'missing n2' }).drain('n1').run(30_000)
-  t.equal(on(sim, 'n1'), 1)
+  t.equal(runningOn(sim, 'n1'), 1)
   t.equal(sim.tables.lastGeneration(sim.id, 1), 7)
 })
 
 t.test('an update and two drains share one budget, and a drain spreads no unproven version', async (t) => {
   const sim = new RolloutSimulation({ replicas: 9, update: { parallelism: 5 }, availability: { minRunning: 7 } })
   sim.deploy('v2').drain('n1').drain('n2').run()
-  t.strictSame([sim.leastServing, on(sim, 'n3'), sim.rollout.phase], [7, 9, 'completed'])
+  t.strictSame([sim.leastServing, runningOn(sim, 'n3'), sim.rollout.phase], [7, 9, 'completed'])
   const paused = new RolloutSimulation({ replicas: 3 }).deploy('v2').run(1_000).steer('pause').drain('n2').run(2_000)
-  t.strictSame([paused.serving, on(paused, 'n2')], [['v2', 'v1', 'v1'], 0])
+  t.strictSame([paused.serving, runningOn(paused, 'n2')], [['v2', 'v1', 'v1'], 0])
 })
 
 t.test('the budget also covers tasks whose node no longer suits them', async (t) => {
   const shape = { replicas: 6, placement: { constraints: ['node.labels.a == 1'] }, availability: { minRunning: 5 } }
   const sim = new RolloutSimulation(shape, { labels: { a: '1' } })
   sim.apply({ op: 'node.update', id: sim.named('n1').id, labels: { a: null } })
-  t.strictSame([on(sim.run(), 'n1'), sim.leastServing, sim.serving.length], [0, 5, 6])
+  t.strictSame([runningOn(sim.run(), 'n1'), sim.leastServing, sim.serving.length], [0, 5, 6])
 })
 
 t.test('a drain or an update that must break the budget is refused', async (t) => {

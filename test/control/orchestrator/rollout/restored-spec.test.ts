@@ -35,12 +35,12 @@ function play(sim: RolloutSimulation, ...steps: readonly Step[]): RolloutSimulat
 
 const start = (first: Fields, level = 6) => new RolloutSimulation(first as never, { level })
 const { task } = start({}).web.spec
-const runs = (word: string) => ({ task: { ...task, command: [word] } })
-const [v1, v2, v3, bad] = [runs('v1'), runs('v2'), runs('v3'), runs('crashes')]
+const withCommand = (word: string) => ({ task: { ...task, command: [word] } })
+const [v1, v2, v3, bad] = [withCommand('v1'), withCommand('v2'), withCommand('v3'), withCommand('crashes')]
 const [host, allow] = ['a.test', ['10.0.0.0/8']]
 const route = (options = {}) => ({ routes: [{ host, ...options }] })
 const [open, guarded] = [route(), route({ allow })]
-const two = (options = {}) => ({
+const twoHosts = (options = {}) => ({
   routes: [
     { host, ...options },
     { host: 'b.test', ...options },
@@ -53,7 +53,7 @@ const paths = (root: object, below: object) => ({
   ],
 })
 const [admin, limited] = [paths({}, { allow }), route({ rateLimit: { requests: 5 } })]
-const others = {
+const otherSettings = {
   drainMs: 5,
   priority: 1,
   labels: { a: '1' },
@@ -67,8 +67,8 @@ const [onePort, twoPorts] = [{ ports: ['80:8080'] }, { ports: ['80:8080', '90:90
 const cases: Readonly<Record<string, readonly [Fields, readonly Step[], Fields]>> = {
   'a later guard stays': [open, [v2, guarded, 'back'], guarded],
   'a later guard outlasts a failure': [open, [bad, guarded, 'settle'], guarded],
-  'other later settings stay': [{}, [v2, others, 'abort'], others],
-  'settings of the same write go back': [open, [{ ...v2, ...others, ...guarded }, 'back'], {}],
+  'other later settings stay': [{}, [v2, otherSettings, 'abort'], otherSettings],
+  'settings of the same write go back': [open, [{ ...v2, ...otherSettings, ...guarded }, 'back'], {}],
   'a failure leaves the guard of the same write': [open, [{ ...bad, ...route({ allow, compress: true }) }, 'settle'], guarded],
   'a failure brings a removed guard back': [guarded, [{ ...bad, ...open }, 'settle'], {}],
   'a guarded path does not fall to an open route': [open, [{ ...v2, ...admin }, 'abort'], admin],
@@ -91,7 +91,7 @@ const cases: Readonly<Record<string, readonly [Fields, readonly Step[], Fields]>
   'a renamed host returns with the later guard': [
     open,
     [{ ...v2, ...route({ host: 'b.test' }) }, route({ host: 'b.test', allow }), 'abort'],
-    two({ allow }),
+    twoHosts({ allow }),
   ],
   'every path of a renamed host gets the guard': [
     paths({}, {}),
@@ -100,7 +100,7 @@ const cases: Readonly<Record<string, readonly [Fields, readonly Step[], Fields]>
   ],
   'a failure leaves a rate limit': [open, [{ ...bad, ...limited }, 'settle'], limited],
   'a removed guard stays removed': [guarded, [v2, open, 'abort'], open],
-  'a removed route stays removed': [two(), [v2, open, 'back'], open],
+  'a removed route stays removed': [twoHosts(), [v2, open, 'back'], open],
   'the target goes back under a later guard': [
     route({ port: 81 }),
     [{ ...v2, ...route({ port: 82 }) }, route({ port: 82, allow }), 'back'],
@@ -108,8 +108,8 @@ const cases: Readonly<Record<string, readonly [Fields, readonly Step[], Fields]>
   ],
   'a later route follows the target': [
     route({ port: 81 }),
-    [{ ...v2, ...route({ port: 82 }) }, two({ port: 82 }), 'back'],
-    two({ port: 81 }),
+    [{ ...v2, ...route({ port: 82 }) }, twoHosts({ port: 82 }), 'back'],
+    twoHosts({ port: 81 }),
   ],
   'a republished port follows the target, and stays first': [
     twoPorts,
@@ -160,7 +160,7 @@ t.test('a backup schedule that was added later survives a rollback', async (t) =
 })
 
 t.test('a route that another service has taken blocks a requested rollback, but not an automatic one', async (t) => {
-  const sim = play(start(two()), { ...bad, ...guarded })
+  const sim = play(start(twoHosts()), { ...bad, ...guarded })
   const spec = { name: 'other', task, routes: [{ host: 'b.test' }] }
   sim.apply(...resolveServiceOps(sim.tables, [{ op: 'service.create', id: 'other0000000', spec }]))
   t.throws(() => play(sim, 'back'), { message: /cannot be restored.*taken/ })
@@ -168,9 +168,9 @@ t.test('a route that another service has taken blocks a requested rollback, but 
 })
 
 t.test('below feature level 6 no extra state is stored, and access rules and the replica count are kept', async (t) => {
-  const sim = play(start(open, 5), v2, { ...guarded, ...others }, 'back')
+  const sim = play(start(open, 5), v2, { ...guarded, ...otherSettings }, 'back')
   t.notMatch(JSON.stringify(sim.web), /lasting|isTracked/)
-  t.strictSame(sim.web.spec, { ...start(guarded).web.spec, mode: others.mode })
+  t.strictSame(sim.web.spec, { ...start(guarded).web.spec, mode: otherSettings.mode })
 })
 
 t.test('the record of separately changed settings stays small, and survives a snapshot', async (t) => {
@@ -191,7 +191,7 @@ t.test('a warning names each access rule that no longer covers its requests', as
 
 t.test('a rollback restores the version, plus every later write that created no version', async () => {
   const fieldsOf = ([version, a, b, deny, bytes, drainMs = 0, port, second]: readonly number[]) => ({
-    ...runs(`v${version}`),
+    ...withCommand(`v${version}`),
     labels: { always: '', ...(a && { a: `${a}` }), ...(b && { b: `${b}` }) },
     routes: [
       { host, ...(deny && { deny: [`10.0.0.${deny}`] }), ...(bytes && { bodyBytesMax: bytes }) },

@@ -13,7 +13,7 @@ import { brokenInvariants, findTask } from '../../../../lib/protocol/store/index
 import { packRow, unpackRow } from '../../../../lib/protocol/store/row-codec.js'
 import { RolloutSimulation } from './simulation.js'
 
-function back(sim: RolloutSimulation, to?: number): RolloutSimulation {
+function rollBack(sim: RolloutSimulation, to?: number): RolloutSimulation {
   sim.apply(requestedRollback(sim.tables, sim.web, to))
   return sim.run()
 }
@@ -22,13 +22,13 @@ const specRows = (sim: RolloutSimulation) => [...sim.tables.rows()].filter(({ ki
 
 t.test('any of the last five versions can be restored', async (t) => {
   const sim = new RolloutSimulation({})
-  t.throws(() => back(sim), { code: 'ERR_SKEIN_PRECONDITION', message: /no earlier version/ })
+  t.throws(() => rollBack(sim), { code: 'ERR_SKEIN_PRECONDITION', message: /no earlier version/ })
   for (let version = 2; version <= 8; version++) sim.deploy(`v${version}`).run()
-  t.throws(() => back(sim, 2), { code: 'ERR_SKEIN_INVALID_OPTION', message: /to: .*\(3, 4, 5, 6, 7\), got 2/ })
-  t.strictSame(back(sim, 3).serving, ['v3'])
-  t.strictSame(back(sim).serving, ['v8'], 'a second rollback undoes the first')
-  t.throws(() => back(sim.deploy('crashes').run()), { message: /rolled back to version 10 already.*--to/ })
-  t.strictSame(back(sim.deploy('v8')).serving, ['v3'], 'after another deploy, failed and equal versions are skipped')
+  t.throws(() => rollBack(sim, 2), { code: 'ERR_SKEIN_INVALID_OPTION', message: /to: .*\(3, 4, 5, 6, 7\), got 2/ })
+  t.strictSame(rollBack(sim, 3).serving, ['v3'])
+  t.strictSame(rollBack(sim).serving, ['v8'], 'a second rollback undoes the first')
+  t.throws(() => rollBack(sim.deploy('crashes').run()), { message: /rolled back to version 10 already.*--to/ })
+  t.strictSame(rollBack(sim.deploy('v8')).serving, ['v3'], 'after another deploy, failed and equal versions are skipped')
   sim.apply({ op: 'service.retire', id: sim.id })
   t.strictSame([brokenInvariants(sim.tables), sim.run().tables.taskCount(), specRows(sim)], [[], 0, []])
 })
@@ -40,15 +40,15 @@ t.test('the last good version outlives any number of bad ones', async (t) => {
 })
 
 t.test('a rollback restores the replicas of the version, unless the service was scaled since', async (t) => {
-  t.equal(back(new RolloutSimulation({ replicas: 2 }).deploy('v2', { replicas: 4 }).run()).serving.length, 2)
-  t.equal(back(new RolloutSimulation({ replicas: 2 }).deploy('v2').deploy('v2', { replicas: 4 }).run()).serving.length, 4)
+  t.equal(rollBack(new RolloutSimulation({ replicas: 2 }).deploy('v2', { replicas: 4 }).run()).serving.length, 2)
+  t.equal(rollBack(new RolloutSimulation({ replicas: 2 }).deploy('v2').deploy('v2', { replicas: 4 }).run()).serving.length, 4)
 })
 
 t.test('a rollback restores a version’s config, or pauses and names the config if it was removed', async (t) => {
   const sim = new RolloutSimulation({})
   const id = 'config000000'
   sim.apply({ op: 'config.create', id, name: 'app', labels: {}, data: Uint8Array.of(1) })
-  back(
+  rollBack(
     sim
       .deploy('v2', { task: { configs: ['app'] } })
       .run()

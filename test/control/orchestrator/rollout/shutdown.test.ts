@@ -12,7 +12,7 @@ import type { Task } from '../../../../lib/model/tasks/task.js'
 import type { ServiceShape } from '../bench-cluster.js'
 import { RolloutSimulation, served, stopOps } from './simulation.js'
 
-class Hosts extends RolloutSimulation {
+class ShutdownSimulation extends RolloutSimulation {
   constructor(shape: ServiceShape, options: ConstructorParameters<typeof RolloutSimulation>[1] = {}) {
     super(shape, { level: 7, ...options })
   }
@@ -54,14 +54,14 @@ class Hosts extends RolloutSimulation {
 
 t.test('stateless tasks all start elsewhere before they stop', async (t) => {
   for (const shape of [{}, served, { availability: { minRunning: 30 } }]) {
-    const sim = new Hosts({ replicas: 30, ...shape })
+    const sim = new ShutdownSimulation({ replicas: 30, ...shape })
     t.ok(sim.drainMs() <= 500)
     t.strictSame([sim.runningNodes.includes('n1'), sim.leastServing], [false, 30])
   }
 })
 
 t.test('an explicit stop-first order still never runs two tasks of a slot at once', async (t) => {
-  const sim = new Hosts({ update: { order: 'stop-first' } })
+  const sim = new ShutdownSimulation({ update: { order: 'stop-first' } })
   t.ok(sim.drainMs() <= 500)
   t.strictSame([sim.run().runningNodes, sim.mostStarted], [['n2'], 1])
 })
@@ -76,54 +76,57 @@ t.test('only a mount that the task can write keeps it on the host', async (t) =>
     [{ type: 'volume' }, 'n1'],
   ] as const
   for (const [mount, expectedNode] of cases) {
-    const sim = new Hosts({ task: { image: 'app', mounts: [{ ...mount, target: '/data' }] } }, { drivers: ['docker'] })
+    const sim = new ShutdownSimulation(
+      { task: { image: 'app', mounts: [{ ...mount, target: '/data' }] } },
+      { drivers: ['docker'] },
+    )
     t.strictSame([sim.drainMs() > 0, sim.run().runningNodes], [expectedNode !== 'n1', [expectedNode]], JSON.stringify(mount))
   }
 })
 
 t.test('the host does not wait for a task that cannot move, which serves to the end and returns', async (t) => {
   const sims = {
-    'one node': new Hosts({}, { nodes: 1 }),
-    constraint: new Hosts({ placement: { constraints: ['node.name == n1'] } }),
-    'no capacity': new Hosts({ replicas: 3, placement: { maxPerNode: 1 } }),
-    global: new Hosts({ mode: 'global' }),
-    'all shut down': new Hosts({}).announce('n2').announce('n3'),
+    'one node': new ShutdownSimulation({}, { nodes: 1 }),
+    constraint: new ShutdownSimulation({ placement: { constraints: ['node.name == n1'] } }),
+    'no capacity': new ShutdownSimulation({ replicas: 3, placement: { maxPerNode: 1 } }),
+    global: new ShutdownSimulation({ mode: 'global' }),
+    'all shut down': new ShutdownSimulation({}).announce('n2').announce('n3'),
   }
   for (const [name, sim] of Object.entries(sims)) {
     const before = sim.runningNodes
     t.strictSame([sim.drainMs(), sim.run().runningNodes, sim.powerOff().boot().runningNodes], [0, before, before], name)
   }
-  t.equal(new Hosts({ update: { order: 'stop-first' }, availability: { minRunning: 1 } }).drainMs(), 0, 'a budget')
+  t.equal(new ShutdownSimulation({ update: { order: 'stop-first' }, availability: { minRunning: 1 } }).drainMs(), 0, 'a budget')
 })
 
 t.test('the host gives up on a task whose successors keep failing', async (t) => {
-  const sim = new Hosts({}, { first: 'missing n2 n3' })
+  const sim = new ShutdownSimulation({}, { first: 'missing n2 n3' })
   t.ok(sim.drainMs() < 10_000)
   t.strictSame(sim.runningNodes, ['n1'])
 })
 
 t.test('a successor whose own host shuts down starts on a third', async (t) => {
-  const sim = new Hosts({}, { first: 'pulls n2' }).announce('n1').run(1_000).announce('n2')
+  const sim = new ShutdownSimulation({}, { first: 'pulls n2' }).announce('n1').run(1_000).announce('n2')
   t.ok(sim.drainMs() <= 1_000)
   t.strictSame([sim.runningNodes, sim.leastServing], [['n3'], 1])
 })
 
 t.test('a rollout goes on, and a move does not wait for an unproven version', async (t) => {
   for (const [version, phase] of Object.entries({ v2: 'completed', hangs: 'rolled-back' })) {
-    const sim = new Hosts(served).deploy(version).run(150)
+    const sim = new ShutdownSimulation(served).deploy(version).run(150)
     t.ok(sim.drainMs() <= 2_000)
     t.strictSame([sim.powerOff().rollout.phase, sim.leastServing], [phase, 1])
   }
 })
 
 t.test("a task with an image's VOLUME waits for the boot, unless the node is drained", async (t) => {
-  const off = (availability: Availability): Hosts => {
-    const sim = new Hosts({}).setTo(availability)
+  const off = (availability: Availability): ShutdownSimulation => {
+    const sim = new ShutdownSimulation({}).setTo(availability)
     sim.apply({ op: 'service.imageVolumes', id: sim.id, specVersion: 1 })
     t.strictSame([sim.drainMs(), sim.run().runningNodes, sim.powerOff().runningNodes], [0, ['n1'], []])
     return sim
   }
-  const reasonFor = (sim: Hosts) => parkedText(sim.tables, sim.tasks(sim.id).at(-1) as Task)
+  const reasonFor = (sim: ShutdownSimulation) => parkedText(sim.tables, sim.tasks(sim.id).at(-1) as Task)
   t.match(reasonFor(off('active')), /^waits for n1 to boot.*drain that node/)
   t.strictSame(off('active').boot().runningNodes, ['n1'])
   t.strictSame(off('active').drain('n1').run().runningNodes, ['n2'])
@@ -133,8 +136,8 @@ t.test("a task with an image's VOLUME waits for the boot, unless the node is dra
 })
 
 t.test('an update spares the last working replica while the host of the other reboots', async (t) => {
-  const off = (): Hosts => {
-    const sim = new Hosts({ replicas: 2, update: { order: 'stop-first' } })
+  const off = (): ShutdownSimulation => {
+    const sim = new ShutdownSimulation({ replicas: 2, update: { order: 'stop-first' } })
     sim.apply({ op: 'service.imageVolumes', id: sim.id, specVersion: 1 })
     sim.announce('n1').apply(...stopOps(sim.tables, sim.named('n1').id))
     return sim

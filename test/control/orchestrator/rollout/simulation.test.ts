@@ -39,7 +39,7 @@ import { runPlanner } from '../run-planner.js'
 import { type Loss, Managers } from './managers.js'
 import { nextReport, RolloutSimulation, restoreOps, stopOps } from './simulation.js'
 
-const plain = {
+const scenarioFields = {
   replicas: fc.integer({ min: 2, max: 7 }),
   spare: fc.integer({ min: 1, max: 7 }),
   isGlobal: fc.constantFrom(false, false, false, true),
@@ -84,11 +84,11 @@ const plain = {
   seed: fc.nat(),
   level: fc.constantFrom(ownSoftware.level, ownSoftware.level, 5),
 }
-const scenarios = fc.record(plain)
+const scenarios = fc.record(scenarioFields)
 
 /** The version `faulty` runs well, and fails a third of its requests. */
 const canaryScenarios = fc.record({
-  ...plain,
+  ...scenarioFields,
   cpus: fc.constantFrom(0.1, 0.1, 0.1, 4),
   canary: fc.record(
     {
@@ -100,7 +100,7 @@ const canaryScenarios = fc.record({
   ),
   events: fc.array(
     fc.oneof(
-      plain.events.map(([first]) => first as NonNullable<typeof first>),
+      scenarioFields.events.map(([first]) => first as NonNullable<typeof first>),
       fc.record({
         afterMs: fc.constantFrom(150, 1_000, 5_250, 12_000, 70_000),
         action: fc.constantFrom('deploy', 'deploy', 'deploy', 'promote', 'abort'),
@@ -163,19 +163,19 @@ class Simulation {
     for (const event of this.#scenario.events) {
       const was = this.service
       this.#recordRunning()
-      this.#insist(this.#opsOf(event))
-      this.#checkClaims(was)
+      this.#submitUntilApplied(this.#opsOf(event))
+      this.#checkVerdicts(was)
       if (was.rollout?.phase === 'paused' && /scale|zero|label/.test(event.action))
         assert.equal(this.service.rollout?.phase, 'paused', 'labels and replicas resume no rollout')
       this.#run(event.afterMs)
     }
     // A rollout waits without a deadline while no node is ready, or while its service asks for no task.
-    if (![...this.managers.tables.nodes()].some(({ state }) => state === 'ready')) this.#insist(this.#allUp())
+    if (![...this.managers.tables.nodes()].some(({ state }) => state === 'ready')) this.#submitUntilApplied(this.#allUp())
     this.#run(61_000)
     for (let minutes = 0; isUnderWay(presentService(this.managers.tables, this.service).rollout); minutes++) {
       assert(minutes < 30, 'every rollout ends')
       if (presentService(this.managers.tables, this.service).rollout?.canary?.state === 'waiting')
-        this.#insist(promotionOps(this.service))
+        this.#submitUntilApplied(promotionOps(this.service))
       this.#run(60_000)
     }
     const { tables } = this.managers
@@ -250,7 +250,7 @@ class Simulation {
     }
   }
 
-  #checkClaims(was: Service): void {
+  #checkVerdicts(was: Service): void {
     const { rollout, specVersion, kept = [] } = this.service
     if (rollout?.phase === 'completed' && was.rollout?.phase !== 'completed')
       assert(
@@ -262,7 +262,7 @@ class Simulation {
   }
 
   /** Clients and workers retry a command that was lost in a leader change. */
-  #insist(ops: readonly Op[]): void {
+  #submitUntilApplied(ops: readonly Op[]): void {
     while (!this.managers.submit(ops, this.#nowMs, this.#loss()));
   }
 
@@ -279,7 +279,7 @@ class Simulation {
       const updates = reports
         .filter(({ atMs }) => atMs <= this.#nowMs)
         .map(({ task, state, message = state }) => ({ task, state, message }))
-      if (updates.length > 0) this.#insist([{ op: 'tasks.observe', updates }])
+      if (updates.length > 0) this.#submitUntilApplied([{ op: 'tasks.observe', updates }])
     }
   }
 
@@ -287,14 +287,14 @@ class Simulation {
   #plan(): number {
     for (let passes = 0; ; passes++) {
       assert(passes < 8, 'planning comes to rest')
-      const plans = [planEnforcement, planServices, placing, planReaping].map((planner) => this.#carryOut(planner))
+      const plans = [planEnforcement, planServices, placing, planReaping].map((planner) => this.#planAndSubmit(planner))
       if (plans.every(({ ops }) => ops.length === 0))
         return Math.min(...plans.map(({ wakeAtMs }) => wakeAtMs ?? Number.POSITIVE_INFINITY))
     }
   }
 
   /** If the command is lost, the next leader plans from its own tables. */
-  #carryOut(planner: Planner): ReturnType<typeof runPlanner> {
+  #planAndSubmit(planner: Planner): ReturnType<typeof runPlanner> {
     if (planner === planServices)
       assert.deepEqual(this.#servicePlan(), this.#servicePlan(fullLayoutOf), 'counting slots equals reading them')
     const [was, tasks] = [this.service, this.#tasks]
@@ -302,13 +302,13 @@ class Simulation {
     const counting: Planner = (view, nowMs) => planServices(view, nowMs, undefined, () => this.#traffic)
     const plan = runPlanner(planner === planServices ? counting : planner, this.managers.tables, this.#nowMs)
     if (plan.ops.length === 0) return plan
-    if (!this.managers.submit(plan.ops, this.#nowMs, this.#loss())) return this.#carryOut(planner)
+    if (!this.managers.submit(plan.ops, this.#nowMs, this.#loss())) return this.#planAndSubmit(planner)
     if (planner !== planServices) return plan
     this.#checkBudget(tasks)
     if (was.rollout?.canary === undefined) this.#checkSurge(tasks)
     else this.#checkCanary(was, tasks)
     this.#checkRecord(was, plan.ops)
-    this.#checkClaims(was)
+    this.#checkVerdicts(was)
     return plan
   }
 
@@ -356,14 +356,14 @@ class Simulation {
     const { tables } = this.managers
     const serving = new Set(this.#tasks.filter(isServing).map(({ slot }) => slot))
     // Scaling down, and a drain whose timeout has expired, stop tasks whatever the budget.
-    const isChosen = ({ handle, node = '', specVersion }: Task): boolean =>
+    const isSubjectToBudget = ({ handle, node = '', specVersion }: Task): boolean =>
       !(
         this.#scenario.update.order === 'start-first' &&
         specVersion >= (openCanaryOf(this.service)?.fromVersion ?? Number.POSITIVE_INFINITY)
       ) &&
       tables.task(handle)?.desired === 'shutdown' &&
       !tables.node(node)?.drain?.isExpired
-    if (before.some((task) => isServing(task) && !serving.has(task.slot) && isChosen(task)))
+    if (before.some((task) => isServing(task) && !serving.has(task.slot) && isSubjectToBudget(task)))
       assert(serving.size >= this.#minRunning, 'never fewer running than the budget allows')
   }
 

@@ -29,12 +29,12 @@ function play(seed: number): readonly string[] {
   /** The number of writes on each disk, keyed by `node volume`. An interrupted copy leaves -1. */
   const disks = new Map<string, number>()
   // The number of writes ever made to each volume.
-  const truth = new Map<string, number>()
+  const writeCounts = new Map<string, number>()
   // Moved volumes that no task has used on their new node yet.
   const unproven = new Set<string>()
   const seen: string[] = []
   /** Work that a leader, possibly a deposed one, has begun and not yet reported. */
-  const late: (() => void)[] = []
+  const inFlight: (() => void)[] = []
   const attempt = (...ops: readonly Op[]): void => {
     try {
       if (ops.length > 0) cluster.apply(...ops)
@@ -49,9 +49,9 @@ function play(seed: number): readonly string[] {
     for (const task of [...tables.tasks()].filter(runs)) {
       for (const name of boundVolumesOfTask(tables, task)) {
         assert.equal(task.node, volumeOwnerOf(tables, name)?.node, `a second writer of ${name}`)
-        assert.equal(disks.get(`${task.node} ${name}`), truth.get(name), `a task runs on an empty or partial ${name}`)
-        truth.set(name, (truth.get(name) ?? 0) + 1)
-        disks.set(`${task.node} ${name}`, truth.get(name) ?? 0)
+        assert.equal(disks.get(`${task.node} ${name}`), writeCounts.get(name), `a task runs on an empty or partial ${name}`)
+        writeCounts.set(name, (writeCounts.get(name) ?? 0) + 1)
+        disks.set(`${task.node} ${name}`, writeCounts.get(name) ?? 0)
         unproven.delete(name)
       }
     }
@@ -64,7 +64,7 @@ function play(seed: number): readonly string[] {
     if (kind === 'prepare' || kind === undefined) return
     attempt({ op: 'transfer.pass', id, pass: transfer.pass })
     const pass = transfer.pass + 1
-    late.push(() => {
+    inFlight.push(() => {
       const now = tables.transfer(id)
       if (now?.pass !== pass || !isActive(now)) return
       const isCut = !isUp(from.node) || !isUp(to.node) || random() < 0.1
@@ -75,7 +75,7 @@ function play(seed: number): readonly string[] {
           : { op: 'transfer.report', id, pass, isCaughtUp: true }
       if (isCut) attempt(...opsAfterTransferFailure(now, { why: 'cut', isFinal: false, errorsInARow: 1 }))
       else
-        late.push(() => {
+        inFlight.push(() => {
           attempt(done)
           if (now.phase === 'syncing' && tables.transfer(id)?.phase === 'starting' && !seen.includes(id)) {
             seen.push(id, 'switched')
@@ -113,14 +113,14 @@ function play(seed: number): readonly string[] {
     () => cluster.pass(),
     () => cluster.obey(() => random() < 0.7),
     () => [...tables.transfers()].filter(isActive).forEach(work),
-    () => late.splice(Math.floor(random() * late.length), 1)[0]?.(),
-    () => late.shift()?.(),
+    () => inFlight.splice(Math.floor(random() * inFlight.length), 1)[0]?.(),
+    () => inFlight.shift()?.(),
     discard,
   ]
-  const upsets = [
+  const disruptions = [
     move,
     move,
-    () => late.splice(0),
+    () => inFlight.splice(0),
     () => cluster.nodeState(pick(nodes), 'down'),
     () => nodes.map((node) => cluster.nodeState(node, 'ready')),
     () => attempt({ op: 'node.update', id: pick(nodes), availability: pick(['drain', 'active', 'active'] as const) }),
@@ -143,11 +143,11 @@ function play(seed: number): readonly string[] {
     action()
     write()
     cluster.nowMs += 300
-    for (const [name, count] of truth)
+    for (const [name, count] of writeCounts)
       assert.equal(disks.get(`${volumeOwnerOf(tables, name)?.node} ${name}`), count, `${name} has lost writes`)
   }
   write()
-  for (let step = 0; step < 200; step++) runStep(step < 2 ? move : pick(random() < 0.08 ? upsets : progress))
+  for (let step = 0; step < 200; step++) runStep(step < 2 ? move : pick(random() < 0.08 ? disruptions : progress))
   for (const id of nodes)
     attempt({ op: 'node.status', id, state: 'ready', message: '' }, { op: 'node.update', id, availability: 'active' })
   cluster.update(db, mounting(1, ['aa', 'bb']))
@@ -159,10 +159,10 @@ function play(seed: number): readonly string[] {
     assert(round < 200, 'the move never ends, or leaves data behind')
     for (const action of progress) {
       runStep(action)
-      while (late.length > 0) runStep(() => late.shift()?.())
+      while (inFlight.length > 0) runStep(() => inFlight.shift()?.())
     }
   }
-  assert.equal(disks.size, truth.size, 'a node has data that nothing knows of')
+  assert.equal(disks.size, writeCounts.size, 'a node has data that nothing knows of')
   return seen
 }
 

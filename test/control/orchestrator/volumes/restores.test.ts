@@ -31,7 +31,7 @@ const keyOf = ({ source, part, folder }: DataPlace): string => [source, part ?? 
  * A service that fills its node mounts `aa` and `bb`, of 100 MiB each. Another node has their snapshot `c`. `data` is the content
  * of each volume, and `now()` is the current record of the restore, whose id is `r`.
  */
-function shop({ level = 6, freeMiB = 1_000 } = {}) {
+function setUp({ level = 6, freeMiB = 1_000 } = {}) {
   const { cluster } = clusterOfThree(level)
   const { tables } = cluster
   const reserve = { memoryBytes: [...tables.nodes()][0]?.description?.resources.memoryBytes ?? 0 }
@@ -108,7 +108,7 @@ function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
 t.test(
   'a restore changes only the named volume, and keeps its old data for a day, exempt from quotas and retention',
   async (t) => {
-    const { cluster, tables, sourceNode, data, begin, playTo, runs, settle } = shop()
+    const { cluster, tables, sourceNode, data, begin, playTo, runs, settle } = setUp()
     await begin('bb')
     playTo('copying save')
     t.ok(runs(), 'the task runs until the copy has arrived')
@@ -127,18 +127,18 @@ t.test(
 )
 
 t.test('lost volumes are restored together, and intact ones only with `all` and `force`', async (t) => {
-  const { data, plan } = shop()
+  const { data, plan } = setUp()
   t.same((await plan('aa', { all: true })).names, ['aa', 'bb'])
   data.delete('bb')
   t.match(await plan('aa'), { names: ['aa', 'bb'], safeguards: { saved: { length: 1 } } })
   t.same((await plan('bb', { force: false })).names, ['bb'])
   await t.rejects(plan('bb', { all: true, force: false }), /already has a volume aa/)
-  await t.rejects(shop({ level: 5 }).plan('aa'), /volume aa without the volume bb needs feature level 6/)
-  t.notOk((await shop({ level: 5 }).plan('aa', { all: true })).safeguards)
+  await t.rejects(setUp({ level: 5 }).plan('aa'), /volume aa without the volume bb needs feature level 6/)
+  t.notOk((await setUp({ level: 5 }).plan('aa', { all: true })).safeguards)
 })
 
 t.test('a restore is refused if its snapshot is gone or the disk is too small', async (t) => {
-  const { data, plan } = shop({ freeMiB: 0 })
+  const { data, plan } = setUp({ freeMiB: 0 })
   await t.rejects(plan('aa'), /the volume aa is unchanged, because the disk is full/)
   data.delete('skein-copy-c/0')
   await t.rejects(plan('aa'), /the snapshot c is gone/)
@@ -147,7 +147,7 @@ t.test('a restore is refused if its snapshot is gone or the disk is too small', 
 for (const moment of ['preparing fetch', 'copying fetch', 'copying save', 'stopping save', 'syncing save', 'syncing write']) {
   t.test(`a restore that ends in "${moment}" leaves the task its data and its capacity`, async (t) => {
     for (const phase of ['cancelled', 'failed']) {
-      const { cluster, tables, reserve, data, now, begin, playTo, work, cancel, fail, settle, runs } = shop()
+      const { cluster, tables, reserve, data, now, begin, playTo, work, cancel, fail, settle, runs } = setUp()
       cluster.service('neighbour', { replicas: 3, task: { image: 'db', resources: { reserve } } })
       await begin('aa')
       playTo(moment)
@@ -167,7 +167,7 @@ for (const moment of ['preparing fetch', 'copying fetch', 'copying save', 'stopp
 }
 
 t.test('a blocked revert can be cancelled, and its undo copy then does not expire', async (t) => {
-  const { cluster, tables, now, begin, playTo, cancel, fail, settle } = shop()
+  const { cluster, tables, now, begin, playTo, cancel, fail, settle } = setUp()
   await begin('aa')
   playTo('syncing write')
   cancel()
@@ -184,7 +184,7 @@ t.test('a blocked revert can be cancelled, and its undo copy then does not expir
 
 t.test('without an undo copy a restore warns before it stops a task, and then goes on to its end', async (t) => {
   for (const freeMiB of [150, 1_000]) {
-    const { cluster, data, now, begin, playTo, cancel, fail } = shop({ freeMiB })
+    const { cluster, data, now, begin, playTo, cancel, fail } = setUp({ freeMiB })
     await begin('aa')
     if (freeMiB === 1_000) {
       playTo('copying save')
@@ -204,7 +204,7 @@ t.test('without an undo copy a restore warns before it stops a task, and then go
 })
 
 t.test('present data that cannot be read fails the restore before a task stops', async (t) => {
-  const { tables, now, runs, begin, playTo, fail } = shop()
+  const { tables, now, runs, begin, playTo, fail } = setUp()
   await begin('aa')
   playTo('copying save')
   t.match(undoCopyOf(tables, now()), { id: 'r-undo', names: ['aa'] })
@@ -214,7 +214,7 @@ t.test('present data that cannot be read fails the restore before a task stops',
 })
 
 t.test("a restore that reads from the copy's node puts the old data back when that node is lost", async (t) => {
-  const { cluster, sourceNode, data, now, runs, plan, playTo, work, settle } = shop()
+  const { cluster, sourceNode, data, now, runs, plan, playTo, work, settle } = setUp()
   cluster.apply({ op: 'transfer.begin', ...(await plan('aa')), safeguards: { isStaged: false, saved: ['aa'] } })
   playTo('syncing write')
   work('cut')
@@ -225,7 +225,7 @@ t.test("a restore that reads from the copy's node puts the old data back when th
 })
 
 t.test('an archive is refused if the tasks that mount the uploaded folder would see none of it', async (t) => {
-  const { deps, cluster, owner, data, plan } = shop()
+  const { deps, cluster, owner, data, plan } = setUp()
   const name = '/skein-files/shop/uploads@app.1'
   cluster.apply({ op: 'spare.upload', id: 'u', name, to: refOf(owner) })
   const ofUpload = { ...(await plan('aa')), names: [name], spare: 'u' }
@@ -236,7 +236,7 @@ t.test('an archive is refused if the tasks that mount the uploaded folder would 
 })
 
 t.test('a disk that fills after the first space check fails the restore before a task stops', async (t) => {
-  const { deps, data, now, runs, begin, playTo, fail } = shop()
+  const { deps, data, now, runs, begin, playTo, fail } = setUp()
   await begin('aa')
   playTo('copying save')
   const lackWith = (freeMiB: number) =>
@@ -251,7 +251,7 @@ t.test('a disk that fills after the first space check fails the restore before a
 })
 
 t.test('a restore is done when its task waits only for other data', async (t) => {
-  const { cluster, tables, owner, data, now, plan, playTo } = shop()
+  const { cluster, tables, owner, data, now, plan, playTo } = setUp()
   for (const name of ['aa', 'bb']) data.delete(name)
   cluster.nodeState(owner.id, 'down')
   const full = await plan('aa')

@@ -11,7 +11,7 @@ import { isOverdue, nextRunMs as nextRunAt, type ScheduleRecord } from '../../..
 import { memoryTarget, write } from './support.js'
 
 const [minute, hour, day] = [60_000, 3_600_000, 86_400_000]
-const [cluster, stranger] = ['aaaaaaaaaaaa', 'bbbbbbbbbbbb']
+const [cluster, otherCluster] = ['aaaaaaaaaaaa', 'bbbbbbbbbbbb']
 /** A Wednesday, at noon. */
 const wallMs = Date.UTC(2030, 0, 30, 12)
 const objectsOf = {
@@ -22,9 +22,9 @@ const objectsOf = {
 }
 
 /** Describes a stored backup. `silentMs` is the time since its objects were last written. */
-type Sketch = readonly [ageMs: number, state?: ListedBackup['state'], cluster?: string, silentMs?: number]
+type BackupFixture = readonly [ageMs: number, state?: ListedBackup['state'], cluster?: string, silentMs?: number]
 
-function runsOf(sketches: readonly Sketch[]): readonly ListedBackup[] {
+function runsOf(sketches: readonly BackupFixture[]): readonly ListedBackup[] {
   return runsIn(
     sketches.flatMap(([ageMs, state = 'complete', owner = cluster, silentMs = ageMs], at) => {
       const run = runName(wallMs - ageMs, owner, String(at).padStart(6, '0'))
@@ -35,7 +35,7 @@ function runsOf(sketches: readonly Sketch[]): readonly ListedBackup[] {
 
 /** Returns the indexes of the backups that retention keeps. */
 function retainedRuns(
-  sketches: readonly Sketch[],
+  sketches: readonly BackupFixture[],
   keep: Partial<RetentionPolicy['keep']> = {},
   timezone = 'UTC',
 ): readonly number[] {
@@ -45,7 +45,7 @@ function retainedRuns(
 }
 
 t.test('each retention rule keeps the right backups', async (t) => {
-  const twiceADay = Array.from({ length: 60 }, (_, at): Sketch => [at * 12 * hour])
+  const twiceADay = Array.from({ length: 60 }, (_, at): BackupFixture => [at * 12 * hour])
   t.same(retainedRuns(twiceADay, { last: 3 }), [0, 1, 2])
   t.same(retainedRuns(twiceADay, { daily: 3 }), [0, 2, 4])
   t.same(retainedRuns(twiceADay, { daily: 3 }, 'America/New_York'), [0, 1, 3], 'days are local')
@@ -57,7 +57,7 @@ t.test('each retention rule keeps the right backups', async (t) => {
 })
 
 t.test("one night's retries do not displace the incomplete backups of earlier days", async (t) => {
-  const incomplete = [0, 25 * minute, 30 * minute, 31 * minute, day, 2 * day].map((ageMs): Sketch => [ageMs, 'incomplete'])
+  const incomplete = [0, 25 * minute, 30 * minute, 31 * minute, day, 2 * day].map((ageMs): BackupFixture => [ageMs, 'incomplete'])
   t.same(retainedRuns([...incomplete, [30 * day]], { last: 3, daily: 2 }), [0, 1, 2, 4, 6])
 })
 
@@ -79,7 +79,7 @@ const sketches = fc.array(
   fc.tuple(
     fc.nat(40 * 24).map((hours) => hours * hour),
     states,
-    fc.constantFrom(cluster, stranger),
+    fc.constantFrom(cluster, otherCluster),
   ),
   { maxLength: 40 },
 )
@@ -91,7 +91,7 @@ t.test('the retention invariants hold for any set of backups', async (t) => {
     const isGood = (run: ListedBackup) => run.cluster === cluster && run.state === 'complete'
     const [expired, good] = [expiredRuns(runs, policy), runs.filter(isGood)]
     const retained = runs.filter((run) => !expired.includes(run))
-    const promises = {
+    const invariants = {
       'only its own': expired.every((run) => run.cluster === cluster),
       'the last stay': good.slice(0, keep.last).every((run) => retained.includes(run)),
       'no other run pushes out a complete one':
@@ -99,7 +99,7 @@ t.test('the retention invariants hold for any set of backups', async (t) => {
       'no more than the rules allow': retained.filter(isGood).length <= keep.last + keep.daily + keep.weekly,
       'time pushes out nothing': !expiredRuns(retained, { ...policy, wallMs: wallMs + 999 * day }).some(isGood),
     }
-    const broken = Object.entries(promises).filter(([, holds]) => !holds)
+    const broken = Object.entries(invariants).filter(([, holds]) => !holds)
     if (broken.length > 0) throw new Error(broken.join())
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 300 }))

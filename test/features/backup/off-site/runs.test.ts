@@ -59,7 +59,7 @@ t.test('a missing, changed, truncated, swapped or foreign object is reported, wi
   const full = memoryTarget()
   const [older, newer] = [(await write(full, { volumes })).manifest.run, (await write(full, { volumes })).manifest.run]
   const keys = [...full.objects.keys()].filter((name) => name.includes(newer))
-  const harms = {
+  const corruptions = {
     missing: () => undefined,
     changed: (bytes: Buffer, at: number) => bytes.map((byte, index) => (index === at % bytes.length ? byte ^ 1 : byte)),
     cut: (bytes: Buffer, at: number) => bytes.subarray(0, at % bytes.length),
@@ -67,7 +67,7 @@ t.test('a missing, changed, truncated, swapped or foreign object is reported, wi
     swapped: (_: Buffer, at: number, name: string) => full.objects.get(keys.filter((each) => each !== name)[at % 4] ?? ''),
     foreign: (_: Buffer, _at: number, name: string) => full.objects.get(name.replace(newer, older)),
   }
-  const cases = [fc.constantFrom(...keys), fc.constantFrom(...Object.values(harms)), fc.nat(1_000)] as const
+  const cases = [fc.constantFrom(...keys), fc.constantFrom(...Object.values(corruptions)), fc.nat(1_000)] as const
   const property = fc.asyncProperty(...cases, async (name, harm, at) => {
     const target = memoryTarget(new Map(full.objects))
     const harmed = harm(target.objects.get(name) as Buffer, at, name)

@@ -9,7 +9,7 @@ import { payloadBytesMax } from '../../../../lib/model/data/payload.js'
 
 const read = (text: string, env: Readonly<Record<string, string>> = {}) =>
   parseStack(text, { stack: 'shop', dir: '/srv/shop', env })
-const own = { [namespaceLabel]: 'shop' }
+const stackLabels = { [namespaceLabel]: 'shop' }
 
 t.test('a service’s configs are those of the top level, by their names in the cluster and under Docker’s targets', async (t) => {
   const { services, configs, findings } = read(
@@ -39,9 +39,9 @@ configs:
   t.same(
     configs.map(({ name, labels, from }) => ({ name, labels, from })),
     [
-      { name: 'shop_nginx', labels: { tier: 'front', ...own }, from: { type: 'file', path: '/srv/shop/nginx.conf' } },
-      { name: 'site-2', labels: own, from: { type: 'text', text: 'listen 80;' } },
-      { name: 'shop_old', labels: own, from: { type: 'text', text: 'as it was' } },
+      { name: 'shop_nginx', labels: { tier: 'front', ...stackLabels }, from: { type: 'file', path: '/srv/shop/nginx.conf' } },
+      { name: 'site-2', labels: stackLabels, from: { type: 'text', text: 'listen 80;' } },
+      { name: 'shop_old', labels: stackLabels, from: { type: 'text', text: 'as it was' } },
     ],
   )
 })
@@ -113,8 +113,8 @@ t.test('config files are read byte for byte, relative to the stack file', async 
   })
   const { configs } = await loadStack(join(dir, 'stack.yaml'), { stack: 'shop' })
   t.same(configs, [
-    { name: 'shop_one', labels: own, data },
-    { name: 'shop_two', labels: own, data: Buffer.from('zwei') },
+    { name: 'shop_one', labels: stackLabels, data },
+    { name: 'shop_two', labels: stackLabels, data: Buffer.from('zwei') },
   ])
 })
 
@@ -143,7 +143,7 @@ configs:
 })
 
 t.test('a deploy creates missing configs, relabels existing ones, and leaves differing or foreign configs alone', async (t) => {
-  const config = (name: string, text: string, labels: Readonly<Record<string, string>> = own) => ({
+  const config = (name: string, text: string, labels: Readonly<Record<string, string>> = stackLabels) => ({
     name,
     labels,
     data: Buffer.from(text),
@@ -151,13 +151,13 @@ t.test('a deploy creates missing configs, relabels existing ones, and leaves dif
   const desired = [
     config('new', 'a'),
     config('same', 'a'),
-    config('labelled', 'a', { ...own, tier: 'front' }),
+    config('labelled', 'a', { ...stackLabels, tier: 'front' }),
     config('differs', 'a'),
     config('alien', 'a'),
   ]
   const current = [
     config('same', 'a'),
-    config('labelled', 'a', { ...own, old: 'x' }),
+    config('labelled', 'a', { ...stackLabels, old: 'x' }),
     config('differs', 'b'),
     config('alien', 'a', {}),
     config('unlisted', 'a'),
@@ -165,7 +165,7 @@ t.test('a deploy creates missing configs, relabels existing ones, and leaves dif
   const plan = configPlan(current, { name: 'shop', configs: desired })
   t.same(plan, {
     create: [desired[0]],
-    relabel: [{ current: current[1], labels: { old: null, ...own, tier: 'front' } }],
+    relabel: [{ current: current[1], labels: { old: null, ...stackLabels, tier: 'front' } }],
     differing: [current[2]],
     taken: [current[3]],
   })

@@ -10,12 +10,12 @@ const read = (text: string) => parseStack(text, { stack: 's', dir: '/srv', env: 
  * Parses a Compose file whose container service `web` has these keys, separated by "; ". In the result, `findings.problems` are
  * errors, and `findings.notHonoured` lists settings that are accepted but have no effect.
  */
-const web = (keys: string) =>
+const parseWebService = (keys: string) =>
   read(`services:\n  web:\n    image: app\n    ${keys.replaceAll('; ', '\n    ')}
 volumes: {data: , old: {external: true}}
 networks: {outside: {external: true, name: host}}
 secrets: {key: {file: key.pem}}`)
-const at = (value: unknown, path: string): unknown =>
+const valueAtPath = (value: unknown, path: string): unknown =>
   path.split('.').reduce((inner, key) => (inner as Record<string, unknown>)?.[key], value)
 const labels = { 'com.docker.stack.namespace': 's' }
 
@@ -98,8 +98,8 @@ t.test('Compose keys for containers are translated into the service spec', async
     ['x-skein-pre-deploy: {command: migrate up, timeout: 1m}', 'preDeploy', { command: ['migrate', 'up'], timeoutMs: 60_000 }],
   ]
   for (const [keys, path, value] of cases) {
-    const { services, findings } = web(keys)
-    t.strictSame([at(services[0], path), ...findings.problems, ...findings.notHonoured], [value], keys)
+    const { services, findings } = parseWebService(keys)
+    t.strictSame([valueAtPath(services[0], path), ...findings.problems, ...findings.notHonoured], [value], keys)
   }
 })
 
@@ -114,13 +114,13 @@ t.test('a setting without effect is reported, and the service still runs', async
     ['deploy: {restart_policy: {max_attempts: 3, window: 10s}}', 'deploy.restart_policy.max_attempts'],
     ['deploy: {rollback_config: {failure_action: rollback}}', 'deploy.rollback_config.failure_action'],
   ] as const) {
-    const { problems, notHonoured } = web(keys).findings
+    const { problems, notHonoured } = parseWebService(keys).findings
     t.strictSame([problems, notHonoured.map((note) => `${note.line} ${note.path}`)], [[], [`4 services.web.${path}`]], keys)
   }
 })
 
 t.test("a task that should use another container's network gets none, unless it lists networks", async (t) => {
-  const modeOf = (keys: string) => web(keys).services[0]?.task.container?.networkMode
+  const modeOf = (keys: string) => parseWebService(keys).services[0]?.task.container?.networkMode
   const cases = ['network_mode: service:vpn', 'network_mode: container:vpn', 'network_mode: service:vpn; networks: [default]']
   t.strictSame(cases.map(modeOf), ['none', 'none', undefined])
 })
@@ -140,7 +140,7 @@ t.test('an invalid value is reported under its key in the Compose file', async (
     ['depends_on: [web]', 'depends_on.web'],
   ] as const)
     t.strictSame(
-      web(keys).findings.problems.map((note) => `${note.line} ${note.path}`),
+      parseWebService(keys).findings.problems.map((note) => `${note.line} ${note.path}`),
       [`4 services.web.${path}`],
       keys,
     )
@@ -205,7 +205,7 @@ t.test('no value of a key makes the reader throw', async () => {
     fc.property(
       fc.constantFrom(...keys.split(' ')),
       value,
-      (name, input) => web(`${name}: ${JSON.stringify(input)}`).services.length === 1,
+      (name, input) => parseWebService(`${name}: ${JSON.stringify(input)}`).services.length === 1,
     ),
   )
 })

@@ -20,8 +20,8 @@ const classes = new Map(
 )
 
 /** The sections whose entries have names that users choose. */
-const named = /^(?:services|networks|volumes|secrets|configs|services\.(?:depends_on|networks|ulimits))$/
-const listed =
+const namedSections = /^(?:services|networks|volumes|secrets|configs|services\.(?:depends_on|networks|ulimits))$/
+const listSections =
   /^(?:include|services\.(?:env_file|devices|gpus|ports|secrets|configs|volumes)|.*\.preferences|.*\.reservations\.(?:devices|generic_resources)|.*\.ipam\.config)$/
 
 /** A stack file in which the key has a value. */
@@ -29,8 +29,8 @@ function fileWith([key = '', ...rest]: readonly string[], parent = ''): object {
   const path = joinKeys(parent, key)
   if (rest.length === 0) return { [key]: { a: 'b' } }
   const value = { ...(path === 'services' && { image: 'app' }), ...fileWith(rest, path) }
-  if (named.test(path)) return { [key]: { a: value } }
-  return { [key]: listed.test(path) ? [value] : value }
+  if (namedSections.test(path)) return { [key]: { a: value } }
+  return { [key]: listSections.test(path) ? [value] : value }
 }
 
 function classOf(keys: readonly string[]): string {

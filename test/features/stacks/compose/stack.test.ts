@@ -10,7 +10,7 @@ const read = (text: string, env: Readonly<Record<string, string>> = {}) =>
  */
 const problemsOf = (text: string): readonly Note[] => read(text).findings.problems
 
-const full = `
+const fullComposeFile = `
 version: "3.9"
 name: shop
 x-common: &common
@@ -57,7 +57,7 @@ services:
 `
 
 t.test('every supported Compose key is translated exactly into the service spec', (t) => {
-  const { services, findings } = read(full.replace('  COST: ${5}\n', ''), { REPLICAS: '3', FROM_SHELL: 'here' })
+  const { services, findings } = read(fullComposeFile.replace('  COST: ${5}\n', ''), { REPLICAS: '3', FROM_SHELL: 'here' })
   t.strictSame(findings.problems, [])
   t.strictSame(services, [
     {
@@ -96,7 +96,7 @@ t.test('every supported Compose key is translated exactly into the service spec'
 })
 
 t.test('a top-level x- key is not interpolated, but its anchor is interpolated where it is used', (t) => {
-  t.match(read(full, { REPLICAS: '1' }).findings.problems, [
+  t.match(read(fullComposeFile, { REPLICAS: '1' }).findings.problems, [
     { path: 'services.web.environment.COST', why: /a variable's name must follow/ },
   ])
   t.end()

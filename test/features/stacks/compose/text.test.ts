@@ -46,7 +46,7 @@ async function problemsOf(loading: Promise<unknown>) {
 }
 
 /** Each way in which a stack file names another file, always in line 3. */
-const ways: readonly (readonly [file: string, text: (path: string) => string])[] = [
+const fileReferences: readonly (readonly [file: string, text: (path: string) => string])[] = [
   ['app.env', (path) => web(`env_file: ${path}`)],
   ['app.env', (path) => web(`env_file: [{path: ${path}, format: raw}]`)],
   ['app.env', (path) => web(`label_file: ${path}`)],
@@ -59,7 +59,7 @@ const ways: readonly (readonly [file: string, text: (path: string) => string])[]
 ]
 
 t.test('only the supplied files are read, and a missing one is rejected with its name and line', async (t) => {
-  for (const [file, text] of ways) {
+  for (const [file, text] of fileReferences) {
     for (const path of [file, join(dir, file), `../../../../../../../..${join(dir, file)}`, `~/${file}`]) {
       for (const more of [{}, { dir, env: { HOME: dir } }]) {
         const problems = await problemsOf(load(text(path), more))

@@ -6,7 +6,7 @@ import t from 'tap'
 import { LivenessReports } from '../../../../lib/frontends/cli/demo/liveness-reports.js'
 
 t.test('each change of a member is announced once, however many peers report it', async (t) => {
-  const sightings = new LivenessReports()
+  const reports = new LivenessReports()
   for (const [observer, state, line, combined] of [
     ['m1', 'alive', undefined, 'alive'],
     ['m1', 'suspect', 'gossip: m1 suspects w1', 'suspect'],
@@ -17,13 +17,13 @@ t.test('each change of a member is announced once, however many peers report it'
     ['m3', 'alive', undefined, 'suspect'],
     ['m1', 'alive', 'gossip: w1 is alive again', 'alive'],
   ] as const)
-    t.strictSame([sightings.record(observer, 'w1', state), sightings.of('w1')], [line, combined], `${observer}: ${state}`)
+    t.strictSame([reports.record(observer, 'w1', state), reports.of('w1')], [line, combined], `${observer}: ${state}`)
 })
 
 t.test('the reports of a peer that has exited no longer count', async (t) => {
-  const sightings = new LivenessReports()
-  sightings.record('m1', 'w1', 'dead')
-  sightings.record('m2', 'w1', 'alive')
-  sightings.forget('m1')
-  t.equal(sightings.of('w1'), 'alive')
+  const reports = new LivenessReports()
+  reports.record('m1', 'w1', 'dead')
+  reports.record('m2', 'w1', 'alive')
+  reports.forget('m1')
+  t.equal(reports.of('w1'), 'alive')
 })

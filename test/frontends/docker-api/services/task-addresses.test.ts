@@ -22,19 +22,19 @@ function setUp(node: string | undefined) {
     return seen.response
   }
   const logger = { warn: (_fields: unknown, message: string) => void seen.warnings.push(message) }
-  const book = new TaskAddressLookup({
+  const lookup = new TaskAddressLookup({
     cluster: { tasks: { addresses } },
     clock,
     logger,
     node,
     stopping: new AbortController().signal,
   })
-  const list = async () => [a, b].map(await book.of([a, b]))
+  const list = async () => [a, b].map(await lookup.of([a, b]))
   const renew = async (): Promise<void> => {
     clock.advance(5_000)
     await setImmediate()
   }
-  return { seen, book, list, renew, clock }
+  return { seen, book: lookup, list, renew, clock }
 }
 
 t.test('a server that runs on no node reports no addresses, and sends no requests', async (t) => {

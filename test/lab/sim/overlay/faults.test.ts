@@ -36,7 +36,7 @@ function callsOf(sim: OverlaySim, index: number): Call[] {
 /**
  * Collects the evidence with which others accuse `subject`, such as `refused` or `silent`, and the time of the first accusation.
  */
-function firstTestimony(sim: OverlaySim, subject: number): { readonly saw: Set<string>; readonly atMs: () => number } {
+function recordEvidence(sim: OverlaySim, subject: number): { readonly saw: Set<string>; readonly atMs: () => number } {
   const [saw, at] = [new Set<string>(), { ms: Number.POSITIVE_INFINITY }]
   sim.watch(({ event, subject: about, atMs }) => {
     if (about !== subject) return
@@ -109,7 +109,7 @@ t.test(
       const sim = new OverlaySim({ members: 10, seed: 5 })
       sim.run(2_000)
       const startMs = sim.nowMs
-      const testimony = firstTestimony(sim, 3)
+      const testimony = recordEvidence(sim, 3)
       sim[how](3)
       t.equal(sim.phase(3), how === 'kill' ? 'down' : 'gone')
       sim.run(30_000)
@@ -122,7 +122,7 @@ t.test(
 t.test('a TCP reset does not cross a partition, so the other side only sees timeouts', async (t) => {
   const sim = new OverlaySim({ members: 4, seed: 6 })
   sim.run(2_000)
-  const testimony = firstTestimony(sim, 3)
+  const testimony = recordEvidence(sim, 3)
   sim.network.split(new Map([[3, 1]]))
   sim.kill(3)
   sim.run(30_000)

@@ -117,7 +117,7 @@ export class OverlaySim {
     }
     // A formed cluster already has its links, so create them instantly.
     const isFormed = begin !== 'cold'
-    for (const member of this.#members) this.#carry(member, member.core.start(0), isFormed)
+    for (const member of this.#members) this.#runEffects(member, member.core.start(0), isFormed)
   }
 
   get nowMs(): number {
@@ -198,7 +198,7 @@ export class OverlaySim {
     while (!isOver) {
       const event = this.#queue.next()
       if (event === undefined) break
-      this.#happen(event)
+      this.#handleEvent(event)
     }
     return response
   }
@@ -234,7 +234,7 @@ export class OverlaySim {
     member.inbox.length = 0
     member.core = this.#newCore(member, member.savedRoster ?? Roster.empty)
     member.wakeAt = Number.POSITIVE_INFINITY
-    this.#carry(member, member.core.start(this.nowMs))
+    this.#runEffects(member, member.core.start(this.nowMs))
   }
 
   /** Pauses the process while its host stays up. On resume, timers fire before packets are read, as in Node. */
@@ -267,7 +267,7 @@ export class OverlaySim {
   /** Runs `callback` on a member's core and carries out the effects. */
   command(index: number, callback: (core: SwimCore, nowMs: number) => readonly SwimEffect[]): void {
     const member = this.#at(index)
-    this.#carry(member, callback(member.core, this.nowMs))
+    this.#runEffects(member, callback(member.core, this.nowMs))
   }
 
   /** Links two members that do not know each other yet, as in a join. */
@@ -307,7 +307,7 @@ export class OverlaySim {
     return new SwimCore({ id, epoch, address: addressOf(index), options: this.options, random, roster, share: this.#pool.share })
   }
 
-  #happen(event: SimEvent): void {
+  #handleEvent(event: SimEvent): void {
     switch (event.type) {
       case 'act':
         event.callback()
@@ -318,13 +318,13 @@ export class OverlaySim {
         member.wakeAt = Number.POSITIVE_INFINITY
         // A paused process runs its timers on resume, and a slow process after the current packet.
         if (member.pausedUntil > this.nowMs || member.inbox.length > 0) return
-        this.#carry(member, member.core.wakeAtMs <= this.nowMs ? member.core.tick(this.nowMs) : [])
+        this.#runEffects(member, member.core.wakeAtMs <= this.nowMs ? member.core.tick(this.nowMs) : [])
         return
       }
       case 'arrive': {
         const { member, packet, lane } = event
         if (this.#isBusy(member)) this.#queueUp(member, () => member.core.receive(this.nowMs, packet, lane))
-        else if (member.phase === 'up') this.#carry(member, member.core.receive(this.nowMs, packet, lane))
+        else if (member.phase === 'up') this.#runEffects(member, member.core.receive(this.nowMs, packet, lane))
       }
     }
   }
@@ -339,7 +339,7 @@ export class OverlaySim {
     if (member.inbox.length >= inboxMax) return
     const { epoch } = member
     member.inbox.push(() => {
-      if (member.epoch === epoch) this.#carry(member, read())
+      if (member.epoch === epoch) this.#runEffects(member, read())
     })
     if (member.slowMs !== undefined && member.inbox.length === 1) this.#readNext(member)
   }
@@ -350,14 +350,14 @@ export class OverlaySim {
     this.after(least + this.#random() * (most - least), () => {
       if (member.phase !== 'up' || member.pausedUntil > this.nowMs) return
       member.inbox.shift()?.()
-      if (member.core.wakeAtMs <= this.nowMs) this.#carry(member, member.core.tick(this.nowMs))
+      if (member.core.wakeAtMs <= this.nowMs) this.#runEffects(member, member.core.tick(this.nowMs))
       if (member.inbox.length > 0) this.#readNext(member)
     })
   }
 
   #resume(member: SimMember): void {
     if (member.phase !== 'up' || member.pausedUntil > this.nowMs) return
-    if (member.core.wakeAtMs <= this.nowMs) this.#carry(member, member.core.tick(this.nowMs))
+    if (member.core.wakeAtMs <= this.nowMs) this.#runEffects(member, member.core.tick(this.nowMs))
     else this.#wakeLater(member)
     const unread = member.inbox.splice(0)
     for (const read of unread) read()
@@ -369,7 +369,7 @@ export class OverlaySim {
     member.inbox.length = 0
   }
 
-  #carry(member: SimMember, effects: readonly SwimEffect[], isInstant = false): void {
+  #runEffects(member: SimMember, effects: readonly SwimEffect[], isInstant = false): void {
     for (const effect of effects) {
       switch (effect.type) {
         case 'send':
@@ -380,7 +380,7 @@ export class OverlaySim {
           break
         case 'neighbours':
           member.neighbours = effect.peers.map(({ id }) => id)
-          for (const { id } of effect.peers) this.#want(member, this.#at(this.indexOf(id)), isInstant)
+          for (const { id } of effect.peers) this.#ensureLink(member, this.#at(this.indexOf(id)), isInstant)
           break
         case 'connect':
           this.#dial(member, this.#at(this.indexOf(effect.peer)))
@@ -426,11 +426,11 @@ export class OverlaySim {
       this.#queue.after(this.network.segment(), { type: 'arrive', member: to, packet, lane })
       return
     }
-    this.after(keepAliveMs, () => this.#giveUp(member, to))
+    this.after(keepAliveMs, () => this.#expireLink(member, to))
   }
 
   /** Times out a partitioned link at both ends. */
-  #giveUp(one: SimMember, other: SimMember): void {
+  #expireLink(one: SimMember, other: SimMember): void {
     const { index: a } = one
     const { index: b } = other
     if (this.network.isOpen(a, b) && this.network.isOpen(b, a)) return
@@ -438,8 +438,8 @@ export class OverlaySim {
     unlink(one, other)
     this.#evidenceAfter(0, one, other.id, 'expired')
     this.#evidenceAfter(0, other, one.id, 'expired')
-    if (one.neighbours.includes(other.id)) this.#want(one, other)
-    if (other.neighbours.includes(one.id)) this.#want(other, one)
+    if (one.neighbours.includes(other.id)) this.#ensureLink(one, other)
+    if (other.neighbours.includes(one.id)) this.#ensureLink(other, one)
   }
 
   /** Simulates a TCP connection attempt to `peer`, and reports to the core whether it was accepted, refused or timed out. */
@@ -470,12 +470,12 @@ export class OverlaySim {
     this.after(delayMs, () => {
       if (member.epoch !== epoch) return
       if (this.#isBusy(member)) this.#queueUp(member, () => member.core.evidence(this.nowMs, peer, saw, dialledAt))
-      else if (member.phase === 'up') this.#carry(member, member.core.evidence(this.nowMs, peer, saw, dialledAt))
+      else if (member.phase === 'up') this.#runEffects(member, member.core.evidence(this.nowMs, peer, saw, dialledAt))
     })
   }
 
   /** Dials a neighbour, and retries as long as the member wants the link. */
-  #want(member: SimMember, to: SimMember, isInstant = false): void {
+  #ensureLink(member: SimMember, to: SimMember, isInstant = false): void {
     if (member.links.has(to.index)) return
     if (isInstant) {
       link(member, to)
@@ -487,7 +487,7 @@ export class OverlaySim {
     this.#dial(member, to)
     this.after(redialMs * (0.5 + this.#random()), () => {
       const isWanted = member.phase === 'up' && member.epoch === epoch && member.neighbours.includes(to.id)
-      if (isWanted) this.#want(member, to)
+      if (isWanted) this.#ensureLink(member, to)
     })
   }
 

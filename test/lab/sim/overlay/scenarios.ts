@@ -42,18 +42,18 @@ export function detectDeath(options: ScenarioOptions, how: 'process' | 'machine'
   const startMs = sim.nowMs
   const leader = Array.from({ length: options.members }, (_, index) => index).find((index) => !victims.has(index))
   let [firstMs, leaderMs]: (number | undefined)[] = []
-  let open = count * (options.members - count)
+  let pendingDetections = count * (options.members - count)
   sim.watch(({ atMs, observer, subject, event }) => {
     if (event.type !== 'failed' || victims.has(observer) || !victims.has(subject)) return
     firstMs ??= atMs - startMs
     if (observer === leader) leaderMs ??= atMs - startMs
-    open--
+    pendingDetections--
   })
   for (const victim of victims) {
     if (how === 'process') sim.kill(victim)
     else sim.powerOff(victim)
   }
-  const allMs = sim.runUntil(() => open === 0, 120_000)
+  const allMs = sim.runUntil(() => pendingDetections === 0, 120_000)
   return { firstMs, allMs, leaderMs }
 }
 
@@ -75,7 +75,7 @@ export function broadcast(options: ScenarioOptions): { readonly mostMs: number |
 }
 
 /** Statistics of a run in which no member dies. */
-export interface Peace {
+export interface SteadyStateStats {
   /** How often a live member was declared dead by another member. */
   readonly falseDead: number
   readonly suspicions: number
@@ -87,11 +87,11 @@ export interface Peace {
 }
 
 /** Runs for `durationMs` under the faults of `disturb`, and counts false accusations. */
-export function keepPeace(
+export function measureSteadyState(
   options: ScenarioOptions,
   durationMs: number,
   disturb: (sim: OverlaySim, seed: number) => void = () => undefined,
-): Peace {
+): SteadyStateStats {
   const sim = new OverlaySim(options)
   sim.run(3000)
   let [falseDead, suspicions] = [0, 0]

@@ -10,15 +10,15 @@ import { cachedPerService } from '../../../../lib/protocol/store/resources/servi
 import { mutantArguments } from '../../../support/mutant.js'
 import { TenantCluster } from '../tenant-cluster.js'
 
-function history(flags: readonly string[]): readonly string[] {
+function runWriter(flags: readonly string[]): readonly string[] {
   const program = fileURLToPath(new URL('writer.js', import.meta.url))
   return execFileSync(process.execPath, [...flags, program], { encoding: 'utf8', maxBuffer: 1e8 }).split('\n')
 }
 
 t.test('comparing only related addresses gives the same results as comparing all', async (t) => {
   const file = 'protocol/store/resources/service/served-addresses'
-  const all = history(mutantArguments({ file, returns: ['relatedAddresses', 'addressesBesides(view, id)'] }))
-  const related = history([])
+  const all = runWriter(mutantArguments({ file, returns: ['relatedAddresses', 'addressesBesides(view, id)'] }))
+  const related = runWriter([])
   const first = all.findIndex((line, at) => line !== related[at])
   t.equal(related[first], all[first])
   const situations = {

@@ -8,7 +8,7 @@ type Model = Map<string, number>
 const sorted = (model: Model, prefix = '', after = ''): [string, number][] =>
   [...model].filter(([key]) => key.startsWith(prefix) && (after === '' || key > after)).sort(([a], [b]) => (a < b ? -1 : 1))
 
-function same(table: SortedTable<number>, model: Model, prefix: string, after: string): void {
+function assertMatchesModel(table: SortedTable<number>, model: Model, prefix: string, after: string): void {
   const expected = sorted(model)
   const problems = [
     table.size !== model.size,
@@ -44,7 +44,7 @@ t.test('the table equals a sorted map after any changes, across many chunks', (t
           model.delete(each)
         }
       }
-      same(table, model, prefix.slice(0, 1), after)
+      assertMatchesModel(table, model, prefix.slice(0, 1), after)
     }),
     { numRuns: 60 },
   )

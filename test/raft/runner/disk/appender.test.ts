@@ -38,20 +38,20 @@ async function setUp(t: Test) {
   const files = new FaultyDisk()
   const { disk } = await open(files)
   const storage = new MemoryStorage()
-  const log: string[] = []
+  const events: string[] = []
   const cycle = { next: deferred() }
   const restoring = { gate: { promise: Promise.resolve() } }
   const appender = new Appender(disk, storage, { term: 0, vote: 0, commit: 0 }, new ManualClock(), {
-    respond: (responses) => log.push(...responses.map(({ index }) => `${index}`)),
+    respond: (responses) => events.push(...responses.map(({ index }) => `${index}`)),
     restore: async ({ index }) => {
       await restoring.gate.promise
-      log.push(`restore ${index}`)
+      events.push(`restore ${index}`)
     },
-    marked: ({ index }, outcome) => void log.push(`mark ${index} ${outcome}`),
+    marked: ({ index }, outcome) => void events.push(`mark ${index} ${outcome}`),
     runCycle: () => cycle.next.resolve(),
     wake: () => cycle.next.resolve(),
     failed: (error) => {
-      log.push(`failed ${(error as { code?: string }).code}`)
+      events.push(`failed ${(error as { code?: string }).code}`)
       cycle.next.resolve()
     },
   })
@@ -60,7 +60,7 @@ async function setUp(t: Test) {
     await cycle.next.promise
     cycle.next = deferred()
   }
-  return { files, disk, storage, appender, log, done, restoring }
+  return { files, disk, storage, appender, log: events, done, restoring }
 }
 
 t.test('writes that queue during a disk write are batched into the next, in order', async (t) => {

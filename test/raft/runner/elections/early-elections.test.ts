@@ -7,10 +7,10 @@ import { seededRandom } from '../../../../lib/base/random.js'
 import type { BasicStatus } from '../../../../lib/raft/core/index.js'
 import { EarlyElection } from '../../../../lib/raft/runner/elections/early-elections.js'
 
-function patient(electionTicks = 10, seed = 1) {
+function setUp(electionTicks = 10, seed = 1) {
   const status: { raftState: BasicStatus['raftState']; lead: number } = { raftState: 'StateFollower', lead: 2 }
   let [now, requests] = [0, [] as number[]]
-  const impatience = new EarlyElection({
+  const earlyElection = new EarlyElection({
     electionTicks,
     random: seededRandom(seed),
     status: () => status,
@@ -21,7 +21,7 @@ function patient(electionTicks = 10, seed = 1) {
     /** Advances by `ticks` and returns the relative ticks at which the peer campaigned. */
     pass(ticks: number): readonly number[] {
       requests = []
-      for (now = 1; now <= ticks; now++) impatience.tick()
+      for (now = 1; now <= ticks; now++) earlyElection.tick()
       return requests
     },
   }
@@ -29,7 +29,7 @@ function patient(electionTicks = 10, seed = 1) {
 
 t.test('a candidate retries after 0.3 to 0.6 election timeouts, then after twice that, and then no longer retries early', (t) => {
   for (let seed = 0; seed < 50; seed++) {
-    const { status, pass } = patient(10, seed)
+    const { status, pass } = setUp(10, seed)
     status.raftState = 'StatePreCandidate'
     status.lead = 0
     const [first = 0, second = 0, ...more] = pass(100)
@@ -40,7 +40,7 @@ t.test('a candidate retries after 0.3 to 0.6 election timeouts, then after twice
 })
 
 t.test('followers and leaders do not campaign early, and a known leader resets the retry limit', (t) => {
-  const { status, pass } = patient()
+  const { status, pass } = setUp()
   t.strictSame(pass(50), [])
   status.raftState = 'StateLeader'
   t.strictSame(pass(50), [])
@@ -59,7 +59,7 @@ t.test('followers and leaders do not campaign early, and a known leader resets t
 })
 
 t.test('the wait restarts after winning the pre-vote', (t) => {
-  const { status, pass } = patient(20)
+  const { status, pass } = setUp(20)
   Object.assign(status, { raftState: 'StatePreCandidate', lead: 0 })
   t.strictSame(pass(5), [])
   status.raftState = 'StateCandidate'
@@ -68,7 +68,7 @@ t.test('the wait restarts after winning the pre-vote', (t) => {
 })
 
 t.test('a candidate waits at least two ticks for responses, however short the timeout', (t) => {
-  const { status, pass } = patient(3)
+  const { status, pass } = setUp(3)
   status.raftState = 'StateCandidate'
   t.ok((pass(50)[0] ?? 0) >= 2)
   t.end()

@@ -6,7 +6,7 @@ import { deferred } from '../../../../lib/base/async/deferred.js'
 import { systemClock } from '../../../../lib/base/system.js'
 import { Ticker } from '../../../../lib/raft/runner/elections/ticker.js'
 
-function busy(ms: number): void {
+function blockEventLoop(ms: number): void {
   const until = performance.now() + ms
   while (performance.now() < until);
 }
@@ -16,7 +16,7 @@ t.test('after a stall one tick passes, the others are counted as missed', async 
   const { promise, resolve } = deferred()
   const ticker = new Ticker(systemClock, 10, () => {
     ticks++
-    if (ticks === 1) busy(105)
+    if (ticks === 1) blockEventLoop(105)
     else resolve()
   })
   t.teardown(() => ticker.stop())
@@ -46,7 +46,7 @@ t.test('what is in the sockets is read before a tick that came due meanwhile', a
   socket.on('data', () => order.push('data'))
   ticker.start()
   client.write('heartbeat')
-  busy(60)
+  blockEventLoop(60)
   await promise
   t.same(order, ['data', 'tick'])
 })
@@ -58,8 +58,8 @@ t.test('n ticks last at least n - 2 periods on a busy event loop, which leader l
   const ticker = new Ticker(systemClock, periodMs, () => {
     at.push(performance.now())
     // Stalls of every length, in timers before ours, in the poll phase and after it.
-    busy((at.length * 7) % 45)
-    if (at.length % 3 === 0) setTimeout(() => busy(33), 1)
+    blockEventLoop((at.length * 7) % 45)
+    if (at.length % 3 === 0) setTimeout(() => blockEventLoop(33), 1)
     if (at.length === 60) resolve()
   })
   t.teardown(() => ticker.stop())

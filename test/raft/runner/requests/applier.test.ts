@@ -9,7 +9,7 @@ import { Applier } from '../../../../lib/raft/runner/requests/applier.js'
 import { ListMachine, voters } from '../cluster.js'
 
 /** A clock that advances one millisecond per reading. */
-class CostlyClock implements Clock {
+class AutoAdvancingClock implements Clock {
   #nowMs = 0
   now(): number {
     return this.#nowMs++
@@ -25,11 +25,11 @@ class CostlyClock implements Clock {
   }
 }
 
-function text(index: number): Entry {
+function textEntry(index: number): Entry {
   return { type: 'EntryNormal', term: 2, index, data: Buffer.from(`text ${index}`) }
 }
 
-function apply(entries: readonly Entry[]): Message {
+function applyMessage(entries: readonly Entry[]): Message {
   const response = makeMessage('MsgStorageApplyResp', APPLY_THREAD, 1, 0, { entries })
   return makeMessage('MsgStorageApply', 1, APPLY_THREAD, 0, { entries, responses: [response] })
 }
@@ -48,7 +48,7 @@ function setUp(machineIndex = 0) {
   const changed: ConfState = voters(1, 2)
   const applier = new Applier(
     machine,
-    new CostlyClock(),
+    new AutoAdvancingClock(),
     { index: 10, term: 1, conf: voters(1) },
     {
       command: (entry, result) => seen.commands.push([entry.index, result]),
@@ -67,8 +67,8 @@ t.test('entries are applied in order, and the core is notified after the state m
   const { machine, applier, seen } = setUp()
   const empty: Entry = { type: 'EntryNormal', term: 2, index: 11, data: new Uint8Array(0) }
   const conf: Entry = { type: 'EntryConfChangeV2', term: 2, index: 13, data: Buffer.from('v2') }
-  applier.push(apply([empty, text(12)]))
-  applier.push(apply([conf]))
+  applier.push(applyMessage([empty, textEntry(12)]))
+  applier.push(applyMessage([conf]))
   t.equal(applier.run(1000), false)
   t.strictSame(machine.texts, ['text 12'])
   t.strictSame(seen, { notified: [12, 13], responded: [12, 13], commands: [[12, 1]], empty: [11], confs: [13] })
@@ -77,7 +77,7 @@ t.test('entries are applied in order, and the core is notified after the state m
 
 t.test('a slice ends when its time is up, and the next one goes on where it stopped', async (t) => {
   const { machine, applier, seen } = setUp()
-  applier.push(apply(Array.from({ length: 100 }, (_, i) => text(11 + i))))
+  applier.push(applyMessage(Array.from({ length: 100 }, (_, i) => textEntry(11 + i))))
   t.equal(applier.run(0), true)
   const first = machine.texts.length
   t.ok(first > 0 && first < 100, `${first} in the first slice`)
@@ -97,10 +97,10 @@ t.test('what the machine found on its own disk is not applied again, but changes
   const { machine, applier, seen } = setUp(12)
   t.equal(applier.canSnapshot, false, 'its state is ahead of the index')
   const conf: Entry = { type: 'EntryConfChangeV2', term: 2, index: 12, data: Buffer.from('v2') }
-  applier.push(apply([text(11), conf]))
+  applier.push(applyMessage([textEntry(11), conf]))
   applier.run(1000)
   t.equal(applier.canSnapshot, true)
-  applier.push(apply([text(13)]))
+  applier.push(applyMessage([textEntry(13)]))
   applier.run(1000)
   t.strictSame(machine.texts, ['text 13'])
   t.strictSame(seen.confs, [12])
@@ -110,7 +110,7 @@ t.test('what the machine found on its own disk is not applied again, but changes
 t.test('from the moment a snapshot comes in, nothing queued before it reaches machine or configuration', async (t) => {
   const { machine, applier, seen } = setUp()
   const conf: Entry = { type: 'EntryConfChangeV2', term: 2, index: 12, data: Buffer.from('v2') }
-  applier.push(apply([text(11), conf]))
+  applier.push(applyMessage([textEntry(11), conf]))
   applier.restoring(50)
   t.equal(applier.run(1000), false)
   t.strictSame([machine.texts, seen.confs, seen.responded], [[], [], []], 'it waits for the snapshot')
@@ -119,7 +119,7 @@ t.test('from the moment a snapshot comes in, nothing queued before it reaches ma
   applier.run(1000)
   t.strictSame([machine.texts, seen.confs], [[], []])
   t.strictSame(seen.responded, [12], 'the core still hears that it is over')
-  applier.push(apply([text(51)]))
+  applier.push(applyMessage([textEntry(51)]))
   applier.run(1000)
   t.strictSame(machine.texts, ['text 51'])
   t.strictSame([applier.appliedIndex, applier.conf.voters], [51, [1, 2, 3]])
@@ -127,6 +127,6 @@ t.test('from the moment a snapshot comes in, nothing queued before it reaches ma
 
 t.test('a gap between entries is a bug and stops everything', async (t) => {
   const { applier } = setUp()
-  applier.push(apply([text(12)]))
+  applier.push(applyMessage([textEntry(12)]))
   t.throws(() => applier.run(1000), { name: 'SkeinBug' })
 })

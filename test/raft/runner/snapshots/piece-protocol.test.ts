@@ -17,7 +17,7 @@ import { PieceReceiver, type PieceResponse, PieceSender } from '../../../../lib/
 const digest = { index: 9, term: 3, sizeBytes: 1000, crc: 0xdeadbeef }
 
 /** A receiver with a file that a crash shortens to what was durable. */
-class Receiving {
+class FakeReceiver {
   readonly receiver = new PieceReceiver()
   readonly file: number[] = []
   isStored = false
@@ -48,12 +48,12 @@ class Receiving {
   }
 }
 
-type Mishap = 'none' | 'request lost' | 'answer lost' | 'corrupt' | 'reordered' | 'restart'
+type LinkFault = 'none' | 'request lost' | 'answer lost' | 'corrupt' | 'reordered' | 'restart'
 
-const mishaps = fc.array(
+const linkFaults = fc.array(
   fc.oneof(
-    { weight: 6, arbitrary: fc.constant<Mishap>('none') },
-    { weight: 1, arbitrary: fc.constantFrom<Mishap>('request lost', 'answer lost', 'corrupt', 'reordered', 'restart') },
+    { weight: 6, arbitrary: fc.constant<LinkFault>('none') },
+    { weight: 1, arbitrary: fc.constantFrom<LinkFault>('request lost', 'answer lost', 'corrupt', 'reordered', 'restart') },
   ),
   { maxLength: 200 },
 )
@@ -61,11 +61,11 @@ const mishaps = fc.array(
 t.test('after any link faults the file arrives intact, once the link works', (t) => {
   let again = 0
   fc.assert(
-    fc.property(mishaps, fc.integer({ min: 1, max: 300 }), fc.integer({ min: 1, max: 4 }), (plan, pieceBytes, window) => {
+    fc.property(linkFaults, fc.integer({ min: 1, max: 300 }), fc.integer({ min: 1, max: 4 }), (plan, pieceBytes, window) => {
       const content = Uint8Array.from({ length: digest.sizeBytes }, (_, i) => (i * 7) % 251)
       const sender = new PieceSender({ sizeBytes: digest.sizeBytes, pieceBytes, window })
-      const end = new Receiving()
-      const line: { readonly round: number; readonly request: Uint8Array }[] = []
+      const receiver = new FakeReceiver()
+      const inFlight: { readonly round: number; readonly request: Uint8Array }[] = []
       const left = [...plan]
       for (let steps = 0; !sender.isDone; steps++) {
         if (steps > 20_000) throw new Error('it goes on for ever')
@@ -75,26 +75,26 @@ t.test('after any link faults the file arrives intact, once the link works', (t)
             step.type === 'offer'
               ? encodeOffer(digest, new Uint8Array(3))
               : encodePiece(digest, step.offset, content.subarray(step.offset, step.offset + step.sizeBytes))
-          line.push({ round: step.round, request })
+          inFlight.push({ round: step.round, request })
           continue
         }
         const mishap = left.shift() ?? 'none'
-        if (mishap === 'reordered') line.reverse()
-        const { round, request } = line.shift() ?? { round: 0, request: new Uint8Array() }
+        if (mishap === 'reordered') inFlight.reverse()
+        const { round, request } = inFlight.shift() ?? { round: 0, request: new Uint8Array() }
         if (mishap === 'request lost') {
           sender.broken(round)
           continue
         }
-        if (mishap === 'restart') end.restart(Math.floor(end.file.length / 2))
+        if (mishap === 'restart') receiver.restart(Math.floor(receiver.file.length / 2))
         const sent = Buffer.from(request)
         const isPiece = request[1] === 1
         if (mishap === 'corrupt' && isPiece) sent[sent.length - 1] = (sent[sent.length - 1] as number) ^ 1
-        const response = decodeResponse(encodeResponse(end.take(sent)))
+        const response = decodeResponse(encodeResponse(receiver.take(sent)))
         if (response.type === 'again') again++
         if (mishap === 'answer lost') sender.broken(round)
         else sender.onResponse(round, response)
       }
-      return end.isStored && Buffer.from(end.file).equals(Buffer.from(content)) && sender.doneBytes === digest.sizeBytes
+      return receiver.isStored && Buffer.from(receiver.file).equals(Buffer.from(content)) && sender.doneBytes === digest.sizeBytes
     }),
     { numRuns: 2000 },
   )
@@ -169,10 +169,10 @@ t.test('requests and answers are read as they were written, and any flipped bit 
   t.match(decodeRequest(piece), { type: 'piece', digest, offset: 77, isIntact: true })
   t.match(decodeRequest(encodeOffer(digest, bytes)), { type: 'offer', digest, isIntact: true })
   for (let bit = 0; bit < piece.length * 8; bit++) {
-    const spoilt = Buffer.from(piece)
-    spoilt[bit >> 3] = (spoilt[bit >> 3] as number) ^ (1 << (bit & 7))
+    const corrupted = Buffer.from(piece)
+    corrupted[bit >> 3] = (corrupted[bit >> 3] as number) ^ (1 << (bit & 7))
     try {
-      if (decodeRequest(spoilt).isIntact) t.fail(`bit ${bit} went unnoticed`)
+      if (decodeRequest(corrupted).isIntact) t.fail(`bit ${bit} went unnoticed`)
     } catch (error) {
       if (!['ERR_SKEIN_BAD_MESSAGE', 'ERR_SKEIN_WIRE_VERSION'].includes((error as { code: string }).code)) throw error
     }

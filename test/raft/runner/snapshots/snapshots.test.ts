@@ -40,9 +40,9 @@ async function withOneBehind(
   await cluster.kill(behind)
   for (let i = 0; i * entryBytes < stateBytes; i++) await leader.runner.propose(Buffer.alloc(entryBytes, `${i}, `))
   await leader.runner.snapshot()
-  const isBack = () =>
+  const hasCaughtUp = () =>
     cluster.peers.some(({ id, machine }) => id === behind && machine.texts.length === leader.machine.texts.length)
-  return { cluster, options, leader, behind, isBack }
+  return { cluster, options, leader, behind, isBack: hasCaughtUp }
 }
 
 function partials(cluster: Cluster, id: number): Promise<readonly string[]> {

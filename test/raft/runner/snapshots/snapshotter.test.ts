@@ -13,7 +13,7 @@ import type { RaftDisk, SnapshotMeta } from '../../../../lib/raft/wal/index.js'
 const conf = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 
 /** Default dependencies and options for a snapshotter. */
-const partsOver = (storage: MemoryStorage, applier: object, disk: object) => ({
+const defaultParts = (storage: MemoryStorage, applier: object, disk: object) => ({
   disk: disk as RaftDisk,
   storage,
   machine: { snapshot: () => [] } as unknown as SnapshotterParts['machine'],
@@ -49,7 +49,7 @@ async function snapshotsOf(
   const disk = { saveSnapshot, release: async () => undefined }
   let marked = Promise.resolve()
   const snapshotter: Snapshotter = new Snapshotter({
-    ...partsOver(storage, applier, disk),
+    ...defaultParts(storage, applier, disk),
     clock,
     mark: (meta: SnapshotMeta) => {
       begun.push(meta.index)
@@ -172,7 +172,7 @@ t.test('a snapshot requested during an install waits until the log has the insta
   const applier = { appliedIndex: 50, appliedBytes: 0, canSnapshot: true, conf }
   const disk = { snapshotIndex: 50, saveSnapshot: async () => 100, release: async () => undefined }
   const snapshotter: Snapshotter = new Snapshotter({
-    ...partsOver(storage, applier, disk),
+    ...defaultParts(storage, applier, disk),
     random: seededRandom(1),
     everyEntries: 100,
     mark: (meta) => snapshotter.marked(meta, 'stale'), // the log reports a snapshot that is not newer as stale

@@ -20,7 +20,7 @@ import { isTmpfs } from '../../../../lib/runtime/drivers/process/task-files.js'
 
 const pools = defaultPools.map((pool) => parseSubnet(pool) as Subnet)
 
-function cut(bytes: Buffer, size: number): Buffer[] {
+function splitIntoChunks(bytes: Buffer, size: number): Buffer[] {
   return Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) => bytes.subarray(at * size, (at + 1) * size))
 }
 
@@ -32,9 +32,10 @@ t.test('a log keeps its text and time however the engine and the network cut it'
   }
   const property = fc.asyncProperty(fc.nat(12_000), fc.integer({ min: 50, max: 20_000 }), async (length, chunkBytes) => {
     const text = '✓'.repeat(length)
-    const sent = Buffer.concat(cut(Buffer.from(`${text}\n`), 16_384).map(framed))
+    const sent = Buffer.concat(splitIntoChunks(Buffer.from(`${text}\n`), 16_384).map(framed))
     const lines = []
-    for await (const some of stampedLines(outputFrames(Readable.from(cut(sent, chunkBytes))))) lines.push(...logLinesOf(some))
+    for await (const some of stampedLines(outputFrames(Readable.from(splitIntoChunks(sent, chunkBytes)))))
+      lines.push(...logLinesOf(some))
     const isStamped = lines.every(({ stream, at }) => stream === 'stderr' && at.toISOString() === '2030-01-02T03:04:05.678Z')
     return isStamped && lines.map((line) => line.text + (line.continues ? '' : '\n')).join('') === `${text}\n`
   })

@@ -8,7 +8,7 @@ import type { Assigned } from '../../../../lib/runtime/drivers/driver.js'
 import { type InlineFunction, inlineDriver } from '../../../../lib/runtime/drivers/index.js'
 import { assigned } from '../task.js'
 
-const never = new AbortController().signal
+const neverAborted = new AbortController().signal
 
 const functions: Record<string, InlineFunction> = {
   async sleep({ signal, log }) {
@@ -65,11 +65,11 @@ testDriver(t, {
 })
 
 t.test('a missing function is refused with the list of available functions', async (t) => {
-  await t.rejects(inlineDriver({ functions: { b: async () => {}, a: async () => {} } }).prepare(task('c'), never), {
+  await t.rejects(inlineDriver({ functions: { b: async () => {}, a: async () => {} } }).prepare(task('c'), neverAborted), {
     code: 'ERR_SKEIN_TASK_REJECTED',
     message: 'no function "c"; this node has: a, b',
   })
-  await t.rejects(inlineDriver({ functions: {} }).prepare(task('toString'), never), {
+  await t.rejects(inlineDriver({ functions: {} }).prepare(task('toString'), neverAborted), {
     message: 'no function "toString"; this node has none',
   })
 })
@@ -86,16 +86,16 @@ t.test('a throw is exit code 1 with its reason, also one before the first await'
     [later, 'later'],
     [atOnce, 'at once'],
   ] as const) {
-    const unit = await inlineDriver({ functions: { work } }).prepare(task('work'), never)
-    await unit.start(never)
+    const unit = await inlineDriver({ functions: { work } }).prepare(task('work'), neverAborted)
+    await unit.start(neverAborted)
     t.same(await unit.wait(), { code: 1, why })
   }
 })
 
 t.test('a result that is not an exit code fails the task with an explanation', async (t) => {
   for (const odd of [1.5, -1, 256, Number.NaN]) {
-    const unit = await inlineDriver({ functions: { work: async () => odd } }).prepare(task('work'), never)
-    await unit.start(never)
+    const unit = await inlineDriver({ functions: { work: async () => odd } }).prepare(task('work'), neverAborted)
+    await unit.start(neverAborted)
     t.match(await unit.wait(), { code: 1, why: /the function returned/ })
   }
 })
@@ -105,8 +105,8 @@ t.test('a function receives its task identity and its arguments', async (t) => {
   const work: InlineFunction = async ({ args, env, task }) => {
     seen = { args, env, task }
   }
-  const unit = await inlineDriver({ functions: { work } }).prepare(task('work', 'x', 'y'), never)
-  await unit.start(never)
+  const unit = await inlineDriver({ functions: { work } }).prepare(task('work', 'x', 'y'), neverAborted)
+  await unit.start(neverAborted)
   await unit.wait()
   t.same(seen, { args: ['x', 'y'], env: {}, task: { id: 'web.3.1', service: 'web', slot: '3' } })
 })
@@ -120,8 +120,8 @@ t.test('a function that fails after it was abandoned does not harm the host', as
       fail = reject
     })
   }
-  const unit = await inlineDriver({ functions: { work } }).prepare(task('work'), never)
-  await unit.start(never)
+  const unit = await inlineDriver({ functions: { work } }).prepare(task('work'), neverAborted)
+  await unit.start(neverAborted)
   await unit.stop(1)
   t.same(await unit.wait(), { code: 137, why: 'did not stop within its grace' })
   let unhandled = 0

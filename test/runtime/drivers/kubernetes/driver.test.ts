@@ -18,8 +18,8 @@ import { assigned } from '../task.js'
 import { FakeApi, statusWith } from './fake-api.js'
 
 t.jobs = 12
-const never = new AbortController().signal
-const offer = { cpus: 1, memoryBytes: 2 ** 30 }
+const neverAborted = new AbortController().signal
+const capacity = { cpus: 1, memoryBytes: 2 ** 30 }
 const forbidden = (verb: string, what: string) => `forbidden: User "skein" cannot ${verb} resource "${what}" in API group ""`
 
 /**
@@ -28,7 +28,7 @@ const forbidden = (verb: string, what: string) => `forbidden: User "skein" canno
  */
 async function setUp(t: Test, options: Partial<KubernetesDriverOptions> = {}) {
   const [api, accountDir] = [new FakeApi(), t.testdir()]
-  const driver = kubernetesDriver({ ...offer, server: await api.listen(accountDir), accountDir, pod: 'peer', ...options })
+  const driver = kubernetesDriver({ ...capacity, server: await api.listen(accountDir), accountDir, pod: 'peer', ...options })
   driver.attach?.({ node: 'one', dir: undefined, logger: silentLogger, statusChanged() {} })
   t.teardown(async () => {
     await driver.close?.()
@@ -37,9 +37,9 @@ async function setUp(t: Test, options: Partial<KubernetesDriverOptions> = {}) {
   const reasons: string[] = []
   let tasks = 0
   async function start(spec: Partial<Assigned['spec']> = {}): Promise<Unit> {
-    const unit = await driver.prepare(assigned({ image: 'web:1', ...spec }, { id: `web.${++tasks}.1` }), never)
+    const unit = await driver.prepare(assigned({ image: 'web:1', ...spec }, { id: `web.${++tasks}.1` }), neverAborted)
     await eventually('the watch works or fails', () => api.watches.size > 0 || driver.status?.().trouble)
-    await unit.start(never, (reason) => reasons.push(reason))
+    await unit.start(neverAborted, (reason) => reasons.push(reason))
     return unit
   }
   const trouble = (form: RegExp) => eventually(`the node reports ${form}`, () => form.test(driver.status?.().trouble ?? 'none'))
@@ -49,7 +49,7 @@ async function setUp(t: Test, options: Partial<KubernetesDriverOptions> = {}) {
 t.test('an invalid option is rejected with an error that names it', async (t) => {
   const server = 'https://127.0.0.1:1'
   for (const [option, got] of Object.entries({ cpus: undefined, memoryBytes: 0, server: 'http://x', pod: 'a/b', cpu: 1 }))
-    t.throws(() => kubernetesDriver({ ...offer, server, [option]: got }), {
+    t.throws(() => kubernetesDriver({ ...capacity, server, [option]: got }), {
       code: 'ERR_SKEIN_INVALID_OPTION',
       detail: { option },
     })
@@ -222,7 +222,8 @@ t.test('a probe that does not reach its pod has no result', async (t) => {
   const { api, start } = await setUp(t)
   const unit = await start()
   let delay: string | undefined
-  const probe = async (signal = never) => unit.exec?.(['true'], { signal, isProbe: true, onDelay: (reason) => (delay = reason) })
+  const probe = async (signal = neverAborted) =>
+    unit.exec?.(['true'], { signal, isProbe: true, onDelay: (reason) => (delay = reason) })
   for (const status of [400, 403, 429, 500]) {
     api.reject('GET pods/exec', status, 'the reason')
     await t.rejects(probe(), { code: 'ERR_SKEIN_UNREACHABLE', message: /the reason/ })
@@ -300,7 +301,7 @@ t.test("a pod's status determines the state and exit code of its task", async (t
 
 t.test('a ping fails while the API server hangs, and while the watch cannot see the pods', async (t) => {
   const { api, driver, start, trouble } = await setUp(t)
-  const ping = async (signal = never) => await driver.ping?.(signal)
+  const ping = async (signal = neverAborted) => await driver.ping?.(signal)
   await start()
   await t.resolves(ping())
   const overdue = new AbortController()

@@ -10,10 +10,10 @@ import { processDriver } from '../../../../lib/runtime/drivers/index.js'
 import { assigned } from '../task.js'
 
 const driver = processDriver()
-const never = new AbortController().signal
+const neverAborted = new AbortController().signal
 const start = async (...command: string[]): Promise<Unit> => {
-  const unit = await driver.prepare(assigned({ command, workingDir: '/' }), never)
-  await unit.start(never)
+  const unit = await driver.prepare(assigned({ command, workingDir: '/' }), neverAborted)
+  await unit.start(neverAborted)
   return unit
 }
 const linesOf = async (unit: Unit): Promise<string[]> => {
@@ -26,32 +26,32 @@ const ready = async (unit: Unit): Promise<void> => {
 }
 
 const ends: UnitEnd[] = []
-const left = await start(
+const leavesChildren = await start(
   'sh',
   '-c',
   'echo "$SKEIN_TASK in $PWD"; echo to the path > /dev/stdout; sleep 1000 & setsid sleep 1000 & exit 3',
 )
-ends.push(await left.wait())
+ends.push(await leavesChildren.wait())
 ends.push(await (await start('sh', '-c', 'kill -34 $$')).wait())
-const obeys = await start('sh', '-c', 'echo ready; exec sleep 1000')
-await ready(obeys)
-await obeys.stop(60_000)
-ends.push(await obeys.wait())
-const stubborn = await start('sh', '-c', "trap '' TERM; echo ready; while :; do sleep 0.05; done")
-await ready(stubborn)
-await stubborn.stop(10)
-ends.push(await stubborn.wait())
+const obeysSigterm = await start('sh', '-c', 'echo ready; exec sleep 1000')
+await ready(obeysSigterm)
+await obeysSigterm.stop(60_000)
+ends.push(await obeysSigterm.wait())
+const ignoresSigterm = await start('sh', '-c', "trap '' TERM; echo ready; while :; do sleep 0.05; done")
+await ready(ignoresSigterm)
+await ignoresSigterm.stop(10)
+ends.push(await ignoresSigterm.wait())
 
 const dir = mkdtempSync(join(tmpdir(), 'skein-first-'))
-const odd = join(dir, 'odd')
-writeFileSync(odd, '#!/no/such/interpreter\n')
-chmodSync(odd, 0o755)
-const refused: unknown = await start(odd).then(
+const badScript = join(dir, 'odd')
+writeFileSync(badScript, '#!/no/such/interpreter\n')
+chmodSync(badScript, 0o755)
+const refused: unknown = await start(badScript).then(
   () => undefined,
   (error: NodeJS.ErrnoException) => error.code,
 )
 rmSync(dir, { recursive: true })
-const lines = await linesOf(left)
+const lines = await linesOf(leavesChildren)
 await driver.close?.()
 const states = readdirSync('/proc').flatMap((name) => (/^\d+$/.test(name) ? stateOf(name) : []))
 console.log(JSON.stringify({ pid: process.pid, ends, lines, refused, zombies: states.filter((state) => state === 'Z').length }))

@@ -13,12 +13,12 @@ const { dir, commands, secrets } = JSON.parse(process.argv[2] ?? '{}') as {
   secrets?: Record<string, string>
 }
 const driver = processDriver(dir === undefined ? {} : { dir })
-const never = new AbortController().signal
+const neverAborted = new AbortController().signal
 
 const lines: string[] = []
 for (const [index, command] of commands.entries()) {
-  const unit = await driver.prepare(task(`host.${index + 1}.1`, command), never)
-  await unit.start(never)
+  const unit = await driver.prepare(task(`host.${index + 1}.1`, command), neverAborted)
+  await unit.start(neverAborted)
   for await (const line of unit.logs({ follow: true })) {
     lines.push(line.text)
     break

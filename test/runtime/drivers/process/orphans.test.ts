@@ -18,9 +18,9 @@ import { isRunning } from '../../../../lib/runtime/drivers/process/proc-table.js
 const host = fileURLToPath(new URL('./host.js', import.meta.url))
 
 /** Starts a long-lived child, and prints its own pid and the child's. */
-const family = ['sh', '-c', 'sleep 1000 & echo $$ $!; wait']
-const stubborn = ['sh', '-c', "trap '' TERM INT HUP; echo $$; while :; do sleep 0.05; done"]
-const escapes = [
+const spawnsChild = ['sh', '-c', 'sleep 1000 & echo $$ $!; wait']
+const ignoresSignals = ['sh', '-c', "trap '' TERM INT HUP; echo $$; while :; do sleep 0.05; done"]
+const spawnsDetachedChild = [
   process.execPath,
   '-e',
   `const away = require('child_process').spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' })
@@ -29,7 +29,7 @@ const escapes = [
 
 for (const signal of ['SIGKILL', 'SIGTERM', 'SIGSEGV'] as const) {
   t.test(`nothing a task started outlives a peer that ${signal} ends`, { skip: process.platform !== 'linux' }, async (t) => {
-    const peer = await startHost(t, { commands: [family, stubborn, escapes, family] })
+    const peer = await startHost(t, { commands: [spawnsChild, ignoresSignals, spawnsDetachedChild, spawnsChild] })
     t.equal(peer.pids.length, 7)
     t.ok(peer.pids.every(isRunning), 'all run')
     const guardian = guardianOf(peer.pid)
@@ -44,7 +44,7 @@ t.test(
   'a signal to the group of the peer, as from Ctrl-C, reaches neither tasks nor guardian',
   { skip: process.platform !== 'linux' },
   async (t) => {
-    const peer = await startHost(t, { commands: [family] })
+    const peer = await startHost(t, { commands: [spawnsChild] })
     const guardian = guardianOf(peer.pid) ?? 0
     for (const pid of [...peer.pids, guardian]) {
       t.not(groupOf(pid), groupOf(peer.pid), 'another group')
@@ -61,7 +61,7 @@ t.test(
 )
 
 t.test('a guardian that is killed is replaced by one that knows the tasks', { skip: process.platform !== 'linux' }, async (t) => {
-  const peer = await startHost(t, { commands: [family] })
+  const peer = await startHost(t, { commands: [spawnsChild] })
   const first = guardianOf(peer.pid) ?? 0
   process.kill(first, 'SIGKILL')
   await until(() => ![undefined, first].includes(guardianOf(peer.pid)))
@@ -77,7 +77,7 @@ for (const moved of ['left where it was', 'moved', 'copied'] as const) {
     { skip: process.platform !== 'linux' },
     async (t) => {
       const dir = join(t.testdir(), 'tasks')
-      const peer = await startHost(t, { dir, commands: [family, escapes] })
+      const peer = await startHost(t, { dir, commands: [spawnsChild, spawnsDetachedChild] })
       // Stopped, so that the peer cannot start another guardian first.
       process.kill(peer.pid, 'SIGSTOP')
       // Remove the liveness socket, so that no other peer cleans up the leftovers.
@@ -103,7 +103,7 @@ t.test(
   async (t) => {
     const dir = join(t.testdir(), 'tasks')
     const printPid = ['sh', '-c', 'echo $$; exec sleep 1000']
-    const peer = await startHost(t, { dir, commands: [printPid, escapes], secrets: { password: 'hunter2' } })
+    const peer = await startHost(t, { dir, commands: [printPid, spawnsDetachedChild], secrets: { password: 'hunter2' } })
     const secrets = secretsOf(dir)
     const hadSecrets = existsSync(secrets) // false on systems without /dev/shm
     for (const where of ['here', 'in a container']) {
@@ -131,7 +131,7 @@ t.test(
   async (t) => {
     const guardian = new Guardian('mark-of-this-test')
     guardian.ensure()
-    const untold = spawn('sleep', ['1000'], {
+    const unregistered = spawn('sleep', ['1000'], {
       env: { PATH: process.env.PATH, SKEIN_GUARD: 'mark-of-this-test' },
       detached: true,
       stdio: 'ignore',
@@ -142,7 +142,7 @@ t.test(
       stdio: 'ignore',
     })
     t.teardown(() => other.kill('SIGKILL'))
-    const [, signal] = await Promise.all([guardian.close(), once(untold, 'exit').then(([, signal]) => signal)])
+    const [, signal] = await Promise.all([guardian.close(), once(unregistered, 'exit').then(([, signal]) => signal)])
     t.equal(signal, 'SIGKILL')
     t.ok(isRunning(other.pid ?? 0), 'and leaves others alone')
   },

@@ -13,7 +13,7 @@ import { processDriver } from '../../../../lib/runtime/drivers/index.js'
 import { GroupWatch, isRunning, startTimeOf } from '../../../../lib/runtime/drivers/process/proc-table.js'
 import { assigned as task } from '../task.js'
 
-const never = new AbortController().signal
+const neverAborted = new AbortController().signal
 const logBytesMax = 64 * 1024
 
 const node = process.execPath
@@ -55,7 +55,7 @@ t.test('the error for a missing command says where it was searched for', async (
   const dir = t.testdir({ 'plain.txt': 'no program', folder: {} })
   const driver = processDriver()
   const rejects = async (spec: Partial<Assigned['spec']>, message: string): Promise<void> => {
-    await t.rejects(driver.prepare(task(spec), never), { code: 'ERR_SKEIN_TASK_REJECTED', message }, message)
+    await t.rejects(driver.prepare(task(spec), neverAborted), { code: 'ERR_SKEIN_TASK_REJECTED', message }, message)
   }
   await rejects({ command: ['foo-nowhere'] }, 'command "foo-nowhere" not found on PATH')
   await rejects({ command: ['sh'], env: { PATH: dir } }, 'command "sh" not found on PATH')
@@ -109,41 +109,41 @@ t.test('a task sees its own environment and a small base, nothing else of the pe
 })
 
 t.test('a signal that ends a task is reported as 128 + its number, with its name', async (t) => {
-  const { unit } = await started(t, { command: ['sh', '-c', 'kill -s SEGV $$'] })
+  const { unit } = await startTask(t, { command: ['sh', '-c', 'kill -s SEGV $$'] })
   t.same(await unit.wait(), { code: 139, why: 'killed by SIGSEGV' })
 })
 
 t.test('a task is stopped with the signal in its spec', async (t) => {
-  const { unit } = await started(t, {
+  const { unit } = await startTask(t, {
     command: ['sh', '-c', "trap 'echo got INT; exit 7' INT; echo ready; while :; do sleep 0.05; done"],
     stopSignal: 'SIGINT',
   })
-  await lineOf(unit, 'ready')
+  await waitForLine(unit, 'ready')
   await unit.stop(60_000)
   t.equal((await unit.wait()).code, 7)
-  t.ok((await texts(unit)).includes('got INT'))
+  t.ok((await logTexts(unit)).includes('got INT'))
 })
 
 t.test('stop signals the whole group, and children get the grace period even if the first process exits at once', async (t) => {
   // SIGTERM kills the first process at once, while its child takes a moment to exit.
   const child = "trap 'sleep 0.3; echo goodbye; exit' TERM; echo ready; while :; do sleep 0.05; done"
-  const { unit } = await started(t, { command: ['sh', '-c', 'sh -c "$1" & wait', 'sh', child] })
-  await lineOf(unit, 'ready')
+  const { unit } = await startTask(t, { command: ['sh', '-c', 'sh -c "$1" & wait', 'sh', child] })
+  await waitForLine(unit, 'ready')
   await unit.stop(60_000)
-  t.ok((await texts(unit)).includes('goodbye'))
+  t.ok((await logTexts(unit)).includes('goodbye'))
 })
 
 t.test('when the first process ends, the rest of its group is killed', async (t) => {
-  const { unit } = await started(t, { command: ['sh', '-c', 'sleep 1000 & echo $!; exit 5'] })
+  const { unit } = await startTask(t, { command: ['sh', '-c', 'sleep 1000 & echo $!; exit 5'] })
   t.equal((await unit.wait()).code, 5)
-  t.notOk(isRunning(Number((await texts(unit))[0])))
+  t.notOk(isRunning(Number((await logTexts(unit))[0])))
 })
 
 t.test('a process that left the group is killed with its task', { skip: process.platform !== 'linux' }, async (t) => {
   const runAway =
     'const away = require("child_process").spawn("sleep", ["1000"], { detached: true, stdio: ["ignore", "inherit", "inherit"] }); away.unref()'
-  const { unit } = await started(t, { command: [node, '-e', `${runAway}; console.log(away.pid); setInterval(() => {}, 1000)`] })
-  const escaped = Number((await lineOf(unit, '')).text)
+  const { unit } = await startTask(t, { command: [node, '-e', `${runAway}; console.log(away.pid); setInterval(() => {}, 1000)`] })
+  const escaped = Number((await waitForLine(unit, '')).text)
   t.ok(isRunning(escaped), 'it runs in a session of its own')
   await unit.stop(60_000)
   t.notOk(isRunning(escaped))
@@ -151,7 +151,7 @@ t.test('a process that left the group is killed with its task', { skip: process.
 
 t.test('remove deletes the files of a task', async (t) => {
   const dir = t.testdir()
-  const { unit } = await started(t, { command: ['echo', 'hi'] }, processDriver({ dir }))
+  const { unit } = await startTask(t, { command: ['echo', 'hi'] }, processDriver({ dir }))
   await unit.wait()
   t.same(readdirSync(dir).sort(), ['guard', 'task-web.3.1'])
   await unit.remove()
@@ -162,15 +162,15 @@ t.test('the oldest logs of ended tasks are deleted when over the size limit, als
   const dir = t.testdir()
   const endedLogsBytesMax = 50_000
   const print = async (driver: RuntimeDriver, id: string): Promise<Unit> => {
-    const unit = await driver.prepare({ ...task({ command: ['sh', '-c', `printf '%020000d\\n' 0`] }), id }, never)
-    await unit.start(never)
+    const unit = await driver.prepare({ ...task({ command: ['sh', '-c', `printf '%020000d\\n' 0`] }), id }, neverAborted)
+    await unit.start(neverAborted)
     await unit.wait()
     return unit
   }
   for (const where of [{}, { dir }]) {
     const driver = processDriver({ ...where, endedLogsBytesMax })
     const units = [await print(driver, 'web.1.1'), await print(driver, 'web.1.2'), await print(driver, 'web.1.3')]
-    const [first, ...others] = await Promise.all(units.map((unit) => texts(unit)))
+    const [first, ...others] = await Promise.all(units.map((unit) => logTexts(unit)))
     t.match(first, [/made room for others/])
     for (const lines of others) t.equal(lines.join('').length, 20_000)
     await driver.close?.()
@@ -186,10 +186,10 @@ t.test('a task that runs again under the same id appends to its old log', async 
   const dir = t.testdir()
   for (const text of ['before', 'after']) {
     const driver = processDriver({ dir })
-    const unit = await driver.prepare(task({ command: ['echo', text] }), never)
-    await unit.start(never)
+    const unit = await driver.prepare(task({ command: ['echo', text] }), neverAborted)
+    await unit.start(neverAborted)
     await unit.wait()
-    t.same(await texts(unit), text === 'before' ? ['before'] : ['before', 'after'])
+    t.same(await logTexts(unit), text === 'before' ? ['before'] : ['before', 'after'])
     await driver.close?.()
   }
 })
@@ -197,7 +197,7 @@ t.test('a task that runs again under the same id appends to its old log', async 
 t.test('an id cannot lead out of the directory', async (t) => {
   const dir = t.testdir({ inside: {} })
   const driver = processDriver({ dir: join(dir, 'inside') })
-  const unit = await driver.prepare({ ...task({ command: ['true'] }), id: '../../outside' }, never)
+  const unit = await driver.prepare({ ...task({ command: ['true'] }), id: '../../outside' }, neverAborted)
   t.same(readdirSync(dir), ['inside'])
   await unit.remove()
   await driver.close?.()
@@ -205,8 +205,8 @@ t.test('an id cannot lead out of the directory', async (t) => {
 
 t.test('the next start on the same directory kills the processes that a killed peer left', async (t) => {
   const dir = t.testdir()
-  const { unit } = await started(t, { command: ['sh', '-c', 'sleep 1000 & echo $!; wait'] }, processDriver({ dir }))
-  const grandchild = Number((await lineOf(unit, '')).text)
+  const { unit } = await startTask(t, { command: ['sh', '-c', 'sleep 1000 & echo $!; wait'] }, processDriver({ dir }))
+  const grandchild = Number((await waitForLine(unit, '')).text)
   const leader = pidOf(unit)
   t.ok(existsSync(join(dir, 'task-web.3.1/process.json')))
   // A second driver on the same directory simulates a restarted peer.
@@ -219,8 +219,8 @@ t.test('the next start on the same directory kills the processes that a killed p
 })
 
 t.test('a recorded pid that now belongs to another process is not killed', async (t) => {
-  const innocent = await started(t, { command: ['sleep', '1000'] })
-  const pid = pidOf(innocent.unit)
+  const unrelated = await startTask(t, { command: ['sleep', '1000'] })
+  const pid = pidOf(unrelated.unit)
   const dir = t.testdir({
     guard: 'mark-of-an-earlier-start',
     'task-old': { 'process.json': JSON.stringify({ pid, startedAt: '1' }) },
@@ -237,7 +237,7 @@ t.test('a recorded pid that now belongs to another process is not killed', async
 t.test('an unusable directory is rejected with an error that names it', async (t) => {
   const dir = t.testdir({ file: 'not a directory' })
   const driver = processDriver({ dir: join(dir, 'file') })
-  await t.rejects(driver.prepare(task({ command: ['true'] }), never), {
+  await t.rejects(driver.prepare(task({ command: ['true'] }), neverAborted), {
     code: 'ERR_SKEIN_DIR_UNUSABLE',
     detail: { dir: join(dir, 'file') },
   })
@@ -246,13 +246,13 @@ t.test('an unusable directory is rejected with an error that names it', async (t
 t.test('a task whose log cannot be written runs all the same', async (t) => {
   const dir = t.testdir()
   const driver = processDriver({ dir })
-  const unit = await driver.prepare(task({ command: ['sh', '-c', 'echo lost; exit 3'] }), never)
+  const unit = await driver.prepare(task({ command: ['sh', '-c', 'echo lost; exit 3'] }), neverAborted)
   t.teardown(() => driver.close?.())
   // A directory at this path prevents creating the log file.
   mkdirSync(join(dir, 'task-web.3.1', '1.log'))
-  await unit.start(never)
+  await unit.start(neverAborted)
   t.equal((await unit.wait()).code, 3)
-  t.same(await texts(unit), [])
+  t.same(await logTexts(unit), [])
 })
 
 t.test('other users cannot read task logs, even in an existing world-readable directory', async (t) => {
@@ -260,9 +260,9 @@ t.test('other users cannot read task logs, even in an existing world-readable di
   const modeOf = (...path: string[]): number => statSync(join(open, ...path)).mode & 0o777
   chmodSync(join(open, 'tasks'), 0o755)
   for (const name of ['tasks', 'new']) {
-    const { unit } = await started(t, { command: ['echo', 'private'] }, processDriver({ dir: join(open, name) }))
+    const { unit } = await startTask(t, { command: ['echo', 'private'] }, processDriver({ dir: join(open, name) }))
     await unit.wait()
-    t.same(await texts(unit), ['private'])
+    t.same(await logTexts(unit), ['private'])
     t.equal(modeOf(name), name === 'new' ? 0o700 : 0o755, 'an existing directory may be shared')
     t.equal(modeOf(name, 'task-web.3.1'), 0o700, 'by itself')
   }
@@ -270,7 +270,7 @@ t.test('other users cannot read task logs, even in an existing world-readable di
 
 t.test('a task that floods its output waits on its pipe instead of filling the memory of the peer', async (t) => {
   const floodBytes = 100 * 1024 * 1024
-  const { unit } = await started(
+  const { unit } = await startTask(
     t,
     { command: ['sh', '-c', `yes 'a line of an endless flood' | head -c ${floodBytes}`] },
     processDriver({ dir: t.testdir() }),
@@ -296,8 +296,8 @@ t.test('a script whose interpreter is missing fails in start, not in prepare', a
   chmodSync(join(dir, 'odd.sh'), 0o755)
   const driver = processDriver()
   t.teardown(() => driver.close?.())
-  const unit = await driver.prepare(task({ command: ['./odd.sh'], workingDir: dir }), never)
-  await t.rejects(unit.start(never), { code: 'ENOENT' })
+  const unit = await driver.prepare(task({ command: ['./odd.sh'], workingDir: dir }), neverAborted)
+  await t.rejects(unit.start(neverAborted), { code: 'ENOENT' })
   t.equal((await unit.wait()).code, 127)
 })
 
@@ -307,11 +307,11 @@ t.test('a variable or argument that is too long is refused by name, with the lim
   const driver = processDriver()
   t.teardown(() => driver.close?.())
   const most = 131_071
-  const fits = await driver.prepare(task({ command: ['true'], env: { BIG: 'x'.repeat(most - 4) } }), never)
-  await fits.start(never)
+  const fits = await driver.prepare(task({ command: ['true'], env: { BIG: 'x'.repeat(most - 4) } }), neverAborted)
+  await fits.start(neverAborted)
   t.equal((await fits.wait()).code, 0)
   const rejects = (spec: Partial<Assigned['spec']>, message: RegExp): Promise<unknown> =>
-    t.rejects(driver.prepare(task(spec), never), { code: 'ERR_SKEIN_TASK_REJECTED', message })
+    t.rejects(driver.prepare(task(spec), neverAborted), { code: 'ERR_SKEIN_TASK_REJECTED', message })
   await rejects(
     { command: ['true'], env: { BIG: 'x'.repeat(most - 3) } },
     /variable BIG is 131072 bytes long; .* at most 131071 /,
@@ -322,8 +322,8 @@ t.test('a variable or argument that is too long is refused by name, with the lim
 t.test('arguments that are too long together fail the start, and what is left can be removed', onLinux, async (t) => {
   const driver = processDriver({ dir: t.testdir() })
   t.teardown(() => driver.close?.())
-  const unit = await driver.prepare(task({ command: ['true', ...Array<string>(70).fill('x'.repeat(100_000))] }), never)
-  await t.rejects(unit.start(never), {
+  const unit = await driver.prepare(task({ command: ['true', ...Array<string>(70).fill('x'.repeat(100_000))] }), neverAborted)
+  await t.rejects(unit.start(neverAborted), {
     code: 'E2BIG',
     message: /arguments and variables of command "true" take 7\d{6} bytes together/,
   })
@@ -343,8 +343,8 @@ t.test('a program that cannot be run is explained', onLinux, async (t) => {
     const file = join(dir, `program-${index}`)
     writeFileSync(file, content)
     chmodSync(file, 0o755)
-    const unit = await driver.prepare(task({ command: [file] }), never)
-    await t.rejects(unit.start(never), { message })
+    const unit = await driver.prepare(task({ command: [file] }), neverAborted)
+    await t.rejects(unit.start(neverAborted), { message })
   }
 })
 
@@ -365,10 +365,10 @@ t.test('many tasks that start at once can each open their output by path', onLin
   t.teardown(() => driver.close?.())
   const ids = Array.from({ length: 40 }, (_, index) => `web.${index}.1`)
   const spec = { command: ['sh', '-c', 'echo "$SKEIN_TASK" > /dev/stdout'] }
-  const units = await Promise.all(ids.map((id) => driver.prepare({ ...task(spec), id }, never)))
-  await Promise.all(units.map((unit) => unit.start(never)))
+  const units = await Promise.all(ids.map((id) => driver.prepare({ ...task(spec), id }, neverAborted)))
+  await Promise.all(units.map((unit) => unit.start(neverAborted)))
   await Promise.all(units.map((unit) => unit.wait()))
-  t.same((await Promise.all(units.map((unit) => texts(unit)))).flat(), ids)
+  t.same((await Promise.all(units.map((unit) => logTexts(unit)))).flat(), ids)
 })
 
 t.test('no byte is lost of what a task writes right before it ends', async (t) => {
@@ -383,9 +383,9 @@ t.test('no byte is lost of what a task writes right before it ends', async (t) =
 
 t.test('a real-time signal that ends a task is reported like any other signal', onLinux, async (t) => {
   for (let round = 0; round < 5; round++) {
-    const { unit } = await started(t, { command: ['sh', '-c', 'echo last words; kill -34 $$'] })
+    const { unit } = await startTask(t, { command: ['sh', '-c', 'echo last words; kill -34 $$'] })
     t.same(await unit.wait(), { code: 162, why: 'killed by real-time signal 34' })
-    t.same(await texts(unit), ['last words'])
+    t.same(await logTexts(unit), ['last words'])
   }
 })
 
@@ -393,33 +393,33 @@ t.test('an empty process group is not alive', async (t) => {
   t.equal(await new GroupWatch(2 ** 22 + 1).isAlive(), false)
 })
 
-async function started(
+async function startTask(
   t: { teardown(action: () => unknown): void },
   spec: Partial<Assigned['spec']>,
   driver: RuntimeDriver = processDriver(),
 ): Promise<{ unit: Unit }> {
-  const unit = await driver.prepare(task(spec), never)
+  const unit = await driver.prepare(task(spec), neverAborted)
   t.teardown(async () => {
     await unit.stop(0)
     await driver.close?.()
   })
-  await unit.start(never)
+  await unit.start(neverAborted)
   return { unit }
 }
 
 async function outputOf(t: { teardown(action: () => unknown): void }, spec: Partial<Assigned['spec']>): Promise<string[]> {
-  const { unit } = await started(t, spec)
+  const { unit } = await startTask(t, spec)
   await unit.wait()
-  return texts(unit)
+  return logTexts(unit)
 }
 
-async function texts(unit: Unit, options: LogOptions = {}): Promise<string[]> {
+async function logTexts(unit: Unit, options: LogOptions = {}): Promise<string[]> {
   const found: string[] = []
   for await (const line of unit.logs(options)) found.push(line.text)
   return found
 }
 
-async function lineOf(unit: Unit, start: string): Promise<UnitLogLine> {
+async function waitForLine(unit: Unit, start: string): Promise<UnitLogLine> {
   for await (const line of unit.logs({ follow: true })) if (line.text.startsWith(start)) return line
   throw new Error(`the task ended without a line "${start}…"`)
 }
@@ -430,8 +430,8 @@ function pidOf(unit: Unit): number {
 }
 
 t.test('a task that switched to another user is not reported as stopped, and can be stopped once permitted', async (t) => {
-  const { unit } = await started(t, { command: commands.ignoreStop })
-  await lineOf(unit, 'ready')
+  const { unit } = await startTask(t, { command: commands.ignoreStop })
+  await waitForLine(unit, 'ready')
   const { kill } = process
   t.teardown(() => {
     process.kill = kill

@@ -42,7 +42,7 @@ import {
 import { assigned } from '../task.js'
 
 const host = fileURLToPath(new URL('./host.js', import.meta.url))
-const never = new AbortController().signal
+const neverAborted = new AbortController().signal
 const isLinux = process.platform === 'linux'
 const needsLinux = { skip: isLinux ? false : 'finds processes in /proc' }
 /** Prints its secrets directory and keeps running. */
@@ -55,12 +55,12 @@ function task(command: readonly string[], secrets: ReadonlyMap<string, Uint8Arra
   return assigned({ command }, { id: 'web.1.1', slot: '1', secrets, configs })
 }
 
-async function lineOf(unit: Unit): Promise<string> {
+async function firstLine(unit: Unit): Promise<string> {
   for await (const { text } of unit.logs({ follow: true })) return text
   throw new Error('the task ended without a line')
 }
 
-function opened(t: { teardown(action: () => unknown): void }, dir?: string): RuntimeDriver {
+function openDriver(t: { teardown(action: () => unknown): void }, dir?: string): RuntimeDriver {
   const driver = processDriver(dir === undefined ? {} : { dir })
   t.teardown(() => driver.close?.())
   return driver
@@ -68,9 +68,9 @@ function opened(t: { teardown(action: () => unknown): void }, dir?: string): Run
 
 t.test('a task gets its secrets as private files, which are deleted when it ends', async (t) => {
   const input = secret()
-  const unit = await opened(t, t.testdir()).prepare(task(waiting, input), never)
-  await unit.start(never)
-  const dir = await lineOf(unit)
+  const unit = await openDriver(t, t.testdir()).prepare(task(waiting, input), neverAborted)
+  await unit.start(neverAborted)
+  const dir = await firstLine(unit)
   t.same(readdirSync(dir), ['password'])
   t.equal(readFileSync(join(dir, 'password'), 'utf8'), 'hunter2')
   t.equal(statSync(join(dir, 'password')).mode & 0o777, 0o400)
@@ -83,9 +83,12 @@ t.test('a task gets its secrets as private files, which are deleted when it ends
 })
 
 t.test('a task that ends by itself, or cannot be started, leaves no secret behind', async (t) => {
-  const driver = opened(t, t.testdir())
-  const short = await driver.prepare(task(['sh', '-c', 'echo "$SKEIN_SECRETS"; cat "$SKEIN_SECRETS/password"'], secret()), never)
-  await short.start(never)
+  const driver = openDriver(t, t.testdir())
+  const short = await driver.prepare(
+    task(['sh', '-c', 'echo "$SKEIN_SECRETS"; cat "$SKEIN_SECRETS/password"'], secret()),
+    neverAborted,
+  )
+  await short.start(neverAborted)
   await short.wait()
   const lines: string[] = []
   for await (const { text } of short.logs({})) lines.push(text)
@@ -94,34 +97,37 @@ t.test('a task that ends by itself, or cannot be started, leaves no secret behin
   await short.remove()
   const dir = t.testdir({ broken: '#!/no/such/interpreter\n' })
   chmodSync(join(dir, 'broken'), 0o755)
-  const broken = await driver.prepare(task([join(dir, 'broken')], secret()), never)
-  await t.rejects(broken.start(never))
+  const broken = await driver.prepare(task([join(dir, 'broken')], secret()), neverAborted)
+  await t.rejects(broken.start(neverAborted))
   t.notOk(existsSync(lines[0] ?? '/'))
   await broken.remove()
 })
 
 t.test('the secrets of a task that never runs are overwritten as soon as it is stopped or fails to start', async (t) => {
-  const driver = opened(t, t.testdir())
+  const driver = openDriver(t, t.testdir())
   const stopped = secret()
-  const unit = await driver.prepare(task(waiting, stopped), never)
+  const unit = await driver.prepare(task(waiting, stopped), neverAborted)
   t.same(stopped, secret(), 'kept until its start')
   await unit.stop(0)
   t.same(stopped.get('password'), Buffer.alloc(7))
-  await t.rejects(unit.start(never), { code: 'ERR_SKEIN_ABORTED' })
+  await t.rejects(unit.start(neverAborted), { code: 'ERR_SKEIN_ABORTED' })
   // A file cannot be a folder too: writing them fails.
   const rejected = new Map([
     ['password', Buffer.from('hunter2')],
     ['password/again', Buffer.from('hunter2')],
   ])
-  const broken = await driver.prepare(task(waiting, rejected), never)
-  await t.rejects(broken.start(never))
+  const broken = await driver.prepare(task(waiting, rejected), neverAborted)
+  await t.rejects(broken.start(neverAborted))
   for (const data of rejected.values()) t.same(data, Buffer.alloc(7))
 })
 
 t.test('a task without secrets and configs is given no directory', async (t) => {
-  const unit = await opened(t, t.testdir()).prepare(task(['sh', '-c', 'echo "[$SKEIN_SECRETS$SKEIN_CONFIGS]"'], none), never)
-  await unit.start(never)
-  t.equal(await lineOf(unit), '[]')
+  const unit = await openDriver(t, t.testdir()).prepare(
+    task(['sh', '-c', 'echo "[$SKEIN_SECRETS$SKEIN_CONFIGS]"'], none),
+    neverAborted,
+  )
+  await unit.start(neverAborted)
+  t.equal(await firstLine(unit), '[]')
   await unit.wait()
   await unit.remove()
 })
@@ -129,14 +135,14 @@ t.test('a task without secrets and configs is given no directory', async (t) => 
 t.test('the secrets directory exists before any process reveals its name, so that nobody else can create it first', async (t) => {
   const dir = t.testdir({ guard: '' })
   chmodSync(join(dir, 'guard'), 0o644)
-  const driver = opened(t, dir)
-  const unit = await driver.prepare(task(['sh', '-c', 'echo "$SKEIN_GUARD"; exec sleep 1000'], none), never)
+  const driver = openDriver(t, dir)
+  const unit = await driver.prepare(task(['sh', '-c', 'echo "$SKEIN_GUARD"; exec sleep 1000'], none), neverAborted)
   const [mark = ''] = readFileSync(join(dir, 'guard'), 'utf8').split('\n')
   const root = isTmpfs(sharedMemory) ? join(sharedMemory, `skein-${mark}`) : join(dir, `secrets-${mark}`)
   t.equal(statSync(join(dir, 'guard')).mode & 0o777, 0o600, 'the file that names it is for nobody else')
   t.notOk(existsSync(root))
-  await unit.start(never)
-  t.equal(await lineOf(unit), mark)
+  await unit.start(neverAborted)
+  t.equal(await firstLine(unit), mark)
   t.equal(statSync(root).mode & 0o777, 0o700)
   await unit.stop(10_000)
   await driver.close?.()
@@ -145,9 +151,9 @@ t.test('the secrets directory exists before any process reveals its name, so tha
 
 t.test('closing the driver removes what is left of secrets', async (t) => {
   const driver = processDriver({ dir: t.testdir() })
-  const unit = await driver.prepare(task(waiting, secret()), never)
-  await unit.start(never)
-  const dir = await lineOf(unit)
+  const unit = await driver.prepare(task(waiting, secret()), neverAborted)
+  await unit.start(neverAborted)
+  const dir = await firstLine(unit)
   await driver.close?.()
   t.notOk(existsSync(rootOf(dir)))
   await unit.stop(1_000)
@@ -174,7 +180,7 @@ t.test(
     child.kill('SIGKILL')
     await ended
     t.ok(existsSync(join(dir, 'password')), 'left behind, for now')
-    const driver = opened(t, own)
+    const driver = openDriver(t, own)
     await driver.recover?.([])
     t.notOk(existsSync(rootOf(dir)))
   },
@@ -194,7 +200,7 @@ t.test(
     const unknown = join(sharedMemory, 'skein-b9b8a7c6-0000-4000-8000-000000000004')
     mkdirSync(unknown, { mode: 0o700 })
     t.teardown(() => rmSync(unknown, { recursive: true }))
-    await opened(t).recover?.([])
+    await openDriver(t).recover?.([])
     // A peer of another test may still be in the middle of the same cleanup.
     await until(() => !existsSync(rootOf(dead.dir)))
     t.same(await tasksOf(dead.dir), [])
@@ -219,11 +225,11 @@ t.test(
     process.kill(guardianOf(dead.child.pid ?? 0), 'SIGKILL')
     dead.child.kill('SIGKILL')
     await dead.ended
-    await opened(t).recover?.([])
+    await openDriver(t).recover?.([])
     await until(() => !existsSync(join(dead.dir, 'password')))
     t.equal((await tasksOf(dead.dir)).length, 1)
     writeFileSync(processes, own)
-    await opened(t).recover?.([])
+    await openDriver(t).recover?.([])
     await until(() => !existsSync(rootOf(dead.dir)))
     t.same(await tasksOf(dead.dir), [])
   },
@@ -250,7 +256,7 @@ t.test(
     // The other user may be unable to enter the clone, or the temporary directory.
     const dir = mkdtempSync(join(sharedMemory, 'other-user-'))
     t.teardown(() => rmSync(dir, { recursive: true }))
-    await opened(t, dir).recover?.([])
+    await openDriver(t, dir).recover?.([])
     const [mark = ''] = readFileSync(join(dir, 'guard'), 'utf8').split('\n')
     const root = join(sharedMemory, `skein-${mark}`)
     mkdirSync(join(root, 'web.1.1'), { recursive: true })
@@ -264,7 +270,7 @@ t.test(
     const user = own === 0 ? 65534 : own
     for (const path of [dir, join(dir, 'guard')]) chownSync(path, user, -1)
     process.seteuid?.(user)
-    await t.resolves(opened(t, dir).recover?.([]) ?? Promise.reject(new Error('it recovers nothing')))
+    await t.resolves(openDriver(t, dir).recover?.([]) ?? Promise.reject(new Error('it recovers nothing')))
     process.seteuid?.(own)
     t.ok(existsSync(root))
   },
@@ -302,9 +308,9 @@ t.test('without tmpfs any peer finds the files of a dead peer that had no direct
 t.test('no peer is considered dead if the path of its liveness socket is too long', async (t) => {
   const dir = join(t.testdir(), 'x'.repeat(100))
   mkdirSync(dir)
-  const sign = new LivenessSocket()
-  sign.show(dir)
-  t.teardown(() => sign.hide())
+  const liveness = new LivenessSocket()
+  liveness.show(dir)
+  t.teardown(() => liveness.hide())
   t.notOk(await hasOwnerExited(dir))
   t.same(readdirSync(dirname(dir)), [basename(dir)], 'nor is anything made beside it')
 })
@@ -340,10 +346,10 @@ t.test('a task gets its configs read-only at their target paths, and they are de
     ['app.conf', Buffer.from('a')],
     ['etc/app/app.conf', Buffer.from('b')],
   ])
-  const driver = opened(t, t.testdir())
-  const unit = await driver.prepare(task(['sh', '-c', 'echo "$SKEIN_CONFIGS"; exec sleep 1000'], none, configs), never)
-  await unit.start(never)
-  const dir = await lineOf(unit)
+  const driver = openDriver(t, t.testdir())
+  const unit = await driver.prepare(task(['sh', '-c', 'echo "$SKEIN_CONFIGS"; exec sleep 1000'], none, configs), neverAborted)
+  await unit.start(neverAborted)
+  const dir = await firstLine(unit)
   t.same(readdirSync(dir, { recursive: true }).sort(), ['app.conf', 'etc', 'etc/app', 'etc/app/app.conf'])
   t.equal(readFileSync(join(dir, 'etc/app/app.conf'), 'utf8'), 'b')
   t.equal(statSync(join(dir, 'app.conf')).mode & 0o333, 0, 'nobody may write or run it')
@@ -357,9 +363,9 @@ t.test('a task gets its configs read-only at their target paths, and they are de
 t.test('secrets and configs have separate directories, and both are deleted when the driver closes', async (t) => {
   const driver = processDriver({ dir: t.testdir() })
   const command = ['sh', '-c', 'echo "$SKEIN_SECRETS:$SKEIN_CONFIGS"; exec sleep 1000']
-  const unit = await driver.prepare(task(command, secret(), new Map([['password', Buffer.from('open')]])), never)
-  await unit.start(never)
-  const [secrets = '', configs = ''] = (await lineOf(unit)).split(':')
+  const unit = await driver.prepare(task(command, secret(), new Map([['password', Buffer.from('open')]])), neverAborted)
+  await unit.start(neverAborted)
+  const [secrets = '', configs = ''] = (await firstLine(unit)).split(':')
   t.equal(readFileSync(join(secrets, 'password'), 'utf8'), 'hunter2')
   t.equal(readFileSync(join(configs, 'password'), 'utf8'), 'open')
   await driver.close?.()

@@ -17,26 +17,26 @@ export interface Case extends Project {
 }
 
 export const image = `registry.test/app@sha256:${'0'.repeat(64)}`
-const later = (keys: string, rest = '') => `services:\n  web: {${keys}}\n${rest}`
-const first = (keys = '', rest = '') => later(`image: "${image}", ${keys}`, rest)
-const one = (text: string, files = {}) => ({ 'compose.yaml': text, ...files })
-const two = (base: string, over: string, files = {}) => one(base, { 'compose.override.yaml': over, ...files })
+const webFile = (keys: string, rest = '') => `services:\n  web: {${keys}}\n${rest}`
+const baseFile = (keys = '', rest = '') => webFile(`image: "${image}", ${keys}`, rest)
+const singleFile = (text: string, files = {}) => ({ 'compose.yaml': text, ...files })
+const withOverride = (base: string, over: string, files = {}) => singleFile(base, { 'compose.override.yaml': over, ...files })
 const db = `  db: {image: "${image}", healthcheck: {test: check}}\n`
-const showsA = first('environment: {A: "${A-unset}"}')
+const showsA = baseFile('environment: {A: "${A-unset}"}')
 const variables = ({ task }: ServiceSpec) =>
   Object.entries(task.env ?? {})
     .map(([name, value]) => `${name}=${value}`)
     .sort()
     .join(' ')
 const mounts = ({ task }: ServiceSpec) => task.mounts?.map((mount) => 'source' in mount && mount.source).join(' ')
-const otherA = { probe: variables, warning: /Compose gives another value to A$/m }
-const withData = (definition: string) => first('volumes: [data:/data]', `volumes: {data: ${definition}}`)
+const differsInA = { probe: variables, warning: /Compose gives another value to A$/m }
+const withData = (definition: string) => baseFile('volumes: [data:/data]', `volumes: {data: ${definition}}`)
 
 /** Projects whose result depends on the rules. */
 export const differing: Readonly<Record<string, Case>> = {
   'COMPOSE_FILE in .env': {
-    files: two(first(), later('environment: [A=dev]'), {
-      'prod.yaml': later('environment: [A=prod]'),
+    files: withOverride(baseFile(), webFile('environment: [A=dev]'), {
+      'prod.yaml': webFile('environment: [A=prod]'),
       '.env': 'COMPOSE_FILE=compose.yaml:prod.yaml',
     }),
     probe: variables,
@@ -45,132 +45,138 @@ export const differing: Readonly<Record<string, Case>> = {
     warning: /Compose reads compose.yaml, prod.yaml instead of/,
   },
   "an override's env_file": {
-    files: two(first('environment: [A=db]'), later('env_file: a.env'), { 'a.env': 'A=local' }),
-    ...otherA,
+    files: withOverride(baseFile('environment: [A=db]'), webFile('env_file: a.env'), { 'a.env': 'A=local' }),
+    ...differsInA,
     swarm: 'A=local',
     compose: 'A=db',
   },
   '!override on env_file': {
-    files: two(first('env_file: a.env'), later('env_file: !override [b.env]'), { 'a.env': 'A=1', 'b.env': 'B=2' }),
+    files: withOverride(baseFile('env_file: a.env'), webFile('env_file: !override [b.env]'), { 'a.env': 'A=1', 'b.env': 'B=2' }),
     probe: variables,
     swarm: 'A=1 B=2',
     compose: 'B=2',
     warning: /Compose does not set A/,
   },
   '!override on environment': {
-    files: two(first('env_file: a.env'), later('environment: !override [B=2]'), { 'a.env': 'A=1' }),
+    files: withOverride(baseFile('env_file: a.env'), webFile('environment: !override [B=2]'), { 'a.env': 'A=1' }),
     probe: variables,
     swarm: 'B=2',
     compose: 'A=1 B=2',
     warning: /Compose also sets A/,
   },
   'an override with another stem': {
-    files: one(first('environment: [A=1]'), { 'docker-compose.override.yml': later('environment: [A=2]') }),
-    ...otherA,
+    files: singleFile(baseFile('environment: [A=1]'), { 'docker-compose.override.yml': webFile('environment: [A=2]') }),
+    ...differsInA,
     swarm: 'A=1',
     compose: 'A=2',
   },
   '.yml beside .yaml': {
-    files: { 'docker-compose.yaml': first('environment: [A=1]'), 'docker-compose.yml': first('environment: [A=2]') },
-    ...otherA,
+    files: { 'docker-compose.yaml': baseFile('environment: [A=1]'), 'docker-compose.yml': baseFile('environment: [A=2]') },
+    ...differsInA,
     swarm: 'A=1',
     compose: 'A=2',
   },
   'a volume that is defined again': {
-    files: two(withData('{name: precious}'), 'volumes: {data: }'),
+    files: withOverride(withData('{name: precious}'), 'volumes: {data: }'),
     probe: mounts,
     swarm: 'shop_data',
     compose: 'precious',
     warning: /mounts precious at \/data instead of shop_data/,
   },
   'an empty command': {
-    files: two(first('command: dev'), later('command: []')),
+    files: withOverride(baseFile('command: dev'), webFile('command: []')),
     probe: ({ task }) => task.command?.join() ?? '',
     swarm: 'dev',
     compose: '',
     warning: /another value for/,
   },
   'an unset variable without a value': {
-    files: two(first('environment: [A=dev]'), later('environment: [A]')),
+    files: withOverride(baseFile('environment: [A=dev]'), webFile('environment: [A]')),
     probe: variables,
     swarm: 'A=dev',
     compose: '',
     warning: /does not set A/,
   },
   '--env-file': {
-    files: one(showsA, { '.env': 'A=dev', 'b.env': 'B=1' }),
+    files: singleFile(showsA, { '.env': 'A=dev', 'b.env': 'B=1' }),
     flags: '--env-file b.env',
-    ...otherA,
+    ...differsInA,
     swarm: 'A=dev',
     compose: 'A=unset',
   },
   'the name in a flag and in .env': {
-    files: one(first('environment: {A: $COMPOSE_PROJECT_NAME}'), { '.env': 'COMPOSE_PROJECT_NAME=live' }),
+    files: singleFile(baseFile('environment: {A: $COMPOSE_PROJECT_NAME}'), { '.env': 'COMPOSE_PROJECT_NAME=live' }),
     flags: '-p shop',
-    ...otherA,
+    ...differsInA,
     swarm: 'A=live',
     compose: 'A=shop',
   },
   'the name with a default': {
-    files: one(withData('{name: "${COMPOSE_PROJECT_NAME:-app}-data"}')),
+    files: singleFile(withData('{name: "${COMPOSE_PROJECT_NAME:-app}-data"}')),
     probe: mounts,
     swarm: 'app-data',
     compose: 'shop-data',
     warning: /mounts shop-data/,
   },
   'capitals in the name': {
-    files: one(`name: MyShop\n${withData('')}`),
+    files: singleFile(`name: MyShop\n${withData('')}`),
     probe: mounts,
     swarm: 'MyShop_data',
     compose: 'myshop_data',
     warning: /Compose calls this project myshop/,
   },
   'a second --env-file': {
-    files: one(showsA, { 'a.env': 'B=dev', 'b.env': 'B=live\nA=$B' }),
+    files: singleFile(showsA, { 'a.env': 'B=dev', 'b.env': 'B=live\nA=$B' }),
     flags: '--env-file a.env --env-file b.env',
-    ...otherA,
+    ...differsInA,
     swarm: 'A=dev',
     compose: 'A=live',
   },
   COMPOSE_ENV_FILES: {
-    files: one(showsA, { '.env': 'A=dev', 'b.env': 'A=prod' }),
+    files: singleFile(showsA, { '.env': 'A=dev', 'b.env': 'A=prod' }),
     env: { COMPOSE_ENV_FILES: 'b.env' },
-    ...otherA,
+    ...differsInA,
     swarm: 'A=dev',
     compose: 'A=prod',
   },
   COMPOSE_DISABLE_ENV_FILE: {
-    files: one(showsA, { '.env': 'A=dev' }),
+    files: singleFile(showsA, { '.env': 'A=dev' }),
     env: { COMPOSE_DISABLE_ENV_FILE: '1' },
-    ...otherA,
+    ...differsInA,
     swarm: 'A=dev',
     compose: 'A=unset',
   },
   'COMPOSE_FILE in another directory': {
     files: { 'shop/app.yaml': showsA, '.env': 'A=top' },
     env: { COMPOSE_FILE: 'shop/app.yaml' },
-    ...otherA,
+    ...differsInA,
     swarm: 'A=unset',
     compose: 'A=top',
   },
   'two devices for one target': {
-    files: two(first('devices: [/dev/a:/dev/x]'), later('devices: [/dev/b:/dev/x]')),
+    files: withOverride(baseFile('devices: [/dev/a:/dev/x]'), webFile('devices: [/dev/b:/dev/x]')),
     probe: ({ task }) => task.container?.devices?.length,
     swarm: 2,
     compose: 1,
     warning: /another value for devices/,
   },
   'a secret with a second target': {
-    files: two(first('secrets: [key]', 'secrets: {key: {file: key}}'), later('secrets: [{source: key, target: other}]'), {
-      key: 'k',
-    }),
+    files: withOverride(
+      baseFile('secrets: [key]', 'secrets: {key: {file: key}}'),
+      webFile('secrets: [{source: key, target: other}]'),
+      {
+        key: 'k',
+      },
+    ),
     probe: ({ task }) => task.secrets?.length,
     swarm: 1,
     compose: 2,
     warning: /another value for secrets/,
   },
   'an inherited build without a context': {
-    files: one(later('extends: {file: lib/base.yaml, service: web}'), { 'lib/base.yaml': first('build: {target: prod}') }),
+    files: singleFile(webFile('extends: {file: lib/base.yaml, service: web}'), {
+      'lib/base.yaml': baseFile('build: {target: prod}'),
+    }),
     probe: (_, context) => context?.split(/[\\/]/).at(-1),
     swarm: 'lib',
     compose: 'shop',
@@ -181,31 +187,31 @@ export const differing: Readonly<Record<string, Case>> = {
 /** Projects where skein deliberately differs from Docker Compose under both rules, and warns. */
 export const deliberate: Readonly<Record<string, Case>> = {
   'a bad line in .env': {
-    files: one(showsA, { '.env': 'set A=hidden' }),
+    files: singleFile(showsA, { '.env': 'set A=hidden' }),
     probe: variables,
     swarm: 'A=unset',
     warning: /^\.env:1 {2}skein skips this line/m,
   },
   'unquoted values': {
-    files: one(first('environment: {A: 022, B: 1.10, C: True, D: 7}')),
+    files: singleFile(baseFile('environment: {A: 022, B: 1.10, C: True, D: 7}')),
     probe: variables,
     swarm: 'A=022 B=1.10 C=True D=7',
     warning: /\.A: .*\n.*\.B: .*\n.*\.C: .*a boolean/,
   },
   'a comment after nothing': {
-    files: one(showsA, { '.env': 'A= # note' }),
+    files: singleFile(showsA, { '.env': 'A= # note' }),
     probe: variables,
     swarm: 'A=',
     warning: /\.env:1 {2}A: skein drops the comment/,
   },
   'a dependency that is listed again': {
-    files: two(first('depends_on: {db: {condition: service_healthy}}', db), later('depends_on: [db]')),
+    files: withOverride(baseFile('depends_on: {db: {condition: service_healthy}}', db), webFile('depends_on: [db]')),
     probe: ({ dependsOn }) => /service_\w+/.exec(JSON.stringify(dependsOn))?.[0],
     swarm: 'service_healthy',
     warning: /resets it to service_started/,
   },
   'a second address of a host': {
-    files: two(first('extra_hosts: [api=192.0.2.1]'), later('extra_hosts: [api=192.0.2.2]')),
+    files: withOverride(baseFile('extra_hosts: [api=192.0.2.1]'), webFile('extra_hosts: [api=192.0.2.2]')),
     probe: ({ task }) => task.container?.hosts?.join(),
     swarm: 'api:192.0.2.2',
     warning: /only the later address/,
@@ -214,36 +220,36 @@ export const deliberate: Readonly<Record<string, Case>> = {
 
 /** Projects that load the same under both rules, without a warning. */
 export const accepted: Readonly<Record<string, Case>> = {
-  'a subdirectory': { files: one(showsA, { '.env': 'A=top' }), cwd: 'src/api', probe: variables, swarm: 'A=top' },
+  'a subdirectory': { files: singleFile(showsA, { '.env': 'A=top' }), cwd: 'src/api', probe: variables, swarm: 'A=top' },
   'a missing env file of an inactive service': {
-    files: one(`${showsA}  db: {image: db, profiles: [local], env_file: none.env}`),
+    files: singleFile(`${showsA}  db: {image: db, profiles: [local], env_file: none.env}`),
     probe: variables,
     swarm: 'A=unset',
   },
-  'an empty service in an override': { files: two(showsA, 'services:\n  web:'), probe: variables, swarm: 'A=unset' },
+  'an empty service in an override': { files: withOverride(showsA, 'services:\n  web:'), probe: variables, swarm: 'A=unset' },
   'a network that one included file names': {
-    files: one('include: [a.yaml, b.yaml]', {
-      'a.yaml': first('networks: [n]', 'networks: {n: }'),
+    files: singleFile('include: [a.yaml, b.yaml]', {
+      'a.yaml': baseFile('networks: [n]', 'networks: {n: }'),
       'b.yaml': 'networks: {n: {name: proxy}}',
     }),
     probe: ({ task }) => task.networks?.join(),
     swarm: 'proxy',
   },
   'extending an included service': {
-    files: one(`include: [a.yaml]\n${later('extends: db')}`, { 'a.yaml': `services:\n${db}` }),
+    files: singleFile(`include: [a.yaml]\n${webFile('extends: db')}`, { 'a.yaml': `services:\n${db}` }),
     probe: ({ task }) => task.image,
     swarm: image,
   },
   "a secret's variable in an included .env": {
-    files: one('include: [app/a.yaml]', {
+    files: singleFile('include: [app/a.yaml]', {
       'app/.env': 'P=2',
-      'app/a.yaml': first('secrets: [p]', 'secrets: {p: {environment: P}}'),
+      'app/a.yaml': baseFile('secrets: [p]', 'secrets: {p: {environment: P}}'),
     }),
     probe: ({ task }) => task.secrets?.length,
     swarm: 1,
   },
   COMPOSE_PATH_SEPARATOR: {
-    files: one(first(), { 'b.yaml': later('environment: [A=1]') }),
+    files: singleFile(baseFile(), { 'b.yaml': webFile('environment: [A=1]') }),
     env: { COMPOSE_FILE: 'compose.yaml,b.yaml', COMPOSE_PATH_SEPARATOR: ',' },
     probe: variables,
     swarm: 'A=1',
@@ -255,9 +261,13 @@ export const accepted: Readonly<Record<string, Case>> = {
     swarm: 'A=top',
   },
   'a port that is repeated with 0.0.0.0': {
-    files: two(first('ports: ["80:80"]'), later('ports: ["0.0.0.0:80:80"]')),
+    files: withOverride(baseFile('ports: ["80:80"]'), webFile('ports: ["0.0.0.0:80:80"]')),
     probe: ({ ports }) => ports?.length,
     swarm: 1,
   },
-  'two documents': { files: one(`${first()}---\n${later('environment: [A=1]')}---\n`), probe: variables, swarm: 'A=1' },
+  'two documents': {
+    files: singleFile(`${baseFile()}---\n${webFile('environment: [A=1]')}---\n`),
+    probe: variables,
+    swarm: 'A=1',
+  },
 }

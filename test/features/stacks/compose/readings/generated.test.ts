@@ -12,7 +12,7 @@ import { loadStack, type Stack } from '../../../../../lib/features/stacks/compos
 import { lacksRelease, releaseArchive, unpack } from '../../../../support/earlier-releases.js'
 import { realCompose } from '../../../../support/real-compose.js'
 import { projectOf } from './projects.js'
-import { put, scratchOf, skein, stackFlags } from './support.js'
+import { makeScratchDir, skein, stackFlags, writeProject } from './support.js'
 
 const seeds = process.env.SEED ? process.env.SEED.split(',').map(Number) : Array.from({ length: 500 }, (_, index) => index + 1)
 const lacksEarlier = lacksRelease('0.7.0')
@@ -83,7 +83,7 @@ t.test(
   'generated projects show no silent difference from Compose',
   { skip: !realCompose && 'docker-compose is missing; set COMPOSE' },
   async (t) => {
-    const scratch = scratchOf(t)
+    const scratch = makeScratchDir(t)
     const failures: string[] = []
     const counts = { same: 0, warned: 0, invalid: 0, unlikeSwarm: 0 }
     const read = async (cwd: string, project: Parameters<typeof skein>[1], flags: string) => {
@@ -101,7 +101,7 @@ t.test(
     for (const seed of seeds) {
       const project = projectOf(seed)
       const dir = join(scratch, String(seed))
-      const cwd = put(join(dir, 'shop'), project)
+      const cwd = writeProject(join(dir, 'shop'), project)
       const { flags = '' } = project
       const env = { PATH: process.env.PATH, HOME: scratch, DOCKER_HOST: `unix://${scratch}/none`, ...project.env }
       const args = [...flags.split(' ').filter(Boolean), 'config', '--format', 'json']
@@ -142,7 +142,7 @@ t.test(
 )
 
 t.test('outside Compose mode, generated projects mean what they meant in 0.7.0', { skip: lacksEarlier }, async (t) => {
-  const scratch = scratchOf(t)
+  const scratch = makeScratchDir(t)
   unpack(releaseArchive('0.7.0'), join(scratch, 'earlier'))
   symlinkSync(fileURLToPath(new URL('../../../../../../node_modules', import.meta.url)), join(scratch, 'node_modules'))
   const earlier: { loadStack: typeof loadStack } = await import(pathToFileURL(join(scratch, 'earlier/dist/npm/compose.js')).href)
@@ -159,7 +159,7 @@ t.test('outside Compose mode, generated projects mean what they meant in 0.7.0',
   for (const seed of seeds) {
     const project = projectOf(seed)
     const cwd = join(scratch, String(seed), 'shop')
-    put(cwd, project)
+    writeProject(cwd, project)
     const files = Object.keys(project.files)
       .slice(0, 3)
       .map((file) => resolve(cwd, file))

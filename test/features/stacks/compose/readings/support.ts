@@ -18,14 +18,14 @@ export interface Project {
 }
 
 /** A directory outside the repository, so that no file above it is found. */
-export function scratchOf(t: { teardown(action: () => void): void }): string {
+export function makeScratchDir(t: { teardown(action: () => void): void }): string {
   const dir = realpathSync(mkdtempSync(join(tmpdir(), 'skein-readings-')))
   t.teardown(() => rmSync(dir, { recursive: true }))
   return dir
 }
 
 /** Writes the project into `dir`, and returns the directory in which its commands run. */
-export function put(dir: string, { files, cwd = '.' }: Project): string {
+export function writeProject(dir: string, { files, cwd = '.' }: Project): string {
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(dir, path)), { recursive: true })
     writeFileSync(join(dir, path), text)

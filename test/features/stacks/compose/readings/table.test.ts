@@ -7,12 +7,12 @@ import { join } from 'node:path'
 import t from 'tap'
 import { loadStackText, type Stack } from '../../../../../lib/features/stacks/compose/index.js'
 import { accepted, deliberate, differing } from './cases.js'
-import { put, scratchOf, skein, stackFlags } from './support.js'
+import { makeScratchDir, skein, stackFlags, writeProject } from './support.js'
 
 t.test('Compose mode follows Docker Compose, and Swarm mode warns of each difference', async (t) => {
-  const scratch = scratchOf(t)
+  const scratch = makeScratchDir(t)
   for (const [index, [name, each]] of Object.entries({ ...differing, ...deliberate, ...accepted }).entries()) {
-    const cwd = put(join(scratch, String(index), 'shop'), each)
+    const cwd = writeProject(join(scratch, String(index), 'shop'), each)
     for (const mode of ['swarm', 'compose'] as const) {
       const { code, out, err } = await skein(cwd, each, `stack config ${stackFlags(each)} --mode ${mode} --format json`)
       if (!t.equal(code, 0, `${name}, ${mode}: ${code === 0 ? 'accepted' : err}`)) continue
@@ -29,7 +29,11 @@ t.test('a value that repeats an overridden one wins, with a warning', async (t) 
   const level = (name: string, base: string, value: string) =>
     `  ${name}: {${base}, environment: [A=${value}], volumes: [/${value}:/data]}\n`
   const text = `services:\n${level('a', 'image: a', 'one')}${level('b', 'extends: a', 'two')}${level('c', 'extends: b', 'one')}`
-  const { out, err } = await skein(put(scratchOf(t), { files: { 'compose.yaml': text } }), {}, 'compose config --format json')
+  const { out, err } = await skein(
+    writeProject(makeScratchDir(t), { files: { 'compose.yaml': text } }),
+    {},
+    'compose config --format json',
+  )
   t.match(JSON.parse(out).services.c, { environment: { A: 'one' }, volumes: ['/one:/data'] })
   t.strictSame(err.match(/services\.[\w.]+/g)?.sort(), ['services.c.environment.A', 'services.c.volumes'])
 })
@@ -37,7 +41,7 @@ t.test('a value that repeats an overridden one wins, with a warning', async (t) 
 t.test('compose config prints the active services with absolute paths, or only checks them', async (t) => {
   const text =
     'services: {web: {build: {args: [A]}, volumes: [./html:/html, data:/d]}, debug: {image: d, profiles: [x]}}\nvolumes: {data: }'
-  const cwd = put(join(scratchOf(t), 'shop'), {
+  const cwd = writeProject(join(makeScratchDir(t), 'shop'), {
     files: { 'compose.yaml': text, '.env': 'A=1', 'bad.yaml': 'services: {web: {imag: x}}' },
   })
   const config = (line: string) => skein(cwd, {}, `compose ${line}`, { connect: () => Promise.reject(new Error('no cluster')) })
@@ -57,7 +61,7 @@ t.test("skein deploy still finds stack.yml, and skein compose finds only Compose
     'compose.yaml': 'services: {top: {image: a}}',
     'sub/stack.yml': 'x-skein-mode: compose\nservices: {near: {image: a}}',
   }
-  const cwd = put(scratchOf(t), { files, cwd: 'sub' })
+  const cwd = writeProject(makeScratchDir(t), { files, cwd: 'sub' })
   t.equal((await skein(cwd, {}, 'stack config -q')).out, 'sub_near\n')
   t.equal((await skein(cwd, {}, 'compose config --services')).out, 'top\n')
 })

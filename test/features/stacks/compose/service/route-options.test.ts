@@ -21,7 +21,7 @@ function read(keys: object, others: object = {}) {
   return { spec, routes: spec.routes, secrets, findings, notes: JSON.stringify(findings) }
 }
 
-const all: Route = {
+const routeWithAllOptions: Route = {
   host: 'a.test',
   allow: ['10.0.0.0/8', '::1'],
   deny: ['10.0.0.9'],
@@ -38,21 +38,26 @@ const all: Route = {
 const specOf = (route: object) => ({ name: 'web', task: { image: 'x' }, routes: [route] })
 
 t.test('specs, stack files and flags give the same route, and changing an option replaces no task', async (t) => {
-  t.strictSame(read({ 'x-skein-routes': [keysOf(all)] }).routes, [all])
+  t.strictSame(read({ 'x-skein-routes': [keysOf(routeWithAllOptions)] }).routes, [routeWithAllOptions])
   const flag = [
     'host=a.test,allow=10.0.0.0/8,allow=::1,deny=10.0.0.9,redirect-to=b.test,cors-origin=*,cors-max-age=5s,basic-auth=users',
     'basic-auth-user-header=X-User,forward-auth=http://auth:9091/v?a=b,forward-auth-response-header=X-A',
     'forward-auth-response-header=X-B,"request-header=X-Key: a=b, c",request-header=X_Gone=,response-header=Server:',
     'sticky-cookie=pin,sticky,sticky-http-only=false,compress,compress-min-size=2k,response-timeout=30s,idle-timeout=0s',
   ]
-  t.strictSame(parseRouteFlag(flag.join()), all)
-  t.notMatch(routeText(all), 'a=b, c', 'a plan shows no value of a request header')
+  t.strictSame(parseRouteFlag(flag.join()), routeWithAllOptions)
+  t.notMatch(routeText(routeWithAllOptions), 'a=b, c', 'a plan shows no value of a request header')
   const short = read({ 'x-skein-routes': [{ sticky: true, allow: '::1', basic_auth: 'users', forward_auth: 'http://auth' }] })
   t.same(withGenerations(short.spec, 'secret', new Map([['users', 'users-2']])).routes, [
     { sticky: true, allow: ['::1'], basicAuth: { secret: 'users-2' }, forwardAuth: { url: 'http://auth' } },
   ])
-  t.ok(haveSameVersion(resolveServiceSpec(specOf(all)).resolved, resolveServiceSpec(specOf({ host: 'a.test' })).resolved))
-  for (const [name, value] of Object.entries(all).slice(1))
+  t.ok(
+    haveSameVersion(
+      resolveServiceSpec(specOf(routeWithAllOptions)).resolved,
+      resolveServiceSpec(specOf({ host: 'a.test' })).resolved,
+    ),
+  )
+  for (const [name, value] of Object.entries(routeWithAllOptions).slice(1))
     t.same(newestFieldOf(specOf({ [name]: value })), { path: `routes.${name}`, level: 5 })
   t.equal(newestFieldOf(specOf({ host: '*.a.test', tls: 'acme' })).level, 5)
 })
@@ -127,9 +132,9 @@ const hash = '{SHA}qUqP5cyxm6YcTAhz05Hph5gvu9M='
 /** Expands short Traefik labels: `r.` and `r2.` are routers, and `m.`, `m2.` and so on are middlewares. */
 const expand = (labels: readonly string[]) =>
   labels.map((label) => `traefik.http.${label.replace(/^r/, 'routers.r').replace(/^m/, 'middlewares.m')}`)
-const site = 'r.rule=Host("a.test")'
+const hostRule = 'r.rule=Host("a.test")'
 const labelled = (labels: readonly string[], others?: object) => read({ deploy: { labels: expand(labels) } }, others)
-const using = (...settings: string[]) => labelled([site, 'r.middlewares=m', ...settings.map((each) => `m.${each}`)])
+const withMiddleware = (...settings: string[]) => labelled([hostRule, 'r.middlewares=m', ...settings.map((each) => `m.${each}`)])
 
 t.test("Traefik's middlewares and sticky cookies become options", async (t) => {
   for (const [settings, options] of [
@@ -166,7 +171,7 @@ t.test("Traefik's middlewares and sticky cookies become options", async (t) => {
     ],
     [['headers.accessControlAllowOriginList=*', 'headers.accessControlMaxAge=9'], { cors: { origins: ['*'], maxAgeMs: 9_000 } }],
   ] as const) {
-    const { routes, findings } = using(...settings)
+    const { routes, findings } = withMiddleware(...settings)
     t.strictSame(
       [routes, findings.problems, findings.notHonoured],
       [[{ host: 'a.test', ...options }], [], []],
@@ -174,10 +179,10 @@ t.test("Traefik's middlewares and sticky cookies become options", async (t) => {
     )
   }
   const cookie = 'services.x.loadbalancer.sticky.cookie'
-  t.same(labelled([site, `${cookie}=true`]).routes, [{ host: 'a.test', sticky: true }])
-  t.same(labelled([site, `${cookie}=false`]).routes, [{ host: 'a.test' }])
-  t.same(labelled([site, `${cookie}.name=pin`]).routes, [{ host: 'a.test', sticky: { cookie: 'pin' } }])
-  t.match(using('headers.customresponseheaders.a=b\nc').findings.problems, [{ why: /line break/ }])
+  t.same(labelled([hostRule, `${cookie}=true`]).routes, [{ host: 'a.test', sticky: true }])
+  t.same(labelled([hostRule, `${cookie}=false`]).routes, [{ host: 'a.test' }])
+  t.same(labelled([hostRule, `${cookie}.name=pin`]).routes, [{ host: 'a.test', sticky: { cookie: 'pin' } }])
+  t.match(withMiddleware('headers.customresponseheaders.a=b\nc').findings.problems, [{ why: /line break/ }])
 })
 
 t.test('a chain counts as its members, in their order', async (t) => {
@@ -197,13 +202,13 @@ t.test('a middleware of another service counts, and its users become a secret', 
     image: 'traefik:v3',
     deploy: { labels: [...expand(labels.slice(0, 1)), ...labels.slice(1)] },
   })
-  const [uses, users] = [[site, 'r.middlewares=m@swarm'], `m.basicauth.users=ann:${hash},bo:${hash}`]
+  const [uses, users] = [[hostRule, 'r.middlewares=m@swarm'], `m.basicauth.users=ann:${hash},bo:${hash}`]
   const { routes, secrets } = labelled(uses, { proxy: defining(users) })
   t.same(routes, [{ host: 'a.test', basicAuth: { secret: 's_m-users' } }])
   t.match(secrets, [{ name: 's_m-users', from: { text: `ann:${hash}\nbo:${hash}` } }])
   t.equal(labelled(uses, { proxy: defining(users, 'traefik.enable=false') }).routes, undefined)
   t.equal(labelled(uses, { proxy: defining(users), other: defining('m.compress=true') }).routes, undefined)
-  t.same(labelled([site], { proxy: defining(users) }).secrets, [])
+  t.same(labelled([hostRule], { proxy: defining(users) }).secrets, [])
 })
 
 t.test('an access rule that cannot be honoured in full gives no route', async (t) => {
@@ -226,14 +231,14 @@ t.test('an access rule that cannot be honoured in full gives no route', async (t
     ['forwardauth.address=https://a.b.test', 'forwardauth.tls.ca=/ca.pem'],
     ['compress=true', 'plugin.auth.key=1'],
   ]) {
-    const { routes, findings, notes } = using(...settings)
+    const { routes, findings, notes } = withMiddleware(...settings)
     t.same([routes, findings.problems], [undefined, []], settings.join(' '))
     t.match(notes, 'no routes are made')
   }
 })
 
 t.test('an unrestricted router never exposes requests that a restricted router would match', async (t) => {
-  const guards = ['m.ipallowlist.sourcerange=::1', 'm2.ipallowlist.sourcerange=::2', 'm3.stripprefix.prefixes=/a']
+  const middlewares = ['m.ipallowlist.sourcerange=::1', 'm2.ipallowlist.sourcerange=::2', 'm3.stripprefix.prefixes=/a']
   const [allow, host] = [['::1'], 'a.test']
   const below = (path: string) => `r2.rule=Host("a.test") && PathPrefix("${path}")`
   for (const [labels, routes] of [
@@ -262,7 +267,7 @@ t.test('an unrestricted router never exposes requests that a restricted router w
     [[below('/a/b'), 'r2.middlewares=m,m3'], undefined],
     [[below('/admin'), 'r2.middlewares=m,m2'], undefined],
   ] as const)
-    t.same(labelled([site, ...guards, ...labels]).routes, routes, labels.join(' '))
+    t.same(labelled([hostRule, ...middlewares, ...labels]).routes, routes, labels.join(' '))
 })
 
 t.test('arbitrary label values give either errors or valid routes', async (t) => {
@@ -275,7 +280,7 @@ t.test('arbitrary label values give either errors or valid routes', async (t) =>
   )
   const value = fc.string({ unit: fc.constantFrom(...'a:/,\n é[1', '::1', 'http://', hash), maxLength: 6 })
   const holds = fc.property(key, value, (name, text) => {
-    const { spec, findings } = using(`${name}=${text}`)
+    const { spec, findings } = withMiddleware(`${name}=${text}`)
     if (findings.problems.length === 0) resolveServiceSpec(spec)
     return name.startsWith('headers') || (spec.routes ?? []).every((route) => Object.keys(route).length > 1)
   })

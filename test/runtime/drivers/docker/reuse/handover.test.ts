@@ -27,19 +27,19 @@ const taskOf = (n: number): Assigned => ({
   configs: new Map(),
 })
 const nameOf = (n: number): string => containerName(taskOf(n))
-const setting = { node: 'n', mounts: [], log: {} } as unknown as ContainerSetup
+const containerSetup = { node: 'n', mounts: [], log: {} } as unknown as ContainerSetup
 
 /**
  * A retention list as the leader sends it.
  * @param wanted The numbers of the tasks that are meant to run.
  */
-function listOf(wanted: readonly number[], more: Partial<ContainerRetention> = {}) {
+function retentionList(wanted: readonly number[], more: Partial<ContainerRetention> = {}) {
   const tasks = wanted.map((n) => ({ id: taskOf(n).id, key: more.keys?.[0] ?? 'k', createdAtMs: n, isMeantToRun: true }))
   return { set: [{ service, keys: ['k'], slots: [{ slot: 1, tasks }], changedAtMs: 0, ...more }], drop: [] }
 }
 
 /** A host whose containers and directory outlast its peers. `runs()` lists, for each container, the tasks that have run in it. */
-function hostOf(t: Test) {
+function createFakeHost(t: Test) {
   const dir = t.testdir()
   const containers = new Map<string, { Labels: object; runs: number[]; Running: boolean; ExitCode: number }>()
   const respond = (method: string, path: string): unknown => {
@@ -62,8 +62,8 @@ function hostOf(t: Test) {
     await retained.open(recovered.map(taskOf))
     const start = async (n: number, signal = new AbortController().signal): Promise<void> => {
       const task = taskOf(n)
-      const name = (await retained.claim(task, setting, signal))?.Id ?? nameOf(n)
-      const { Labels } = createBody(task, { ...setting, retained: retained.ledger.keyOf(task) })
+      const name = (await retained.claim(task, containerSetup, signal))?.Id ?? nameOf(n)
+      const { Labels } = createBody(task, { ...containerSetup, retained: retained.ledger.keyOf(task) })
       const container = containers.get(name) ?? { Labels, runs: [], Running: false, ExitCode: 0 }
       containers.set(name, container)
       await retained.beforeStart(task, [])
@@ -75,7 +75,7 @@ function hostOf(t: Test) {
       await retained.release(taskOf(n).id, 'exited')
     }
     const run = (n: number, more?: Partial<ContainerRetention>): Promise<void> => {
-      retained.retain(listOf([n], more), 'incremental')
+      retained.retain(retentionList([n], more), 'incremental')
       return start(n)
     }
     return { retained, start, exit, run }
@@ -87,7 +87,7 @@ t.test('a peer that is killed at any step of a handover keeps the container, and
   let isComplete = false
   for (let steps = 0; !isComplete; steps++)
     await t.test(`after ${steps} steps`, async (t) => {
-      const [host, killed] = [hostOf(t), deferred<boolean>()]
+      const [host, killed] = [createFakeHost(t), deferred<boolean>()]
       let left = Number.POSITIVE_INFINITY
       const first = await host.startPeer([], async () => {
         if (left-- <= 0) await new Promise(() => killed.resolve(false))
@@ -108,10 +108,10 @@ t.test('a peer that is killed at any step of a handover keeps the container, and
 })
 
 t.test('a task waits for its predecessor, and neither a cancelled nor a reaped task touches the container', async (t) => {
-  const [host, cancel] = [hostOf(t), new AbortController()]
+  const [host, cancel] = [createFakeHost(t), new AbortController()]
   const { retained, run, start, exit } = await host.startPeer()
   await run(1)
-  retained.retain(listOf([2, 3]), 'incremental')
+  retained.retain(retentionList([2, 3]), 'incremental')
   const [cancelled, waiting] = [start(2, cancel.signal), start(3)]
   cancel.abort()
   await t.rejects(cancelled)
@@ -127,10 +127,10 @@ for (const [ends, stays] of [
   [2, 1],
 ] as const)
   t.test(`after a start-first restart in which task ${ends} ends, the other container stays`, async (t) => {
-    const host = hostOf(t)
+    const host = createFakeHost(t)
     const { retained, run, start, exit } = await host.startPeer()
     await run(1)
-    retained.retain(listOf([1, 2]), 'incremental')
+    retained.retain(retentionList([1, 2]), 'incremental')
     await start(2)
     await exit(ends)
     await exit(stays)
@@ -139,7 +139,7 @@ for (const [ends, stays] of [
   })
 
 t.test('damaged records are rebuilt from container labels', async (t) => {
-  const host = hostOf(t)
+  const host = createFakeHost(t)
   const { run, exit } = await host.startPeer()
   await run(1)
   await exit(1)
@@ -151,24 +151,24 @@ t.test('damaged records are rebuilt from container labels', async (t) => {
 
 for (const hasKey of [true, false])
   t.test(`a container without a record stays until the first list, which ${hasKey ? 'has' : 'lacks'} its key`, async (t) => {
-    const host = hostOf(t)
+    const host = createFakeHost(t)
     await (await host.startPeer()).start(1)
     const { retained } = await host.startPeer([1])
     t.strictSame(await retained.listOthers(), [])
     await retained.sweep()
     t.equal(host.containers.size, 1)
-    retained.retain(listOf(hasKey ? [1] : []), 'complete')
+    retained.retain(retentionList(hasKey ? [1] : []), 'complete')
     await retained.sweep()
     await (await host.startPeer()).run(2)
     t.strictSame(host.runs(), [hasKey ? [1, 2] : [2]])
   })
 
 t.test('a container that a restored manager does not know is stopped and reported', async (t) => {
-  const host = hostOf(t)
+  const host = createFakeHost(t)
   await (await host.startPeer()).run(1)
   const { retained } = await host.startPeer()
-  retained.retain(listOf([], { keys: ['older'] }), 'complete')
-  retained.retain(listOf([], { keys: ['newer'], changedAtMs: 99 }), 'incremental')
+  retained.retain(retentionList([], { keys: ['older'] }), 'complete')
+  retained.retain(retentionList([], { keys: ['newer'], changedAtMs: 99 }), 'incremental')
   await retained.sweep()
   t.match([host.containers.get(nameOf(1)), retained.ledger.setAside()], [{ Running: false }, [{ reason: 'unknown' }]])
   host.containers.clear()
@@ -177,17 +177,17 @@ t.test('a container that a restored manager does not know is stopped and reporte
 })
 
 t.test('a container that is set aside stays when its volume is to be deleted', async (t) => {
-  const host = hostOf(t)
+  const host = createFakeHost(t)
   await (await host.startPeer()).run(1)
   const { retained } = await host.startPeer()
-  retained.retain(listOf([], { keys: ['older'] }), 'complete')
+  retained.retain(retentionList([], { keys: ['older'] }), 'complete')
   await retained.freeVolume('data')
   await retained.sweep()
   t.match([host.containers.size, retained.ledger.setAside()], [1, [{ reason: 'unknown' }]])
 })
 
 t.test('an older service that always fails sets only its first container aside', async (t) => {
-  const host = hostOf(t)
+  const host = createFakeHost(t)
   const { retained, run, exit } = await host.startPeer()
   for (let n = 1; n <= 10; n++) await run(n, { failuresMax: 3 }).then(() => exit(n, 1))
   t.strictSame(host.runs(), [[1, 2, 3], [10]])
