@@ -51,7 +51,7 @@ t.test('an unresolved name is looked up on every attempt and reports the reason'
   const table = new Map<string, readonly string[]>()
   const seeds = new SeedResolver(['soon:1'], fakeLookup(table), new ManualClock())
   t.strictSame(await seeds.list(), [])
-  t.match(seeds.unknown, [{ messages: 'soon:1', why: /ENOTFOUND soon/ }])
+  t.match(seeds.unknown, [{ said: 'soon:1', why: /ENOTFOUND soon/ }])
   table.set('soon', ['10.0.0.1'])
   t.strictSame(await seeds.list(), ['10.0.0.1:1'])
 })
