@@ -1,10 +1,16 @@
+/**
+ * Takes one task through its states on a worker: accepted, preparing, ready, starting, running, and a final state.
+ *
+ * `task-states` chooses each step from the observed and the desired state. The runner executes it on the task's unit, which is
+ * the driver's handle for its container, process or function. Each state is recorded before the next step, so that a restarted
+ * agent knows which tasks may be running.
+ */
 import { constants } from 'node:os'
 import { unreachable } from '../../base/assert.js'
 import { abortable } from '../../base/async/abort.js'
 import { anySignal } from '../../base/async/any-signal.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
-import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
@@ -12,18 +18,17 @@ import type { Random } from '../../base/random.js'
 import { invokeCallback } from '../../base/user-code.js'
 import { abilitiesOf, unmetNeed } from '../../model/nodes/driver-abilities.js'
 import type { TaskReason } from '../../model/reasons/task.js'
-import { changesHealth, effectiveHealth, type HealthCheck, startingReason } from '../../model/spec/health.js'
+import { changesHealth, startingReason } from '../../model/spec/health.js'
 import { type DesiredState, isTerminal, taskStateRank } from '../../model/tasks/task.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
-import { taskReason, taskStatus, withStatus } from '../../model/tasks/task-status.js'
+import { taskStatus, withStatus } from '../../model/tasks/task-status.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
-import type { Assigned, KeptLog, RuntimeDriver, Unit, UnitEnd, UnitStreams } from '../drivers/driver.js'
+import type { KeptLog, RuntimeDriver, Unit, UnitEnd, UnitStreams } from '../drivers/driver.js'
+import { assignedOf, type TaskPayloads } from './driver-input.js'
 import type { GenericPool } from './generic-pool.js'
-import { type HealthResult, type HealthWatch, watchHealth, watchReadiness } from './health-check.js'
 import { earlyExitReason } from './health-rules.js'
-import type { ObservationTracker } from './observer.js'
-import type { ProbeErrors } from './probe-errors.js'
 import type { LogCollector } from './retained-logs/collector.js'
+import { TaskChecks, type TaskChecksOptions } from './task-checks.js'
 import {
   endsFromOutside,
   type HaltReason,
@@ -35,27 +40,23 @@ import {
   type TaskEnd,
   type TaskStepResult,
 } from './task-states.js'
-import { type TaskTraffic, withOwnPorts, withServiceVariables } from './task-traffic.js'
-import { filledSpec } from './templates.js'
 import { checkUnit, driverReason, endOfUnit, messageMaxChars, stopExtraMs, UnitLifecycle } from './unit-lifecycle.js'
 import { checkedLines } from './unit-lines.js'
 import { pauseOrThrow } from './waits.js'
 
-export interface TaskRunnerOptions {
-  /** Id of the node that runs it. */
-  readonly node: string
+export interface TaskRunnerOptions extends TaskChecksOptions {
   readonly task: AssignedTask
   /** The last observed state. */
   readonly report: TaskReport
   /** A unit that kept running through a restart of the agent. */
   readonly unit?: Unit | undefined
-  /** Lines of the task from before a restart of the agent. */
+  /** The task's log from before a restart of the agent. */
   readonly retainedLog?: KeptLog | undefined
   /** @throws {SkeinError} ERR_SKEIN_NO_DRIVER */
   readonly driver: (name: string) => RuntimeDriver
-  /** The task's secrets and configs by target, once they are here. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_ABORTED */
+  /** The task's secrets and configs by target, once they have arrived. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_ABORTED */
   readonly payloads: (task: AssignedTask, signal: AbortSignal) => Promise<TaskPayloads>
-  /** The ends of the tasks that must not run beside this one. They never reject. */
+  /** A promise for each task that must exit before this one starts. They never reject. */
   readonly predecessors: () => readonly Promise<unknown>[]
   /** Stores a state. The runner waits for this before it acts on the state. */
   readonly record: (report: TaskReport) => Promise<void>
@@ -63,18 +64,11 @@ export interface TaskRunnerOptions {
   readonly healthChanged: () => void
   /** Fires with the reason when this peer starts to shut down. */
   readonly ending: AbortSignal
-  readonly traffic?: TaskTraffic | undefined
-  readonly probeErrors?: ProbeErrors | undefined
-  readonly observer?: Pick<ObservationTracker, 'probed'> | undefined
   readonly generic: GenericPool
   readonly logs?: Pick<LogCollector, 'prepared' | 'remove'> | undefined
-  readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
 }
-
-/** `workingDir` is where the task's own files are unpacked. */
-export type TaskPayloads = Pick<Assigned, 'secrets' | 'configs'> & { readonly workingDir?: string | undefined }
 
 const { signals } = constants
 
@@ -95,7 +89,10 @@ const callerWaitMs = 60_000
  * a task failure. A longer wait delays the replacement of a task that was killed on its own.
  */
 const sharedSignalMs = 500
-/** A shorter time costs most exits a second report. A longer time lets a dead program pass a short `monitorMs`. */
+/**
+ * How long a driver may clean up after an exit before the exit is reported separately. A shorter time costs most exits a second
+ * report. A longer time lets a dead program pass a short `monitorMs`.
+ */
 export const cleanupQuietMs = 100
 const sharedSignalCodes: ReadonlySet<number> = new Set(
   [signals.SIGTERM, signals.SIGHUP, signals.SIGINT].map((number) => 128 + number),
@@ -107,16 +104,15 @@ type Stopped =
   | { readonly type: 'stuck'; readonly why: string }
   | { readonly type: 'left' }
 
-/** Runs one task on one driver unit by carrying out the decisions of `task-states`. */
 export class TaskRunner {
   readonly #options: TaskRunnerOptions
   readonly #stopWanted = new AbortController()
   /** Fires when the agent no longer waits for the driver to stop the unit. */
   readonly #overdue = new AbortController()
-  /** Ends the drain early. A fenced task must stop on time, whatever connections it has. */
-  readonly #hurry = new AbortController()
+  /** Ends the wait for open connections. A self-fencing task must stop before the leader replaces it. */
+  readonly #skipDrain = new AbortController()
   readonly #prepared = deferred()
-  readonly #called = deferred()
+  readonly #callerAttached = deferred()
   #awaitsCaller: boolean
   #report: TaskReport
   #task: AssignedTask
@@ -127,12 +123,7 @@ export class TaskRunner {
   #isLeaving = false
   #halted: HaltReason | undefined
   #fenced: HaltReason | undefined
-  /** Why the health check gave up on the task. */
-  #failedHealth: TaskReason | undefined
-  /** Why the last probe of the health check failed. */
-  #healthFault: TaskReason | undefined
-  /** Why the task is not ready. */
-  #unready: string | undefined
+  readonly #checks: TaskChecks
   #ended: Promise<void> | undefined
 
   constructor(options: TaskRunnerOptions) {
@@ -140,10 +131,9 @@ export class TaskRunner {
     this.#report = options.report
     this.#task = options.task
     this.#awaitsCaller = options.task.spec.attach !== undefined && options.unit === undefined
-    const reason = taskReason(options.report)
-    if (reason.code === 'not-ready') this.#unready = reason.detail
+    this.#checks = new TaskChecks(this, options)
     if (isStopWanted(this.#task.desired)) this.#stopWanted.abort()
-    if (options.unit !== undefined) this.#hold(options.unit)
+    if (options.unit !== undefined) this.#setUnit(options.unit)
   }
 
   /** The assignment with the current desired state. */
@@ -198,20 +188,28 @@ export class TaskRunner {
     const unit = this.unit
     if (!this.#awaitsCaller || unit?.attach === undefined) throw new Error('it does not wait for a caller')
     this.#awaitsCaller = false
-    this.#called.resolve()
+    this.#callerAttached.resolve()
     return { unit, relayed: unit.attach(streams) }
   }
 
-  /** Stops a self-fencing task permanently, by this node's own decision. */
+  /** Stops a task with `selfFenceAfterMs` permanently, because this node has lost contact with the leader. */
   async fence(reason: HaltReason): Promise<void> {
     this.#fenced ??= reason
-    this.#hurry.abort()
+    this.#skipDrain.abort()
     await this.#stopNow()
   }
 
   /** Whether the manager or this node has asked the task to stop. */
   get isStopping(): boolean {
     return this.#stopWanted.signal.aborted
+  }
+
+  /** Reports another reason for the same state, if the cluster records such a change. */
+  reportReason(reason: TaskReason): void {
+    const report = withStatus(this.#report, taskStatus(reason, messageMaxChars))
+    if (!changesHealth(this.#report, report)) return
+    this.#report = report
+    this.#options.healthChanged()
   }
 
   async #stopNow(): Promise<void> {
@@ -226,10 +224,10 @@ export class TaskRunner {
     }
   }
 
-  /** Ends the loop and leaves the unit as it is. */
+  /** Ends the loop without stopping the unit, so that the next agent can take it over. */
   async leave(): Promise<void> {
     this.#leaveUnit()
-    this.#hurry.abort()
+    this.#skipDrain.abort()
     this.#stopWanted.abort()
     this.#wake()
     await this.run()
@@ -267,27 +265,27 @@ export class TaskRunner {
 
   async #run(): Promise<void> {
     while (!this.#isLeaving) {
-      const isOurs = this.#halted !== undefined || this.#fenced !== undefined || this.#failedHealth !== undefined
-      const desired = isOurs ? laterDesired(this.#task.desired, 'shutdown') : this.#task.desired
+      const isStoppedLocally = this.#halted !== undefined || this.#fenced !== undefined || this.#checks.failure !== undefined
+      const desired = isStoppedLocally ? laterDesired(this.#task.desired, 'shutdown') : this.#task.desired
       const action = nextTaskAction(this.#report.state, desired, this.unit !== undefined)
       switch (action.type) {
         case 'advance':
-          await this.#observed({
+          await this.#recordState({
             state: action.to,
-            reason: action.to === 'starting' ? startingReason(this.#check) : { code: action.to },
+            reason: action.to === 'starting' ? startingReason(this.#checks.health) : { code: action.to },
           })
           break
         case 'prepare':
-          await this.#learned(await this.#prepare())
+          await this.#finishStep(await this.#prepare())
           break
         case 'start':
-          await this.#learned(await this.#start())
+          await this.#finishStep(await this.#start())
           break
         case 'wait':
-          await this.#learned(await this.#wait())
+          await this.#finishStep(await this.#wait())
           break
         case 'stop':
-          await this.#stopped(await this.#stop())
+          await this.#finishStop(await this.#stop())
           break
         case 'hold':
           await this.#desireChanged.promise
@@ -321,7 +319,7 @@ export class TaskRunner {
       if (serviceVariables !== undefined) this.#task = { ...this.#task, serviceVariables }
       const assigned = assignedOf(this.task, node, await this.#options.payloads(task, signal))
       work = invokeCallback('prepare', () => driver.prepare({ ...assigned, spec: structuredClone(assigned.spec) }, signal))
-      this.#hold(checkUnit(await abortable(work, signal, 'prepare'), task))
+      this.#setUnit(checkUnit(await abortable(work, signal, 'prepare'), task))
       if (task.spec.attach && !this.unit?.attach)
         return refused(`the ${driver.name} driver passes no input or terminal to a task`)
       return { type: 'prepared' }
@@ -347,10 +345,10 @@ export class TaskRunner {
       return signal.aborted ? undefined : refused(error)
     }
     try {
-      const first = await this.#watchHealth(lifecycle.unit, 'starting')
+      const first = await this.#checks.watchHealth(lifecycle.unit, 'starting', signal)
       const isAlive = first === undefined || first.state === 'healthy'
       const awaitsReady = isAlive && this.#options.task.spec.ready !== undefined
-      const health = awaitsReady ? await this.#untilReady(lifecycle.unit) : first
+      const health = awaitsReady ? await this.#checks.untilReady(lifecycle.unit, signal) : first
       if (health?.state === 'unhealthy') return undefined
       if (health?.state !== 'ended') return { type: 'started' }
       const end = await lifecycle.ended(health.end)
@@ -369,10 +367,11 @@ export class TaskRunner {
   }
 
   async #awaitCaller(signal: AbortSignal): Promise<void> {
-    const giveUp = (): void => this.#called.reject(new Error(`its caller did not connect within ${callerWaitMs / 1000} s`))
+    const giveUp = (): void =>
+      this.#callerAttached.reject(new Error(`its caller did not connect within ${callerWaitMs / 1000} s`))
     const cancel = this.#options.clock.after(callerWaitMs, giveUp)
     try {
-      await abortable(this.#called.promise, signal, 'start')
+      await abortable(this.#callerAttached.promise, signal, 'start')
     } finally {
       this.#awaitsCaller = false
       cancel()
@@ -382,14 +381,14 @@ export class TaskRunner {
   async #startUnit(lifecycle: UnitLifecycle, signal: AbortSignal): Promise<void> {
     let isStarting = true
     const onDelay = (reason: string): void => {
-      if (isStarting) this.#reportReason({ code: 'start-delayed', detail: messageOf(reason) })
+      if (isStarting) this.reportReason({ code: 'start-delayed', detail: messageOf(reason) })
     }
     try {
       await lifecycle.start(signal, onDelay)
     } finally {
       isStarting = false
     }
-    this.#reportReason(startingReason(this.#check))
+    this.reportReason(startingReason(this.#checks.health))
   }
 
   async #wait(): Promise<TaskStepResult | undefined> {
@@ -399,12 +398,10 @@ export class TaskRunner {
       if (this.#lifecycle === undefined) return refused('its unit was lost')
       const { unit } = this.#lifecycle
       if (this.#drained === undefined) this.#options.traffic?.open(this.task, unit)
-      if (this.#unready !== undefined) this.#options.traffic?.setHealth(this.#report.id, 'unready')
-      if (this.#options.task.spec.ready !== undefined)
-        // Only an abort ends the watch.
-        this.#watchReadiness(unit, this.#unready, anySignal([signal, over.signal])).catch(() => {})
+      if (this.#checks.isUnready) this.#options.traffic?.setHealth(this.#report.id, 'unready')
+      if (this.#options.task.spec.ready !== undefined) this.#checks.watchReadiness(unit, anySignal([signal, over.signal]))
       this.#failAfterExit(unit, over).catch(() => {}) // `wait` still reports the end
-      if ((await this.#watchHealth(unit, 'healthy'))?.state === 'unhealthy') return undefined
+      if ((await this.#checks.watchHealth(unit, 'healthy', signal))?.state === 'unhealthy') return undefined
       const end = await this.#lifecycle.ended(await abortable(endOfUnit(unit), signal, 'wait'))
       if (await this.#endsWithPeer(end)) return undefined
       return { type: 'ended', ...end }
@@ -420,90 +417,7 @@ export class TaskRunner {
     if (programExited === undefined) return
     await programExited
     await pause(this.#options.clock, cleanupQuietMs, over.signal)
-    if (!over.signal.aborted) this.#probed({ code: 'program-exited' })
-  }
-
-  get #check(): HealthCheck | undefined {
-    return effectiveHealth(this.#options.task.spec.health, this.unit?.imageHealth)
-  }
-
-  /** Resolves with undefined if no health check decides about the task. After the result `unhealthy`, the loop stops it. */
-  async #watchHealth(
-    unit: Unit,
-    from: 'starting' | 'healthy',
-    signal = this.#stopWanted.signal,
-  ): Promise<HealthResult | undefined> {
-    const { node, clock, probeErrors } = this.#options
-    const check = this.#check
-    if (check === undefined) return undefined
-    const watch = { unit, spec: assignedOf(this.task, node).spec, check, clock, probeErrors, onReach: this.#onReach }
-    const onHeldUp = (detail: string): void => this.#reportReason({ code: 'not-ready', detail })
-    const onProbe = (detail: string | undefined): void =>
-      this.#probed(detail === undefined ? undefined : { code: 'health-check-failing', detail })
-    const result = await watchHealth({ ...watch, onHeldUp, onProbe }, from, signal)
-    if (result.state === 'unhealthy' && check.reportOnly) return undefined
-    if (result.state === 'unhealthy') this.#failedHealth = result.reason
-    return result
-  }
-
-  /** Resolves with undefined once the task is ready. That may take any time, so the health check goes on meanwhile. */
-  async #untilReady(unit: Unit): Promise<HealthResult | undefined> {
-    const [over, ready] = [new AbortController(), deferred<undefined>()]
-    const signal = anySignal([this.#stopWanted.signal, over.signal])
-    const ended = async (): Promise<HealthResult> =>
-      (await this.#watchHealth(unit, 'healthy', signal)) ?? { state: 'ended', end: await endOfUnit(unit) }
-    try {
-      return await Promise.race([ready.promise, ended(), this.#watchReadiness(unit, '', signal, () => ready.resolve(undefined))])
-    } finally {
-      over.abort()
-    }
-  }
-
-  #watchReadiness(unit: Unit, reason: string | undefined, signal: AbortSignal, onReady?: () => void): Promise<never> {
-    const { node, clock, task, traffic, probeErrors } = this.#options
-    const onProbe = (fault: string | undefined): void => {
-      this.#unready = fault
-      traffic?.setHealth(task.id, fault === undefined ? 'healthy' : 'unready')
-      this.#reportChecks('ready-again')
-      if (fault === undefined) onReady?.()
-    }
-    return watchReadiness(
-      {
-        unit,
-        spec: assignedOf(this.task, node).spec,
-        check: task.spec.ready ?? {},
-        clock,
-        probeErrors,
-        onProbe,
-        onReach: this.#onReach,
-      },
-      reason,
-      signal,
-    )
-  }
-
-  /** Probes that never reach a starting task end at the rollout's deadline, so only a running task gets a gap. */
-  readonly #onReach: HealthWatch['onReach'] = (...probe) => {
-    if (this.#report.state === 'running') this.#options.observer?.probed(this.#report.id, ...probe)
-  }
-
-  #probed(fault: TaskReason | undefined): void {
-    this.#healthFault = fault
-    this.#reportChecks('healthy-again')
-  }
-
-  /** @param recovered The reason if both checks pass. */
-  #reportChecks(recovered: 'healthy-again' | 'ready-again'): void {
-    const health = this.#healthFault ?? { code: recovered }
-    this.#reportReason(this.#unready === undefined ? health : { code: 'not-ready', detail: this.#unready })
-  }
-
-  /** Reports another reason for the same state, if the cluster records such a change. */
-  #reportReason(reason: TaskReason): void {
-    const report = withStatus(this.#report, taskStatus(reason, messageMaxChars))
-    if (!changesHealth(this.#report, report)) return
-    this.#report = report
-    this.#options.healthChanged()
+    if (!over.signal.aborted) this.#checks.recordProbe({ code: 'program-exited' })
   }
 
   /** Whether the task ended because this peer shuts down. Such a task counts as stopped, not as failed or complete. */
@@ -519,24 +433,24 @@ export class TaskRunner {
 
   /** Takes the task out of the traffic, once. Returns whether there is a drain to wait for. */
   #beginDrain(): boolean {
-    this.#drained ??= this.#options.traffic?.drain(this.#report.id, this.#hurry.signal)
+    this.#drained ??= this.#options.traffic?.drain(this.#report.id, this.#skipDrain.signal)
     return this.#drained !== undefined
   }
 
   /** Gives clients that use the task's endpoint directly time to see it drain. Undefined if the task has no such endpoint. */
-  #notice(): Promise<void> | undefined {
+  #announceDrain(): Promise<void> | undefined {
     const isAnnounced = this.#task.ownPorts !== undefined && this.#report.state === 'running' && isStopWanted(this.#task.desired)
-    return isAnnounced ? pause(this.#options.clock, noticeMs, this.#hurry.signal) : undefined
+    return isAnnounced ? pause(this.#options.clock, noticeMs, this.#skipDrain.signal) : undefined
   }
 
   /** Retries until the unit has stopped. Reporting a running task as ended would let its replacement run beside it. */
   async #stop(): Promise<Stopped> {
     const lifecycle = this.#lifecycle
     if (lifecycle === undefined) return { type: 'never-began' }
-    const notice = this.#notice()
+    const notice = this.#announceDrain()
     if (this.#beginDrain()) await this.#drained
     if (notice !== undefined) await notice
-    const start = lifecycle.awaitStart(this.#halted === undefined ? startWaitMs : haltStartWaitMs, this.#hurry.signal)
+    const start = lifecycle.awaitStart(this.#halted === undefined ? startWaitMs : haltStartWaitMs, this.#skipDrain.signal)
     if (start !== undefined) await start
     if ((notice ?? this.#drained) !== undefined && this.#isLeaving) return { type: 'left' }
     const { clock, random, logger, task } = this.#options
@@ -563,34 +477,34 @@ export class TaskRunner {
     return { type: 'stuck', why: `its driver did not stop it within ${this.#options.task.spec.stopGraceMs + stopExtraMs} ms` }
   }
 
-  async #stopped(stopped: Stopped): Promise<void> {
+  async #finishStop(stopped: Stopped): Promise<void> {
     if (stopped.type === 'left') return
     const stuck = stopped.type === 'stuck' ? `could not be stopped: ${stopped.why}` : undefined
     // Do not report a stuck self-fencing task as ended: the leader would replace it, and it would run twice.
     if (stuck !== undefined && this.#options.task.spec.selfFenceAfterMs !== undefined) return this.#leaveUnit()
     // Probes fail while an engine shuts its containers down.
-    if (this.#failedHealth !== undefined && stopped.type === 'gone' && endsFromOutside(stopped.end))
-      return this.#learned({ type: 'ended', ...stopped.end })
-    if (this.#failedHealth !== undefined) return this.#learned({ type: 'unhealthy', reason: this.#failedHealth })
+    if (this.#checks.failure !== undefined && stopped.type === 'gone' && endsFromOutside(stopped.end))
+      return this.#finishStep({ type: 'ended', ...stopped.end })
+    if (this.#checks.failure !== undefined) return this.#finishStep({ type: 'unhealthy', reason: this.#checks.failure })
     const localReason = isStopWanted(this.#task.desired) ? undefined : (this.#fenced ?? this.#halted)
     if (localReason !== undefined && stuck !== undefined) {
       const detail = `${localReason.detail && `${localReason.detail}; `}the task ${stuck}`
-      return this.#observed({ state: 'shutdown', reason: { ...localReason, detail } })
+      return this.#recordState({ state: 'shutdown', reason: { ...localReason, detail } })
     }
-    if (stuck !== undefined) return this.#learned({ type: 'stopped', reason: { code: 'other', detail: stuck } })
+    if (stuck !== undefined) return this.#finishStep({ type: 'stopped', reason: { code: 'other', detail: stuck } })
     const end = stopped.type === 'gone' ? stopped.end : ({ reason: { code: 'never-started' } } as const)
-    return this.#learned({ type: 'stopped', ...end, ...(localReason !== undefined && { reason: localReason }) })
+    return this.#finishStep({ type: 'stopped', ...end, ...(localReason !== undefined && { reason: localReason }) })
   }
 
-  async #learned(outcome: TaskStepResult | undefined): Promise<void> {
+  async #finishStep(outcome: TaskStepResult | undefined): Promise<void> {
     const observation = outcome && stateAfterStep(this.#report.state, outcome)
     if (observation === undefined) return
     // A task that starts unhealthy must not look healthy for a moment, because that would start its dependents.
-    const fault = observation.state === 'running' && this.#check?.reportOnly ? this.#healthFault : undefined
-    await this.#observed({ ...observation, ...(fault && { reason: fault }) })
+    const fault = observation.state === 'running' && this.#checks.health?.reportOnly ? this.#checks.probeFailure : undefined
+    await this.#recordState({ ...observation, ...(fault && { reason: fault }) })
   }
 
-  async #observed({ reason, ...observation }: ObservedTaskState): Promise<void> {
+  async #recordState({ reason, ...observation }: ObservedTaskState): Promise<void> {
     if (this.#isLeaving) return
     // A driver's message may have any length. An oversized message would block all other reports or make the row unreadable.
     this.#report = { id: this.#report.id, ...observation, ...taskStatus(reason, messageMaxChars) }
@@ -608,7 +522,7 @@ export class TaskRunner {
     this.#overdue.abort()
   }
 
-  #hold(unit: Unit): void {
+  #setUnit(unit: Unit): void {
     this.#lifecycle = new UnitLifecycle(unit, this.#options, this.#overdue.signal)
     this.#options.logs?.prepared(this.#report.id, unit)
     this.#prepared.resolve()
@@ -623,26 +537,4 @@ export class TaskRunner {
 
 function refused(error: unknown): TaskStepResult {
   return { type: 'refused', reason: driverReason(error) }
-}
-
-/** Converts an assignment to the form that drivers receive. */
-export function assignedOf(
-  task: AssignedTask,
-  node: string,
-  { secrets, configs, workingDir }: TaskPayloads = { secrets: new Map(), configs: new Map() },
-): Assigned {
-  const { id, service, serviceName, slot } = task
-  const spec = withServiceVariables(withOwnPorts(filledSpec(task, node), task.ownPorts), task.serviceVariables)
-  return {
-    id,
-    service,
-    serviceName,
-    slot: String(slot),
-    spec: workingDir === undefined ? spec : { ...spec, workingDir },
-    secrets,
-    configs,
-    ...(task.genericIds && { genericIds: task.genericIds }),
-    ...(task.desired === 'ready' && { isHeld: true }),
-    ...(task.hasSlotVolumes && { hasSlotVolumes: true }),
-  }
 }

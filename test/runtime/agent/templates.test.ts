@@ -5,7 +5,7 @@
 import { hostname } from 'node:os'
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
-import { assignedOf } from '../../../lib/runtime/agent/task-runner.js'
+import { assignedOf } from '../../../lib/runtime/agent/driver-input.js'
 
 t.test('a driver gets the variables of a task with their templates filled in', (t) => {
   const env = {

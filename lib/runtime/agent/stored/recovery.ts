@@ -9,7 +9,7 @@ import { taskStatus } from '../../../model/tasks/task-status.js'
 import { type AssignedTask, reportedStates, type TaskReport } from '../../../protocol/contract/peers/session.js'
 import type { RuntimeDriver, Unit } from '../../drivers/driver.js'
 import { callDriver, type DriverCaller, requireMapByTask } from '../driver-calls.js'
-import { assignedOf } from '../task-runner.js'
+import { assignedOf } from '../driver-input.js'
 import { isStopWanted } from '../task-states.js'
 import type { StoredTask } from './task-db.js'
 
