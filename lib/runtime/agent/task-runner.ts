@@ -24,7 +24,7 @@ import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import { taskStatus, withStatus } from '../../model/tasks/task-status.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
 import type { KeptLog, RuntimeDriver, Unit, UnitEnd, UnitStreams } from '../drivers/driver.js'
-import { assignedOf, type TaskPayloads } from './driver-input.js'
+import { assignedOf, deepCopy, type TaskPayloads } from './driver-input.js'
 import type { GenericPool } from './generic-pool.js'
 import { earlyExitReason } from './health-rules.js'
 import type { LogCollector } from './retained-logs/collector.js'
@@ -107,6 +107,9 @@ type Stopped =
 export class TaskRunner {
   readonly #options: TaskRunnerOptions
   readonly #stopWanted = new AbortController()
+  /** These two mirror `#stopWanted` for hot paths. On Node 20, reading a signal and listening to it are slow. */
+  readonly #stopRequested = deferred()
+  #isStopping = false
   /** Fires when the agent no longer waits for the driver to stop the unit. */
   readonly #overdue = new AbortController()
   /** Ends the wait for open connections. A self-fencing task must stop before the leader replaces it. */
@@ -132,7 +135,7 @@ export class TaskRunner {
     this.#task = options.task
     this.#awaitsCaller = options.task.spec.attach !== undefined && options.unit === undefined
     this.#checks = new TaskChecks(this, options)
-    if (isStopWanted(this.#task.desired)) this.#stopWanted.abort()
+    if (isStopWanted(this.#task.desired)) this.#requestStop()
     if (options.unit !== undefined) this.#setUnit(options.unit)
   }
 
@@ -160,7 +163,7 @@ export class TaskRunner {
     const later = laterDesired(this.#task.desired, desired)
     if (later === this.#task.desired) return false
     this.#task = { ...this.#task, desired: later }
-    if (isStopWanted(later)) this.#stopWanted.abort()
+    if (isStopWanted(later)) this.#requestStop()
     this.#wake()
     return true
   }
@@ -201,7 +204,7 @@ export class TaskRunner {
 
   /** Whether the manager or this node has asked the task to stop. */
   get isStopping(): boolean {
-    return this.#stopWanted.signal.aborted
+    return this.#isStopping
   }
 
   /** Reports another reason for the same state, if the cluster records such a change. */
@@ -213,7 +216,7 @@ export class TaskRunner {
   }
 
   async #stopNow(): Promise<void> {
-    this.#stopWanted.abort()
+    this.#requestStop()
     this.#wake()
     try {
       await this.run()
@@ -228,7 +231,7 @@ export class TaskRunner {
   async leave(): Promise<void> {
     this.#leaveUnit()
     this.#skipDrain.abort()
-    this.#stopWanted.abort()
+    this.#requestStop()
     this.#wake()
     await this.run()
   }
@@ -318,7 +321,7 @@ export class TaskRunner {
       const serviceVariables = traffic?.names && (await traffic.names.variablesOf(task, signal))
       if (serviceVariables !== undefined) this.#task = { ...this.#task, serviceVariables }
       const assigned = assignedOf(this.task, node, await this.#options.payloads(task, signal))
-      work = invokeCallback('prepare', () => driver.prepare({ ...assigned, spec: structuredClone(assigned.spec) }, signal))
+      work = invokeCallback('prepare', () => driver.prepare({ ...assigned, spec: deepCopy(assigned.spec) }, signal))
       this.#setUnit(checkUnit(await abortable(work, signal, 'prepare'), task))
       if (task.spec.attach && !this.unit?.attach)
         return refused(`the ${driver.name} driver passes no input or terminal to a task`)
@@ -426,7 +429,7 @@ export class TaskRunner {
     if (!ending.aborted && sharedSignalCodes.has(code))
       // An abort only cuts the wait short.
       await pauseOrThrow(clock, sharedSignalMs, anySignal([ending, this.#stopWanted.signal])).catch(() => {})
-    if (!ending.aborted) return this.#stopWanted.signal.aborted
+    if (!ending.aborted) return this.#isStopping
     this.#halted ??= ending.reason as HaltReason
     return true
   }
@@ -511,10 +514,13 @@ export class TaskRunner {
     const recorded = this.#options.record(this.#report)
     if (isTerminal(this.#report.state) || taskStateRank(this.#report.state) < taskStateRank('ready')) return await recorded
     // A slow disk must not delay stopping the task.
-    const { signal } = this.#stopWanted
-    await abortable(recorded, signal, 'record').catch((error: unknown) => {
-      if (!signal.aborted) throw error
-    })
+    await Promise.race([this.#stopRequested.promise, recorded])
+  }
+
+  #requestStop(): void {
+    this.#isStopping = true
+    this.#stopRequested.resolve()
+    this.#stopWanted.abort()
   }
 
   #leaveUnit(): void {
@@ -523,7 +529,7 @@ export class TaskRunner {
   }
 
   #setUnit(unit: Unit): void {
-    this.#lifecycle = new UnitLifecycle(unit, this.#options, this.#overdue.signal)
+    this.#lifecycle = new UnitLifecycle(unit, this.#options, this.#overdue)
     this.#options.logs?.prepared(this.#report.id, unit)
     this.#prepared.resolve()
   }

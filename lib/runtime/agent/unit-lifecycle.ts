@@ -36,15 +36,15 @@ interface LifecycleOptions {
 export class UnitLifecycle {
   readonly unit: Unit
   readonly #options: LifecycleOptions
-  /** Fires when the agent no longer waits for the driver. */
-  readonly #overdue: AbortSignal
+  /** Aborts when the agent no longer waits for the driver. Node creates the signal at its first use, which is expensive. */
+  readonly #overdue: AbortController
   /** Set while `start` is pending, and no stop is scheduled for its end. Never rejects. */
   #starting: Promise<void> | undefined
   #isStartUnfinished = false
   #hasCleanUpFailed = false
   #isRemoved = false
 
-  constructor(unit: Unit, options: LifecycleOptions, overdue: AbortSignal) {
+  constructor(unit: Unit, options: LifecycleOptions, overdue: AbortController) {
     this.unit = unit
     this.#options = options
     this.#overdue = overdue
@@ -94,7 +94,7 @@ export class UnitLifecycle {
   awaitStart(withinMs: number, hurry: AbortSignal): Promise<unknown> | undefined {
     return (
       this.#starting &&
-      settlesWithin(abortable(this.#starting, anySignal([hurry, this.#overdue]), 'start'), this.#options.clock, withinMs)
+      settlesWithin(abortable(this.#starting, anySignal([hurry, this.#overdue.signal]), 'start'), this.#options.clock, withinMs)
     )
   }
 
@@ -108,14 +108,20 @@ export class UnitLifecycle {
   async stop(): Promise<TaskEnd> {
     const { clock, task } = this.#options
     const awaitWithWarning = <T>(name: string, call: Promise<T>): Promise<T> =>
-      warnIfSlow(name, abortable(call, this.#overdue, 'stop'), clock, (message) => this.#warn(message), task.spec.stopGraceMs)
+      warnIfSlow(
+        name,
+        abortable(call, this.#overdue.signal, 'stop'),
+        clock,
+        (message) => this.#warn(message),
+        task.spec.stopGraceMs,
+      )
     await awaitWithWarning('unit.stop', this.#callStop())
     const end = endOfUnit(this.unit)
     try {
       // The `wait` of a unit that has never run may never resolve.
       return endOf(await (this.#isStartUnfinished ? this.#bounded('unit.wait', end) : awaitWithWarning('unit.wait', end)))
     } catch (error) {
-      if (this.#overdue.aborted) throw error
+      if (this.#overdue.signal.aborted) throw error
       return { code: 1, reason: driverReason(error) }
     }
   }
@@ -147,13 +153,13 @@ export class UnitLifecycle {
       this.#hasCleanUpFailed = false
     } catch (error) {
       this.#hasCleanUpFailed = true
-      if (!this.#overdue.aborted) this.#warn('unit.stop failed, so the task may still run', error)
+      if (!this.#overdue.signal.aborted) this.#warn('unit.stop failed, so the task may still run', error)
     }
   }
 
   #bounded<T>(name: string, call: Promise<T>): Promise<T> {
     const { clock, task } = this.#options
-    return responseWithin(clock, task.spec.stopGraceMs + stopExtraMs, call, this.#overdue, name)
+    return responseWithin(clock, task.spec.stopGraceMs + stopExtraMs, call, this.#overdue.signal, name)
   }
 
   #warn(message: string, error?: unknown): void {

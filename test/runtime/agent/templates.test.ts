@@ -5,7 +5,7 @@
 import { hostname } from 'node:os'
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
-import { assignedOf } from '../../../lib/runtime/agent/driver-input.js'
+import { assignedOf, deepCopy } from '../../../lib/runtime/agent/driver-input.js'
 
 t.test('a driver gets the variables of a task with their templates filled in', (t) => {
   const env = {
@@ -20,4 +20,14 @@ t.test('a driver gets the variables of a task with their templates filled in', (
   const { spec } = assignedOf(task, 'nnnnnnnnnnnn')
   t.strictSame(spec.env, { WHO: 'web-3', ON: `${hostname()}/nnnnnnnnnnnn`, ID: `${id}/aaaaaaaaaaaa`, OWN: '{{.Names}} {{x}}' })
   t.end()
+})
+
+t.test("a driver's copy of a spec equals the original, and shares no object with it", async (t) => {
+  const spec = { env: JSON.parse('{ "__proto__": "text" }'), mounts: [{ target: '/data' }], bytes: new Uint8Array(1), user: null }
+  const copy = deepCopy(spec)
+  t.strictSame(copy, structuredClone(spec))
+  t.strictSame(Object.keys(copy.env), ['__proto__'])
+  t.not(copy.env, spec.env)
+  t.not(copy.mounts[0], spec.mounts[0])
+  t.not(copy.bytes, spec.bytes)
 })
