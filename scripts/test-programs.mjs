@@ -19,11 +19,14 @@ const ofBenchmarks = {
 }
 
 export async function bundleTestPrograms(root) {
-  for (const [file, source] of Object.entries(ofTests))
-    await bundleModules(root, source, { file: join(root, 'dist', 'test', file), codeSplitting: false })
   const dir = join(root, 'dist', 'bench', 'overlay')
   for (const name of readdirSync(dir)) if (name.endsWith('.cache')) rmSync(join(dir, name))
-  for (const [file, source] of Object.entries(ofBenchmarks)) await bundleScript(join(root, source), join(dir, file))
+  await Promise.all([
+    ...Object.entries(ofTests).map(([file, source]) =>
+      bundleModules(root, source, { file: join(root, 'dist', 'test', file), codeSplitting: false }),
+    ),
+    ...Object.entries(ofBenchmarks).map(([file, source]) => bundleScript(join(root, source), join(dir, file))),
+  ])
 }
 
 async function bundleScript(source, outfile) {
