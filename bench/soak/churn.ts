@@ -1,6 +1,7 @@
 /** Work in which every name is new, and is removed again. Whatever it leaves behind is a history or a leak. */
 import type * as queues from '../../lib/features/queues/index.js'
 import type { Client } from '../../lib/index.js'
+import { revokedKeysRetained } from '../../lib/model/tenants/access-key.js'
 
 /** The parts that differ between real and virtual time. */
 interface ChurnDeps {
@@ -56,6 +57,14 @@ export async function churnOf(
     await cluster.configs.remove(`config-${number}`)
   }
 
+  // Each part revokes only 300 access keys, so it would take 34 parts to fill their history.
+  const revoking = Array.from({ length: 50 }, async (_, first) => {
+    for (let number = first; number < revokedKeysRetained; number += 50) {
+      await cluster.access.create({ name: `key-${number}`, role: 'viewer' })
+      await cluster.access.revoke(`key-${number}`)
+    }
+  })
+  await Promise.all(revoking)
   // One route stays, so that the same proxies run throughout.
   await deploy('site')
   const churn: readonly Churn[] = [

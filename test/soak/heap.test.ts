@@ -8,8 +8,11 @@ import { connect, freshDir, pass, startPeer } from '../virtual/support.js'
 
 /** Outlasts the longest history in memory, that of the usage graphs. */
 const restMs = 65 * 60_000
-/** The first two parts fill the histories that are bounded by count, and the third resizes their hash tables. */
-const parts = 4
+/**
+ * The first two parts fill the histories that are bounded by count, and the third resizes their hash tables. V8 keeps compiling
+ * rarely used functions after that, and their code counts as heap.
+ */
+const parts = 6
 const timeout = 1_500_000
 t.setTimeout(timeout)
 
