@@ -5,7 +5,8 @@
 
 import type { ResolvedServiceSpec } from './service.js'
 import type { MetadataTable } from './spec-field.js'
-import { fileAccessFields, specFields } from './spec-fields.js'
+import { specFields } from './spec-fields.js'
+import { fileAccessFields } from './task-fields.js'
 
 const { resources, secrets, configs, ...task } = specFields.task.fields
 const { cpus: _reserved, ...reserve } = resources.fields.reserve.fields

@@ -3,7 +3,7 @@
 import { abilitiesOf, driverOf, isContainer } from '../../nodes/driver-abilities.js'
 import { invalidSpecError } from '../../validate.js'
 import type { TaskTemplate } from '../service.js'
-import { fileAccessFields } from '../spec-fields.js'
+import { fileAccessFields } from '../task-fields.js'
 
 /** Rejects settings that the task's driver would ignore, or that contradict each other. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkContainerTask(task: TaskTemplate): void {

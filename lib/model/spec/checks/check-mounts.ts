@@ -8,7 +8,7 @@ import { type Scoped, scopedNameCharsMax } from '../../tenants/scope.js'
 import { checkSchema, invalidSpecError } from '../../validate.js'
 import type { TaskTemplate } from '../service.js'
 import { schemaOf } from '../spec-field.js'
-import { mountFields } from '../spec-fields.js'
+import { mountFields } from '../task-fields.js'
 
 const schemas = {
   files: schemaOf(mountFields.files),
