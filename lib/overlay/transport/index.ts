@@ -15,12 +15,15 @@ export {
   parseAddress,
   parseListen,
 } from './addresses.js'
+export type { DialOptions } from './dialler.js'
 export { stallTolerantTimeout } from './lateness.js'
 export { Link, type LinkHost } from './link.js'
 export { anyPeer, LinkFaults } from './link-faults.js'
-export { type DialOptions, type LinkEvent, LinkPool, noLinkTo } from './link-pool.js'
+export { LinkPool } from './link-pool.js'
+export { noLinkTo } from './link-waiters.js'
 export { MemoryNetwork } from './memory-transport.js'
 export type { LinkOptions } from './options.js'
+export type { LinkEvent } from './pool-events.js'
 export { errorFromWire, errorToWire } from './remote-errors.js'
 export type { CallOptions, RpcContext, RpcHandler } from './rpc.js'
 export {

@@ -1,96 +1,60 @@
+/**
+ * Manages this process's links: authenticated connections to other nodes, which carry calls, streams and Raft messages. Callers
+ * address a peer by node id and share one main link to it, whichever end connected. A "kept" peer is one passed to `keep`, which
+ * the pool reconnects to until it is released. A "newcomer" is a joining node that has no certificate yet.
+ */
 import { randomBytes } from 'node:crypto'
 import debug from 'debug'
-import { abortable } from '../../base/async/abort.js'
-import { type Deferred, deferred } from '../../base/async/deferred.js'
+import { deferred } from '../../base/async/deferred.js'
 import { SharedIntervals } from '../../base/async/shared-intervals.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import type { SkeinError } from '../../base/errors.js'
 import type { MessageChannel, RaftLane } from '../../base/wire/index.js'
 import type { NodeIdConflict } from '../../model/nodes/duplicates.js'
 import { type Identity, type LinkRole, type LinkSide, mustRenew, readCertificate } from '../../protocol/security/index.js'
 import { LinkAdmission } from './admission.js'
 import { BulkLinks } from './bulk-links.js'
 import { ClientVerifier } from './client-verifier.js'
+import { Dialler, type DialOptions, dialDefaultMs, poolStoppedError } from './dialler.js'
 import { renamedMark } from './duplicate-ids.js'
 import type { LinkPurpose } from './handshake.js'
-import { hasStalledAfterConnect, stallTolerantTimeout } from './lateness.js'
 import { Link, type LinkEvents, type LinkHost } from './link.js'
+import { LinkWaiters, noLinkTo } from './link-waiters.js'
 import { type LinkOptions, type ResolvedLinkOptions, resolveLinkOptions } from './options.js'
+import type { LinkCounters, LinkEvent } from './pool-events.js'
 import { Reconnector } from './reconnector.js'
 import type { CallOptions } from './rpc.js'
 import { StuckLinks } from './stuck-links.js'
-import { type Connection, type ConnectionEnd, type Diversion, type Evidence, evidenceOf, type Listener } from './transport.js'
+import { type Connection, type ConnectionEnd, type Diversion, evidenceOf, type Listener } from './transport.js'
 
 const log = debug('skein:links')
 
 /** Receives a message and its authenticated sender. */
 export type MessageListener = (from: Identity, message: Uint8Array) => void
 
-/** A change in the pool's links. */
-export type LinkEvent =
-  /** A link to this peer came up, in either direction. Not emitted for clients and newcomers. @see Link.dialledAt */
-  | { readonly type: 'up'; readonly node: string; readonly identity: Identity; readonly dialledAt: string | undefined }
-  /** There is no link to this peer any more. */
-  | { readonly type: 'down'; readonly node: string; readonly evidence: Evidence; readonly reason: string }
-  /** A kept peer could not be linked; it is tried again. */
-  | {
-      readonly type: 'missed'
-      readonly node: string
-      readonly address: string
-      readonly evidence: Evidence
-      readonly error: SkeinError
-    }
-  /** An incoming connection was refused in the handshake. */
-  | { readonly type: 'refused'; readonly remote: string; readonly error: SkeinError }
-
-/** How often something happened since the pool began. */
-export interface LinkCounters {
-  /** Incoming handshakes that failed. */
-  readonly refused: number
-  /** Connections cut off because too many were in their handshake. */
-  readonly crowdedOut: number
-  /** Links and handshakes ended because the other end broke the protocol. */
-  readonly malformed: number
-  /** Raft frames dropped by congested links. */
-  readonly dropped: number
-}
-
-export interface DialOptions {
-  readonly signal?: AbortSignal | undefined
-  /** Milliseconds until the dial is given up with ERR_SKEIN_UNREACHABLE. Default 10,000. */
-  readonly deadlineMs?: number | undefined
-  /** Default `all`. A `bulk` link is an extra link for large transfers, which only its dialler tracks and closes. */
-  readonly purpose?: LinkPurpose | undefined
-}
-
 /** The default deadline of a call, including the wait for a link. */
 const callDefaultMs = 30_000
-const dialDefaultMs = 10_000
-/** A borrower has another way to the peer, so it does not wait long for a firewall that drops its packets. */
+/** The dial timeout of `borrowBulk`. It is short, because the caller has another route if a firewall drops the packets. */
 const borrowWithinMs = 3_000
-/** Calls that may wait for one link to come up. */
-const waitersMax = 1024
 
-/** All links of one process: at most one per peer, whoever dialled; kept peers are redialled for ever. */
 export class LinkPool implements AsyncDisposable {
   readonly #host: LinkHost
   readonly #options: ResolvedLinkOptions
-  readonly #rounds: SharedIntervals
+  readonly #keepAliveTimers: SharedIntervals
   readonly instance: string
   readonly #links = new Map<string, Link>()
   /** Every link that has not ended yet, in whatever state. */
   readonly #open = new Set<Link>()
-  readonly #shaking = new Set<Link>()
+  readonly #incomingHandshakes = new Set<Link>()
   readonly #admission: LinkAdmission
   /** Links from peers without a certificate, oldest first. */
   readonly #newcomers = new Set<Link>()
   readonly #reconnectors = new Map<string, Reconnector>()
-  /** The users that requested each kept link. */
+  /** By node id, the names of the components that called `keep`. */
   readonly #users = new Map<string, Set<string>>()
-  readonly #waiting = new Map<string, Set<Deferred<Link>>>()
+  readonly #waiters: LinkWaiters
   readonly #observers = new Set<(event: LinkEvent) => void>()
   readonly #clients: ClientVerifier
-  /** Abort controllers of the dials in progress. */
-  readonly #dials = new Set<AbortController>()
+  readonly #dialler: Dialler
   readonly #bulk: BulkLinks
   readonly #stuck: StuckLinks
   readonly #listeners = new Map<MessageChannel, MessageListener>()
@@ -110,16 +74,16 @@ export class LinkPool implements AsyncDisposable {
     this.#admission = new LinkAdmission({
       clock,
       linksMax,
-      count: () => this.#open.size - this.#shaking.size,
+      count: () => this.#open.size - this.#incomingHandshakes.size,
       link: (node) => this.#links.get(node),
     })
     this.#clients = new ClientVerifier(this.#options.clock)
-    this.#rounds = new SharedIntervals(this.#options.clock, this.#options.keepAliveMs)
+    this.#keepAliveTimers = new SharedIntervals(this.#options.clock, this.#options.keepAliveMs)
     this.#bulk = new BulkLinks({ clock: this.#options.clock, dial: (node, address) => this.#dialBulk(node, address) })
     this.#stuck = new StuckLinks({
       clock: this.#options.clock,
       link: (node) => this.#links.get(node),
-      dial: (node, deadlineMs, signal) => this.#dial(this.#addressOf(node), { deadlineMs, signal }, node),
+      dial: (node, deadlineMs, signal) => this.#dialler.dial(this.#addressOf(node), { deadlineMs, signal }, node),
     })
     this.#host = {
       node: host.node,
@@ -133,10 +97,18 @@ export class LinkPool implements AsyncDisposable {
       onRaftFrame: (from, frame) => host.onRaftFrame(from, frame),
       onMessage: (channel, from, message) => this.#listeners.get(channel)?.(from, message),
     }
+    this.#waiters = new LinkWaiters(clock)
+    this.#dialler = new Dialler({
+      clock,
+      transport: this.#options.transport,
+      credentials: this.#host.credentials,
+      isStopping: () => this.#stopping,
+      handshake: (connection, purpose, expectedNode) => this.#handshake(connection, 'dialler', purpose, expectedNode),
+    })
   }
 
   /**
-   * A pool that takes links at `listen` (`host:port`, port 0 for a free one) and dials.
+   * A pool that accepts connections at `listen` (`host:port`, port 0 for a free one) and dials.
    * @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION
    */
   static async listen(host: LinkHost, options: LinkOptions & { readonly listen: string }): Promise<LinkPool> {
@@ -167,7 +139,7 @@ export class LinkPool implements AsyncDisposable {
     return this.#options.isRenamed
   }
 
-  /** The nodes that two live processes have claimed here in the last minutes. */
+  /** The node ids that two running processes have both connected with in the last few minutes. */
   get rivals(): readonly NodeIdConflict[] {
     return this.#admission.rivals.list(this.#options.clock.now())
   }
@@ -190,34 +162,7 @@ export class LinkPool implements AsyncDisposable {
    * is our own, or that peer has no cluster yet), ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED, or the error of its `admit`
    */
   async dial(address: string, options: DialOptions = {}): Promise<Link> {
-    return await this.#dial(address, options)
-  }
-
-  /** @param meant the expected node id. Any other node is refused before either end adopts the link. */
-  async #dial(address: string, { signal, deadlineMs = dialDefaultMs, purpose }: DialOptions, meant?: string): Promise<Link> {
-    if (this.#stopping) throw stopped()
-    if (signal?.aborted) throw abortedDial(address, signal)
-    const { clock, transport } = this.#options
-    const giveUp = new AbortController()
-    const onAbort = (): void => giveUp.abort(abortedDial(address, signal))
-    signal?.addEventListener('abort', onAbort, { once: true })
-    const cancel = stallTolerantTimeout(clock, deadlineMs, () => giveUp.abort(noResponseError(address, deadlineMs)))
-    this.#dials.add(giveUp)
-    let connection: Connection | undefined
-    try {
-      connection = await transport.dial(address, this.#host.credentials, giveUp.signal)
-      giveUp.signal.throwIfAborted()
-      return await abortable(this.#shake(connection, 'dialler', purpose, meant), giveUp.signal, `dial ${address}`)
-    } catch (error) {
-      const isLate = isSkeinError(giveUp.signal.reason, 'ERR_SKEIN_UNREACHABLE')
-      if (isLate && hasStalledAfterConnect(error)) throw noResponseError(address, deadlineMs, stalledMessage)
-      throw giveUp.signal.aborted ? giveUp.signal.reason : error
-    } finally {
-      cancel()
-      signal?.removeEventListener('abort', onAbort)
-      this.#dials.delete(giveUp)
-      if (giveUp.signal.aborted) connection?.destroy()
-    }
+    return await this.#dialler.dial(address, options)
   }
 
   /**
@@ -233,14 +178,14 @@ export class LinkPool implements AsyncDisposable {
       reconnector.move(address)
       return
     }
-    const begun = new Reconnector(address, {
+    const created = new Reconnector(address, {
       options: this.#options,
       dial: (to, signal) => this.#dialPeer(node, to, signal),
       isUp: () => this.#links.has(node),
       missed: (to, error) => this.#emit({ type: 'missed', node, address: to, evidence: evidenceOf(error), error }),
     })
-    this.#reconnectors.set(node, begun)
-    begun.start()
+    this.#reconnectors.set(node, created)
+    created.start()
   }
 
   /** Reports that a kept peer is not responding. Its link is replaced if it proves to be stuck. Idempotent. */
@@ -252,7 +197,7 @@ export class LinkPool implements AsyncDisposable {
   release(node: string, user: string): void {
     const users = this.#users.get(node)
     if (users?.delete(user) !== true || users.size > 0) return
-    this.#unkeep(node)
+    this.#stopReconnecting(node)
     const link = this.#links.get(node)
     // Do not close at once: a worker may run its session over the link that we dialled to observe it.
     if (link?.side === 'dialler') this.#closeUnused(link, 'not in use', () => this.#reconnectors.has(node))
@@ -260,18 +205,18 @@ export class LinkPool implements AsyncDisposable {
 
   /** Stops keeping this peer for all users, and closes its link. */
   forget(node: string): void {
-    this.#unkeep(node)
+    this.#stopReconnecting(node)
     this.#bulk.close(node, 'forgotten')
     this.#links.get(node)?.close('forgotten')
   }
 
-  #unkeep(node: string): void {
+  #stopReconnecting(node: string): void {
     this.#users.delete(node)
     this.#reconnectors.get(node)?.stop()
     this.#reconnectors.delete(node)
     this.#stuck.forget(node)
     this.#bulk.closeIdle(node, 'forgotten')
-    if (this.#waiting.has(node)) this.#failWaiters(node, noLinkTo(node))
+    this.#waiters.forget(node)
   }
 
   /** Closes the link after `unusedMs` without calls, unless it is wanted again by then. */
@@ -319,7 +264,7 @@ export class LinkPool implements AsyncDisposable {
     return this.#links.get(node)
   }
 
-  /** Sends if it can be sent now: false when there is no link, it is congested, or the frame is over its bound. */
+  /** Sends if it can be sent now: false when there is no link, it is congested, or the frame is too large. */
   sendRaft(node: string, frame: Uint8Array, lane?: RaftLane): boolean {
     return this.#links.get(node)?.sendRaft(frame, lane) ?? false
   }
@@ -367,7 +312,7 @@ export class LinkPool implements AsyncDisposable {
     yield* link.stream(method, params, options)
   }
 
-  /** Sends chunks up as fast as the peer takes them; resolves with its result. @throws as `call`, or what `chunks` throws */
+  /** Uploads chunks as fast as the peer reads them; resolves with its result. @throws as `call`, or what `chunks` throws */
   async streamUp(
     node: string,
     method: string,
@@ -389,7 +334,7 @@ export class LinkPool implements AsyncDisposable {
     return await this.#bulk.with(node, (link) => link.call(method, params, options))
   }
 
-  /** The second link to any peer, for streams. @throws as `dial` */
+  /** Returns a separate link to any peer, for large streams. Call `release` when done. @throws as `dial` */
   borrowBulk(node: string, address: string): Promise<{ readonly link: Link; release(): void }> {
     return this.#bulk.borrow(node, address)
   }
@@ -412,45 +357,45 @@ export class LinkPool implements AsyncDisposable {
 
   async #stop(): Promise<void> {
     this.#stopping = true
-    const unlistened = this.#listener?.close()
+    const listenerClosed = this.#listener?.close()
     for (const reconnector of this.#reconnectors.values()) reconnector.stop()
     this.#reconnectors.clear()
     this.#users.clear()
     this.#clients.stop()
-    for (const node of [...this.#waiting.keys()]) this.#failWaiters(node, stopped())
-    for (const dial of this.#dials) dial.abort(stopped())
+    this.#waiters.rejectAll(poolStoppedError)
+    this.#dialler.abortAll()
     this.#bulk.closeAll('stopped')
     const ended = [...this.#open].map((link) => link.ended)
     for (const link of [...this.#open]) link.close('stopped')
     await Promise.all(ended)
-    await unlistened
+    await listenerClosed
     this.#ended.resolve(undefined)
   }
 
   #accept(connection: Connection): void {
-    if (this.#stopping || this.#shaking.size >= this.#options.handshakesMax) {
+    if (this.#stopping || this.#incomingHandshakes.size >= this.#options.handshakesMax) {
       this.#crowdedOut++
       connection.destroy()
       return
     }
-    this.#shake(connection, 'acceptor').catch((error: SkeinError) => {
+    this.#handshake(connection, 'acceptor').catch((error: SkeinError) => {
       this.#refused++
       if (!this.#stopping) this.#emit({ type: 'refused', remote: connection.remote, error })
     })
   }
 
   /** Runs the handshake on a connection and adds the link to the pool. */
-  #shake(connection: Connection, side: LinkSide, purpose: LinkPurpose = 'all', meant?: string): Promise<Link> {
+  #handshake(connection: Connection, side: LinkSide, purpose: LinkPurpose = 'all', expectedNode?: string): Promise<Link> {
     const { promise, resolve, reject } = deferred<Link>()
     const events: LinkEvents = {
       up: (link) => {
-        this.#shaking.delete(link)
+        this.#incomingHandshakes.delete(link)
         this.#admission.take(link)
         resolve(this.#adopt(link))
-        if (this.#hasOutgrown(connection.shown)) link.close('new certificate')
+        if (this.#hasRoleChanged(connection.shown)) link.close('new certificate')
       },
       failed: (error) => {
-        this.#shaking.delete(link)
+        this.#incomingHandshakes.delete(link)
         reject(error)
       },
       down: (gone, end) => this.#onDown(gone, end),
@@ -458,21 +403,21 @@ export class LinkPool implements AsyncDisposable {
         this.#malformed++
         log('%s broke the protocol: %s', connection.remote, error.message)
       },
-      fault: (error) => this.#fault(error),
+      fault: (error) => this.#fail(error),
     }
     const link = new Link({
       connection,
       side,
-      meant,
+      meant: expectedNode,
       host: this.#host,
       options: this.#options,
-      rounds: this.#rounds,
+      rounds: this.#keepAliveTimers,
       instance: this.instance,
       purpose,
       events,
     })
     this.#open.add(link)
-    if (side === 'acceptor') this.#shaking.add(link)
+    if (side === 'acceptor') this.#incomingHandshakes.add(link)
     void link.ended.then(() => {
       this.#open.delete(link)
       this.#newcomers.delete(link)
@@ -483,7 +428,7 @@ export class LinkPool implements AsyncDisposable {
   }
 
   /** Whether our role changed during the handshake. The other end would see the old role for the life of the link. */
-  #hasOutgrown(presented: Uint8Array | undefined): boolean {
+  #hasRoleChanged(presented: Uint8Array | undefined): boolean {
     const own = this.#host.credentials.certificate
     if (presented === undefined || own === undefined || Buffer.compare(presented, own.der) === 0) return false
     return readCertificate(presented).subject.unit !== own.subject.unit
@@ -516,12 +461,11 @@ export class LinkPool implements AsyncDisposable {
       this.#emit({ type: 'up', node, identity: link.identity, dialledAt: link.dialledAt })
     }
     this.#reconnectors.get(node)?.linkUp()
-    for (const waiter of this.#waiting.get(node) ?? []) waiter.resolve(link)
-    this.#waiting.delete(node)
+    this.#waiters.resolve(node, link)
     return link
   }
 
-  /** Evicts the oldest newcomer at the limit. A real join takes milliseconds, so idle strangers cannot lock it out. */
+  /** Evicts the oldest newcomer at the limit. A real join takes milliseconds, so idle connections cannot block it. */
   #evictFor(newcomer: Link): void {
     const [oldest] = this.#newcomers
     if (oldest !== undefined && this.#newcomers.size >= this.#options.newcomersMax) {
@@ -551,7 +495,7 @@ export class LinkPool implements AsyncDisposable {
   }
 
   async #dialPeer(node: string, address: string, signal: AbortSignal): Promise<void> {
-    const link = await this.#dial(address, { signal }, node)
+    const link = await this.#dialler.dial(address, { signal }, node)
     if (this.#links.get(node) === link) return
     // A peer that must renew its certificate gets no main link, but may renew over this link. Do not redial while it lasts.
     const end = (): void => link.close('not in use')
@@ -563,7 +507,7 @@ export class LinkPool implements AsyncDisposable {
 
   async #dialBulk(node: string, address: string | undefined): Promise<Link> {
     const deadlineMs = address === undefined ? dialDefaultMs : borrowWithinMs
-    return await this.#dial(address ?? this.#addressOf(node), { purpose: 'bulk', deadlineMs }, node)
+    return await this.#dialler.dial(address ?? this.#addressOf(node), { purpose: 'bulk', deadlineMs }, node)
   }
 
   /** @throws {SkeinError} ERR_SKEIN_UNREACHABLE: the peer is not kept */
@@ -574,28 +518,11 @@ export class LinkPool implements AsyncDisposable {
   }
 
   async #linkTo(node: string, signal: AbortSignal | undefined, deadlineMs = callDefaultMs): Promise<Link> {
-    if (this.#stopping) throw stopped()
+    if (this.#stopping) throw poolStoppedError()
     const link = this.#links.get(node)
     if (link !== undefined) return link
     if (!this.#reconnectors.has(node)) throw noLinkTo(node)
-    const waiters = this.#waiting.get(node) ?? new Set()
-    if (waiters.size >= waitersMax)
-      throw new SkeinError('ERR_SKEIN_BUSY', `${waitersMax} calls wait for a connection to ${node}`, { limit: 'waiting calls' })
-    const waiter = deferred<Link>()
-    waiters.add(waiter)
-    this.#waiting.set(node, waiters)
-    const cancel = stallTolerantTimeout(this.#options.clock, deadlineMs, () => waiter.reject(noLinkTo(node)))
-    try {
-      return await (signal === undefined ? waiter.promise : abortable(waiter.promise, signal, `call to ${node}`))
-    } finally {
-      cancel()
-      waiters.delete(waiter)
-    }
-  }
-
-  #failWaiters(node: string, error: SkeinError): void {
-    for (const waiter of this.#waiting.get(node) ?? []) waiter.reject(error)
-    this.#waiting.delete(node)
+    return await this.#waiters.wait(node, signal, deadlineMs)
   }
 
   #emit(event: LinkEvent): void {
@@ -603,39 +530,14 @@ export class LinkPool implements AsyncDisposable {
     try {
       for (const observer of [...this.#observers]) observer(event)
     } catch (error) {
-      this.#fault(error)
+      this.#fail(error)
     }
   }
 
-  /** Stops the pool after a bug and reports the error through `ended`. Never exits, because the process belongs to the host. */
-  #fault(error: unknown): void {
+  /** Stops the pool after a bug and reports the error through `ended`. Never exits, because the process belongs to the app. */
+  #fail(error: unknown): void {
     log('fault: %O', error)
     this.#ended.resolve(error)
     void this.stop()
   }
-}
-
-function stopped(): SkeinError {
-  return new SkeinError('ERR_SKEIN_STOPPED', 'the links of this peer are stopped', { what: 'links' })
-}
-
-const stalledMessage =
-  '; TCP connected, but TLS stalled, so the peer is frozen or overloaded, or the path drops large packets (lower the MTU)'
-
-function noResponseError(address: string, timeoutMs: number, more = ''): SkeinError {
-  const cause = new SkeinError('ERR_SKEIN_TIMEOUT', 'no response', { what: 'dial', timeoutMs })
-  return new SkeinError(
-    'ERR_SKEIN_UNREACHABLE',
-    `${address}: no response within ${Math.round(timeoutMs)} ms${more}`,
-    { address },
-    { cause },
-  )
-}
-
-function abortedDial(address: string, signal: AbortSignal | undefined): SkeinError {
-  return new SkeinError('ERR_SKEIN_ABORTED', `dial ${address}: aborted`, { what: 'dial' }, { cause: signal?.reason })
-}
-
-export function noLinkTo(node: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_UNREACHABLE', `there is no connection to ${node}`, { address: node })
 }
