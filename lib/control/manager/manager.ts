@@ -1,21 +1,22 @@
+/**
+ * The manager role of a node, as in Docker Swarm. Every manager holds a copy of the cluster's state, replicated by Raft, and
+ * serves the API. Only the elected leader runs the controllers, which schedule tasks and assign them to workers. This class
+ * connects those components, and starts and stops the controllers as leadership changes.
+ */
 import { type Deferred, deferred } from '../../base/async/deferred.js'
-import { raceLasting } from '../../base/async/race-lasting.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { levelOf } from '../../model/level.js'
 import type { NodeRole } from '../../model/nodes/node.js'
 import { isStalled } from '../../model/nodes/stalled-disk.js'
-import { isTerminal, type Task as TaskRecord } from '../../model/tasks/task.js'
 import type { ManagerAddress, SessionApi } from '../../protocol/contract/peers/session.js'
 import type { Status } from '../../protocol/contract/status.js'
-import type { Why } from '../../protocol/contract/tasks.js'
 import { type Identity, openSecret, sealSecret } from '../../protocol/security/index.js'
 import type { Store } from '../../protocol/store/index.js'
 import type { RaftRunner } from '../../raft/runner/index.js'
-import { describeReason, pendingReasonOf } from '../../scheduler/index.js'
-import { isCurrent, parkedText, slotEnd } from '../orchestrator/index.js'
 import { ControlServer } from './api/control-server.js'
 import { writerOf } from './api/writer.js'
+import { ChangeNotifier } from './change-notifier.js'
 import { type Controller, LeadershipRunner } from './controllers/leadership.js'
 import { DialSurvey } from './dials/survey.js'
 import { NodeEngines } from './engines/engines.js'
@@ -41,19 +42,19 @@ import { ManagerMesh } from './replica/mesh.js'
 import type { RaftLinks } from './replica/raft-links.js'
 import { openReplica, type StoreReplica } from './replica/replica.js'
 import { secretOpener } from './replica/secret-opener.js'
+import { taskDiagnostics } from './task-diagnostics.js'
 
 /** How many election timeouts a call waits for a leader. This allows for one or two split votes. */
 const leaderWaitElections = 5
 /** After this many election timeouts without a leader, a manager checks whether the other managers know one. */
 const cutOffElections = 2
 /** The delay before retrying the write of a new cluster's initial records. */
-const foundAgainMs = 500
+const bootstrapRetryMs = 500
 /** The deadline for catching up during a join. It is shorter than the time that joining nodes and clients wait. */
 const confirmMs = 2_000
 
 type FeaturesOf<Offers extends FeatureHooks> = (deps: FeatureDeps) => CompleteFeatures<Offers>
 
-/** A manager always runs Raft and the replicated tables. It runs the controllers only while it leads. */
 export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   readonly control: ControlServer
   readonly store: Store
@@ -62,9 +63,9 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   readonly keyLinks: KeyLinks
   readonly survey: DialSurvey
   readonly vote: OwnVote
-  /** What the features offer to the peer. */
+  /** The objects that features, such as queues and volumes, expose to the rest of this process. */
   readonly offers: Offers
-  readonly #o: ManagerOptions
+  readonly #options: ManagerOptions
   readonly #leadership: LeadershipRunner
   readonly #join: JoinServer
   readonly #mesh: ManagerMesh
@@ -73,10 +74,10 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   readonly #features: CompleteFeatures<Offers>
   #founding: FoundingRecords | undefined
   /** The last term in which this manager led. */
-  #led: LeaderTerm | undefined
+  #leaderTerm: LeaderTerm | undefined
   /** Aborts when this manager's leadership ends. Dependants, such as local sessions, then look for the next leader. */
   #term = new AbortController()
-  #changed: Deferred<void> = deferred()
+  readonly #changes: ChangeNotifier
   #leaderlessSinceMs: number | undefined
   #cancelLossReports: (() => void) | undefined
   readonly #leaderListeners: ((leader: string | undefined, term: number) => void)[] = []
@@ -85,14 +86,15 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   /** Nodes whose last link was refused or reset, which suggests a dead process. Passed to the dispatcher of each new term. */
   readonly #dead = new Set<string>()
   readonly #failed: Deferred<unknown> = deferred<unknown>()
-  #managersKnown: { readonly version: number; readonly known: readonly ManagerAddress[] } | undefined
-  #undo: (() => void)[] = []
-  #stopLearning: () => void = () => undefined
-  /** Called only after the departure, because a leader that does not know of this manager's stop leaves it its vote. */
-  #stopPublishing: () => void = () => undefined
+  #managersCache: { readonly version: number; readonly known: readonly ManagerAddress[] } | undefined
+  #unsubscribes: (() => void)[] = []
+  #stopWatchingNodes: () => void = () => undefined
+  /** Called late in `stop`, because the leader removes this manager as a voter only if it knows that it is stopping. */
+  #stopPublishingVote: () => void = () => undefined
 
   private constructor(options: ManagerOptions, { store, raft, links }: StoreReplica, featuresOf: FeaturesOf<Offers>) {
-    this.#o = options
+    this.#options = options
+    this.#changes = new ChangeNotifier(options.clock)
     this.store = store
     this.raft = raft
     this.links = links
@@ -122,7 +124,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       responsive: () => this.voters([...this.#reachable()]),
     })
     this.#deps = this.#newDeps()
-    this.vote = new OwnVote({ ...this.#deps, floor: () => this.#floor(), hasStandbys: options.votersWanted !== undefined })
+    this.vote = new OwnVote({ ...this.#deps, floor: () => this.#minVoters(), hasStandbys: options.votersWanted !== undefined })
     this.#features = featuresOf(this.#deps)
     this.offers = this.#features.offers
     this.control = new ControlServer(this.#deps, this.#features.handlers)
@@ -152,12 +154,12 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   start(): void {
     this.#mesh.learn()
     for (const { raftId, id } of this.#founding?.members ?? []) this.links.learn(raftId, id)
-    this.#stopLearning = this.store.onChange((changes) => {
+    this.#stopWatchingNodes = this.store.onChange((changes) => {
       // No changes at all means that a snapshot replaced everything.
       if (changes.length === 0 || changes.some(({ kind }) => kind === 'node')) this.#mesh.learn()
     })
-    this.#stopPublishing = this.vote.start()
-    this.#undo.push(
+    this.#stopPublishingVote = this.vote.start()
+    this.#unsubscribes.push(
       this.store.onChange((changes) => {
         for (const change of changes) if (change.kind === 'node' && change.type === 'removed') this.#dead.delete(change.was.id)
       }),
@@ -166,17 +168,17 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
         if (event.type === 'role' && event.role !== 'leader') this.#notifyLeader(this.leaderNode(), event.term)
         this.#notifyChange()
       }),
-      this.#o.pool.observe((event) => {
+      this.#options.pool.observe((event) => {
         if (event.type === 'up') {
           this.#dead.delete(event.node)
-          this.#led?.dispatcher.linkUp(event.node)
+          this.#leaderTerm?.dispatcher.linkUp(event.node)
           if (this.leading) void this.#join.seen(event.identity)
         }
         if (event.type === 'down' || event.type === 'missed') {
           if (event.evidence === 'refused' || event.evidence === 'reset') this.#dead.add(event.node)
           const raftId = this.store.view().node(event.node)?.raftId
           if (raftId !== undefined) this.raft.reportUnreachable(raftId, event.evidence === 'refused' ? 'dead' : 'lost')
-          this.#led?.dispatcher.linkDown(event.node, event.evidence)
+          this.#leaderTerm?.dispatcher.linkDown(event.node, event.evidence)
         }
         this.#notifyChange()
       }),
@@ -207,16 +209,16 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
    * @param next `never` if this manager will not return, so that it also leaves the cluster.
    */
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
-    for (const undo of this.#undo.splice(0)) undo()
+    for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe()
     this.#firstElection.stop()
     this.survey.stop()
     this.control.audit.stop()
     await Promise.all(this.#features.all.map(async (feature) => await feature.stop?.()))
     await this.#endLeadership()
     if (next === 'never') await leaveForGood(this.#deps)
-    else await giveUpVote(this.#deps, this.#hasFailed ? undefined : this.#floor())
-    this.#stopPublishing()
-    this.#stopLearning()
+    else await giveUpVote(this.#deps, this.#hasFailed ? undefined : this.#minVoters())
+    this.#stopPublishingVote()
+    this.#stopWatchingNodes()
     this.keyLinks.stop()
     this.#mesh.stop()
     this.#isStopped = true
@@ -225,14 +227,14 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     await this.store.close()
   }
 
-  #floor(): number | undefined {
-    return voterFloor(this.#o.expect ?? this.store.view().cluster?.expect, this.#o.votersWanted)
+  #minVoters(): number | undefined {
+    return voterFloor(this.#options.expect ?? this.store.view().cluster?.expect, this.#options.votersWanted)
   }
 
-  /** See `OwnVote.resign`. Returns true if this manager leads, and is about to transfer leadership as a result. */
+  /** Asks to stop being a voter. Returns true if this manager leads, and is about to transfer leadership as a result. */
   resign(): boolean {
     this.vote.resign()
-    const floor = this.#o.raftDir === undefined ? 0 : this.#floor()
+    const floor = this.#options.raftDir === undefined ? 0 : this.#minVoters()
     return this.leading && this.vote.isStopping && floor !== undefined && mayLoseVote(this.#deps, floor)
   }
 
@@ -261,7 +263,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   }
 
   get node(): string {
-    return this.#o.node
+    return this.#options.node
   }
 
   get leading(): boolean {
@@ -277,36 +279,38 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   leaderNode(): string | undefined {
     if (this.#isStopped) return undefined
     const { leader } = this.raft.leadership()
-    if (leader === this.#o.raftId) return this.#o.node
+    if (leader === this.#options.raftId) return this.#options.node
     const node = leader === 0 ? undefined : this.links.nodeOf(leader)
-    return node !== undefined && this.#o.pool.link(node) !== undefined ? node : undefined
+    return node !== undefined && this.#options.pool.link(node) !== undefined ? node : undefined
   }
 
   managers(): readonly ManagerAddress[] {
     const view = this.store.view()
-    // Cached per version of the tables. Every worker registration needs this list, and building it scans all nodes.
-    if (this.#managersKnown?.version !== view.version) {
-      const known = knownManagers(this.#o.node, this.#activeManagers(), this.#o.managers)
-      this.#managersKnown = { version: view.version, known }
+    // Cached per version of the store. Every worker registration needs this list, and building it scans all nodes.
+    if (this.#managersCache?.version !== view.version) {
+      const known = knownManagers(this.#options.node, this.#activeManagers(), this.#options.managers)
+      this.#managersCache = { version: view.version, known }
     }
-    return this.#managersKnown.known
+    return this.#managersCache.known
   }
 
   /** The records of this node and of the managers that are not retired. */
   #activeManagers() {
-    const [floor, learners] = [this.#floor(), this.raft.status().conf.learners]
+    const [floor, learners] = [this.#minVoters(), this.raft.status().conf.learners]
     const nodes = [...this.store.view().nodes()]
-    return nodes.filter((each) => each.id === this.#o.node || (each.role === 'manager' && !isRetired(each, floor, learners)))
+    return nodes.filter(
+      (each) => each.id === this.#options.node || (each.role === 'manager' && !isRetired(each, floor, learners)),
+    )
   }
 
   /** The node ids of the voters, with '' for a voter whose node is not known here. */
   voters(raftIds = this.raft.status().conf.voters): readonly string[] {
-    return raftIds.map((id) => (id === this.#o.raftId ? this.#o.node : (this.links.nodeOf(id) ?? '')))
+    return raftIds.map((id) => (id === this.#options.raftId ? this.#options.node : (this.links.nodeOf(id) ?? '')))
   }
 
   /** The dispatcher while this manager leads. @throws {SkeinError} ERR_SKEIN_NOT_LEADER with the leader's address */
   sessions(): SessionApi {
-    if (this.leading && this.#led !== undefined) return this.#led.dispatcher
+    if (this.leading && this.#leaderTerm !== undefined) return this.#leaderTerm.dispatcher
     throw this.#notLeader()
   }
 
@@ -322,7 +326,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   }
 
   /**
-   * Resolves when the tables include every write committed before the call.
+   * Resolves when the local store includes every write committed before the call.
    * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_TIMEOUT
    */
   async confirm(deadlineMs: number): Promise<void> {
@@ -340,53 +344,42 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   }
 
   /** Resolves when leadership, membership or links may have changed, or after `waitMs`. */
-  async waitForChange(waitMs: number, signal?: AbortSignal): Promise<void> {
-    const wait = deferred()
-    const cancel = this.#o.clock.after(waitMs, () => wait.resolve())
-    const onAbort = (): void => wait.resolve()
-    signal?.addEventListener('abort', onAbort, { once: true })
-    try {
-      await raceLasting(wait.promise, this.#changed.promise)
-    } finally {
-      cancel()
-      signal?.removeEventListener('abort', onAbort)
-    }
+  waitForChange(waitMs: number, signal?: AbortSignal): Promise<void> {
+    return this.#changes.waitForChange(waitMs, signal)
   }
 
   /** True if this manager reaches a majority but has had no leader for longer than most elections take. */
   get isCutOff(): boolean {
     const sinceMs = this.#leaderlessSinceMs
-    const { clock, electionTicks, tickMs } = this.#o
+    const { clock, electionTicks, tickMs } = this.#options
     if (sinceMs === undefined || clock.now() - sinceMs < cutOffElections * electionTicks * tickMs) return false
     const { voters, reachable } = this.status().quorum
     return reachable > voters / 2
   }
 
-  /** Waits for a leader that can be asked (it may be this manager); undefined when none came within `waitMs`. */
+  /** Waits for a reachable leader (it may be this manager); undefined when none came within `waitMs`. */
   async leaderWithin(waitMs: number, signal?: AbortSignal): Promise<string | undefined> {
-    await this.#waitUntil(() => this.leaderNode() !== undefined, waitMs, signal)
+    await this.#changes.waitUntil(() => this.leaderNode() !== undefined, waitMs, signal)
     return this.leaderNode()
   }
 
   /** Waits up to `waitMs` until workers can be served, either by this manager's controllers or by a reachable leader. */
   servingWithin(waitMs: number, signal?: AbortSignal): Promise<void> {
-    return this.#waitUntil(() => this.leading || ![undefined, this.#o.node].includes(this.leaderNode()), waitMs, signal)
-  }
-
-  async #waitUntil(isMet: () => boolean, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
-    const { clock } = this.#o
-    const endMs = clock.now() + waitMs
-    while (!isMet() && clock.now() < endMs && signal?.aborted !== true) await this.waitForChange(endMs - clock.now(), signal)
+    return this.#changes.waitUntil(
+      () => this.leading || ![undefined, this.#options.node].includes(this.leaderNode()),
+      waitMs,
+      signal,
+    )
   }
 
   status(): Status {
     const { term, leader, commitIndex, appliedIndex, role } = this.raft.status()
-    const node = this.store.view().node(this.#o.node)
+    const node = this.store.view().node(this.#options.node)
     const leaderNode = this.leaderNode()
     return {
-      cluster: this.#o.cluster,
-      node: this.#o.node,
-      name: node?.name ?? this.#o.node,
+      cluster: this.#options.cluster,
+      node: this.#options.node,
+      name: node?.name ?? this.#options.node,
       role: 'manager',
       leading: role === 'leader' && !this.#isStopped,
       term,
@@ -396,7 +389,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       appliedIndex,
       quorum: this.survey.quorum(),
       stale: leader === 0 || this.#isStopped,
-      ...(isStalled(this.#o.load(this.#o.node)) && { diskStalled: true }),
+      ...(isStalled(this.#options.load(this.#options.node)) && { diskStalled: true }),
       level: levelOf(this.store.view().cluster),
     }
   }
@@ -411,8 +404,8 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   }
 
   #quorumView(): QuorumGuardView {
-    const { node: leader, votersWanted } = this.#o
-    const working = [...this.#reachable()].filter((id) => !isStalled(this.#o.load(this.voters([id])[0] ?? '')))
+    const { node: leader, votersWanted } = this.#options
+    const working = [...this.#reachable()].filter((id) => !isStalled(this.#options.load(this.voters([id])[0] ?? '')))
     return { leader, conf: this.raft.status().conf, reachable: new Set(working), votersWanted }
   }
 
@@ -423,7 +416,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     const responsive = conf.voters.filter((voter) => {
       if (voter === id) return true
       const node = this.links.nodeOf(voter)
-      return node !== undefined && this.#o.pool.link(node) !== undefined
+      return node !== undefined && this.#options.pool.link(node) !== undefined
     })
     return new Set(responsive)
   }
@@ -434,21 +427,21 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       this.#leadership.lost()
       return
     }
-    void this.#begin(term, this.#term.signal)
+    void this.#beginLeadership(term, this.#term.signal)
   }
 
   /** Writes a new cluster's initial records, then starts the controllers. A slow disk may need several attempts. Never rejects. */
-  async #begin(term: number, signal: AbortSignal): Promise<void> {
+  async #beginLeadership(term: number, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        await this.#found()
+        await this.#writeInitialRecords()
         if (!signal.aborted) this.#leadership.gained(term)
         return
       } catch (error) {
-        this.#o.logger.error({ error: messageOf(error) }, 'the first records could not be written')
+        this.#options.logger.error({ error: messageOf(error) }, 'the first records could not be written')
         // A retry cannot fix invalid records. Fail, so that callers do not wait for a cluster that cannot start.
         if (isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) return this.#failed.resolve(error)
-        await pause(this.#o.clock, foundAgainMs, signal)
+        await pause(this.#options.clock, bootstrapRetryMs, signal)
       }
     }
   }
@@ -459,9 +452,9 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   }
 
   /** Writes the first records of a new cluster, once. */
-  async #found(): Promise<void> {
+  async #writeInitialRecords(): Promise<void> {
     if (this.#founding === undefined || this.store.view().cluster !== undefined) return
-    const { cluster, clock, expect } = this.#o
+    const { cluster, clock, expect } = this.#options
     await this.store.submit(foundingOps(cluster, this.#founding, { wallMs: clock.wallMs(), expect }), {
       by: 'leader',
       requestId: `found-${cluster}`,
@@ -470,28 +463,28 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   }
 
   #controllers(term: number): readonly Controller[] {
-    this.#led = new LeaderTerm(
+    this.#leaderTerm = new LeaderTerm(
       {
         ...this.#deps,
-        options: this.#o,
+        options: this.#options,
         join: this.#join,
         dead: this.#dead,
         knownManagers: () => this.managers(),
-        floor: () => this.#floor(),
+        floor: () => this.#minVoters(),
         isStopping: () => this.vote.isStopping,
-        confirm: () => this.#confirm(term),
+        confirm: () => this.#confirmLeadership(term),
         fail: this.#failed.resolve,
       },
       term,
     )
     return [
-      ...this.#led.controllers(),
+      ...this.#leaderTerm.controllers(),
       { name: 'notify', start: () => this.#notifyChange(), stop: async () => this.#notifyChange() },
     ]
   }
 
   /** Resolves once a majority has confirmed, after this call, that this manager still leads in `term`. */
-  async #confirm(term: number): Promise<void> {
+  async #confirmLeadership(term: number): Promise<void> {
     // Renewals and heartbeats depend on this read, so an app's reads must not crowd it out.
     await this.raft.read({ isUrgent: true })
     if (this.#leadership.term !== term) throw this.#notLeader()
@@ -502,26 +495,25 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   }
 
   #notifyChange(): void {
-    this.#leaderlessSinceMs = this.leaderNode() === undefined ? (this.#leaderlessSinceMs ?? this.#o.clock.now()) : undefined
+    this.#leaderlessSinceMs = this.leaderNode() === undefined ? (this.#leaderlessSinceMs ?? this.#options.clock.now()) : undefined
     this.#firstElection.check()
     this.#scheduleLossReports()
-    this.#changed.resolve()
-    this.#changed = deferred()
+    this.#changes.notify()
   }
 
   #scheduleLossReports(): void {
     if (this.#isStopped || this.leaderNode() !== undefined) {
       this.#cancelLossReports?.()
       this.#cancelLossReports = undefined
-    } else this.#cancelLossReports ??= this.#o.clock.every(reportLossEveryMs, () => this.#reportLoss())
+    } else this.#cancelLossReports ??= this.#options.clock.every(reportLossEveryMs, () => this.#reportLoss())
   }
 
   #reportLoss(): void {
     if (this.leaderNode() !== undefined) return
-    const [{ node, membership, raftDir, logger }, linked] = [this.#o, this.voters([...this.#reachable()])]
+    const [{ node, membership, raftDir, logger }, linked] = [this.#options, this.voters([...this.#reachable()])]
     const voters = this.voters().map((id) => ({
       ...(this.store.view().node(id) ?? { name: id || 'unknown' }),
-      // A link outlives a frozen peer for a while.
+      // The connection to a frozen peer stays open for a while, so check its membership state too.
       isReachable: id === node || (linked.includes(id) && (membership?.member(id)?.state ?? 'alive') === 'alive'),
     }))
     const { message, ...fields } = describeQuorumLoss(voters, raftDir !== undefined)
@@ -529,7 +521,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   }
 
   #newDeps(): FeatureDeps & DepartureDeps {
-    const [o, { store, raft }] = [this.#o, this]
+    const [o, { store, raft }] = [this.#options, this]
     return {
       ...o,
       store,
@@ -541,7 +533,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       survey: this.survey,
       features: () => this.#features,
       control: () => this.control,
-      controllers: () => (this.leading ? this.#led?.group.healths() : undefined),
+      controllers: () => (this.leading ? this.#leaderTerm?.group.healths() : undefined),
       managers: () => this.managers().map((each) => each.node),
       voters: () => ({ all: raft.status().conf.voters, responsive: this.#reachable() }),
       snapshotTransfers: () => raft.status().transfers,
@@ -567,11 +559,9 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
       openSecret: (secret) => openSecret(secret, o),
       checkRemovable: (node) => checkRemovable(node, this.#quorumView()),
       checkDemotable: (node) => checkDemotable(node, this.#quorumView()),
-      placement: (task) => this.#placement(task),
-      queuePosition: (task) => this.#led?.reconciler.placementReport(task.handle)?.queuePosition,
-      reports: () => this.#led?.dispatcher,
-      catalogEntry: (service) => this.#led?.dispatcher.catalogEntry(service),
-      waitsFor: ({ handle }) => this.#led?.reconciler.waitsFor(handle),
+      ...taskDiagnostics(store, () => this.#leaderTerm?.reconciler),
+      reports: () => this.#leaderTerm?.dispatcher,
+      catalogEntry: (service) => this.#leaderTerm?.dispatcher.catalogEntry(service),
       agentLogs: (node, task, request, signal) =>
         node === o.node ? o.localLogs(task, request, signal) : o.remoteLogs(node, task, request, signal),
       raftRole: (raftId) => {
@@ -580,32 +570,12 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
         if (conf.voters.includes(raftId)) return 'voter'
         return conf.learners.includes(raftId) ? 'learner' : undefined
       },
-      pendingReason: (task) => {
-        const report = this.#led?.reconciler.placementReport(task.handle)
-        if (report !== undefined) return pendingReasonOf(this.store.view(), task, report)
-        const detail = parkedText(this.store.view(), task)
-        return detail === undefined ? undefined : { code: 'other', detail }
-      },
-      current: isCurrent,
-      slotEnd: (view, task) => {
-        const end = isTerminal(task.observed) ? slotEnd(view, task.service, task.slot) : undefined
-        return end?.task.handle === task.handle ? end.kind : undefined
-      },
-    }
-  }
-
-  #placement(task: TaskRecord): Why['placement'] {
-    const report = this.#led?.reconciler.placementReport(task.handle)
-    if (report === undefined) return undefined
-    return {
-      evaluated: report.evaluated,
-      reasons: report.reasons.map((reason) => ({ nodes: reason.nodes, reason: describeReason(reason) })),
     }
   }
 
   /** The join string for the next machine, with every manager's address. */
   invite(role: NodeRole): string {
-    return joinStringFor(role, this.store.view(), this.managers(), this.#o)
+    return joinStringFor(role, this.store.view(), this.managers(), this.#options)
   }
 }
 
