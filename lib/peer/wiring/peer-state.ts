@@ -35,7 +35,7 @@ import { PeerBulk } from '../rpc/bulk.js'
 import type { SessionFinder } from '../session/session-finder.js'
 import type { PeerNetwork } from '../types.js'
 
-/** What the parts of one peer share. A part is undefined until its start-up step has run; `peer.ts` lists the order. */
+/** What the parts of one peer share. A part is undefined until its start-up step has run; `running-peer` lists the order. */
 export class PeerState {
   readonly network: PeerNetwork
   readonly options: ResolvedPeerOptions

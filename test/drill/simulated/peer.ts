@@ -105,7 +105,7 @@ export class Peer {
     await Promise.race([drainForShutdown(deps, 90_000), this.#ended.promise])
   }
 
-  /** Stops in the order of `lib/peer/peer`. */
+  /** Stops in the order of `lib/peer/running-peer`. */
   async stop(tasks: 'keep-tasks' | 'stop-tasks'): Promise<void> {
     this.#stopping.abort()
     await this.#started
