@@ -8,7 +8,7 @@ import { accessKeysMax, type KeyRole, keyRoles } from '../../model/tenants/acces
 import type { Call, WarningCall } from './call.js'
 import { defineMethod, returns } from './define.js'
 import type { List, Meta } from './objects.js'
-import { byRef, nothing, shortText } from './schemas.js'
+import { byRef, shortText } from './schemas.js'
 
 /** What the cluster knows about an access key. */
 export interface AccessKey extends Meta {
@@ -85,14 +85,12 @@ export const accessMethods = {
       ),
     }),
     result: returns<{ readonly created: AccessKey; readonly anchor: string; readonly addresses: readonly string[] }>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'admin',
     level: 5,
   }),
   'access.list': defineMethod({
-    params: nothing,
     result: returns<List<AccessKey>>(),
     effect: 'read',
     stale: 'marked',
@@ -102,7 +100,6 @@ export const accessMethods = {
     isList: true,
   }),
   'access.self': defineMethod({
-    params: nothing,
     result: returns<{ readonly key?: AccessKey }>(),
     effect: 'read',
     stale: 'always',
@@ -117,7 +114,6 @@ export const accessMethods = {
      * before 0.8.0.
      */
     result: returns<{ readonly survivors: readonly string[] } | null>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'admin',
@@ -126,8 +122,6 @@ export const accessMethods = {
   /** A manager reports the keys that have links to it, once an hour for each key. */
   'access.used': defineMethod({
     params: v.strictObject({ ids: v.pipe(v.array(shortText), v.maxLength(accessKeysMax)) }),
-    result: returns<null>(),
-    effect: 'write',
     target: [],
     access: 'managers',
     keyRole: 'none',

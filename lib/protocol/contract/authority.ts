@@ -8,7 +8,7 @@ import type { NodeRole } from '../../model/nodes/node.js'
 import type { Call, WarningCall } from './call.js'
 import { defineMethod, returns } from './define.js'
 import type { RouteCertificate } from './routes.js'
-import { nodeRole, nothing } from './schemas.js'
+import { nodeRole } from './schemas.js'
 
 /** The cluster's root certificates. */
 export interface CertificateAuthority {
@@ -58,7 +58,6 @@ export const authorityMethods = {
   invite: defineMethod({
     params: v.strictObject({ role: nodeRole }),
     result: returns<string>(),
-    effect: 'write',
     target: ['role'],
     access: 'operators',
     keyRole: 'clusterAdmin',
@@ -70,7 +69,6 @@ export const authorityMethods = {
   'tokens.rotate': defineMethod({
     params: v.strictObject({ role: nodeRole }),
     result: returns<string>(),
-    effect: 'write',
     target: ['role'],
     access: 'operators',
     keyRole: 'clusterAdmin',
@@ -89,9 +87,7 @@ export const authorityMethods = {
     level: 1,
   }),
   'ca.rotate': defineMethod({
-    params: nothing,
     result: returns<CertificateAuthority>(),
-    effect: 'write',
     target: [],
     access: 'operators',
     keyRole: 'clusterAdmin',

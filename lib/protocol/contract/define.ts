@@ -2,18 +2,25 @@
  * `defineMethod` declares one RPC method of the control API: its parameters, its result, who may call it, and how it is routed,
  * retried and audited. The client, the connections between peers and the API gate (which authorises and validates calls) act on
  * these declarations, never on a method's name.
+ *
+ * The defaults are the strictest choices: a method is a write that accepts no parameters and returns null, and a read is never
+ * stale. Permissions, the feature level and a write's target have no default.
  */
 import type * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { CallLane } from './call.js'
 import type { NeededRole } from './principal.js'
+import { nothing } from './schemas.js'
 
 export type AuditPolicy = 'changes' | 'always' | 'refusals'
 
-interface Common<Schema, Params, Result> {
+interface Signature<Schema, Result> {
   readonly params: Schema
   /** The response, or one item of a stream. Write `returns<T>()`. */
   readonly result: Returns<Result>
+}
+
+interface Common<Params> {
   /** The roles that may call the method: see `accessPresets`. Some choices need a parameter, and do not compile without it. */
   readonly access:
     | 'everybody'
@@ -118,7 +125,8 @@ interface Returns<Result> {
 }
 
 /** The traits of any method, whatever its types. */
-export type MethodTraits = Common<v.GenericSchema, AnyParams, unknown> &
+export type MethodTraits = Signature<v.GenericSchema, unknown> &
+  Common<AnyParams> &
   (Read<AnyParams, object> | Write<AnyParams> | Stream<unknown, unknown>)
 
 interface AnyParams {
@@ -143,11 +151,20 @@ export type Validated<T> = T extends Uint8Array | ServiceSpec
 
 type Of<Schema extends v.GenericSchema> = Validated<v.InferOutput<Schema>>
 
-export function defineMethod<Schema extends v.GenericSchema, Result, Effect extends MethodTraits['effect']>(
-  declaration: { readonly effect: Effect } & Common<Schema, NoInfer<Of<Schema>>, Result> &
-    NoInfer<Read<Of<Schema>, Result> | Write<Of<Schema>> | Stream<Of<Schema>, Result>>,
+type Optional<T, Key extends keyof T> = Omit<T, Key> & Partial<Pick<T, Key>>
+
+export function defineMethod<
+  Schema extends v.GenericSchema = typeof nothing,
+  Result = null,
+  Effect extends MethodTraits['effect'] = 'write',
+>(
+  declaration: { readonly effect?: Effect } & Partial<Signature<Schema, Result>> &
+    Common<NoInfer<Of<Schema>>> &
+    NoInfer<Optional<Read<Of<Schema>, Result>, 'stale'> | Optional<Write<Of<Schema>>, 'effect'> | Stream<Of<Schema>, Result>>,
 ): MethodDeclaration<Of<Schema>, Result, Effect> {
-  return declaration
+  const effect = (declaration.effect ?? 'write') as Effect
+  const defaults = { params: nothing, result: returns<null>(), ...(effect === 'read' && { stale: 'refused' }) }
+  return { ...defaults, ...declaration, effect }
 }
 
 /** Names the type of a method's response. Responses come from managers, which are trusted, so they have no schema. */

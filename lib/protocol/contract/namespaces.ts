@@ -165,7 +165,6 @@ export const namespaceMethods = {
   'namespaces.create': defineMethod({
     params: v.strictObject({ name: v.string(), labels, settings: v.optional(v.unknown()), adopt: v.optional(shortText) }),
     result: returns<NamespaceDetail>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'clusterAdmin',
@@ -199,7 +198,6 @@ export const namespaceMethods = {
       version: v.optional(count),
     }),
     result: returns<NamespaceDetail>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'clusterAdmin',
@@ -219,7 +217,6 @@ export const namespaceMethods = {
     }),
     result: returns<{ readonly items: readonly ClosedSetting[] }>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 5,
@@ -228,7 +225,6 @@ export const namespaceMethods = {
     params: byName,
     result: returns<readonly NamespaceContent[]>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'clusterAdmin',
     level: 6,
@@ -237,7 +233,6 @@ export const namespaceMethods = {
   'namespaces.purge': defineMethod({
     params: byName,
     result: returns<readonly NamespaceContent[]>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'clusterAdmin',
@@ -246,8 +241,6 @@ export const namespaceMethods = {
   }),
   'namespaces.remove': defineMethod({
     params: byName,
-    result: returns<null>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'clusterAdmin',

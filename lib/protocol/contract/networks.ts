@@ -212,7 +212,6 @@ export const networkMethods = {
       routed: v.optional(v.boolean()),
     }),
     result: returns<Network>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
@@ -225,15 +224,12 @@ export const networkMethods = {
     }),
     result: returns<{ readonly subnets: readonly string[] }>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: routedLevel,
   }),
   'networks.setPool': defineMethod({
     params: v.strictObject({ range: v.string() }),
-    result: returns<null>(),
-    effect: 'write',
     target: [],
     access: 'operators',
     keyRole: 'clusterAdmin',
@@ -242,8 +238,6 @@ export const networkMethods = {
   /** The node `ref` reports on its routed networks. */
   'networks.report': defineMethod({
     params: v.strictObject({ ref, report }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['ref'],
     access: 'agents',
     keyRole: 'none',
@@ -271,8 +265,6 @@ export const networkMethods = {
   }),
   'networks.remove': defineMethod({
     params: byRef,
-    result: returns<null>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',

@@ -15,7 +15,7 @@ import type { Call, WaitingCall } from './call.js'
 import type { VolumeTransfer } from './data/transfers.js'
 import { defineMethod, returns } from './define.js'
 import type { List, Meta } from './objects.js'
-import { byRef, count, labelChange, nodeRole, nothing, ref, shortText } from './schemas.js'
+import { byRef, count, labelChange, nodeRole, ref, shortText } from './schemas.js'
 
 /** The cluster's record of one peer: its role, state, labels and resources. */
 export interface Node extends Meta {
@@ -202,7 +202,6 @@ export interface HostReport {
 /** @internal */
 export const nodeMethods = {
   'nodes.list': defineMethod({
-    params: nothing,
     result: returns<List<Node>>(),
     effect: 'read',
     stale: 'marked',
@@ -224,7 +223,6 @@ export const nodeMethods = {
   'nodes.availability': defineMethod({
     params: v.strictObject({ ref, availability: v.picklist(['active', 'pause', 'drain']), holdMs: v.optional(count) }),
     result: returns<Node>(),
-    effect: 'write',
     target: ['ref', 'availability'],
     access: 'ownNode',
     keyRole: 'clusterAdmin',
@@ -234,7 +232,6 @@ export const nodeMethods = {
   'nodes.shutdown': defineMethod({
     params: byRef,
     result: returns<ShutdownProgress>(),
-    effect: 'write',
     target: ['ref'],
     access: 'ownNode',
     keyRole: 'clusterAdmin',
@@ -243,7 +240,6 @@ export const nodeMethods = {
   'nodes.label': defineMethod({
     params: labelChange,
     result: returns<Node>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'clusterAdmin',
@@ -252,7 +248,6 @@ export const nodeMethods = {
   'nodes.role': defineMethod({
     params: v.strictObject({ ref, role: nodeRole }),
     result: returns<Node>(),
-    effect: 'write',
     target: ['ref', 'role'],
     access: 'operators',
     keyRole: 'clusterAdmin',
@@ -261,8 +256,6 @@ export const nodeMethods = {
   /** Like `nodes.remove` with `force`, for a node that removes itself. */
   'nodes.leave': defineMethod({
     params: byRef,
-    result: returns<null>(),
-    effect: 'write',
     target: ['ref'],
     access: 'ownNode',
     keyRole: 'clusterAdmin',
@@ -270,8 +263,6 @@ export const nodeMethods = {
   }),
   'nodes.remove': defineMethod({
     params: v.strictObject({ ref, force: v.boolean() }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'clusterAdmin',
@@ -279,7 +270,6 @@ export const nodeMethods = {
   }),
   /** The results of testing which nodes can connect to each other's addresses. */
   'nodes.dials': defineMethod({
-    params: nothing,
     result: returns<DialReport>(),
     effect: 'read',
     stale: 'always',
@@ -291,7 +281,6 @@ export const nodeMethods = {
     params: v.strictObject({ ref: v.exactOptional(shortText) }),
     result: returns<readonly HostReport[]>(),
     effect: 'read',
-    stale: 'refused',
     access: 'everybody',
     keyRole: 'clusterAdmin',
     level: 5,

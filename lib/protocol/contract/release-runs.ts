@@ -101,6 +101,5 @@ export const releaseRunMethods = {
     params: v.strictObject({ stack, request: v.optional(shortText) }),
     result: returns<StackRecall>(),
     effect: 'read',
-    stale: 'refused',
   }),
 }

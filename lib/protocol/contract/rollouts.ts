@@ -106,7 +106,6 @@ export const rolloutMethods = {
   'rollouts.rollback': defineMethod({
     params: v.strictObject({ ref, to: v.optional(count) }),
     result: returns<Service>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -115,7 +114,6 @@ export const rolloutMethods = {
   'rollouts.steer': defineMethod({
     params: v.strictObject({ ref, action: v.picklist(['pause', 'resume']) }),
     result: returns<Service>(),
-    effect: 'write',
     target: ['ref', 'action'],
     access: 'operators',
     keyRole: 'deployer',
@@ -124,7 +122,6 @@ export const rolloutMethods = {
   'rollouts.decide': defineMethod({
     params: v.strictObject({ ref, action: v.picklist(['promote', 'abort']) }),
     result: returns<Service>(),
-    effect: 'write',
     target: ['ref', 'action'],
     access: 'operators',
     keyRole: 'deployer',
@@ -133,7 +130,6 @@ export const rolloutMethods = {
   'services.rebalance': defineMethod({
     params: byRef,
     result: returns<RebalancePlan>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -143,7 +139,6 @@ export const rolloutMethods = {
     params: byRef,
     result: returns<RebalancePlan>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'viewer',
     level: 5,
@@ -162,7 +157,6 @@ export const rolloutMethods = {
     params: byRef,
     result: returns<{ readonly items: readonly DrainedService[] }>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'clusterAdmin',
     level: 5,
@@ -177,7 +171,6 @@ export const rolloutMethods = {
     }),
     result: returns<{ readonly items: readonly ServicePlan[] }>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 3,

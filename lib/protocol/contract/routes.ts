@@ -10,7 +10,6 @@ import { holdMsMax } from '../../model/traffic/http-route.js'
 import type { Call, WaitingCall } from './call.js'
 import { defineMethod, returns } from './define.js'
 import type { List } from './objects.js'
-import { nothing } from './schemas.js'
 
 /** The result of pausing or resuming a service's traffic. It names the nodes that have not confirmed. */
 export interface Hold {
@@ -107,7 +106,6 @@ export const routeMethods = {
       forMs: v.pipe(v.number(holdMessage), v.minValue(0, holdMessage), v.maxValue(holdMsMax, holdMessage)),
     }),
     result: returns<Hold>(),
-    effect: 'write',
     target: { of: ({ ref, forMs }) => [ref, forMs === 0] },
     access: 'operators',
     keyRole: 'deployer',
@@ -122,7 +120,6 @@ export const routeMethods = {
     }),
     result: returns<{ readonly problems: string; readonly withoutPeer?: readonly string[] }>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'viewer',
     level: 8,
@@ -142,7 +139,6 @@ export const routeMethods = {
 /** @internal */
 export const certificateMethods = {
   'certificates.list': defineMethod({
-    params: nothing,
     result: returns<List<Certificate>>(),
     effect: 'read',
     stale: 'marked',
@@ -154,7 +150,6 @@ export const certificateMethods = {
   'certificates.renew': defineMethod({
     params: v.strictObject({ host: short }),
     result: returns<Certificate>(),
-    effect: 'write',
     target: ['host'],
     access: 'operators',
     keyRole: 'deployer',

@@ -228,7 +228,6 @@ export const serviceMethods = {
   'services.create': defineMethod({
     params: v.strictObject({ spec }),
     result: returns<Service>(),
-    effect: 'write',
     target: { of: ({ spec }) => [requestedName(spec)] },
     access: 'operators',
     keyRole: 'deployer',
@@ -238,7 +237,6 @@ export const serviceMethods = {
   'services.ensure': defineMethod({
     params: v.strictObject({ spec, restrictedTo }),
     result: returns<Service>(),
-    effect: 'write',
     target: { of: ({ spec }) => [spec?.name] },
     access: 'restricted',
     keyRole: 'deployer',
@@ -272,7 +270,6 @@ export const serviceMethods = {
       acceptMissingImage: v.optional(v.boolean()),
     }),
     result: returns<Service>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -281,7 +278,6 @@ export const serviceMethods = {
   'services.scale': defineMethod({
     params: v.strictObject({ ref, replicas: v.number() }),
     result: returns<Service>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -290,7 +286,6 @@ export const serviceMethods = {
   'services.restart': defineMethod({
     params: byRef,
     result: returns<Service>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -299,8 +294,6 @@ export const serviceMethods = {
   /** In Compose mode, gives the service's next tasks new containers. */
   'services.discardContainers': defineMethod({
     params: byRef,
-    result: returns<null>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -309,7 +302,6 @@ export const serviceMethods = {
   'services.stop': defineMethod({
     params: byRef,
     result: returns<Service>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -318,7 +310,6 @@ export const serviceMethods = {
   'services.start': defineMethod({
     params: byRef,
     result: returns<Service>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -326,8 +317,6 @@ export const serviceMethods = {
   }),
   'services.remove': defineMethod({
     params: byRef,
-    result: returns<null>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -336,8 +325,6 @@ export const serviceMethods = {
   /** Wakes a service that is scaled to zero. Called by the node `ref` when a client is waiting at its proxy. `service` is an id. */
   'services.wake': defineMethod({
     params: v.strictObject({ ref, service: ref }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['service'],
     access: 'agents',
     keyRole: 'none',

@@ -34,7 +34,6 @@ export const surveyMethods = {
     params: v.strictObject({ stack: shortText, machine: shortText, networks: names, sources: names }),
     result: returns<{ readonly items: readonly StackHostSurvey[] }>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 7,

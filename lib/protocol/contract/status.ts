@@ -5,7 +5,6 @@
 
 import type { NodeRole } from '../../model/nodes/node.js'
 import { defineMethod, returns } from './define.js'
-import { nothing } from './schemas.js'
 
 /** One peer's view of itself, the leader and the quorum. */
 export interface Status {
@@ -59,7 +58,6 @@ export interface Status {
 /** @internal */
 export const statusMethods = {
   status: defineMethod({
-    params: nothing,
     result: returns<Status>(),
     effect: 'read',
     stale: 'always',

@@ -237,7 +237,6 @@ export const taskMethods = {
     params: byRef,
     result: returns<List<TaskContainer>>(),
     effect: 'read',
-    stale: 'refused',
     access: 'everybody',
     keyRole: 'viewer',
     level: 9,

@@ -8,36 +8,40 @@ import { errorFromWire } from '../../../lib/overlay/transport/remote-errors.js'
 import { methodNames, traitsOf } from '../../../lib/protocol/contract/control.js'
 import { defineMethod, returns } from '../../../lib/protocol/contract/define.js'
 import { readParams } from '../../../lib/protocol/contract/read-params.js'
+import { nothing } from '../../../lib/protocol/contract/schemas.js'
 
 /** A compile-time test. The first declaration is complete, and the build fails if any of the others type-checks. */
 export function incompleteDeclarations(): unknown[] {
   const [params, result] = [v.strictObject({ name: v.string() }), returns<boolean>()]
   return [
     defineMethod({ params, result, effect: 'read', stale: 'refused', access: 'operators', keyRole: 'admin', level: 5 }),
-    // @ts-expect-error no schema
-    defineMethod({ result, effect: 'write', access: 'operators', keyRole: 'admin', level: 5 }),
-    // @ts-expect-error no effect
+    // @ts-expect-error a write must name its target
     defineMethod({ params, result, access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no access
-    defineMethod({ params, result, effect: 'write', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, target: [], keyRole: 'admin', level: 5 }),
     // @ts-expect-error no role for access keys
-    defineMethod({ params, result, effect: 'write', access: 'operators', level: 5 }),
+    defineMethod({ params, result, target: [], access: 'operators', level: 5 }),
     // @ts-expect-error no level
-    defineMethod({ params, result, effect: 'write', access: 'operators', keyRole: 'admin' }),
-    // @ts-expect-error a read must say whether it may be stale
-    defineMethod({ params, result, effect: 'read', access: 'operators', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, target: [], access: 'operators', keyRole: 'admin' }),
     // @ts-expect-error a boolean cannot carry the mark `stale`
     defineMethod({ params, result, effect: 'read', stale: 'marked', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error a write is never stale
-    defineMethod({ params, result, effect: 'write', stale: 'refused', access: 'operators', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, target: [], stale: 'refused', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error a stream must say who serves it
     defineMethod({ params, result, effect: 'stream', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no parameter names the node
-    defineMethod({ params, result, effect: 'write', access: 'ownNode', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, target: [], access: 'ownNode', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no parameter carries the restriction
-    defineMethod({ params, result, effect: 'write', access: 'restricted', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, target: [], access: 'restricted', keyRole: 'admin', level: 5 }),
   ]
 }
+
+t.test('the defaults are the strictest choices', async (t) => {
+  const required = { access: 'operators', keyRole: 'admin', level: 5 } as const
+  const common = { ...required, params: nothing, result: {} }
+  t.strictSame(defineMethod({ ...required, target: [] }), { ...common, effect: 'write', target: [] })
+  t.strictSame(defineMethod({ ...required, effect: 'read' }), { ...common, effect: 'read', stale: 'refused' })
+})
 
 t.test('a method that only lists or gets is a read, so it is linearizable', async (t) => {
   const reads = methodNames.filter((name) => /\.(list|get|show|why|read|versions)$/.test(name))

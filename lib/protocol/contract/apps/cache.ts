@@ -14,7 +14,7 @@ import {
 } from '../../../model/apps/cache.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
-import { bytes, count, nothing } from '../schemas.js'
+import { bytes, count } from '../schemas.js'
 import { ttlSchema } from './kv.js'
 
 /** The caches of one namespace together. The counts begin at zero with each new leader. */
@@ -81,7 +81,6 @@ export const cacheMethods = {
       pass: v.optional(v.strictObject({ id, ageMsMax: v.number() })),
     }),
     result: returns<CacheResponse>(),
-    effect: 'write',
     target: [],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -90,10 +89,8 @@ export const cacheMethods = {
     isSentOnce: true,
   }),
   'caches.status': defineMethod({
-    params: nothing,
     result: returns<CacheStatus>(),
     effect: 'read',
-    stale: 'refused',
     access: 'everybody',
     keyRole: 'any',
     level: 8,
@@ -107,8 +104,6 @@ export const cacheMethods = {
         v.maxValue(most, sizeMessage),
       ),
     }),
-    result: returns<null>(),
-    effect: 'write',
     target: [],
     access: 'operators',
     keyRole: 'clusterAdmin',

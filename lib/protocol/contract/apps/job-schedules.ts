@@ -80,7 +80,6 @@ export const jobScheduleMethods = {
       runsMax: v.optional(within('runsMax')),
     }),
     result: returns<{ readonly isNew: boolean; readonly nextAt?: Date }>(),
-    effect: 'write',
     target: { of: ({ queue, job }) => [queue, job[0]] },
     ...appMethodTraits,
     audit: 'refusals',
@@ -89,7 +88,6 @@ export const jobScheduleMethods = {
   'queues.unschedule': defineMethod({
     params: v.strictObject({ queue, id }),
     result: returns<boolean>(),
-    effect: 'write',
     target: ['queue', 'id'],
     ...appMethodTraits,
     audit: 'refusals',
@@ -99,7 +97,6 @@ export const jobScheduleMethods = {
     params: v.strictObject({ queue, limit: v.pipe(count, v.minValue(1), v.maxValue(500)), after: v.optional(id) }),
     result: returns<QueueSchedulePage<Uint8Array>>(),
     effect: 'read',
-    stale: 'refused',
     ...appMethodTraits,
     isList: true,
   }),

@@ -245,7 +245,6 @@ export const kvMethods = {
     params: v.strictObject({ key }),
     result: returns<KeyReading>(),
     effect: 'read',
-    stale: 'refused',
     access: 'everybody',
     keyRole: 'coordinator',
     level: 3,
@@ -262,7 +261,6 @@ export const kvMethods = {
     }),
     result: returns<List<KeyEntry> & { readonly more: boolean }>(),
     effect: 'read',
-    stale: 'refused',
     access: 'everybody',
     keyRole: 'coordinator',
     level: 1,
@@ -272,7 +270,6 @@ export const kvMethods = {
   'kv.put': defineMethod({
     params: v.strictObject({ key, value: requiredValue, ifVersion: condition }),
     result: returns<Version>(),
-    effect: 'write',
     target: ['key'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -285,7 +282,6 @@ export const kvMethods = {
   'kv.puts': defineMethod({
     params: v.strictObject({ puts: v.pipe(v.array(v.strictTuple([requestId, key, bytes])), v.maxLength(batchedPutsMax)) }),
     result: returns<readonly (Version | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
-    effect: 'write',
     target: [],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -295,8 +291,6 @@ export const kvMethods = {
   }),
   'kv.delete': defineMethod({
     params: v.strictObject({ key, ifVersion: v.optional(count) }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['key'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -310,7 +304,6 @@ export const kvMethods = {
       writes: v.pipe(v.array(write), v.maxLength(transactionItemsMax)),
     }),
     result: returns<Version>(),
-    effect: 'write',
     target: { of: ({ writes }) => writes.map(({ key, value }) => `${value === undefined ? 'delete' : 'put'} ${key}`).sort() },
     access: 'everybody',
     keyRole: 'coordinator',
@@ -321,7 +314,6 @@ export const kvMethods = {
   'kv.touch': defineMethod({
     params: v.strictObject({ key, ttlMs: ttlSchema.wrapped }),
     result: returns<boolean>(),
-    effect: 'write',
     target: ['key'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -332,7 +324,6 @@ export const kvMethods = {
   'kv.increment': defineMethod({
     params: v.strictObject({ key, by: v.pipe(v.number(), v.safeInteger('expected a whole number')), ttlMs: ttlSchema }),
     result: returns<number>(),
-    effect: 'write',
     target: ['key'],
     access: 'everybody',
     keyRole: 'coordinator',

@@ -20,7 +20,7 @@ import {
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
-import { count, nothing } from '../schemas.js'
+import { count } from '../schemas.js'
 
 /** A process's exclusive right to run a singleton, a cron job or the leader's work. */
 export interface Turn {
@@ -277,7 +277,6 @@ export const leaseMethods = {
       mayExtend: v.boolean(),
     }),
     result: returns<LeaseResponse & { readonly lease: string; readonly ttlMs: number }>(),
-    effect: 'write',
     target: ['nonce'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -291,7 +290,6 @@ export const leaseMethods = {
   'leases.renew': defineMethod({
     params: byLease,
     result: returns<LeaseResponse & { readonly sent: number | null; readonly isKeyless?: true }>(),
-    effect: 'write',
     target: ['lease'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -301,8 +299,6 @@ export const leaseMethods = {
   /** Names the task in which the holder works on a queue, so that the leader stops idle workers first. */
   'leases.setTask': defineMethod({
     params: v.strictObject({ ...byLease.entries, task: v.pipe(v.string(), v.maxLength(64)) }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['lease'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -312,8 +308,6 @@ export const leaseMethods = {
   /** Announces that a queue worker, or the holder of a cron job, starts no new work and is finishing what it has. */
   'leases.announceStop': defineMethod({
     params: v.strictObject({ ...byLease.entries, work: id }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['lease', 'work'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -323,8 +317,6 @@ export const leaseMethods = {
   /** With `isExpired`, the lease's jobs wait a moment for the holder's late reports. */
   'leases.close': defineMethod({
     params: v.strictObject({ ...byLease.entries, isExpired: v.optional(v.boolean()) }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['lease'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -358,7 +350,6 @@ export const leaseMethods = {
       v.check(({ kind, timetable }) => (kind === 'schedule') === (timetable !== undefined), 'only a schedule has a timetable'),
     ),
     result: returns<ClaimGrant | null>(),
-    effect: 'write',
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -368,8 +359,6 @@ export const leaseMethods = {
   }),
   'claims.drop': defineMethod({
     params: v.strictObject({ ticket: id }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -381,7 +370,6 @@ export const leaseMethods = {
   'runs.start': defineMethod({
     params: v.strictObject({ ticket: id, forMs: timeMs }),
     result: returns<number | null>(),
-    effect: 'write',
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -392,7 +380,6 @@ export const leaseMethods = {
   'runs.take': defineMethod({
     params: v.strictObject({ ticket: id }),
     result: returns<{ readonly fence: number; readonly forMs: number } | null>(),
-    effect: 'write',
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -403,7 +390,6 @@ export const leaseMethods = {
   'runs.end': defineMethod({
     params: v.strictObject({ ticket: id, fence: count, error: v.optional(v.pipe(v.string(), v.maxLength(runErrorCharsMax))) }),
     result: returns<number>(),
-    effect: 'write',
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -412,8 +398,6 @@ export const leaseMethods = {
   }),
   'runs.skip': defineMethod({
     params: v.strictObject({ ticket: id, fromMs: timeMs, toMs: timeMs, why: v.picklist(['busy', 'absent']) }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -423,8 +407,6 @@ export const leaseMethods = {
   /** For a scheduled run that returned after its claim had ended. */
   'runs.succeed': defineMethod({
     params: v.strictObject({ name: claimName, ticket: id, fence: count }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['ticket'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -433,17 +415,12 @@ export const leaseMethods = {
   }),
   'duties.run': defineMethod({
     params: v.strictObject({ name: claimName }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['name'],
     access: 'everybody',
     keyRole: 'coordinator',
     level: 5,
   }),
   'duties.evict': defineMethod({
-    params: nothing,
-    result: returns<null>(),
-    effect: 'write',
     target: [],
     access: 'operators',
     keyRole: 'admin',

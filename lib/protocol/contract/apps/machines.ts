@@ -10,7 +10,7 @@ import { isMachineName, machineNameMessage, messageBytesMax } from '../../../mod
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
-import { bytes, nothing } from '../schemas.js'
+import { bytes } from '../schemas.js'
 
 /** Turns commands into bytes and back. */
 export interface Codec<C> {
@@ -178,7 +178,6 @@ export const machineMethods = {
       version: v.exactOptional(v.pipe(v.number(), v.safeInteger(), v.minValue(1))),
     }),
     result: returns<{ readonly index: number; readonly answer: MachineResponse }>(),
-    effect: 'write',
     target: ['name'],
     access: 'everybody',
     keyRole: 'coordinator',
@@ -190,14 +189,12 @@ export const machineMethods = {
     params: v.strictObject({ name, message }),
     result: returns<MachineResponse>(),
     effect: 'read',
-    stale: 'refused',
     access: 'everybody',
     keyRole: 'coordinator',
     level: 4,
     isQueued: true,
   }),
   'machines.list': defineMethod({
-    params: nothing,
     result: returns<List<MachineInfo>>(),
     effect: 'read',
     stale: 'marked',
@@ -209,8 +206,6 @@ export const machineMethods = {
   }),
   'machines.remove': defineMethod({
     params: v.strictObject({ name }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'admin',

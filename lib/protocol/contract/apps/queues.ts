@@ -33,7 +33,7 @@ import {
 import { type Call, requestIdCharsMax } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
-import { bytes, count, nothing, key as text } from '../schemas.js'
+import { bytes, count, key as text } from '../schemas.js'
 import type { QueueScheduleFilter, QueueSchedulePage } from './job-schedules.js'
 import { key } from './key.js'
 import { ttlSchema } from './kv.js'
@@ -360,7 +360,6 @@ export const queueMethods = {
      */
     result:
       returns<readonly (readonly (boolean | QueueJobState | number)[] | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
-    effect: 'write',
     target: {
       of: ({ queue, entries }) => [
         queue,
@@ -392,7 +391,6 @@ export const queueMethods = {
       notes: v.optional(notes),
     }),
     result: returns<readonly TakenJob[]>(),
-    effect: 'write',
     target: ['queue'],
     ...appMethodTraits,
     lane: 'claims',
@@ -401,8 +399,6 @@ export const queueMethods = {
   /** Reports the ends of attempts after the worker's lease was lost. */
   'queues.endLate': defineMethod({
     params: v.strictObject({ queue: name, ends: atMost(end, jobsPerCommand) }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['queue'],
     ...appMethodTraits,
     level: jobControlLevel,
@@ -413,7 +409,6 @@ export const queueMethods = {
   'queues.note': defineMethod({
     params: v.strictObject({ queue: name, lease: token, notes }),
     result: returns<number>(),
-    effect: 'write',
     target: [],
     ...appMethodTraits,
     level: jobSchedulesLevel,
@@ -468,7 +463,6 @@ export const queueMethods = {
     ...appMethodTraits,
   }),
   'queues.list': defineMethod({
-    params: nothing,
     result: returns<List<QueueStatus>>(),
     effect: 'read',
     stale: 'marked',
@@ -480,7 +474,6 @@ export const queueMethods = {
     params: v.strictObject({ queue: name }),
     result: returns<QueueStatus>(),
     effect: 'read',
-    stale: 'refused',
     ...appMethodTraits,
     keyRole: 'any',
     isQueued: true,
@@ -495,7 +488,6 @@ export const queueMethods = {
     }),
     result: returns<QueueJobPage>(),
     effect: 'read',
-    stale: 'refused',
     ...appMethodTraits,
     isList: true,
   }),
@@ -503,7 +495,6 @@ export const queueMethods = {
     params: v.strictObject({ queue: name, id: name }),
     result: returns<(Omit<QueueJob<Uint8Array, Uint8Array>, 'logs'> & Partial<Pick<QueueJob, 'logs'>>) | null>(),
     effect: 'read',
-    stale: 'refused',
     ...appMethodTraits,
     isQueued: true,
   }),
@@ -511,7 +502,6 @@ export const queueMethods = {
   'queues.retry': defineMethod({
     params: v.strictObject({ queue: name, ids }),
     result: returns<number>(),
-    effect: 'write',
     target: { of: ({ queue, ids }) => [queue, ids?.length, ...(ids ?? []).toSorted()] },
     ...appMethodTraits,
     audit: { choose: ({ ids }) => (ids === undefined ? 'changes' : 'refusals') },
@@ -520,7 +510,6 @@ export const queueMethods = {
   'queues.cancel': defineMethod({
     params: v.strictObject({ queue: name, ids: atMost(name, jobsPerCommand), force: v.optional(v.boolean()) }),
     result: returns<number>(),
-    effect: 'write',
     target: { of: ({ queue, ids }) => [queue, ids?.length, ...(ids ?? []).toSorted()] },
     ...appMethodTraits,
     level: jobControlLevel,
@@ -530,7 +519,6 @@ export const queueMethods = {
   'queues.promote': defineMethod({
     params: v.strictObject({ queue: name, ids: atMost(name, jobsPerCommand) }),
     result: returns<number>(),
-    effect: 'write',
     target: { of: ({ queue, ids }) => [queue, ids.length, ...ids.toSorted()] },
     ...appMethodTraits,
     level: handBackLevel,
@@ -544,7 +532,6 @@ export const queueMethods = {
       states: atMost(v.picklist(jobStates.filter((state) => state !== 'active')), jobStates.length),
     }),
     result: returns<number>(),
-    effect: 'write',
     target: { of: ({ queue, ids }) => [queue, ids?.length, ...(ids ?? []).toSorted()] },
     ...appMethodTraits,
     audit: { choose: ({ ids }) => (ids === undefined ? 'changes' : 'refusals') },
@@ -563,8 +550,6 @@ export const queueMethods = {
         rateWindowMs: setting('rateWindowMs'),
       }),
     }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['queue', 'isPaused'],
     ...appMethodTraits,
     audit: 'changes',

@@ -8,7 +8,7 @@ import { blobDigestForm, expectedBlobDigest, type ImageFacts } from '../../../mo
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { BulkOffer } from '../peers/bulk.js'
-import { bytes, count, nothing, shortText } from '../schemas.js'
+import { bytes, count, shortText } from '../schemas.js'
 
 /** Lets the caller follow or abort an upload. */
 export interface TransferOptions {
@@ -83,17 +83,14 @@ export const blobMethods = {
     params: v.strictObject({ digests }),
     result: returns<readonly string[]>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 5,
   }),
   /** For `doctor`. It covers all namespaces. */
   'blobs.check': defineMethod({
-    params: nothing,
     result: returns<BlobReport>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'clusterAdmin',
     level: 5,
@@ -104,7 +101,6 @@ export const blobMethods = {
       blobs: v.pipe(v.array(v.strictObject({ digest: blobDigest, sizeBytes: count })), v.maxLength(digestsPerCallMax)),
     }),
     result: returns<readonly string[]>(),
-    effect: 'write',
     target: { of: ({ blobs }) => blobs.map(({ digest }) => digest).sort() },
     access: 'operators',
     keyRole: 'deployer',
@@ -114,7 +110,6 @@ export const blobMethods = {
   'blobs.write': defineMethod({
     params: v.strictObject({ digest: blobDigest, offset: count, data: v.pipe(bytes, v.maxLength(writeBytesMax)) }),
     result: returns<number | null>(),
-    effect: 'write',
     target: ['digest'],
     audit: 'refusals',
     access: 'operators',
@@ -126,7 +121,6 @@ export const blobMethods = {
     params: v.strictObject({ digests }),
     result: returns<{ readonly state: 'safe' | 'copying' | 'lost' } | { readonly state: 'waiting'; readonly why: string }>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 5,
@@ -136,7 +130,6 @@ export const blobMethods = {
     params: v.strictObject({ ref: shortText, task: shortText, digest: blobDigest, isDoubted: v.boolean() }),
     result: returns<BlobLocation>(),
     effect: 'read',
-    stale: 'refused',
     access: 'agents',
     keyRole: 'none',
     level: 5,

@@ -10,7 +10,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
-import { bytes, count, labels, nothing, shortText, spec } from '../schemas.js'
+import { bytes, count, labels, shortText, spec } from '../schemas.js'
 import type { PushOptions, StoredImage } from './stored-images.js'
 
 /** The files and settings from which `images.build` makes an image. */
@@ -143,7 +143,6 @@ export const imageMethods = {
     params: v.strictObject({ spec, explain: v.exactOptional(v.literal(true)), held: v.exactOptional(v.literal(true)) }),
     result: returns<ServiceSpec & { readonly warnings?: readonly string[] }>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 3,
@@ -153,15 +152,12 @@ export const imageMethods = {
     params: v.strictObject({ ref: shortText, image: shortText, tenant: v.exactOptional(shortText) }),
     result: returns<Credentials | null>(),
     effect: 'read',
-    stale: 'refused',
     access: 'agents',
     keyRole: 'none',
     level: 3,
   }),
   'images.progress': defineMethod({
     params: v.strictObject({ ref: shortText, image: shortText, words: shortText, tenant: v.exactOptional(shortText) }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['ref'],
     access: 'agents',
     keyRole: 'none',
@@ -176,7 +172,6 @@ export const imageMethods = {
       store: v.exactOptional(v.literal(true)),
     }),
     result: returns<Pick<BuiltImage, 'node' | 'nodeName'> & { readonly build: string }>(),
-    effect: 'write',
     target: [],
     access: 'operators',
     keyRole: 'deployer',
@@ -186,7 +181,6 @@ export const imageMethods = {
   'builds.feed': defineMethod({
     params: v.strictObject({ ...ofBuild, offset: count, data: bytes }),
     result: returns<boolean>(),
-    effect: 'write',
     target: ['build'],
     access: 'operators',
     keyRole: 'deployer',
@@ -197,15 +191,12 @@ export const imageMethods = {
     params: v.strictObject({ ...ofBuild, from: count }),
     result: returns<BuildOutput>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 3,
   }),
   'builds.end': defineMethod({
     params: v.strictObject(ofBuild),
-    result: returns<null>(),
-    effect: 'write',
     target: ['build'],
     access: 'operators',
     keyRole: 'deployer',
@@ -215,7 +206,6 @@ export const imageMethods = {
   'registries.login': defineMethod({
     params: v.strictObject({ registry: shortText, username: shortText, password }),
     result: returns<Registry & { readonly unchecked?: string; readonly warning?: string }>(),
-    effect: 'write',
     target: ['registry'],
     access: 'operators',
     keyRole: 'admin',
@@ -224,15 +214,12 @@ export const imageMethods = {
   }),
   'registries.logout': defineMethod({
     params: v.strictObject({ registry: shortText }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['registry'],
     access: 'operators',
     keyRole: 'admin',
     level: 3,
   }),
   'registries.list': defineMethod({
-    params: nothing,
     result: returns<List<Registry>>(),
     effect: 'read',
     stale: 'marked',

@@ -117,7 +117,6 @@ export const payloadMethods = {
   'secrets.create': defineMethod({
     params: newPayload,
     result: returns<Secret>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
@@ -138,7 +137,6 @@ export const payloadMethods = {
     params: v.strictObject({ ref, data: bytes }),
     result: returns<boolean>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 3,
@@ -157,7 +155,6 @@ export const payloadMethods = {
   'secrets.update': defineMethod({
     params: labelChange,
     result: returns<Secret>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -165,8 +162,6 @@ export const payloadMethods = {
   }),
   'secrets.remove': defineMethod({
     params: byRef,
-    result: returns<null>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -175,7 +170,6 @@ export const payloadMethods = {
   'configs.create': defineMethod({
     params: newPayload,
     result: returns<Config>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
@@ -204,7 +198,6 @@ export const payloadMethods = {
   'configs.update': defineMethod({
     params: labelChange,
     result: returns<Config>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',
@@ -212,8 +205,6 @@ export const payloadMethods = {
   }),
   'configs.remove': defineMethod({
     params: byRef,
-    result: returns<null>(),
-    effect: 'write',
     target: ['ref'],
     access: 'operators',
     keyRole: 'deployer',

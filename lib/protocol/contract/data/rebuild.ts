@@ -9,7 +9,7 @@ import type { ServiceRef } from '../../../model/service-ref.js'
 import type { WarningOptions } from '../../../model/warning.js'
 import type { Call, WarningCall } from '../call.js'
 import { defineMethod, returns } from '../define.js'
-import { nothing, shortText } from '../schemas.js'
+import { shortText } from '../schemas.js'
 import type { RunSource } from './off-site.js'
 import type { ImportCall, VolumeTransfer } from './transfers.js'
 
@@ -115,10 +115,8 @@ const archive = v.strictObject({ binding: v.string(), nodeName: v.string(), size
 export const rebuildMethods = {
   'rebuild.status': defineMethod({
     ...forAdmins,
-    params: nothing,
     result: returns<RebuildStatus | null>(),
     effect: 'read',
-    stale: 'refused',
   }),
   /** Plans where the data goes. `archives` lists all volume archives in the backup. */
   'rebuild.plan': defineMethod({
@@ -126,14 +124,11 @@ export const rebuildMethods = {
     params: v.strictObject({ archives: v.array(archive) }),
     result: returns<RebuildPlan>(),
     effect: 'read',
-    stale: 'refused',
   }),
   /** Without `service`, ends the rehearsal. */
   'rebuild.start': defineMethod({
     ...forAdmins,
     params: v.strictObject({ service: v.optional(shortText) }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['service'],
   }),
 }

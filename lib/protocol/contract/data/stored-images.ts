@@ -6,7 +6,7 @@
 import * as v from 'valibot'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
-import { count, nothing, shortText } from '../schemas.js'
+import { count, shortText } from '../schemas.js'
 import { blobDigest, type TransferOptions, writeBytesMax } from './blobs.js'
 
 /** A name in the built-in registry. */
@@ -44,9 +44,7 @@ export const storedImageMethods = {
   /** Rejects a platform that no node runs, before anything is sent. */
   'images.fit': defineMethod({
     params: v.strictObject({ name: shortText, platform: shortText }),
-    result: returns<null>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 5,
@@ -55,14 +53,12 @@ export const storedImageMethods = {
   'images.store': defineMethod({
     params: v.strictObject({ name: shortText, digest: blobDigest, isBuilt: v.boolean() }),
     result: returns<StoredImage>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
     level: 5,
   }),
   'images.list': defineMethod({
-    params: nothing,
     result: returns<List<StoredImage>>(),
     effect: 'read',
     stale: 'marked',
@@ -73,8 +69,6 @@ export const storedImageMethods = {
   }),
   'images.remove': defineMethod({
     params: v.strictObject({ name: shortText, force: v.boolean() }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
@@ -90,7 +84,6 @@ export const storedImageMethods = {
       length: v.pipe(count, v.maxValue(writeBytesMax)),
     }),
     result: returns<number | null>(),
-    effect: 'write',
     target: ['build'],
     audit: 'refusals',
     access: 'operators',

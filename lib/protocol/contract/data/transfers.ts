@@ -11,7 +11,7 @@ import type { WarningListener } from '../../../model/warning.js'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
-import { nothing, shortText } from '../schemas.js'
+import { shortText } from '../schemas.js'
 
 /** A move, a copy or a restore. */
 export interface VolumeTransfer {
@@ -226,7 +226,6 @@ export const transferMethods = {
     ...forDeployers,
     params: v.strictObject({ name, to: optionalText, forExport: v.boolean(), pin: v.optional(v.boolean()) }),
     result: returns<VolumeTransfer | null>(),
-    effect: 'write',
     target: ['name'],
   }),
   /** Begins to move all data off the node, in every namespace. The response has the moves that are under way. */
@@ -235,7 +234,6 @@ export const transferMethods = {
     keyRole: 'clusterAdmin',
     params: v.strictObject({ node: shortText }),
     result: returns<readonly VolumeTransfer[]>(),
-    effect: 'write',
     target: ['node'],
   }),
   'volumes.transfer': defineMethod({
@@ -243,11 +241,9 @@ export const transferMethods = {
     params: v.strictObject({ id: shortText }),
     result: returns<VolumeTransfer>(),
     effect: 'read',
-    stale: 'refused',
   }),
   'volumes.transfers': defineMethod({
     ...forDeployers,
-    params: nothing,
     result: returns<List<VolumeTransfer>>(),
     effect: 'read',
     stale: 'marked',
@@ -262,16 +258,12 @@ export const transferMethods = {
   'volumes.discard': defineMethod({
     ...forDeployers,
     params: v.strictObject({ id: shortText }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['id'],
   }),
   'volumes.pin': defineMethod({
     ...forDeployers,
     level: 8,
     params: v.strictObject({ id: shortText, isPinned: v.boolean() }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['id'],
   }),
   /** Frames with the pieces of a tar archive. */
@@ -285,7 +277,6 @@ export const transferMethods = {
     ...forDeployers,
     params: v.strictObject({ name, to: optionalText, force: v.boolean() }),
     result: returns<string>(),
-    effect: 'write',
     target: ['name'],
   }),
   /** Streams a description of the data that the upload already has. The offsets of `volumes.feed` then start at 0. */
@@ -294,8 +285,6 @@ export const transferMethods = {
   'volumes.feed': defineMethod({
     ...forDeployers,
     params: v.strictObject({ id: shortText, offset: v.pipe(v.number(), v.safeInteger()), data: bytesUpTo(feedBytesMax) }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['id'],
     audit: 'refusals',
   }),
@@ -307,7 +296,6 @@ export const transferMethods = {
     params: v.strictObject({ ref: shortText, id: shortText, pass: v.optional(v.number()) }),
     result: returns<boolean>(),
     effect: 'read',
-    stale: 'refused',
     access: 'agents',
     keyRole: 'none',
     level: 5,

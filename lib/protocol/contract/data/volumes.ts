@@ -140,7 +140,6 @@ export const volumeMethods = {
     }),
     result: returns<{ readonly items: readonly DataFate[] }>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 8,
@@ -158,7 +157,6 @@ export const volumeMethods = {
     params: v.strictObject({ name, force: v.boolean() }),
     /** Set if an unbound volume was deleted on several nodes. */
     result: returns<{ readonly nodes: readonly string[] } | null>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
@@ -168,7 +166,6 @@ export const volumeMethods = {
   'volumes.acceptEmpty': defineMethod({
     params: v.strictObject({ specs: v.array(spec) }),
     result: returns<{ readonly items: readonly string[] }>(),
-    effect: 'write',
     target: { of: ({ specs }) => specs.map((spec) => spec?.name).sort() },
     access: 'operators',
     keyRole: 'deployer',
@@ -177,9 +174,7 @@ export const volumeMethods = {
   /** Refused if one of the volumes could not be deleted once its services are gone. `isEverywhere`: any node may have one. */
   'volumes.checkRemoval': defineMethod({
     params: v.strictObject({ names: v.array(name), isEverywhere: v.boolean() }),
-    result: returns<null>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 8,
@@ -187,7 +182,6 @@ export const volumeMethods = {
   'volumes.bind': defineMethod({
     params: v.strictObject({ name, node: shortText, empty: v.boolean() }),
     result: returns<Volume>(),
-    effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
@@ -196,8 +190,6 @@ export const volumeMethods = {
   /** Binds the data of services that are about to be created one by one. */
   'volumes.reserve': defineMethod({
     params: v.strictObject({ specs: v.array(spec) }),
-    result: returns<null>(),
-    effect: 'write',
     target: { of: ({ specs }) => specs.map((spec) => spec?.name).sort() },
     access: 'operators',
     keyRole: 'deployer',
@@ -208,7 +200,6 @@ export const volumeMethods = {
     params: v.strictObject({ names: v.pipe(v.array(name), v.maxLength(256)) }),
     result: returns<boolean>(),
     effect: 'read',
-    stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
     level: 8,
@@ -216,8 +207,6 @@ export const volumeMethods = {
   /** Called by the node `ref` about the sent files of one of its tasks. */
   'files.report': defineMethod({
     params: v.strictObject({ ref: shortText, task: shortText, report: filesReport }),
-    result: returns<null>(),
-    effect: 'write',
     target: ['task'],
     access: 'agents',
     keyRole: 'none',
@@ -228,7 +217,6 @@ export const volumeMethods = {
   'volumes.admit': defineMethod({
     params: v.strictObject({ ref: shortText, task: shortText, imagePaths: v.array(name) }),
     result: returns<Admission>(),
-    effect: 'write',
     target: ['task'],
     access: 'agents',
     keyRole: 'none',

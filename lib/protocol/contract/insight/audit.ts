@@ -58,8 +58,6 @@ export const auditMethods = {
   /** A manager reports the calls that it has refused. */
   'audit.report': defineMethod({
     params: v.strictObject({ entries: v.array(entry) }),
-    result: returns<null>(),
-    effect: 'write',
     target: [],
     access: 'managers',
     keyRole: 'none',

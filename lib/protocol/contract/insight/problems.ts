@@ -6,7 +6,6 @@
 import * as v from 'valibot'
 import type { Call } from '../call.js'
 import { defineMethod, returns } from '../define.js'
-import { nothing } from '../schemas.js'
 
 /** One cause of trouble. A dead node is one problem, however many tasks it had. */
 export interface Problem {
@@ -155,30 +154,23 @@ export const problemMethods = {
       secret: v.optional(v.pipe(v.string(secretMessage), v.minLength(1, secretMessage), v.maxLength(1_024, secretMessage))),
     }),
     result: returns<Webhook>(),
-    effect: 'write',
     target: [],
     hidden: 'url',
     ...adminOnly,
   }),
   'webhook.get': defineMethod({
-    params: nothing,
     result: returns<Webhook | null>(),
     effect: 'read',
-    stale: 'refused',
     ...adminOnly,
   }),
   'webhook.test': defineMethod({
-    params: nothing,
-    result: returns<null>(),
-    effect: 'write',
     target: [],
     audit: 'always',
     ...adminOnly,
   }),
-  'webhook.remove': defineMethod({ params: nothing, result: returns<null>(), effect: 'write', target: [], ...adminOnly }),
+  'webhook.remove': defineMethod({ target: [], ...adminOnly }),
   /** Managers without a leader query each other, so that only one of them reports the lost quorum to the webhook. */
   'webhook.alarm': defineMethod({
-    params: nothing,
     result: returns<AlarmState>(),
     effect: 'read',
     stale: 'always',
