@@ -1,6 +1,9 @@
 /** The longest delay that Node's timers support. A timer with a longer delay fires at once. */
 export const timerMaxMs = 2 ** 31 - 1
 
+export const hourMs = 3_600_000
+export const dayMs = 86_400_000
+
 /**
  * The key under which the key-value client (`kv`) exposes the clock of its timeouts to the adapters. It is a global symbol,
  * because a bundler may load two copies of this module.

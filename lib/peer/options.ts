@@ -2,6 +2,7 @@
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { abortable } from '../base/async/abort.js'
+import { dayMs } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import type { Logger } from '../base/logger.js'
@@ -318,7 +319,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     drivers,
     machines: checkMachines(options.machines === undefined ? {} : options.machines),
     keepTasks: options.keepTasks === true && dir !== undefined,
-    logs: { keepMs: options.logs?.keepMs ?? 7 * 24 * 3_600_000, bytesMax: options.logs?.bytesMax ?? 100 * 1024 ** 2 },
+    logs: { keepMs: options.logs?.keepMs ?? 7 * dayMs, bytesMax: options.logs?.bytesMax ?? 100 * 1024 ** 2 },
     logger: options.logger === undefined ? stderrLogger() : safeLogger(options.logger),
     dashboard: options.dashboard,
     monitoring: options.monitoring,

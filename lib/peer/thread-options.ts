@@ -1,3 +1,4 @@
+import { dayMs } from '../base/clock.js'
 import { invalidOption } from '../protocol/contract/call-options.js'
 
 /** Options for running a peer or a client in a worker thread. */
@@ -13,8 +14,6 @@ export interface ThreadOptions {
    */
   readonly hangMs?: number | undefined
 }
-
-const dayMs = 86_400_000
 
 /** Undefined without a thread. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function hangMsOf(o: ThreadOptions | undefined): number | undefined {

@@ -7,6 +7,7 @@
  */
 
 import { assert } from '../../base/assert.js'
+import { sumBy } from '../../base/values/sum.js'
 import type { PayloadKind } from '../../model/data/payload.js'
 import { levelOf } from '../../model/level.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
@@ -238,7 +239,7 @@ function payloadsNeeded(view: StoreView, node: string): Readonly<Record<PayloadK
 }
 
 function sizeOf(payloads: readonly AssignedPayload[]): number {
-  return payloads.reduce((sum, { data }) => sum + (data?.length ?? 0), 0)
+  return sumBy(payloads, ({ data }) => data?.length ?? 0)
 }
 
 function specToSend(view: StoreView, task: Task, spec: ResolvedServiceSpec): Pick<AssignedTask, 'spec' | 'labelled'> {

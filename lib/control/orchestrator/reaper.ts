@@ -3,7 +3,7 @@
  * policy still counts are kept. Source: SwarmKit's task reaper and its 24-hour orphan rule.
  */
 
-import { earlier } from '../../base/clock.js'
+import { dayMs, earlier } from '../../base/clock.js'
 import { defaultClusterSettings } from '../../model/cluster.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import { isTerminal, settledMs, type Task } from '../../model/tasks/task.js'
@@ -19,7 +19,7 @@ import { type Slot, slotAt, slotsOf } from './slots.js'
 import { isMeantToRun, isOver } from './task-predicates.js'
 
 /** Tasks become orphaned when their node has been down this long. Source: SwarmKit's defaultNodeDownPeriod. */
-export const orphanAfterMs = 24 * 60 * 60_000
+export const orphanAfterMs = dayMs
 /** The leader must also have missed the node this long on its monotonic clock, because a wall clock can jump ahead. */
 export const missedForMs = 60 * 60_000
 

@@ -3,6 +3,7 @@
  * Source: SwarmKit's replicated/slot.go, and the preference of Kubernetes' ReplicaSets for old pods.
  */
 
+import { sumBy } from '../../base/values/sum.js'
 import { defaultClusterSettings } from '../../model/cluster.js'
 import type { Service } from '../../model/spec/service.js'
 import { assumedReportAgeMs, awaitsReport } from '../../model/tasks/reports.js'
@@ -76,8 +77,7 @@ export function reportWaitOf(ranking: TaskRanking): { readonly untilMs: number; 
   const { heartbeatMs, graceFactor } = view.cluster?.settings ?? defaultClusterSettings
   const untilMs = sinceMs + Math.max(heartbeatMs * graceFactor, givesUpData(ranking) ? reportWaitWithDataMs : 0)
   const running = [...view.runningOfService(service.id)].filter(([node]) => view.node(node)?.state !== 'down')
-  if (nowMs >= untilMs || running.length < 2 || running.reduce((sum, [, count]) => sum + count, 0) <= spec.mode.replicas)
-    return undefined
+  if (nowMs >= untilMs || running.length < 2 || sumBy(running, ([, count]) => count) <= spec.mode.replicas) return undefined
   for (const [node] of running.filter(([id]) => isLate(ranking, id))) {
     const task = [...view.tasksOfNode(node)].find((each) => each.service === service.id && isServing(each))
     const uncertainty = task && (ranking.uncertaintyOf(task) ?? nodeUnreported)

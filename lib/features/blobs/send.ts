@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { notifyListener } from '../../base/user-code.js'
+import { sum } from '../../base/values/sum.js'
 import type { MethodParams, MethodResult } from '../../protocol/contract/control.js'
 import { type TransferOptions, writeBytesMax } from '../../protocol/contract/data/blobs.js'
 import { pieceBytes } from './pieces.js'
@@ -124,8 +125,4 @@ async function write(call: BlobCaller, source: UploadSource, offset: number, len
 
 function interrupted(message: string): SkeinError {
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'interrupted' })
-}
-
-function sum(numbers: Iterable<number>): number {
-  return [...numbers].reduce((a, b) => a + b, 0)
 }

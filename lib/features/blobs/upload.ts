@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { sumBy } from '../../base/values/sum.js'
 import type { ClientCalls } from '../../control/client/calls.js'
 import type { Call } from '../../protocol/contract/call.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -50,7 +51,7 @@ export async function readUpload(source: Source, options: FolderOptions, signal?
       digest,
       packedBytes,
       isDirectory: folder.entries[0]?.type === 'directory',
-      sizeBytes: files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+      sizeBytes: sumBy(files, ({ sizeBytes }) => sizeBytes),
       count: files.length,
       isEmpty: files.every(({ path }) => /\/\.(?:gitkeep|gitignore|keep|skeinignore)$/.test(path)),
     }

@@ -12,6 +12,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { setImmediate } from '../../base/timers.js'
+import { sumBy } from '../../base/values/sum.js'
 import {
   batchBytes,
   batchOpsMax,
@@ -221,7 +222,7 @@ export class CacheBatcher {
 
   #dropSettled(): void {
     this.#waiting = this.#waiting.filter(({ isSettled }) => !isSettled)
-    this.#waitingBytes = this.#waiting.reduce((sum, { op }) => sum + bytesOf(op), 0)
+    this.#waitingBytes = sumBy(this.#waiting, ({ op }) => bytesOf(op))
   }
 }
 

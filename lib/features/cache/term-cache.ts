@@ -1,6 +1,7 @@
 /** The leader's whole cache for one Raft term: a cache for each namespace, all sharing one memory limit. Pure. */
 
 import { fairCap } from '../../base/fair-cap.js'
+import { sum } from '../../base/values/sum.js'
 import type { CacheBatch, CacheResponse } from '../../model/apps/cache.js'
 import { inNamespace, type NamespaceRef } from '../../model/tenants/namespace.js'
 import type { CacheUsage } from '../../protocol/contract/apps/cache.js'
@@ -67,7 +68,7 @@ export class TermCache {
     const sizes = () => caches.map(({ entries }) => entries.sizeBytes)
     const cap = fairCap(sizes(), bytesMax)
     for (const cache of caches) cache.trim(cap)
-    this.#sizeBytes = sizes().reduce((sum, size) => sum + size, 0)
+    this.#sizeBytes = sum(sizes())
   }
 
   *#sweepAll(): Generator<void> {

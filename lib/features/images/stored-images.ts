@@ -4,6 +4,7 @@
  */
 import { buffer } from 'node:stream/consumers'
 import { SkeinError } from '../../base/errors.js'
+import { sumBy } from '../../base/values/sum.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { type CommandWriter, withoutDeployFence } from '../../control/manager/api/writer.js'
 import type { ImageTag } from '../../model/data/blob.js'
@@ -80,7 +81,7 @@ function present(view: StoreView, tag: ImageTag): StoredImage {
     ...inNamespace(namespace),
     digest,
     platform: blobs[0]?.image?.platform ?? '',
-    sizeBytes: blobs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+    sizeBytes: sumBy(blobs, ({ sizeBytes }) => sizeBytes),
     copies: blobs.length === 0 ? 0 : Math.min(...blobs.map((blob) => liveHolders(view, blob).length)),
     services: usersOf(view, tag),
     updatedAt: new Date(updatedAtMs),

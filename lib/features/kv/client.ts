@@ -13,6 +13,7 @@ import { copyInput } from '../../base/copy.js'
 import { SkeinError } from '../../base/errors.js'
 import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
+import { sumBy } from '../../base/values/sum.js'
 import type { ClientDeps } from '../../control/client/calls.js'
 import { roundUpMs, transactionBytesMax, transactionItemsMax } from '../../model/apps/kv.js'
 import { numberedIds } from '../../model/apps/put-run.js'
@@ -164,7 +165,7 @@ function itemsOf<T>(what: 'checks' | 'writes', items: readonly T[]): readonly T[
 }
 
 function rejectTooLarge(items: readonly Pick<WireWrite, 'key' | 'value'>[]): void {
-  const size = items.reduce((sum, { key, value }) => sum + Buffer.byteLength(key) + (value?.length ?? 0), 0)
+  const size = sumBy(items, ({ key, value }) => Buffer.byteLength(key) + (value?.length ?? 0))
   if (size <= transactionBytesMax) return
   const message = `kv.transaction: ${size} bytes of keys and values, at most ${transactionBytesMax}; split it into several transactions`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'transaction', size, limit: transactionBytesMax })

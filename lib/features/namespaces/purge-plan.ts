@@ -3,6 +3,7 @@
  * the purge must wait for. Pure.
  */
 
+import { dayMs } from '../../base/clock.js'
 import { nameKey } from '../../model/apps/lease.js'
 import { jobStates } from '../../model/apps/queue.js'
 import { loginScopeOf } from '../../model/data/image.js'
@@ -124,7 +125,7 @@ export function nextPurgeOps(view: StoreView, namespace: string, wallMs: number)
 }
 
 /** How long a purge waits for data on a node that is down. The cluster waits equally long for that node's tasks. */
-const dataAwaitedMs = 24 * 3_600_000
+const dataAwaitedMs = dayMs
 
 /** True if a purge forgets the data on this node, because no engine will delete it. */
 export function isDataAbandoned(view: StoreView, id: string, nowMs: number): boolean {

@@ -3,6 +3,7 @@
  * survives the failure of the managers involved.
  */
 
+import { hourMs } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { StoredEvent } from '../../model/event.js'
@@ -10,7 +11,6 @@ import { levelOf } from '../../model/level.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
 const failover = { kind: 'leader', action: 'failed-over', detail: 'elected without a handover' } as const
-const hourMs = 3_600_000
 
 /**
  * A leader that shuts down gracefully transfers its leadership, and its successor skips the pre-vote (Raft thesis §3.10). So a

@@ -3,6 +3,7 @@
  * keeps dying. A slot is one replica, such as `web.2`, across its successive tasks. Pure.
  */
 
+import { dayMs } from '../../base/clock.js'
 import {
   crashOf,
   type FoundProblem,
@@ -20,7 +21,6 @@ import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { hasCrashed, isServer, slotsRead } from './slot-problems.js'
 
-const dayMs = 86_400_000
 /** For one slot, so that a large service is not listed for its size. The default task history holds five. */
 const crashesMin = 3
 

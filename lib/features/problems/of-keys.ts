@@ -1,12 +1,13 @@
 /** Finds the access keys that are in use and about to expire. Pure. */
 
+import { dayMs } from '../../base/clock.js'
 import type { FoundProblem, ProblemContext } from '../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered } from '../../control/manager/problem-outcome.js'
 import { formatRoundedDuration } from '../../model/nodes/host-measures.js'
 import { holderOf, labelOfKey } from '../../model/tenants/access-key.js'
 
 /** Both how early the problem is listed, and how recent the key's last use must be. It covers a weekly pipeline. */
-const weekMs = 7 * 86_400_000
+const weekMs = 7 * dayMs
 /** A key with a shorter lifetime is meant to expire soon, and would be listed for most of it. */
 const lifetimeMsMin = 2 * weekMs
 

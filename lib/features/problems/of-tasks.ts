@@ -3,6 +3,7 @@
  * A slot is one replica, such as `web.2`, across its successive tasks. Pure.
  */
 
+import { sum } from '../../base/values/sum.js'
 import {
   crashOf,
   type FoundProblem,
@@ -58,7 +59,7 @@ export function tasksProblem(
   const away = awayTasks(context, service, nodes)
   const notReady = presented.running - (presented.ready ?? presented.running)
   const unready = Math.max(notReady, slotProblems.filter(({ kind }) => kind === 'unhealthy').length)
-  const running = [...view.runningOfService(service.id).values()].reduce((sum, count) => sum + count, 0) - away.count
+  const running = sum(view.runningOfService(service.id).values()) - away.count
   const isShort = isJob || running + finished < desired
   const isDown = !isJob && desired > finished && running + away.mayServe <= notReady
   const counts = ({ kind, sinceMs = nowMs, task, isOnTrial }: SlotProblem): boolean => {

@@ -3,6 +3,7 @@ import { types } from 'node:util'
 import * as v from 'valibot'
 import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
+import { sumBy } from '../../base/values/sum.js'
 import { packData } from '../../base/wire/app-data.js'
 import { leadingMarkMessage, losesLeadingMark } from '../../base/wire/leading-mark.js'
 import { roundUpMs } from '../../model/apps/kv.js'
@@ -111,7 +112,7 @@ export interface RequestWeight {
 
 export function weightOfKeys(keys: KeyChanges | undefined): RequestWeight {
   const all = keys === undefined ? [] : [...keys.checks, ...keys.writes]
-  return { items: all.length, bytes: all.reduce((sum, { key, value }) => sum + Buffer.byteLength(key) + (value?.length ?? 0), 0) }
+  return { items: all.length, bytes: sumBy(all, ({ key, value }) => Buffer.byteLength(key) + (value?.length ?? 0)) }
 }
 
 export function bytesOfJob([id, data, , , group]: NewJob): number {

@@ -1,5 +1,6 @@
 import { abortable } from '../../base/async/abort.js'
 import { anySignal } from '../../base/async/any-signal.js'
+import { hourMs } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
@@ -47,7 +48,6 @@ interface Failure {
   readonly versions: string
 }
 
-const hourMs = 3_600_000
 const orderMs = 120_000
 const dnsDefaults = { timeoutMs: 120_000, waitMs: 30_000 }
 /**

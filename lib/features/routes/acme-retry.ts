@@ -1,6 +1,7 @@
 /** The backoff for failed ACME certificate orders. Pure. */
+import { dayMs, hourMs } from '../../base/clock.js'
 
-const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
+const minuteMs = 60_000
 /**
  * The pauses after the first failures; each later pause is a day. Public authorities allow only a few failed validations per name
  * and hour, and Let's Encrypt pauses a name that goes on failing more often than daily.

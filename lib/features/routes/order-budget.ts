@@ -2,9 +2,10 @@
  * Rate-limits each namespace's ACME certificate orders with a sliding window, because all namespaces share one account. The
  * counts are in memory, so a new leader starts from zero. Pure.
  */
+import { hourMs } from '../../base/clock.js'
 
 /** The period of Let's Encrypt's limit on new orders. */
-const orderWindowMs = 3 * 3_600_000
+const orderWindowMs = 3 * hourMs
 
 export class AcmeOrderBudget {
   /** The times of each namespace's latest orders, oldest first. */

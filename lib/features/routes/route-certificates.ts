@@ -1,12 +1,13 @@
 /** The state of each certificate that a route needs. Events, gauges and `doctor` all report it. Pure. */
 
+import { dayMs } from '../../base/clock.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import { allRoutes, pemOf } from '../../protocol/store/resources/service/http-routes.js'
 import { type CertificateDeps, type CertificateValidity, readValidity } from './certificates.js'
 
 /** How early a certificate from a secret is reported as expiring. A person has to renew it, which may take days. */
-const secretWarningMs = 14 * 86_400_000
+const secretWarningMs = 14 * dayMs
 
 export interface EvaluatedCertificate extends RouteCertificate {
   /** When the state next changes by time alone. */

@@ -4,6 +4,7 @@
  */
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { sumBy } from '../../base/values/sum.js'
 import { isRunOf, oneOffLabel } from '../../model/spec/one-off.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { type InNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
@@ -74,7 +75,7 @@ function noneForViewer(error: unknown): List<never> {
 }
 
 function summaryOf(name: string, services: readonly Service[]): StackSummary {
-  const sum = (countOf: (service: Service) => number): number => services.reduce((total, each) => total + countOf(each), 0)
+  const sum = (countOf: (service: Service) => number): number => sumBy(services, countOf)
   return { name, services: byName(services), running: sum(({ running }) => running), desired: sum(expectedToRun) }
 }
 

@@ -6,6 +6,7 @@
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { fairCap } from '../../base/fair-cap.js'
+import { sum, sumBy } from '../../base/values/sum.js'
 import { scanMessagePack } from '../../base/wire/scan.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
@@ -99,7 +100,7 @@ export class TopicRelays implements Backlogs<RelayLabel, RelayedMessage> {
     const { relay } = this.#of(namespace)
     const before = relay.recent.bufferedBytes
     // Never trim below the size of this batch, because no subscriber has had the chance to fetch it yet.
-    const batchBytes = params.messages.reduce((sum, message) => sum + backlogBytesOf(message), 0)
+    const batchBytes = sumBy(params.messages, backlogBytesOf)
     relay.send(params)
     relay.recent.trim(Math.max(batchBytes, quotaOf(view, namespace, 'topicBytes') ?? 0))
     this.#tenantsBytes += relay.recent.bufferedBytes - before
@@ -159,7 +160,7 @@ export class TopicRelays implements Backlogs<RelayLabel, RelayedMessage> {
     const sizes = () => backlogs.map(({ bufferedBytes }) => bufferedBytes)
     const cap = fairCap(sizes(), tenantsBacklogBytesMax)
     for (const backlog of backlogs) backlog.trim(cap)
-    this.#tenantsBytes = sizes().reduce((sum, size) => sum + size, 0)
+    this.#tenantsBytes = sum(sizes())
   }
 }
 

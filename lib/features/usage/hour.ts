@@ -3,6 +3,7 @@
  * 10-second interval.
  */
 
+import { sumBy } from '../../base/values/sum.js'
 import { addKnown, definedFields } from '../../model/tasks/usage.js'
 import type { UsagePoint } from '../../protocol/contract/insight/usage.js'
 
@@ -71,14 +72,14 @@ export function sumMetrics(all: readonly StepMetrics[]): StepMetrics {
   const timed = all.filter(({ latencyMs }) => latencyMs !== undefined)
   // A request may end in a later step than it arrived in, and must still count.
   const weightOf = ({ requestsPerSecond }: StepMetrics): number => requestsPerSecond || 1_000 / stepMs
-  const weight = timed.reduce((total, each) => total + weightOf(each), 0)
+  const weight = sumBy(timed, weightOf)
   return definedFields({
     cpus: sum('cpus'),
     memoryBytes: sum('memoryBytes'),
     requestsPerSecond: sum('requestsPerSecond'),
     errorsPerSecond: sum('errorsPerSecond'),
     ...(timed.length > 0 && {
-      latencyMs: timed.reduce((total, each) => total + (each.latencyMs ?? 0) * weightOf(each), 0) / weight,
+      latencyMs: sumBy(timed, (each) => (each.latencyMs ?? 0) * weightOf(each)) / weight,
       latencyP95Ms: Math.max(...timed.map(({ latencyP95Ms = 0 }) => latencyP95Ms)),
     }),
   })

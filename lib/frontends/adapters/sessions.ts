@@ -1,5 +1,6 @@
 /** Stores HTTP sessions as expiring keys in the cluster's key-value store, for the Express and Fastify adapters. */
 
+import { dayMs } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { realTimers } from '../../base/timers.js'
 import { ttlMsMax } from '../../model/apps/kv.js'
@@ -21,7 +22,7 @@ export class StoredSessions {
     checkArguments('sessionStore', cluster, 'kv', options, ['ttlMs'])
     checkIntegerOption('sessionStore', 'ttlMs', options.ttlMs, ttlMsMax)
     this.#keys = new KeySpace(cluster.kv, options.prefix ?? 'session/', options.deadlineMs)
-    this.#ttlMs = options.ttlMs ?? 24 * 3_600_000
+    this.#ttlMs = options.ttlMs ?? dayMs
   }
 
   recordOf(id: string, session: unknown): SessionRecord {

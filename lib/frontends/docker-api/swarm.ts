@@ -1,6 +1,8 @@
 /** The Docker API's `/swarm` and `/info` routes, which present the whole cluster as one engine that is a Swarm manager. */
 import { release } from 'node:os'
+import { dayMs } from '../../base/clock.js'
 import { isOneOf } from '../../base/errors.js'
+import { sumBy } from '../../base/values/sum.js'
 import { defaultClusterSettings } from '../../model/cluster.js'
 import type { NodeRole } from '../../model/nodes/node.js'
 import type { Call } from '../../protocol/contract/call.js'
@@ -19,7 +21,7 @@ const swarmSpec = {
   Orchestration: { TaskHistoryRetentionLimit: defaultClusterSettings.taskHistory },
   Raft: { SnapshotInterval: 10_000, KeepOldSnapshots: 0, ElectionTick: 10, HeartbeatTick: 1 },
   Dispatcher: { HeartbeatPeriod: defaultClusterSettings.heartbeatMs * nanosInMs },
-  CAConfig: { NodeCertExpiry: 90 * 86_400_000 * nanosInMs },
+  CAConfig: { NodeCertExpiry: 90 * dayMs * nanosInMs },
   TaskDefaults: {},
   EncryptionConfig: { AutoLockManagers: false },
 }
@@ -62,7 +64,7 @@ export function swarmRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
     const self = nodes.items.find(({ id }) => id === selfId)
     const { Architecture, OS } = platformOf({ description: self?.description })
     const managers = nodes.items.filter(({ role }) => role === 'manager')
-    const running = services.items.reduce((sum, service) => sum + service.running, 0)
+    const running = sumBy(services.items, (service) => service.running)
     const total = (amount: 'cpuNanos' | 'memoryBytes'): number =>
       nodes.items.reduce(
         (sum: number, node: Node) => sum + (node.state === 'down' ? 0 : (node.description?.resources[amount] ?? 0)),

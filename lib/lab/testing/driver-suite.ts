@@ -3,6 +3,7 @@
  * for one task.
  */
 import { setImmediate } from '../../base/timers.js'
+import { sumBy } from '../../base/values/sum.js'
 import type { Mount } from '../../model/data/mount.js'
 import { type DriverAbility, driverAbilities } from '../../model/nodes/driver-abilities.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
@@ -251,7 +252,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     await unit.start(neverAborted)
     t.equal((await unit.wait()).code, 0)
     const retained = await linesOf(unit)
-    const retainedBytes = retained.reduce((sum, { text }) => sum + Buffer.byteLength(text), 0)
+    const retainedBytes = sumBy(retained, ({ text }) => Buffer.byteLength(text))
     t.ok(retained.length > 0, 'some lines are kept')
     t.ok(retainedBytes <= suite.logBytesMax, `within the bound, got ${retainedBytes} of ${suite.logBytesMax}`)
     t.ok(retained.at(-1)?.text.length === lineBytes, 'the last line is whole')

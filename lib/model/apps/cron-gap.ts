@@ -1,6 +1,6 @@
 /** Finds the gaps that daylight saving leaves in local time. Pure. */
+import { dayMs } from '../../base/clock.js'
 
-const dayMs = 86_400_000
 const formats = new Map<string, Intl.DateTimeFormat>()
 
 /** Local time minus UTC, in milliseconds. */

@@ -1,11 +1,13 @@
 /** The records of the key-value table, and the limits of its transactions and lifetimes. */
+
+import { dayMs } from '../../base/clock.js'
 import type { InNamespace } from '../tenants/namespace.js'
 
 /** The maximum number of checks, and of writes, in one transaction. Applying that many blocks a manager for a few milliseconds. */
 export const transactionItemsMax = 1_000
 /** All keys and values of one transaction. The rest of a command's 1.5 MiB is left for the operations. */
 export const transactionBytesMax = 1.25 * 1024 * 1024
-export const ttlMsMax = 365 * 24 * 3_600_000
+export const ttlMsMax = 365 * dayMs
 
 /** A replicated key with its value. */
 export interface KeyValue extends InNamespace {

@@ -3,6 +3,8 @@
  * process opens a lease, and queues for a name with a claim, which its ticket identifies. A granted claim gets a `fence`: a
  * fencing token that increases with each grant. "Level" means the cluster's feature level. See docs/concepts/internals/leases.md.
  */
+
+import { dayMs } from '../../base/clock.js'
 import { defaultNamespace, type InNamespace } from '../tenants/namespace.js'
 
 /** A process keeps its lease alive by renewing it with the leader. Everything that the process claimed ends with the lease. */
@@ -163,7 +165,7 @@ export function ticketKey({ namespace, ticket }: InNamespace & { readonly ticket
 
 /** A shorter lease would end during an ordinary garbage collection or election. */
 export const leaseMsMin = 500
-export const leaseMsMax = 24 * 3_600_000
+export const leaseMsMax = dayMs
 export const claimNameBytesMax = 256
 export const runErrorCharsMax = 200
 

@@ -2,6 +2,8 @@
  * The replicated records and limits of job queues. A worker takes a job under its lease, and the job's hold records that. The
  * hold's `turn` is the id of the request that took the job. See docs/concepts/internals/leases.md.
  */
+
+import { dayMs } from '../../base/clock.js'
 import type { InNamespace } from '../tenants/namespace.js'
 
 /** The feature level needed for cancelling and replacing jobs, rate limits, stack traces and late successes. */
@@ -147,12 +149,12 @@ export const jobsPerCommand = 1_000
 export const errorCharsMax = 500
 export const stackCharsMax = 2_000
 export const defaultRateWindowMs = 1_000
-export const delayMsMax = 365 * 24 * 3_600_000
+export const delayMsMax = 365 * dayMs
 
 /**
  * The default retention of finished jobs. Every manager uses it when applying the log, so changing it needs a new feature level.
  */
-export const defaultKeep = { keepCompleted: 10_000, keepDead: 10_000, keepMs: 24 * 3_600_000 } as const
+export const defaultKeep = { keepCompleted: 10_000, keepDead: 10_000, keepMs: dayMs } as const
 
 /** The whole numbers that each option takes. */
 export const queueOptionRanges = {

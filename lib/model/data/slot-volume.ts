@@ -7,6 +7,7 @@
  */
 
 import { createHash } from 'node:crypto'
+import { dayMs } from '../../base/clock.js'
 import { type Scoped, scopeOf } from '../tenants/scope.js'
 
 /** From this feature level on, the leader chooses these volumes, and retires them instead of deleting them. */
@@ -54,7 +55,7 @@ export interface VolumeRetirement {
   readonly diskBytes?: number
 }
 
-export const retiredRetentionMs = 7 * 86_400_000
+export const retiredRetentionMs = 7 * dayMs
 export const retiredPrefix = 'retired-'
 
 /** The paths come from a tenant's image, and are stored in the log. Further or longer ones are neither recorded nor retired. */

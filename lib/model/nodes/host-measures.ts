@@ -3,9 +3,10 @@
  * share them.
  */
 
+import { dayMs, hourMs } from '../../base/clock.js'
 import { formatMemory } from '../../base/text/size-text.js'
 
-const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
+const minuteMs = 60_000
 const mebibyte = 1024 ** 2
 
 /** A disk is stalled once a write has waited this long. A merely slow disk finishes several writes in that time. */

@@ -4,6 +4,7 @@
  * Source: SwarmKit's keymanager and libnetwork, where `keys[1]` is the primary.
  */
 import { assert } from '../../base/assert.js'
+import { hourMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 
 export interface ClusterKey {
@@ -31,7 +32,7 @@ export const keyBytes = 32
  * How long a key is the primary. This keeps a key far below NIST's limit of 2^32 packets. With a shorter period, an absent node
  * would miss more rotations.
  */
-export const rotationPeriodMs = 12 * 3_600_000
+export const rotationPeriodMs = 12 * hourMs
 
 /** The time between the rotations that follow a node's removal. Every live node must receive each rotation within this time. */
 export const removalPeriodMs = 30_000

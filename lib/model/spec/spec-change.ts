@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
+import { isObject } from '../../base/values/is-object.js'
 import { resolvedTaskFields } from './resolved-fields.js'
 import type { ResolvedServiceSpec } from './service.js'
 import type { FieldMetadata, TaskChange } from './spec-field.js'
@@ -36,8 +37,4 @@ export function comparisonOf(row: FieldMetadata, changes: readonly TaskChange[])
     return parts.every(({ name, isSame }) => isSame(a[name], b[name]))
   }
   return compare
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -4,6 +4,7 @@
  */
 
 import { posix } from 'node:path'
+import { dayMs } from '../../base/clock.js'
 import { releaseLevel } from '../../base/version.js'
 import type { MountBackup } from '../data/backup-mode.js'
 import { slotVolumesLevel } from '../data/slot-volume.js'
@@ -12,7 +13,6 @@ import { resolvedTaskFields } from './resolved-fields.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 import type { FieldMetadata } from './spec-field.js'
 import { specFields } from './spec-fields.js'
-import { dayMs } from './spec-values.js'
 
 /** The field that needs the highest level, such as `task.mounts.shared`. */
 export interface NewestField {

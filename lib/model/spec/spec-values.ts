@@ -1,5 +1,6 @@
 /** The schemas of values that several fields of a spec share, or that are too long for a row of `spec-fields`. */
 
+import { dayMs } from '../../base/clock.js'
 import { tmpfsOptionForm } from '../data/mount.js'
 import { integerInRange, listOf, mapOf, number, object, text, textMap, textOr } from '../validate.js'
 
@@ -23,7 +24,7 @@ export const proxyLabelsSchema = textMap(
   expectedLabelValue,
 )
 
-export const dayMs = 86_400_000
+export { dayMs }
 export const milliseconds = integerInRange(0, dayMs, 'milliseconds')
 export const someMilliseconds = integerInRange(1, dayMs, 'milliseconds')
 export const bytesFrom = (least: number) => integerInRange(least, Number.MAX_SAFE_INTEGER, 'bytes')

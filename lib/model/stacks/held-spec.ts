@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
+import { isObject } from '../../base/values/is-object.js'
 import type { ServiceSpec } from '../spec/service.js'
 
 export interface MergedSpec {
@@ -40,7 +41,3 @@ export function withChangesOnTop(held: ServiceSpec, before: ServiceSpec, now: Se
 
 /** These values are never merged field by field, because the mixture could be invalid. */
 const atomicPaths = ['task.localImage', 'task.health', 'task.ready']
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}

@@ -1,5 +1,6 @@
 /** An access key lets a client act with one role, in one namespace. */
 
+import { hourMs } from '../../base/clock.js'
 import { checkSchema, text } from '../validate.js'
 import { type InNamespace, namespaceOf } from './namespace.js'
 
@@ -80,7 +81,7 @@ export function idOfKey(fingerprint: string): string {
 
 /** The last use is recorded to the hour, so a key costs one write in that time. */
 export function hourOf(wallMs: number): number {
-  return Math.floor(wallMs / 3_600_000) * 3_600_000
+  return Math.floor(wallMs / hourMs) * hourMs
 }
 
 export function holderOf({ id, name, role, namespace, reachesAll }: AccessKeyRecord): KeyHolder {

@@ -3,9 +3,10 @@
  * needs. `change: 'keep'` means that changing it replaces no task, and `tenant: true` that any namespace may set it.
  */
 
+import { dayMs } from '../../base/clock.js'
 import { payloadNameSchema } from '../data/payload.js'
 import type { SpecFieldTable } from '../spec/spec-field.js'
-import { bytesFrom, dayMs, milliseconds, someMilliseconds } from '../spec/spec-values.js'
+import { bytesFrom, milliseconds, someMilliseconds } from '../spec/spec-values.js'
 import { flag, flagOr, integerInRange, listOf, mapOf, oneOf, refine, type Schema, text } from '../validate.js'
 import { isAddressRange } from './address-ranges.js'
 import { pathForm } from './http-route.js'

@@ -9,6 +9,7 @@
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac } from 'node:crypto'
 import { assert } from '../../base/assert.js'
+import { sumBy } from '../../base/values/sum.js'
 import { type Keyring, keyOf } from '../../model/nodes/keyring.js'
 import { ReplayWindow } from './replay-window.js'
 
@@ -110,7 +111,7 @@ export class PacketCipher {
 
   /** Keys derived and held for senders: three for each at most. */
   get keys(): number {
-    return [...this.#senders.values()].reduce((sum, { keys }) => sum + keys.size, 0)
+    return sumBy(this.#senders.values(), ({ keys }) => keys.size)
   }
 
   get keyId(): number | undefined {

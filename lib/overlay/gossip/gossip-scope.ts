@@ -7,6 +7,7 @@
  * partners are the holders that it gossips with. A higher epoch of an owner replaces all its earlier rows.
  */
 import { assert } from '../../base/assert.js'
+import { dayMs } from '../../base/clock.js'
 import { pick, type Random, shuffle } from '../../base/random.js'
 import { DigestComparison } from './comparison.js'
 import { type Delta, deltaBytes, emptySummary, type Keyspace, type KeyspaceSummary, type RowChange } from './keyspace.js'
@@ -39,7 +40,7 @@ export const defaultGossipTiming: GossipTiming = {
   syncMs: 1_000,
   fanout: 3,
   tombstoneMs: 30 * 60_000,
-  hideMs: 24 * 3_600_000,
+  hideMs: dayMs,
 }
 
 export interface GossipScopeOptions extends GossipPermissionsOptions {

@@ -7,7 +7,7 @@
 import { randomBytes } from 'node:crypto'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
-import type { Clock } from '../../base/clock.js'
+import { type Clock, dayMs } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
@@ -81,7 +81,7 @@ export type BootstrapEnd =
 /** After this time without a response, a plain TCP connection tells an unreachable address from an unresponsive process. */
 const quickResponseMs = 500
 const [roundMinMs, roundMaxMs] = [200, 1_000]
-const bootstrapCertificateMs = 365 * 86_400_000
+const bootstrapCertificateMs = 365 * dayMs
 /** `detail.what` of the error sent to a peer with a different `expect`. */
 const expectMismatch = 'expect'
 

@@ -4,6 +4,7 @@
  */
 
 import * as v from 'valibot'
+import { dayMs } from '../../base/clock.js'
 import { accessKeysMax, type KeyRole, keyRoles } from '../../model/tenants/access-key.js'
 import type { Call, WarningCall } from './call.js'
 import { defineMethod, returns } from './define.js'
@@ -70,7 +71,7 @@ export interface AccessKeys {
 }
 
 /** A hundred years. */
-const lifetimeMsMax = 36_525 * 86_400_000
+const lifetimeMsMax = 36_525 * dayMs
 const lifetimeMessage = 'expected milliseconds above 0, and at most 100 years'
 
 /** @internal */

@@ -5,6 +5,7 @@
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { assert } from '../../base/assert.js'
+import { dayMs, hourMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
@@ -31,13 +32,13 @@ import type { Trust } from './trust.js'
 export const certificateLifetimes = {
   /** Certificates are backdated by this much, to allow for clock skew. */
   backdateMs: 3_600_000,
-  nodeMs: 90 * 86_400_000,
+  nodeMs: 90 * dayMs,
   /** For an ephemeral worker. Each start has a new id, and the cluster must remember removed ids for this long. */
-  ephemeralMs: 14 * 86_400_000,
+  ephemeralMs: 14 * dayMs,
   /** For an operator or app. Short, because the client must then present its token again, which may have been rotated. */
-  clientMs: 12 * 3_600_000,
+  clientMs: 12 * hourMs,
   /** For the temporary certificate that a manager issues to itself after expiry, until it can renew. */
-  stopgapMs: 12 * 3_600_000,
+  stopgapMs: 12 * hourMs,
 } as const
 
 /** Number of revoked tokens remembered, to distinguish them from wrong tokens. */

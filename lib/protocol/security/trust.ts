@@ -1,5 +1,6 @@
 /** Verifies certificate chains and identifies the other end of a link. Pure, apart from signature checks. */
 
+import { hourMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { parseNodeId } from '../../base/ids.js'
 import { digestOf, isIssuedBy, type ParsedCertificate, readCertificate, roleOf, type Validity } from './certificate.js'
@@ -98,7 +99,7 @@ export function identifyPeer(
  * How far a clock may lag the issuer's, on top of the hour of backdating. A clock set to local time instead of UTC is off by up
  * to 14 hours. The tolerance is safe, because a key cannot be stolen before it exists.
  */
-const clockLagMaxMs = 23 * 3_600_000
+const clockLagMaxMs = 23 * hourMs
 
 const recoveryHint = 'a worker joins again on its directory with a join string, and a manager is started again'
 

@@ -1,4 +1,5 @@
 import { SkeinError } from '../../base/errors.js'
+import { sumBy } from '../../base/values/sum.js'
 import { type Reader, string } from '../../base/wire/decode.js'
 import { checkLabels } from '../../model/nodes/check-node.js'
 
@@ -23,7 +24,7 @@ export function mergeLabels(was: Labels, changes: Readonly<Record<string, string
 }
 
 export function labelsBytes(labels: Labels): number {
-  return Object.entries(labels).reduce((sum, [key, value]) => sum + Buffer.byteLength(key) + Buffer.byteLength(value), 0)
+  return sumBy(Object.entries(labels), ([key, value]) => Buffer.byteLength(key) + Buffer.byteLength(value))
 }
 
 /** In an operation, null removes the label. */

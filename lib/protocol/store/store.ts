@@ -12,6 +12,7 @@ import { type ErrorCode, type ErrorDetail, SkeinError } from '../../base/errors.
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/index.js'
+import { sumBy } from '../../base/values/sum.js'
 import { numberedId } from '../../model/apps/put-run.js'
 import type { CommandOutcome } from '../../model/command.js'
 import { upgradedDetail } from '../../model/legacy-text/errors.js'
@@ -308,7 +309,7 @@ export class Store implements AsyncDisposable {
   }
 
   #writesOf(kinds: readonly RowKind[]): number {
-    return kinds.reduce((sum, kind) => sum + this.#tables.writesOf(kind), 0)
+    return sumBy(kinds, (kind) => this.#tables.writesOf(kind))
   }
 
   #publish(changes: readonly RecordChange[]): void {

@@ -1,3 +1,4 @@
+import { dayMs } from '../../base/clock.js'
 import { unexpectedOption } from '../../base/errors.js'
 import type { RequiredDefined } from '../../base/required-defined.js'
 
@@ -18,7 +19,7 @@ export interface ResolvedAutopilotOptions extends RequiredDefined<AutopilotOptio
   readonly healthyMs: number
 }
 
-const weekMs = 7 * 24 * 3_600_000
+const weekMs = 7 * dayMs
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming the option */
 export function resolveAutopilotOptions(options: AutopilotOptions, electionMs: number): ResolvedAutopilotOptions {

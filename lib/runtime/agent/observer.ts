@@ -3,7 +3,7 @@
  * or its probes have no result. Heartbeats report the gaps to the leader. A rollout watches each new task for a monitor period,
  * and counts a gap neither for nor against the new version.
  */
-import type { Clock } from '../../base/clock.js'
+import { type Clock, dayMs } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { gapReasonMax, type ObservationReport, type ReportedGap } from '../../protocol/contract/peers/session.js'
 import type { RuntimeDriver } from '../drivers/driver.js'
@@ -47,7 +47,7 @@ const sessionlessPingMs = 1_000
 /** Heartbeats repeat a gap for this long after its end, so that a new leader needs no history. */
 const retentionMs = 3_600_000
 /** Stands for an unknown age. */
-const longAgoMs = 365 * 86_400_000
+const longAgoMs = 365 * dayMs
 
 export class ObservationTracker {
   readonly #deps: ObserverDeps

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { abortable } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { messageOf } from '../../base/errors.js'
+import { sumBy } from '../../base/values/sum.js'
 import { droppedText, missingText } from '../../model/legacy-text/markers.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import type { RecordSink } from './driver.js'
@@ -98,7 +99,7 @@ export class TaskLog {
 
   /** The total size of the retained segments. */
   get sizeBytes(): number {
-    return this.#segments.reduce((sum, segment) => sum + segment.sizeBytes, 0)
+    return sumBy(this.#segments, (segment) => segment.sizeBytes)
   }
 
   /** Deletes the lines to free space for other logs. Readers get a notice instead. */

@@ -4,6 +4,7 @@
  */
 
 import { createHash } from 'node:crypto'
+import { sumBy } from '../../base/values/sum.js'
 import { type Entry, type FileExtent, type MirrorChange, zeroBlock } from './mirror/changes.js'
 import { rootName } from './sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from './tar.js'
@@ -119,7 +120,7 @@ class Content {
 
   *end(): Generator<Buffer> {
     yield* this.#zerosUpTo(Number.POSITIVE_INFINITY)
-    yield paddingOf(this.#extents.reduce((sum, [, bytes]) => sum + bytes, 0))
+    yield paddingOf(sumBy(this.#extents, ([, bytes]) => bytes))
   }
 
   *#zerosUpTo(position: number): Generator<Buffer> {

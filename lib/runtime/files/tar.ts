@@ -1,4 +1,5 @@
 /** Writes the headers of a tar archive. Pure. @see POSIX.1-2001, the pax interchange format */
+import { sum } from '../../base/values/sum.js'
 
 export interface TarEntry {
   /** One character for each byte, because a file's name need not be UTF-8. The same holds for `link`. */
@@ -71,7 +72,7 @@ function block({ path, mode, sizeBytes, modifiedMs, link = '', uid = 0, gid = 0 
   bytes.write(`${numbers.join('\0')}\0${blankChecksum}${typeFlag}`, 100)
   bytes.write(link, 157, 100, 'latin1')
   bytes.write('ustar\x0000', 257)
-  const checksum = bytes.reduce((sum, byte) => sum + byte, 0)
+  const checksum = sum(bytes)
   bytes.write(`${octal(checksum, 6)}\0`, 148)
   return bytes
 }

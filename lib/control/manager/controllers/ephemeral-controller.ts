@@ -1,3 +1,4 @@
+import { dayMs } from '../../../base/clock.js'
 import { isEphemeralWorker, type Node } from '../../../model/nodes/node.js'
 import { isRestoredNode } from '../../../model/nodes/restored-node.js'
 import type { Store } from '../../../protocol/store/store.js'
@@ -12,7 +13,7 @@ interface EphemeralControllerDeps extends ControllerDeps {
 }
 
 /** How long a down ephemeral worker stays listed, so that operators can see what happened to it. */
-export const downListedMs = 24 * 3_600_000
+export const downListedMs = dayMs
 const checkIntervalMs = 600_000
 
 /** Deletes long-dead workers that had no data directory. Each restart creates a new node, so their records would pile up. */

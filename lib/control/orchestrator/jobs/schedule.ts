@@ -3,6 +3,7 @@
  * it. The last time that was served or skipped is stored, so a new leader neither repeats nor drops a run.
  */
 
+import { hourMs } from '../../../base/clock.js'
 import { cronFault, nextCronMs, timezoneFault } from '../../../model/apps/cron.js'
 import { legacyServiceText, serviceReasonOf } from '../../../model/legacy-text/service.js'
 import { levelOf } from '../../../model/level.js'
@@ -17,7 +18,7 @@ import { outcomeOf, type ServiceRun } from './run.js'
  * Below level 5 no record says which times were served. After a correction of the clock by up to this much, the job then waits, so
  * that no time is served twice.
  */
-const setBackMaxMs = 3 * 60 * 60_000
+const setBackMaxMs = 3 * hourMs
 
 /** One instant on both clocks. Records carry the leader's time, and schedules follow the wall clock. */
 export interface ScheduleTime {

@@ -3,6 +3,7 @@
  * backup scripts that can hide a failure. The `endOf` functions decide when such a problem is resolved.
  */
 
+import { dayMs } from '../../../base/clock.js'
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../../control/manager/problem-context.js'
 import { closedBecause, type ProblemOutcome, recovered } from '../../../control/manager/problem-outcome.js'
 import { backupModesOf } from '../../../control/orchestrator/volumes/backup-modes.js'
@@ -22,7 +23,7 @@ import { unsavedFiles } from './project-files.js'
 import { errexitAdvice, pipefailAdvice, pipefailCheck } from './script-risks.js'
 
 /** Without a schedule, backups count as in use for this long after the last one. That covers a weekly cron job. */
-const inUseMs = 8 * 86_400_000
+const inUseMs = 8 * dayMs
 const notInUse = closedBecause('the cluster no longer takes off-site backups')
 
 export function* findMissedMounts(context: ProblemContext): Generator<FoundProblem> {

@@ -4,6 +4,7 @@
  */
 
 import { anySignal } from '../../../base/async/any-signal.js'
+import { dayMs } from '../../../base/clock.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { type ControllerLoop, controllerLoop } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
@@ -24,7 +25,7 @@ import { guardedTarget, type StoredTarget, unsealTarget } from './stored-target.
 
 /** The leader lists the target this often, and so notices a run that was deleted or has failed a verification. */
 const checkIntervalMs = 3_600_000
-const verifyEveryMs = 7 * 86_400_000
+const verifyEveryMs = 7 * dayMs
 /** The wall clock may be set, or the host suspended, during a longer sleep. */
 const sleepMaxMs = 60_000
 /** A failure is stored in the log, and may name many volumes. */

@@ -2,6 +2,8 @@
  * The layout of off-site backups in a bucket or directory. Each backup (a "run") is a folder with a header (`head`), numbered
  * data objects and a manifest. Its state can be derived from a listing alone. See docs/reference/backup-format.md. Pure.
  */
+
+import { sumBy } from '../../../base/values/sum.js'
 import type { StoredRun } from '../../../protocol/contract/data/off-site.js'
 import type { StoredObject } from './target.js'
 
@@ -57,7 +59,7 @@ export function runsIn(objects: readonly StoredObject[]): readonly ListedBackup[
       const [manifest, count, isIncomplete] = names.map((each) => manifestForm.exec(each)).find(Boolean) ?? []
       const isComplete = names.filter((each) => /^\d+$/.test(each)).length >= Number(count) && names.includes(headName)
       const finished = !isComplete || names.includes(damagedName) ? 'damaged' : 'complete'
-      const sizeBytes = [...run.objects.values()].reduce((sum, each) => sum + each.sizeBytes, 0)
+      const sizeBytes = sumBy(run.objects.values(), (each) => each.sizeBytes)
       const state = !manifest ? 'unfinished' : isIncomplete ? 'incomplete' : finished
       return { name, ...run, sizeBytes, manifest, state, ...(manifest && names.includes(pinnedName) && { isPinned: true }) }
     })

@@ -2,6 +2,8 @@
  * Retention of off-site backups ("runs"): decides which have expired, deletes them, and pins those that must stay. An incomplete
  * backup lacks a volume; an unfinished one has no manifest yet.
  */
+
+import { dayMs } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { offsetMs } from '../../../model/apps/cron-gap.js'
 import type { Retention } from '../../../model/data/off-site.js'
@@ -25,7 +27,6 @@ export const heartbeatMs = 300_000
  * not deleted.
  */
 const abandonedMs = 3_600_000
-const dayMs = 86_400_000
 
 /**
  * The cluster's backups that are no longer needed. A complete backup never expires through age alone; only newer complete backups

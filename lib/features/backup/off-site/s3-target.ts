@@ -12,6 +12,7 @@ import { codeOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { systemRandom } from '../../../base/system.js'
 import { providerMessage } from '../../../base/text/provider-message.js'
+import { sumBy } from '../../../base/values/sum.js'
 import type { S3Access } from '../../../model/data/off-site.js'
 import { targetOutage } from './outages.js'
 import { describeS3Error, isTransientS3Error, parseListPage, type S3Response, textIn } from './s3-responses.js'
@@ -57,7 +58,7 @@ export function s3Target(bucketLocation: Bucket, clock: Clock, limits = defaultL
       headers: digest ? { 'content-md5': digest } : {},
       datetime: new Date(clock.wallMs() + skewMs).toISOString().replace(/[-:]|\.\d+/g, ''),
     }).sign()
-    const length = method === 'PUT' && { 'content-length': parts.reduce((sum, part) => sum + part.length, 0) }
+    const length = method === 'PUT' && { 'content-length': sumBy(parts, (part) => part.length) }
     const headers = { ...Object.fromEntries(signed.headers), ...length }
     const { request } = await (signed.url.protocol === 'https:' ? import('node:https') : import('node:http'))
     const sent = request(signed.url, { method, headers, agent: false, timeout: limits.stallMs, ...(signal && { signal }) })

@@ -9,6 +9,7 @@ import { makeId } from '../../../base/ids.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { systemRandom } from '../../../base/system.js'
 import { formatMemory } from '../../../base/text/size-text.js'
+import { sumBy } from '../../../base/values/sum.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import { type CommandWriter, withoutDeployFence } from '../../../control/manager/api/writer.js'
@@ -116,7 +117,7 @@ async function receiversOf(
   const best = ready.some(isDurable) ? ready.filter(isDurable) : ready
   const rank = (id: string): number => (id === begun?.uploadAt ? 0 : id === deps.node ? 1 : 2)
   const nodes = best.map(({ id }) => id).sort((a, b) => rank(a) - rank(b))
-  const sizeBytes = missing.reduce((sum, each) => sum + sealedSizeOf(each.sizeBytes), 0)
+  const sizeBytes = sumBy(missing, (each) => sealedSizeOf(each.sizeBytes))
   const request = { type: 'room', sizeBytes, ...(begun && { part: `${begun.id}.part` }) } as const
   const rejections: unknown[] = []
   for (const node of nodes.length === 0 ? [deps.node] : nodes.slice(0, requestsMax)) {

@@ -5,6 +5,7 @@
  */
 
 import type { Clock } from '../../../base/clock.js'
+import { sumBy } from '../../../base/values/sum.js'
 import { requestIdIn } from '../../../control/manager/api/visibility.js'
 import { keyIn } from '../../../model/apps/lease.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
@@ -108,7 +109,7 @@ export class JobPrefetcher {
   /** The number of a queue's jobs that are taken, and not collected. */
   countIn(queue: string): number {
     const { queues } = this.#deps.store.view()
-    return this.#exchangesOf(queue).reduce((sum, { lease, turn }) => sum + queues.takenIn(lease, turn).length, 0)
+    return sumBy(this.#exchangesOf(queue), ({ lease, turn }) => queues.takenIn(lease, turn).length)
   }
 
   stop(): void {

@@ -4,6 +4,7 @@
  * to which a replica may still return, are never deleted early.
  */
 
+import { sumBy } from '../../../base/values/sum.js'
 import { withoutEngineName } from '../../../model/data/slot-volume.js'
 import type { DataCopy } from '../../../model/data/transfer.js'
 import { quotaOf } from '../../../protocol/store/resources/namespace/quotas.js'
@@ -115,7 +116,7 @@ function largestOf(group: readonly DataCopy[]): DataCopy {
 }
 
 function bytesOf(copies: readonly DataCopy[]): number {
-  return copies.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+  return sumBy(copies, ({ sizeBytes }) => sizeBytes)
 }
 
 function groupsOf(copies: readonly DataCopy[], keyOf: (copy: DataCopy) => unknown): readonly (readonly DataCopy[])[] {

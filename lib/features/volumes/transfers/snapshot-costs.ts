@@ -3,6 +3,7 @@
  * scheduled one lacks disk space.
  */
 import { pause } from '../../../base/pause.js'
+import { sumBy } from '../../../base/values/sum.js'
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { planSpace, type SpacePlan } from '../../../control/orchestrator/volumes/snapshot-space.js'
 import { longPauseMs } from '../../../model/data/restore-point.js'
@@ -71,7 +72,7 @@ export async function awaitDeletions({ store, clock }: Deps, node: string, signa
 export function expectedBytes({ store }: Deps, { id, names, parts }: Transfer): number {
   const [view, sizes] = [store.view(), sizesByName(store.view())]
   const bySource = new Map(names.map((name) => [sourceOf(name), sizes.get(name) ?? 0]))
-  const measured = parts.reduce((sum, { source }) => sum + (bySource.get(source) ?? 0), 0)
+  const measured = sumBy(parts, ({ source }) => bySource.get(source) ?? 0)
   return Math.max(view.transfer(id)?.totalBytes ?? 0, measured || (copiesOf(view, names[0] ?? '')[0]?.sizeBytes ?? 0))
 }
 
@@ -81,7 +82,7 @@ async function surveyTarget({ store, engines }: Deps, transfer: Transfer, signal
   const places = routeOf(transfer).received
   const survey = await engines.call(transfer.to.node, 'surveyData', { places }, inspectTimeoutMs, signal).catch(() => undefined)
   if (survey === undefined) return undefined
-  const usedBytes = survey.places.reduce((sum, location) => sum + (location?.usedBytes ?? 0), 0)
+  const usedBytes = sumBy(survey.places, (location) => location?.usedBytes ?? 0)
   return { usedBytes, freeBytes: survey.engineDisk.freeBytes - marginBytes, startBytes: Math.max(0, survey.startBytes ?? 0) }
 }
 

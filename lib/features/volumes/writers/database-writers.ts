@@ -3,6 +3,7 @@
  * shared volume holds a database, the leader periodically searches it for a database's files.
  */
 
+import { hourMs } from '../../../base/clock.js'
 import { type ControllerRound, controllerLoop, type NextRound } from '../../../control/manager/controllers/controller.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import type { FoundProblem, ProblemContext } from '../../../control/manager/problem-context.js'
@@ -14,7 +15,7 @@ import { hasDatabaseFiles } from '../database-files.js'
 import { sharedData } from './shared-data.js'
 
 /** A search starts a container, so the pause doubles for data without a database, such as shared uploads. */
-const pauseMs = { least: 5_000, most: 6 * 3_600_000 }
+const pauseMs = { least: 5_000, most: 6 * hourMs }
 
 interface Search {
   readonly isFound: boolean

@@ -4,7 +4,7 @@
  */
 import { setMaxListeners } from 'node:events'
 import { anySignal } from '../../../base/async/any-signal.js'
-import type { Clock } from '../../../base/clock.js'
+import { type Clock, dayMs } from '../../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { allNamespaces } from '../../../model/tenants/namespace.js'
@@ -32,7 +32,7 @@ export interface SignedInKey {
 /** How often a key is checked. The cluster disconnects a revoked key at once, and its sessions end at the next check. */
 const checkEveryMs = 500
 /** The idle timeout of a session. Long enough that a phone that slept overnight is still signed in. */
-export const idleMs = 24 * 3_600_000
+export const idleMs = dayMs
 /**
  * Each key needs a connection to a manager. Beyond this number, the namespace with the most keys loses its least recently used
  * one.

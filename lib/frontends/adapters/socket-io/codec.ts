@@ -9,6 +9,7 @@
 import { randomUUID } from 'node:crypto'
 import { types } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
+import { sumBy } from '../../../base/values/sum.js'
 
 const lengthBytes = 4
 
@@ -25,7 +26,7 @@ export function encodeMessage(message: object, bytesMax: number, what: string): 
       : Object.fromEntries(Object.entries(value).map(([key, each]) => [key, detach(each)]))
   })
   const sections = [Buffer.from(text), ...(attachments.length > 0 ? [Buffer.from(marker)] : []), ...attachments]
-  const size = sections.reduce((sum, { length }) => sum + lengthBytes + length, 0)
+  const size = sumBy(sections, ({ length }) => lengthBytes + length)
   if (size > bytesMax) {
     const message = `${what} has ${size} bytes, at most ${bytesMax}; it was not sent. Send less at once, or a key or URL of the data`
     throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'message', size, limit: bytesMax })

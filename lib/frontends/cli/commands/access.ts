@@ -1,5 +1,6 @@
 /** `skein access`: creates, lists and revokes access keys, which are credentials with one role. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
+import { dayMs } from '../../../base/clock.js'
 import { parseDurationMs } from '../../../features/stacks/compose/values/duration.js'
 import { type KeyRole, keyRoles } from '../../../model/tenants/access-key.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
@@ -17,7 +18,6 @@ const rights: Readonly<Record<KeyRole, string>> = {
   deployer: 'deploy, read logs, run commands in tasks, and use kv, locks and topics',
   admin: 'do everything',
 }
-const dayMs = 86_400_000
 
 export function addAccessCommands(program: Command, withSession: WithSession): void {
   const access = program.command('access').description('manage access keys for role-based access control (RBAC)')

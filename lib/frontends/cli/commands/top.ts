@@ -2,6 +2,7 @@
 import { Argument, type Command, Option } from 'commander'
 import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
+import { sumBy } from '../../../base/values/sum.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -92,7 +93,7 @@ async function readerOf(session: CliSession, cluster: Cluster, what: TopSubject 
     what === undefined ? own !== undefined || !isFiltered : what === subject
   return async (): Promise<TopFrame> => {
     const { services, nodes, unreported, stale } = await cluster.usage.get(session.call)
-    const isFew = services.reduce((sum, { tasks }) => sum + tasks, 0) <= defaultTasksMax
+    const isFew = sumBy(services, ({ tasks }) => tasks) <= defaultTasksMax
     const showsTasks = what === undefined ? isFew || isFiltered : what === 'tasks'
     const tasks = showsTasks ? await cluster.usage.tasks(filter, session.call) : undefined
     const only = <T extends { readonly id: string }>(items: readonly T[], id: string | undefined): readonly T[] =>

@@ -1,6 +1,7 @@
 /** Text formatting for the CLI: tables, colours, display widths, durations and sizes. */
 import pc from 'picocolors'
 import { escapeControls } from '../../../base/text/escape-controls.js'
+import { sumBy } from '../../../base/values/sum.js'
 import type { TextSink } from '../deps.js'
 
 export interface Column<Item> {
@@ -59,7 +60,7 @@ export class TableRows<Item> {
   take(): string {
     const { width, paint } = this.#options
     const last = this.#widths.length - 1
-    const before = this.#widths.slice(0, last).reduce((sum, each) => sum + each + 2, 0)
+    const before = sumBy(this.#widths.slice(0, last), (each) => each + 2)
     const columnsMax = width === undefined ? undefined : Math.max(lastColumnMin, width - before)
     const lines = this.#waiting.map(({ cells, tones }) => {
       let line = ''

@@ -2,8 +2,9 @@
  * The building blocks of the table that translates service specs between Docker and skein. Each row pairs the path of a Docker
  * field with a `Lens`, which converts that field in both directions. Pure.
  */
+
+import { dayMs } from '../../../base/clock.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import { dayMs } from '../../../model/spec/spec-values.js'
 import { invalidSpecError } from '../../../model/validate.js'
 import type { DockerSpec } from './shape.js'
 

@@ -2,13 +2,14 @@
  * Translates a service's mode and its placement, restart and update policies between Docker's spec and skein's. `show` and
  * `write` produce Docker's form; `apply` and `read` convert a client's value to skein's. Pure.
  */
+
+import { dayMs } from '../../../base/clock.js'
 import { readConstraints, readSpread } from '../../../model/spec/constraints.js'
 import { constraintMeaning } from '../../../model/spec/new-spec.js'
 import { jobRestart, resolveMode } from '../../../model/spec/resolve-mode.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { specFields } from '../../../model/spec/spec-fields.js'
-import { dayMs } from '../../../model/spec/spec-values.js'
 import { defaultMonitorMs } from '../../../model/tasks/rollout.js'
 import { hasRollouts, type UpdateOrder, type UpdatePolicy } from '../../../model/tasks/rollout-policy.js'
 import { updateOrderOf } from '../../../model/tasks/update-order.js'

@@ -4,6 +4,7 @@
  */
 
 import { parseHostPort } from '../../../base/host-port.js'
+import { sumBy } from '../../../base/values/sum.js'
 import {
   array,
   badMessage,
@@ -84,7 +85,7 @@ export const readEndpointRow = object({
 }) as Reader<EndpointRow>
 
 const runs = transform(array(array(natural, { lengthMax: 4 }), { lengthMax: bundleTasksMax }), (all, path) => {
-  const tasks = all.reduce((sum, run) => sum + (run.length === 4 ? (run[2] ?? 0) : Number.POSITIVE_INFINITY), 0)
+  const tasks = sumBy(all, (run) => (run.length === 4 ? (run[2] ?? 0) : Number.POSITIVE_INFINITY))
   if (tasks <= bundleTasksMax) return all as unknown as readonly SlotRun[]
   throw badMessage(path, `runs of four numbers, with at most ${bundleTasksMax} tasks`, all)
 })

@@ -3,6 +3,7 @@
  * There is no separate cursor: the position is derived from the last archived lines.
  */
 import { crc32 } from 'node:zlib'
+import { sumBy } from '../../../base/values/sum.js'
 import { LogPosition } from '../../../model/tasks/log-position.js'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
 import { decodeLines, isNotice } from '../../drivers/task-log.js'
@@ -54,7 +55,7 @@ export async function* linesAfter(
 
 /** A tail that reaches beyond the last kept line, with room for lines that are out of order or written meanwhile. */
 async function tailFor(extents: readonly SegmentExtent[], source: LineSource, options: LogOptions, sinceMs: number) {
-  const retainedBytes = extents.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+  const retainedBytes = sumBy(extents, ({ sizeBytes }) => sizeBytes)
   if (options.follow || options.tail !== undefined || retainedBytes < shortcut.fromBytes) return undefined
   for await (const { at } of source({ ...options, tail: shortcut.lines }))
     return at.getTime() < sinceMs + disorderMs ? { tail: 5 * shortcut.lines } : undefined

@@ -1,5 +1,6 @@
 /** Converts the engine's statistics. Pure. Source: Docker Engine API, ContainerStats. */
 
+import { sumBy } from '../../../base/values/sum.js'
 import type { UnitStats } from '../../../model/tasks/task-io.js'
 import { definedFields } from '../../../model/tasks/usage.js'
 import type { UnitUsage } from '../driver.js'
@@ -33,17 +34,14 @@ export function statsOf(raw: EngineStats): UnitStats {
   const elapsedNanos = (Date.parse(raw.read) - Date.parse(raw.preread)) * 1e6
   const networks = Object.values(raw.networks ?? {})
   const diskBytes = (kind: string): number =>
-    (raw.blkio_stats?.io_service_bytes_recursive ?? []).reduce(
-      (sum, { op, value }) => sum + (op.toLowerCase() === kind ? value : 0),
-      0,
-    )
+    sumBy(raw.blkio_stats?.io_service_bytes_recursive ?? [], ({ op, value }) => (op.toLowerCase() === kind ? value : 0))
   return {
     cpus: elapsedNanos > 0 ? Math.max(0, usedNanos / elapsedNanos) : 0,
     memoryBytes: Math.max(0, usage - (stats?.total_inactive_file ?? stats?.inactive_file ?? 0)),
     memoryLimitBytes: limit,
     pids: raw.pids_stats?.current ?? 0,
-    receivedBytes: networks.reduce((sum, { rx_bytes }) => sum + rx_bytes, 0),
-    sentBytes: networks.reduce((sum, { tx_bytes }) => sum + tx_bytes, 0),
+    receivedBytes: sumBy(networks, ({ rx_bytes }) => rx_bytes),
+    sentBytes: sumBy(networks, ({ tx_bytes }) => tx_bytes),
     readBytes: diskBytes('read'),
     writtenBytes: diskBytes('write'),
   }

@@ -1,6 +1,7 @@
 /** Turns the bare error code of a failed spawn into a message with the cause and a hint. */
 import { closeSync, existsSync, openSync, readSync } from 'node:fs'
 import { isError } from '../../../base/errors.js'
+import { sumBy } from '../../../base/values/sum.js'
 import { type ReadyCommand, tooLongFor } from './command.js'
 
 /** Keeps the error's `code`. */
@@ -34,10 +35,7 @@ function messageFor(
     case 'E2BIG': {
       const tooLong = tooLongFor([name, ...args], env)
       if (tooLong !== undefined) return tooLong
-      const bytes = [...args, ...Object.entries(env).map((pair) => pair.join('='))].reduce(
-        (sum, text) => sum + Buffer.byteLength(text) + 1,
-        0,
-      )
+      const bytes = sumBy([...args, ...Object.entries(env).map((pair) => pair.join('='))], (text) => Buffer.byteLength(text) + 1)
       return `arguments and variables of ${program} take ${bytes} bytes together, more than this node allows (on Linux a quarter of \`ulimit -s\`): hand long ones over as configs`
     }
     case 'EAGAIN':

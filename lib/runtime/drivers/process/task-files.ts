@@ -8,6 +8,7 @@ import { readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { isError } from '../../../base/errors.js'
+import { sumBy } from '../../../base/values/sum.js'
 import type { Assigned } from '../driver.js'
 import { hasOwnerExited, LivenessSocket, sharesPidNamespace } from './liveness-socket.js'
 import { isOurs, makePrivate, restoreAfterLogout } from './private-dir.js'
@@ -119,7 +120,7 @@ function noSpaceMessage(root: string, files: readonly Uint8Array[]): string {
   const parent = dirname(root)
   const { bavail, bsize } = statfsSync(parent)
   const inMiB = (bytes: number): string => `${(bytes / 1024 ** 2).toFixed(1)} MiB`
-  const neededBytes = files.reduce((sum, { length }) => sum + length, 0)
+  const neededBytes = sumBy(files, ({ length }) => length)
   const advice = parent === sharedMemory ? '; a container gets more by docker run --shm-size, or shm_size in a stack file' : ''
   return `secrets and configs of the task take ${inMiB(neededBytes)}, and ${parent} has room for ${inMiB(bavail * bsize)}${advice}`
 }

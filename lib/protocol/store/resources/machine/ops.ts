@@ -5,6 +5,7 @@
  */
 
 import { SkeinError } from '../../../../base/errors.js'
+import { sumBy } from '../../../../base/values/sum.js'
 import { bytes, natural, object, optional, string } from '../../../../base/wire/decode.js'
 import {
   type Checkpoint,
@@ -211,7 +212,7 @@ function dropCommands(draft: StoreDraft, machine: MachineRecord, upToIndex: numb
 }
 
 function bytesOf(page: CommandPage): number {
-  return page.reduce((sum, { data }) => sum + data.length + commandExtraBytes, 0)
+  return sumBy(page, ({ data }) => data.length + commandExtraBytes)
 }
 
 function machineNotReady(name: string, message: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {

@@ -5,6 +5,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { formatMemory } from '../../../../base/text/size-text.js'
+import { sumBy } from '../../../../base/values/sum.js'
 import type { Quota, QuotaName, QuotaUse } from '../../../../model/tenants/quota.js'
 import type { StoreView } from '../../view.js'
 import { volumeBytesIn } from '../disk/queries.js'
@@ -48,45 +49,45 @@ export const quotas: Readonly<Record<keyof Quota, QuotaDefinition>> = {
   specBytes: { unit: 'bytes', default: 2 * mebibyte, used: demanded('specBytes') },
   routes: { unit: 'count', default: 200, used: demanded('routes') },
   ports: { unit: 'count', default: 500, used: demanded('ports') },
-  networks: { unit: 'count', default: 20, used: (view, name) => sum(view.networksIn(name), () => 1) - 1 },
+  networks: { unit: 'count', default: 20, used: (view, name) => sumBy(view.networksIn(name), () => 1) - 1 },
   routedNetworks: {
     unit: 'count',
     default: 0,
-    used: (view, name) => sum(view.networksIn(name), ({ routedSubnet }) => (routedSubnet ? 1 : 0)),
+    used: (view, name) => sumBy(view.networksIn(name), ({ routedSubnet }) => (routedSubnet ? 1 : 0)),
   },
   volumes: { unit: 'count', default: 500, used: volumeCountIn },
   volumeBytes: { unit: 'bytes', used: (view, name) => volumeBytesIn(view, name) },
   // Let's Encrypt takes 300 orders of one account in three hours.
   acmeOrders: { unit: 'count', default: 20 },
   accessKeys: { unit: 'count', default: 100, used: (view, name) => view.accessKeyCountIn(name) },
-  secrets: { unit: 'count', reclaims: oldReleases, default: 500, used: (view, name) => sum(view.secretsIn(name), () => 1) },
+  secrets: { unit: 'count', reclaims: oldReleases, default: 500, used: (view, name) => sumBy(view.secretsIn(name), () => 1) },
   secretBytes: {
     unit: 'bytes',
     reclaims: oldReleases,
     default: 16 * mebibyte,
-    used: (view, name) => sum(view.secretsIn(name), ({ sealed, labels }) => sealed.length + labelBytes(labels)),
+    used: (view, name) => sumBy(view.secretsIn(name), ({ sealed, labels }) => sealed.length + labelBytes(labels)),
   },
   volumeCopies: { unit: 'count', default: 100, used: (view, name) => copiesInNamespace(view, name).length },
   volumeCopyBytes: {
     unit: 'bytes',
     default: 50 * 1024 * mebibyte,
-    used: (view, name) => sum(copiesInNamespace(view, name), ({ sizeBytes }) => sizeBytes),
+    used: (view, name) => sumBy(copiesInNamespace(view, name), ({ sizeBytes }) => sizeBytes),
   },
-  configs: { unit: 'count', reclaims: oldReleases, default: 500, used: (view, name) => sum(view.configsIn(name), () => 1) },
+  configs: { unit: 'count', reclaims: oldReleases, default: 500, used: (view, name) => sumBy(view.configsIn(name), () => 1) },
   configBytes: {
     unit: 'bytes',
     reclaims: oldReleases,
     default: 32 * mebibyte,
-    used: (view, name) => sum(view.configsIn(name), ({ data, labels }) => data.length + labelBytes(labels)),
+    used: (view, name) => sumBy(view.configsIn(name), ({ data, labels }) => data.length + labelBytes(labels)),
   },
-  blobs: { unit: 'count', reclaims: oldReleases, default: 2_000, used: (view, name) => sum(view.blobsIn(name), () => 1) },
+  blobs: { unit: 'count', reclaims: oldReleases, default: 2_000, used: (view, name) => sumBy(view.blobsIn(name), () => 1) },
   blobBytes: {
     unit: 'bytes',
     reclaims: oldReleases,
     default: 10_240 * mebibyte,
-    used: (view, name) => sum(view.blobsIn(name), ({ sizeBytes }) => sizeBytes),
+    used: (view, name) => sumBy(view.blobsIn(name), ({ sizeBytes }) => sizeBytes),
   },
-  images: { unit: 'count', reclaims: oldReleases, default: 200, used: (view, name) => sum(view.imageTagsIn(name), () => 1) },
+  images: { unit: 'count', reclaims: oldReleases, default: 200, used: (view, name) => sumBy(view.imageTagsIn(name), () => 1) },
   keys: { unit: 'count', default: 100_000, used: (view, name) => view.keyUse.keys.of(name) },
   keyBytes: { unit: 'bytes', default: 16 * mebibyte, used: (view, name) => view.keyUse.keyBytes.of(name) },
   leases: { unit: 'count', default: 1_000, used: (view, name) => view.leases.counts('lease').of(name) },
@@ -170,10 +171,4 @@ export function inUnit(name: keyof QuotaDemand, amount: number): number {
 
 export function amountText(name: QuotaName, amount: number): string {
   return quotas[name].unit === 'bytes' ? formatMemory(amount) : String(amount)
-}
-
-function sum<T>(items: Iterable<T>, amountOf: (item: T) => number): number {
-  let total = 0
-  for (const item of items) total += amountOf(item)
-  return total
 }

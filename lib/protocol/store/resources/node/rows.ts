@@ -3,6 +3,7 @@
  * change emits, and the lookups by id and name.
  */
 
+import { sumBy } from '../../../../base/values/sum.js'
 import { boolean, oneOf, string } from '../../../../base/wire/decode.js'
 import { holdLabel } from '../../../../model/level.js'
 import type { NodeCertificate } from '../../../../model/nodes/access.js'
@@ -142,5 +143,5 @@ function nodeBytes(node: Node | undefined): number {
 }
 
 function bytesOf(texts: readonly string[]): number {
-  return texts.reduce((sum, text) => sum + Buffer.byteLength(text) + lengthBytes, 0)
+  return sumBy(texts, (text) => Buffer.byteLength(text) + lengthBytes)
 }

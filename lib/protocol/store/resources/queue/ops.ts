@@ -5,6 +5,7 @@
  * that attempt ends. A "reserved" job waits for a late result from a worker whose lease expired.
  */
 
+import { sumBy } from '../../../../base/values/sum.js'
 import {
   array,
   badMessage,
@@ -63,7 +64,7 @@ export const queueOps = {
       const addedIn = fresh.map(([id]) => addedInOf(draft, replace && queues.index(key).get(id)))
       if (fresh.length > 0) {
         if (keys !== undefined) changeKeys(draft, keys, namespace)
-        const bytes = fresh.reduce((sum, [id, data, , , group]) => sum + id.length + data.length + group.length, 0)
+        const bytes = sumBy(fresh, ([id, data, , , group]) => id.length + data.length + group.length)
         const running = replace === undefined ? 0 : endReplacedJobs(draft, key, fresh)
         reclaimQueueCapacity(draft, namespace, name, { jobs: fresh.length - running, bytes })
       }

@@ -4,6 +4,7 @@
  * record of its latest deploy. Pure.
  */
 
+import { sumBy } from '../../../../base/values/sum.js'
 import { amountOf, ofKind } from '../../../../model/nodes/generic.js'
 import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
 import type { HandoverCapacity, ReservedAmounts } from '../../../../model/stacks/release.js'
@@ -64,7 +65,7 @@ export function withTasks(
 
 /** One failed rename after another must not pile up more capacity than the quota allows. */
 function isWithinBounds(view: StoreView, namespace: string | undefined, { services, nodes }: HandoverCapacity): boolean {
-  const sum = (key: string): number => Object.values(nodes).reduce((total, amounts) => total + (amounts[key] ?? 0), 0)
+  const sum = (key: string): number => sumBy(Object.values(nodes), (amounts) => amounts[key] ?? 0)
   const uses = [
     ['cpus', sum('cpuNanos') / 1e9],
     ['memoryBytes', sum('memoryBytes')],

@@ -2,6 +2,7 @@
  * Decides which BuildKit cache records and classic-builder stage images of earlier builds to delete, so that builds do not fill
  * the engine's disk. Pure.
  */
+import { sumBy } from '../../../../base/values/sum.js'
 
 /** What one build added to the engine. */
 export interface CacheGeneration {
@@ -67,7 +68,7 @@ export function planCache(
     const isOld = successors >= generationsRetained
     // A step that is cached touches no record of `RUN --mount=type=cache`, so only the bounds remove such a record.
     const retained = isOld ? layers.filter(isCache) : layers
-    retainedBytes += retained.reduce((sum, id) => sum + (byId.get(id)?.Size ?? 0), 0)
+    retainedBytes += sumBy(retained, (id) => byId.get(id)?.Size ?? 0)
     const isOver = newer.length > 0 && (retainedBytes > cacheBytesMax || newer.length >= generationsMax)
     plan.records.push(...generation.records.filter((id) => isOver || !retained.includes(id)))
     // The classic builder lists cached stages too, so the latest build names all that are of use.
@@ -89,5 +90,5 @@ const flushAt = { bytes: 2 * 1024 ** 3, records: 1_000 }
  */
 export function isWorthAFlush(superseded: readonly string[], records: readonly CacheRecord[]): boolean {
   const ids = new Set(superseded)
-  return ids.size >= flushAt.records || records.reduce((sum, { ID, Size }) => sum + (ids.has(ID) ? Size : 0), 0) >= flushAt.bytes
+  return ids.size >= flushAt.records || sumBy(records, ({ ID, Size }) => (ids.has(ID) ? Size : 0)) >= flushAt.bytes
 }

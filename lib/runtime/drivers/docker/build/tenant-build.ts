@@ -5,6 +5,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import type Dockerode from 'dockerode'
+import { hourMs } from '../../../../base/clock.js'
 import { type BaseImage, readDockerfile } from '../../../../model/data/dockerfile.js'
 import { parseImage } from '../../../../model/data/image.js'
 import { scopedImage } from '../../../../model/tenants/scope.js'
@@ -28,7 +29,7 @@ export interface TenantDeps {
 }
 
 /** A base image is kept this long, so that the builds of one afternoon pull it once. */
-const baseRetentionMs = 4 * 3_600_000
+const baseRetentionMs = 4 * hourMs
 
 export async function buildForTenant(deps: TenantDeps, job: BuildJob): Promise<void> {
   const { engine, settings, signal } = job

@@ -3,6 +3,8 @@
  * kill. A "writer" is a container of a tenant (a namespace other than `default`), its "sources" are the volumes, paths and layer
  * that it can write, and a "filler" is a writer that is filling the disk. Pure.
  */
+
+import { sumBy } from '../../../../base/values/sum.js'
 import type { DataSizes } from './sizes.js'
 
 const mebibyte = 1024 ** 2
@@ -93,7 +95,7 @@ export function blameAmong<Writer extends { readonly sources: readonly string[] 
 
 /** A shared source counts once. */
 function sumOf(writers: readonly { readonly sources: readonly string[] }[], bytesOf: (source: string) => number): number {
-  return [...new Set(writers.flatMap(({ sources }) => sources))].reduce((sum, source) => sum + bytesOf(source), 0)
+  return sumBy(new Set(writers.flatMap(({ sources }) => sources)), bytesOf)
 }
 
 /** The free bytes at which a service may start again, given the space that was left when it was stopped. */

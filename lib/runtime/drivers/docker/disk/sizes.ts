@@ -4,6 +4,7 @@
  */
 import { spawn } from 'node:child_process'
 import { access, readdir, readlink, stat, statfs } from 'node:fs/promises'
+import { sum } from '../../../../base/values/sum.js'
 import type { Engine } from '../engine.js'
 
 export type DataSizes = ReadonlyMap<string, number>
@@ -86,7 +87,7 @@ export async function deletedBytesOf(pids: readonly string[], dir: string): Prom
       const file = await stat(path).catch(() => undefined)
       if (file !== undefined) byFile.set(`${file.dev} ${file.ino}`, file.blocks * 512)
     }
-  return [...byFile.values()].reduce((sum, bytes) => sum + bytes, 0)
+  return sum(byFile.values())
 }
 
 /**

@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { messageOf } from '../../../../base/errors.js'
+import { sumBy } from '../../../../base/values/sum.js'
 import { archiveEnd, headerOf, paddingOf } from '../../../files/tar.js'
 import type { TaskBlobs } from '../../task-blobs.js'
 import { type Engine, isPodman } from '../engine.js'
@@ -70,7 +71,7 @@ async function load(job: LoadJob, config: Buffer, layers: readonly Layer[], loca
   const { engine, blobs, task, signal } = job
   const sent = [...new Map(layers.slice(localLayers).map((layer) => [layer.digest, layer])).values()]
   const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(1)
-  const total = megabytes(sent.reduce((sum, { size }) => sum + size, 0))
+  const total = megabytes(sumBy(sent, ({ size }) => size))
   let [doneBytes, isFetched, fetchFailure] = [0, false, undefined as unknown]
   async function* archive(): AsyncGenerator<Uint8Array> {
     const header = (path: string, sizeBytes: number) => headerOf({ path, type: 'file', mode: 0o644, sizeBytes, modifiedMs: 0 })

@@ -1,6 +1,7 @@
 /** Pulls one image and reports the progress. */
 
 import { anySignal } from '../../../../base/async/any-signal.js'
+import { sumBy } from '../../../../base/values/sum.js'
 import { type Credentials, parseImage, registryErrorMessage } from '../../../../model/data/image.js'
 import { driverPhrases } from '../../../../model/legacy-text/tasks.js'
 import type { EngineStoreHost } from '../../engine-store.js'
@@ -39,7 +40,7 @@ export class PullProgress {
 
   get message(): string {
     const megabytes = (field: 'total' | 'Downloading' | 'Extracting'): string =>
-      ([...this.#layers.values()].reduce((sum, layer) => sum + layer[field], 0) / 1e6).toFixed(1)
+      (sumBy(this.#layers.values(), (layer) => layer[field]) / 1e6).toFixed(1)
     return `${megabytes('Downloading')} of ${megabytes('total')} MB downloaded, ${megabytes('Extracting')} MB unpacked`
   }
 }
