@@ -147,11 +147,6 @@ export class SwimCore {
     return this.#local.table.hereCount
   }
 
-  /** All known members, tombstones included. */
-  get knownCount(): number {
-    return this.#local.table.size
-  }
-
   /** A hash that is equal on members that agree about all alive and suspect members. */
   get digest(): number {
     return this.#local.table.digest

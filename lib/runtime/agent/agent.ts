@@ -177,11 +177,6 @@ export class Agent implements AsyncDisposable {
     return this.#session?.id
   }
 
-  /** The sorted driver names, for the node's description. */
-  get driverNames(): readonly string[] {
-    return this.#registry.names()
-  }
-
   /** The observed state of every task on this node. */
   tasks(): readonly TaskReport[] {
     return this.#worker.reports()

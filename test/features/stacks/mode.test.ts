@@ -4,7 +4,6 @@
  */
 import t from 'tap'
 import { loadStack, loadStackText, type Stack } from '../../../lib/features/stacks/compose/index.js'
-import { outlineStack } from '../../../lib/features/stacks/compose/load.js'
 import { bindsOf, type ModeContext, type SurveyedHost } from '../../../lib/features/stacks/mode/context.js'
 import { rejectStaleFolders, rejectSwitchedData } from '../../../lib/features/stacks/mode/hidden-data.js'
 import { durableRedirects, projectRedirects } from '../../../lib/features/stacks/mode/node-paths.js'
@@ -14,6 +13,7 @@ import { showPublishedPort } from '../../../lib/frontends/docker-api/service-spe
 import { copyNameOf, copyPathOf } from '../../../lib/model/data/files.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { dataVolumeOf, durablePathOf, folderOfCopy } from '../../../lib/model/stacks/folder-copies.js'
+import { outlineStack } from './compose/outline-stack.js'
 
 const textOf = (web: object, top = {}) =>
   JSON.stringify({ services: { web: { image: 'web', ...web } }, volumes: { db: {} }, ...top })

@@ -52,7 +52,7 @@ t.test('anti-entropy sends a death only to members that still consider the dead 
 t.test('member tables that differ only in dead members have the same digest', async (t) => {
   const [one, other] = [new IsolatedMember(4), new IsolatedMember(4, resolveSwimOptions(), [{ ...alive(9), state: 'dead' }])]
   t.equal(one.core.digest, other.core.digest)
-  t.equal(other.core.knownCount, one.core.knownCount + 1)
+  t.equal(other.core.members().length, one.core.members().length + 1)
   t.strictSame(packetsOfType(one.receive(2, { type: 'ping', seq: 1, digest: other.core.digest }), 'sync'), [])
 })
 

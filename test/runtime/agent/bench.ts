@@ -41,7 +41,7 @@ export function bench(
         arch: 'x64',
         pid: 1,
         resources: { cpuNanos: 2e9, memoryBytes: 4e9 },
-        drivers: agent.driverNames,
+        drivers: drivers.map(({ name }) => name).sort(),
       }),
       address: () => '127.0.0.1:7000',
       storage: storage.open(),

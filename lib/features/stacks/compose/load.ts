@@ -6,18 +6,16 @@
 import { readStreamAtMost } from '../../../base/async/read-stream.js'
 import { copyInput } from '../../../base/copy.js'
 import { rejectUnknownOptions } from '../../../model/options.js'
-import type { Stack, StackOutline } from '../../../model/stacks/loaded-stack.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
 import type { DialectOptions } from './choose-dialect.js'
 import { destinationOf, type ListNodes, type ListServices, type StackInputs } from './load-from.js'
 import { loadProject } from './load-project.js'
-import { printStack } from './print-stack.js'
 import { type ChosenStack, ComposeProject } from './project.js'
 import { standardInput } from './settings.js'
 import type { Environment } from './source/interpolate.js'
 import { readAtMost } from './source/read-at-most.js'
 import { checkedRead, type ReadFile } from './source/referenced-files.js'
-import type { SourceMap } from './source/source-tree.js'
 
 /** The name, variables and directory with which `loadStack` reads its files. */
 export interface LoadStackOptions {
@@ -57,15 +55,6 @@ export interface LoadStackOptions {
 export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
   rejectUnknownOptions('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes', 'services', 'enable', 'reading'])
   return await loadProject(stackInputsOf([file].flat(), copyInput(options)), { reading: options.reading })
-}
-
-/** Like `loadStack`, but does not read the files of secrets and configs. `text` is the merged stack file. */
-export async function outlineStack(
-  file: string | readonly string[],
-  options: LoadStackOptions,
-): Promise<StackOutline & { readonly text: string }> {
-  const { outline, parsed } = await outlineProject(stackInputsOf([file].flat(), options), { reading: options.reading })
-  return { ...outline, text: printStack(parsed.source as SourceMap, parsed.lines) }
 }
 
 /** Reads a project without the files of its secrets and configs, and as if its stack were new. */

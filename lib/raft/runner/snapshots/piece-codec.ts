@@ -33,11 +33,9 @@ export type PieceRequest = {
 const responseKinds = ['want', 'again', 'done', 'refused'] as const
 
 export function encodeOffer(digest: SnapshotDigest, frame: Uint8Array): Buffer {
-  return encodeRequest(0, digest, 0, frame)
-}
-
-export function encodePiece(digest: SnapshotDigest, offset: number, piece: Uint8Array): Buffer {
-  return encodeRequest(1, digest, offset, piece)
+  const request = allocatePiece(frame.length)
+  pieceOf(request).set(frame)
+  return seal(request, 0, digest, 0)
 }
 
 /** Allocates a request buffer. Write the data into `pieceOf(buffer)`, then call `sealPiece`. */
@@ -106,12 +104,6 @@ export function decodeResponse(response: Uint8Array): PieceResponse {
     default:
       throw badMessage(path, 'a known answer', view[1])
   }
-}
-
-function encodeRequest(kind: number, digest: SnapshotDigest, offset: number, body: Uint8Array): Buffer {
-  const request = allocatePiece(body.length)
-  pieceOf(request).set(body)
-  return seal(request, kind, digest, offset)
 }
 
 function seal(bytes: Buffer, kind: number, { index, term, sizeBytes, crc }: SnapshotDigest, offset: number): Buffer {

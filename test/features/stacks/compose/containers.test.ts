@@ -2,8 +2,8 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { loadStack, parseStack } from '../../../../lib/features/stacks/compose/index.js'
-import { outlineStack } from '../../../../lib/features/stacks/compose/load.js'
 import { inStartOrder } from '../../../../lib/features/stacks/compose/service/relations.js'
+import { outlineStack } from './outline-stack.js'
 
 const read = (text: string) => parseStack(text, { stack: 's', dir: '/srv', env: { HOME: '/home/me' } })
 /**

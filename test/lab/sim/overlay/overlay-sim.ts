@@ -515,7 +515,7 @@ export class OverlaySim {
 
   /** The roster that the member would load from disk on restart. */
   #rosterOf(core: SwimCore): Roster {
-    const known = `${core.digest}/${core.knownCount}`
+    const known = `${core.digest}/${core.members().length}`
     const saved = this.#rosters.get(known) ?? rosterOf(core.snapshot())
     this.#rosters.set(known, saved)
     return saved

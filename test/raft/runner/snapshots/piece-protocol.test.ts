@@ -5,14 +5,9 @@
  */
 import fc from 'fast-check'
 import t from 'tap'
-import {
-  decodeRequest,
-  decodeResponse,
-  encodeOffer,
-  encodePiece,
-  encodeResponse,
-} from '../../../../lib/raft/runner/snapshots/piece-codec.js'
+import { decodeRequest, decodeResponse, encodeOffer, encodeResponse } from '../../../../lib/raft/runner/snapshots/piece-codec.js'
 import { PieceReceiver, type PieceResponse, PieceSender } from '../../../../lib/raft/runner/snapshots/piece-protocol.js'
+import { encodePiece } from './encode-piece.js'
 
 const digest = { index: 9, term: 3, sizeBytes: 1000, crc: 0xdeadbeef }
 

@@ -10,11 +10,12 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { makeMessage } from '../../../../lib/raft/core/index.js'
-import { decodeResponse, encodeOffer, encodePiece } from '../../../../lib/raft/runner/snapshots/piece-codec.js'
+import { decodeResponse, encodeOffer } from '../../../../lib/raft/runner/snapshots/piece-codec.js'
 import type { PieceResponse } from '../../../../lib/raft/runner/snapshots/piece-protocol.js'
 import { encodeFrame, frameHead } from '../../../../lib/raft/runner/wire/raft-codec.js'
 import { MemoryFiles, nodeFiles, SnapshotStore, type WalFiles } from '../../../../lib/raft/wal/index.js'
 import { bytes, Cluster, clusterId, ListMachine, type Peer, voters } from '../cluster.js'
+import { encodePiece } from './encode-piece.js'
 
 const MiB = 1024 * 1024
 /** Each entry becomes a record of a snapshot. */

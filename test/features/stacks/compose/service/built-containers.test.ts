@@ -5,11 +5,11 @@
  */
 import t from 'tap'
 import { loadStack, loadStackText } from '../../../../../lib/features/stacks/compose/index.js'
-import { outlineStack } from '../../../../../lib/features/stacks/compose/load.js'
 import { driverOf } from '../../../../../lib/model/nodes/driver-abilities.js'
 import type { NodeDescription } from '../../../../../lib/model/nodes/node.js'
 import { rejectAccidentalProcess } from '../../../../../lib/model/spec/built-container.js'
 import type { ServiceSpec, TaskTemplate } from '../../../../../lib/model/spec/service.js'
+import { outlineStack } from '../outline-stack.js'
 
 const web = { build: '.', command: 'serve' }
 const db = { ...web, volumes: ['data:/data'] }

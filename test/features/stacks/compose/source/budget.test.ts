@@ -5,8 +5,9 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { parse } from 'yaml'
-import { loadStack, outlineStack } from '../../../../../lib/features/stacks/compose/load.js'
+import { loadStack } from '../../../../../lib/features/stacks/compose/load.js'
 import { parseDurationMs } from '../../../../../lib/features/stacks/compose/values/duration.js'
+import { outlineStack } from '../outline-stack.js'
 
 const times = (count: number, make: (at: number) => string) => Array.from({ length: count }, (_, at) => make(at))
 
