@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from 'commander'
+import { dayMs } from '../../base/clock.js'
 import { parseDurationMs } from '../../features/stacks/compose/values/duration.js'
 import { parseMemoryBytes } from '../../features/stacks/compose/values/memory.js'
 import { expectedNamespace, namespaceForm } from '../../model/tenants/namespace.js'
@@ -32,20 +33,17 @@ export function fileMode(text: string): number {
 }
 
 export function duration(text: string): number {
-  const durationMs = parseDurationMs(text)
+  const durationMs = parseFlagDurationMs(text)
   if (durationMs !== undefined) return durationMs
   throw new InvalidArgumentError('Expected a duration with a unit, such as 10s or 1m30s.')
 }
 
-/** A duration that may begin with days, as 7d or 1d12h. */
-export function longDuration(text: string): number {
-  const durationMs = parseDaysMs(text)
-  if (durationMs !== undefined) return durationMs
-  throw new InvalidArgumentError('Expected a duration with a unit, such as 7d or 12h.')
-}
-
-function parseDaysMs(text: string): number | undefined {
-  return parseDurationMs(text.replace(/^(\d{1,5})d/, (_, days) => `${24 * Number(days)}h`))
+/** Parses a Compose duration that may begin with days, such as `7d` or `1d12h`. Undefined if the text is invalid. */
+export function parseFlagDurationMs(text: string): number | undefined {
+  const [, days, rest] = /^(\d{1,9})d(.*)$/.exec(text) ?? []
+  if (days === undefined) return parseDurationMs(text)
+  const ms = Number(days) * dayMs + (parseDurationMs(rest || '0') ?? Number.NaN)
+  return Number.isSafeInteger(ms) ? ms : undefined
 }
 
 export function timeout(text: string): number {
@@ -111,7 +109,7 @@ export function spreadOf(text: string): string {
 
 /** A duration ago, or a date; `nowMs` is milliseconds since 1970. */
 export function parseInstant(text: string, nowMs: number): Date | undefined {
-  const agoMs = parseDaysMs(text)
+  const agoMs = parseFlagDurationMs(text)
   if (agoMs !== undefined) return new Date(nowMs - agoMs)
   const at = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN
   return Number.isNaN(at) ? undefined : new Date(at)

@@ -1,12 +1,12 @@
 /** `skein access`: creates, lists and revokes access keys, which are credentials with one role. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { dayMs } from '../../../base/clock.js'
-import { parseDurationMs } from '../../../features/stacks/compose/values/duration.js'
 import { type KeyRole, keyRoles } from '../../../model/tenants/access-key.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { AccessKey } from '../../../protocol/contract/access.js'
 import { addSharedOptions, allNamespacesOption, type WithSession } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { parseFlagDurationMs } from '../flags.js'
 import type { Column } from '../print/print.js'
 import { privateAddressHint } from '../private-addresses.js'
 import type { CliSession } from '../session.js'
@@ -35,10 +35,8 @@ export function addAccessCommands(program: Command, withSession: WithSession): v
   add('revoke <name...>', 'revoke access keys and close their connections and streams').alias('rm').action(withSession(revoke))
 }
 
-/** Parses a duration into milliseconds. It may begin with days, as in `90d` or `1d12h`. */
 function lifetime(text: string): number {
-  const [, days = '0', rest = text] = /^(\d{1,9})d(.*)$/.exec(text) ?? []
-  const ms = Number(days) * dayMs + (parseDurationMs(rest || '0') ?? Number.NaN)
+  const ms = parseFlagDurationMs(text) ?? 0
   if (ms > 0 && ms <= 36_500 * dayMs) return ms
   throw new InvalidArgumentError('Expected a duration above 0 and up to 36500d, such as 90d or 12h.')
 }

@@ -17,7 +17,7 @@ import type { CliDeps, CliSignal, PeerHandle } from '../deps.js'
 import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine, warnIfNoEngine } from '../engine-flags.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { printFailure } from '../failure.js'
-import { collectPairs, collectValues, count, duration, hostPort, listenAt, longDuration, memoryBytes, pairOf } from '../flags.js'
+import { collectPairs, collectValues, count, duration, hostPort, listenAt, memoryBytes, pairOf } from '../flags.js'
 import { journalLine, leaderLine } from '../journal.js'
 import { addKubernetesFlags, type KubernetesFlags, kubernetesOptions } from '../kubernetes-flags.js'
 import { deservesRestart, permanentFailureExitCode } from '../restart.js'
@@ -119,7 +119,7 @@ export function addUpCommand(program: Command, deps: CliDeps, finish: (code: num
     )
     .option('--acme-dns-timeout <duration>', 'timeout for the DNS command (default 2m)', duration)
     .option('--acme-dns-wait <duration>', 'time to wait for DNS propagation (default 30s)', duration)
-    .option('--log-keep <duration>', "how long this node retains each service's logs (default 7d)", longDuration)
+    .option('--log-keep <duration>', "how long this node retains each service's logs (default 7d)", duration)
     .option('--log-size <size>', "maximum size of each service's logs on this node (default 100MiB)", memoryBytes)
     .option('--trusted-network', 'do not encrypt service traffic to nodes that also set this option')
     .option('--no-datagrams', 'disable UDP on the listen port and use only TCP')
