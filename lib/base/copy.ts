@@ -93,3 +93,7 @@ function hasOnlyFields(value: object): boolean {
   const prototype: object = Object.getPrototypeOf(value)
   return process.platform !== 'win32' && isPlain(prototype) && Reflect.ownKeys(prototype).every((key) => key === 'constructor')
 }
+
+export async function* copyEach<T>(items: AsyncIterable<T>, copy: (item: T) => T): AsyncGenerator<T> {
+  for await (const item of items) yield copy(item)
+}

@@ -2,7 +2,7 @@
  * Wraps the public API so that the app and skein share no mutable data. Arguments are copied when a call is made, and results are
  * copied before the app receives them. skein's internal calls bypass these wrappers.
  */
-import { copyInput, copyResult } from '../../base/copy.js'
+import { copyEach, copyInput, copyResult } from '../../base/copy.js'
 import { isSkeinError } from '../../base/errors.js'
 import { passWarnings, withoutRepeats } from '../../model/call-warnings.js'
 import type { WarningCode, WarningOptions } from '../../model/warning.js'
@@ -98,7 +98,7 @@ export function withCopiedResults(caller: ControlCaller): ControlCaller {
     },
     stream(method, params, signal, head) {
       const items = caller.stream(method, params, signal, head)
-      return uncopied.has(method) ? items : copyEach(items)
+      return uncopied.has(method) ? items : copyEach(items, copyResult)
     },
   }
 }
@@ -106,8 +106,4 @@ export function withCopiedResults(caller: ControlCaller): ControlCaller {
 /** The error's `detail` is copied too, because the store keeps it to respond to retries. */
 function rethrowWithCopiedDetail(error: unknown): never {
   throw isSkeinError(error) ? Object.assign(error, { detail: copyResult(error.detail) }) : error
-}
-
-async function* copyEach<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
-  for await (const item of items) yield copyResult(item)
 }

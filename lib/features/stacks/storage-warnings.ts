@@ -3,8 +3,7 @@
  * replaced.
  */
 
-import { posix } from 'node:path'
-import { isKnownServer, repositoryOf } from '../../model/data/database-servers.js'
+import { isKnownServer, isRabbitMq, repositoryOf } from '../../model/data/database-servers.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 
 /** Mounts of settings, scripts, logs, sockets and dumps. The data directory is configurable, so any other mount may hold it. */
@@ -25,13 +24,6 @@ export function storageWarnings(spec: ServiceSpec): readonly string[] {
       `${name}: RabbitMQ stores its data under its host name, so a new container starts empty; set \`hostname\`, to the current host name if it has data already`,
     )
   return warnings
-}
-
-function isRabbitMq(spec: ServiceSpec): boolean {
-  const args = [...(spec.task.container?.entrypoint ?? []), ...(spec.task.command ?? [])]
-  return args.length === 0
-    ? posix.basename(repositoryOf(spec)[1] ?? '') === 'rabbitmq'
-    : /\brabbitmq-server\b/.test(args.join(' '))
 }
 
 /** Bitnami's image calls its node rabbit@localhost. */

@@ -1,4 +1,4 @@
-/** Recognises a database server by its image or its command. Pure. */
+/** Recognises a database server or RabbitMQ by its image or its command. Pure. */
 
 import { posix } from 'node:path'
 import type { ServiceSpec } from '../spec/service.js'
@@ -19,4 +19,11 @@ export function isKnownServer(spec: ServiceSpec): boolean {
   // A password from a secret is often passed with `sh -c 'exec redis-server --requirepass …'`.
   const words = first.endsWith('sh') ? script.split(/[\s;&]+/) : [first]
   return words.some((word) => serverPrograms.test(posix.basename(word)) && (word !== 'postgres' || words.length === 1))
+}
+
+export function isRabbitMq(spec: ServiceSpec): boolean {
+  const args = [...(spec.task.container?.entrypoint ?? []), ...(spec.task.command ?? [])]
+  return args.length === 0
+    ? posix.basename(repositoryOf(spec)[1] ?? '') === 'rabbitmq'
+    : /\brabbitmq-server\b/.test(args.join(' '))
 }
