@@ -24,7 +24,11 @@ const replay = 'test/protocol/store/replay.js'
 cpSync(join(root, 'dist', replay), join(dist, replay))
 const { replayDirectory, replayEntries } = await load(replay)
 const { applyCommand, decodeCommand, encodeCommand, Tables } = await load('lib/protocol/store/index.js')
-const { decide } = await load('lib/protocol/store/resources/service/decide.js')
+// Releases before 0.9.0 have this function under another name and path.
+const resolveServiceOps =
+  releaseLevel < 9
+    ? (await load('lib/protocol/store/nouns/service/decide.js')).decide
+    : (await load('lib/protocol/store/resources/service/decide.js')).resolveServiceOps
 const { found, node, put } = await load('test/protocol/store/harness.js')
 const { history } = await load('test/protocol/store/history.js')
 
@@ -225,16 +229,16 @@ async function record(level, name, steps) {
   }
   assert(append([found, ...(level > 1 ? [{ op: 'cluster.level', level }] : []), ...node(a), ...node(b)]).ok)
   for (const { requestId, fingerprints, mayFail, ...op } of steps) {
-    const outcome = append(decided(tables, op), requestId, fingerprints)
+    const outcome = append(resolved(tables, op), requestId, fingerprints)
     assert(outcome.ok || mayFail, `${name}: ${op.op}: ${outcome.message}`)
   }
   logs.push({ name: `level ${level}: ${name}`, entries, digest: await replayEntries(entries, 'memory') })
 }
 
 /** An operation that the leader would refuse is logged as it is, so that apply refuses it and remembers the error. */
-function decided(tables, op) {
+function resolved(tables, op) {
   try {
-    return decide(tables, [op])
+    return resolveServiceOps(tables, [op])
   } catch {
     return [op]
   }

@@ -191,8 +191,8 @@ export const elections = [
   {
     name: 'elections time out all at once',
     file: raft,
-    find: 'this.randomizedElectionTimeout = electionTick + below(random, electionTick)',
-    replace: 'this.randomizedElectionTimeout = electionTick + below(() => 0, electionTick)',
+    find: 'this.randomizedElectionTimeout = electionTick + randomBelow(random, electionTick)',
+    replace: 'this.randomizedElectionTimeout = electionTick + randomBelow(() => 0, electionTick)',
     safety: false,
     section: 'thesis §3.4',
   },

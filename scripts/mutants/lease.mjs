@@ -40,8 +40,8 @@ export const leases = [
   {
     name: 'a lease is counted from the last heartbeat, not from the one that was answered',
     file: lease,
-    find: 'const since = this.#leftAt.get(beat)',
-    replace: 'const since = beat > 0 ? this.#leftAt.get(this.#lastSentBeat) : undefined',
+    find: 'const since = this.#sentAt.get(beat)',
+    replace: 'const since = beat > 0 ? this.#sentAt.get(this.#lastSentBeat) : undefined',
     safety: true,
     section,
   },

@@ -22,7 +22,7 @@ export const succession = [
   {
     name: 'all ask at once when their leader is dead',
     file,
-    find: '    this.#scheduledInTerm = term\n    return turn\n',
+    find: '    this.#scheduledInTerm = term\n    return rank\n',
     replace: '    this.#scheduledInTerm = term\n    return 0\n',
     safety: false,
     section,

@@ -15,7 +15,7 @@ export const wal = [
   {
     name: 'a cut-short write is not kept aside',
     file: 'recover.ts',
-    find: '      await broken.write(await readWhole(files, path), 0)\n',
+    find: '      await broken.write(await readEntireFile(files, path), 0)\n',
     replace: '',
     safety: false,
   },
@@ -65,7 +65,7 @@ export const wal = [
   {
     name: 'what a killed process left counts before it is synced',
     file: 'wal.ts',
-    find: '    await settle(options.files, last)\n',
+    find: '    await makeDurable(options.files, last)\n',
     replace: '',
     short: true,
     noticedBy: 'test/raft/wal/replay.test.js',
@@ -115,8 +115,8 @@ export const wal = [
   {
     name: 'a sealed segment without its successor is opened',
     file: 'recover.ts',
-    find: '  if (last.sealed) throw corrupt',
-    replace: '  if (last.sealed && last.path === dir) throw corrupt',
+    find: '  if (last.sealed) throw corruptFileError',
+    replace: '  if (last.sealed && last.path === dir) throw corruptFileError',
   },
   {
     name: 'an earlier segment without its seal is read over',

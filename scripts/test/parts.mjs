@@ -2,7 +2,7 @@
 
 /** Features that lie across folders, each with the further words in the paths of its files. */
 const features = {
-  autoscale: ['sleepers', 'black-friday'],
+  autoscale: ['sleeping-services', 'black-friday'],
   backup: ['stored-directories', 'recover'],
   blobs: ['travel'],
   cache: ['keyv'],

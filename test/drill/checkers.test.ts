@@ -96,7 +96,7 @@ t.test('the commands that a message suggests are extracted verbatim', async (t) 
 })
 
 t.test('the real drill shares no code with lib/', async (t) => {
-  const checkersDir = join(projectDir, 'test', 'drill', 'judge')
+  const checkersDir = join(projectDir, 'test', 'drill', 'checkers')
   const files = new Set([join(checkersDir, '..', 'real.ts'), ...readdirSync(checkersDir).map((name) => join(checkersDir, name))])
   for (const file of files)
     for (const [, path = ''] of readFileSync(file, 'utf8').matchAll(/(?:from |import\()'(\.[^']*|skein[^']*)'/g))

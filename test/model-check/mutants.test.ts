@@ -24,7 +24,7 @@ type Mutant = readonly [
 const [planners, rollout] = ['control/orchestrator', 'control/orchestrator/rollout']
 const mutants: Readonly<Record<string, Mutant>> = {
   'an unobserved task stands in for one that works': [
-    `${planners}/stops/judge`,
+    `${planners}/stops/evaluate-stops`,
     'isInOutage',
     'true',
     'spread',
@@ -78,7 +78,7 @@ const mutants: Readonly<Record<string, Mutant>> = {
     'restarts a start-first',
   ],
   'an update does not wait for a rebooting host': [
-    `${planners}/stops/standing`,
+    `${planners}/stops/task-ranking`,
     'returnsAfterReboot',
     'false',
     'volume',

@@ -6,7 +6,7 @@ import ts from 'typescript'
 
 const searches = /^(?:includes|startsWith|endsWith|indexOf|lastIndexOf|match|matchAll|search|split|replace|replaceAll)$/
 const messageNames =
-  /^(?:message|why|reason|trouble|obstacle|namesObstacle|problem|remedy|detail|title|messageOf|taskText|nodeText|describe\w+)$/
+  /^(?:message|why|reason|trouble|obstacle|blocker|namesObstacle|namesBlocker|problem|remedy|hint|detail|title|messageOf|taskText|nodeText|describe\w+)$/
 /** Fields whose values are typed codes, although some contain spaces. */
 const codeNames = /^(?:what|type|state|step|property|how|codes|kind|check)$/
 

@@ -32,7 +32,7 @@ const mutants: Record<string, Mutation & { readonly fails: RegExp; readonly prog
     fails: /expected ok/,
   },
   'dead voters outlast a promotion': {
-    file: `${members}/voter-keeper`,
+    file: `${members}/voter-controller`,
     returns: ['#recordPromotion', 'undefined'],
     fails: /Rolling.*expected ok/,
   },

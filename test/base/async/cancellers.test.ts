@@ -1,4 +1,4 @@
-/** Tests `Cancellers`, a pool of reusable abort signals. `lend(parent)` borrows a signal, and `release()` returns it. */
+/** Tests `AbortControllerPool`, a pool of reusable abort signals. `lend(parent)` borrows a signal, and `release()` returns it. */
 import t from 'tap'
 import { AbortControllerPool } from '../../../lib/base/async/cancellers.js'
 

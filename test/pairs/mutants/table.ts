@@ -34,7 +34,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   'a sound command is refused with an explanation': {
     file: 'control/orchestrator/rebalance/blockers',
-    returns: ['obstacleOf', "({ kind: 'budget', why: 'planted' })"],
+    returns: ['rebalanceBlocker', "({ kind: 'budget', reason: 'planted' })"],
     pair: 'start-first: rebalance',
     promise: 'progress',
   },
@@ -46,7 +46,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   "a node's alert never clears": {
     file: 'features/problems/open-problems',
-    returns: ['answerFor', "({ is: 'unknown', why: 'planted' })"],
+    returns: ['outcomeFor', "({ is: 'unknown', why: 'planted' })"],
     pair: 'named-volume: power-cut',
     promise: 'candour',
   },
@@ -77,7 +77,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     pair: 'start-first: shrink + long-power-cut + deploy-stalling; busy-worker @945776',
     promise: 'serving',
   },
-  'the autoscaler does not ask the judge': {
+  'the autoscaler ignores which tasks may stop': {
     file: 'control/orchestrator/autoscale/scalable',
     returns: ['needed', '0'],
     pair: 'stop-first: deploy-never-healthy + shrink',
@@ -158,7 +158,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   'a sleeping service waits for its dependencies again': {
     file: 'control/orchestrator/start-conditions',
     returns: [
-      'gateOf',
+      'startGateOf',
       'service.spec.dependsOn && !hasStarted(view, { ...service, spec: {} }, spec) ? dependencyGate(view, {}, resolveDependency(service.spec.dependsOn[0]), seen) : open',
     ],
     pair: 'start-first: sleep + dependency-canary',

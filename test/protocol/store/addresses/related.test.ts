@@ -17,7 +17,7 @@ function runWriter(flags: readonly string[]): readonly string[] {
 
 t.test('comparing only related addresses gives the same results as comparing all', async (t) => {
   const file = 'protocol/store/resources/service/served-addresses'
-  const all = runWriter(mutantArguments({ file, returns: ['relatedAddresses', 'addressesBesides(view, id)'] }))
+  const all = runWriter(mutantArguments({ file, returns: ['relatedAddresses', 'addressesOfOtherServices(view, id)'] }))
   const related = runWriter([])
   const first = all.findIndex((line, at) => line !== related[at])
   t.equal(related[first], all[first])
