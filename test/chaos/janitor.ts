@@ -11,7 +11,7 @@ for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, ()
 
 const undo: (() => unknown)[] = []
 for await (const line of createInterface({ input: process.stdin })) {
-  const [kind, name = ''] = line.split(' ')
+  const [, kind, name = ''] = /^(pid|dir) (.+)$/.exec(line) ?? []
   const found = kind === 'pid' ? readProcess(Number(name)) : undefined
   if (found !== undefined) undo.unshift(() => isRunning(found) && process.kill(found.pid, 'SIGKILL'))
   else if (kind === 'dir') undo.push(() => rm(name, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 }))

@@ -12,7 +12,7 @@ export type Step = { readonly terminals: readonly string[] } & (
  */
 export function stepsOf(page: string): Step[] {
   const steps: Step[] = []
-  for (const [, paragraph = '', language, text = ''] of page.matchAll(/^(.*)\n\n```(\w+)\n([\s\S]*?)^```$/gm)) {
+  for (const [, paragraph = '', language, text = ''] of page.matchAll(/^(?:(.*)\n\n)?```(\w+)\n([\s\S]*?)^```$/gm)) {
     const path = /\b[Ss]ave\b.*? as `([^`]+)`/.exec(paragraph)?.[1]
     if (language === 'console') steps.push(...commandsOf(text))
     else if (path !== undefined) steps.push({ kind: 'file', terminals: steps.at(-1)?.terminals ?? [''], path, text })

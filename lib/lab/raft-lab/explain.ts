@@ -49,7 +49,7 @@ function* explainRole({ was, now, received, reply }: CoreDecision): Generator<Ex
   if (now.role === 'leader') yield [`${who} leads term ${now.term}: ${majorityOf(now)} voted for it.`, '§5.2', key]
   else if (now.role === 'candidate') {
     const campaigns = `starts term ${now.term}, votes for itself and asks for votes.`
-    if (received?.type === 'MsgTimeoutNow') yield [`At the leader's request, ${who} ${campaigns}`, '3.10']
+    if (received?.type === 'MsgTimeoutNow') yield [`At the leader's request, ${who} ${campaigns}`, 'thesis §3.10']
     else if (was.role === 'pre-candidate') yield [`${who} wins the pre-vote, ${campaigns}`, 'thesis §9.6']
     else yield [`${who} times out, ${campaigns}`, '§5.2', key]
   } else if (now.term > was.term) {

@@ -36,7 +36,7 @@ for (const line of [
   'service create --name web --env-file none -- true',
 ]) {
   t.test(
-    `${line}: a pipe that nobody writes to is named after two seconds, and waited for only until the time limit`,
+    `${line}: a pipe that nobody writes to is reported, and SIGINT ends the wait`,
     {
       skip: noPipes,
     },

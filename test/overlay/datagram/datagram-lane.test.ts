@@ -320,17 +320,23 @@ function mutate(packet: Uint8Array, random: () => number): Uint8Array {
   }
 }
 
-t.test('the number of remembered senders is bounded', async (t) => {
-  const net = new MemoryDatagrams()
-  const b = testPeer(net, 'b:1', 'bbbbbbbbbbbb', { sendersMax: 10 })
-  let sealing: PacketCipher | undefined
-  const opener = new PacketCipher({ node: 'bbbbbbbbbbbb', cluster, epoch: 1, keyring: () => firstRing, sendersMax: 10 })
-  for (let n = 0; n < 1_000; n++) {
-    sealing = new PacketCipher({ node: String(n).padStart(12, '0'), cluster, epoch: 1, keyring: () => firstRing })
-    t.ok(opener.open(sealing.seal(Buffer.from('x')) ?? new Uint8Array()).ok)
+t.test('the number of remembered senders is bounded, and the least recently active one is evicted', async (t) => {
+  const cipherOf = (n: number) =>
+    new PacketCipher({ node: String(n).padStart(12, '0'), cluster, epoch: 1, keyring: () => firstRing, sendersMax: 10 })
+  const [receiver, active] = [cipherOf(0), cipherOf(1)]
+  const receiveFrom = (sender: PacketCipher): Uint8Array => {
+    const packet = sender.seal(Buffer.from('x')) ?? new Uint8Array()
+    t.ok(receiver.open(packet).ok)
+    return packet
   }
-  t.equal(opener.senders, 10)
-  await b.lane.close()
+  const [fromActive, fromSilent] = [receiveFrom(active), receiveFrom(cipherOf(2))]
+  for (let n = 3; n < 30; n++) {
+    receiveFrom(active)
+    receiveFrom(cipherOf(n))
+  }
+  t.equal(receiver.senders, 10)
+  t.notOk(receiver.open(fromActive).ok, 'the active sender keeps its replay window')
+  t.ok(receiver.open(fromSilent).ok, 'the silent sender has lost its replay window')
 })
 
 t.test(

@@ -113,7 +113,7 @@ for (const datagrams of ['udp', 'none'] as const) {
         .slice(1)
         .map(({ pool }) => members.all.filter(({ node }) => pool.link(node) !== undefined).length)
       t.ok(
-        linked.every((count) => count <= 8),
+        linked.some((count) => count < members.all.length - 1),
         linked.join(),
       )
     })

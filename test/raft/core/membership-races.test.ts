@@ -59,6 +59,19 @@ t.test('an uncommitted change takes effect once a peer that has it in its log be
   t.end()
 })
 
+t.test('an uncommitted change that the next leader overwrites takes no effect', (t) => {
+  const cluster = elected(3)
+  cluster.isolate(1)
+  cluster.peer(1).node.proposeConfChange(singleChange('r', 3))
+  cluster.settle()
+  cluster.elect(2)
+  cluster.heal()
+  cluster.peer(2).node.proposeConfChange(singleChange('l', 4))
+  cluster.settle()
+  for (const { conf } of cluster.peers) t.same([conf.voters, conf.learners], [[1, 2, 3], [4]])
+  t.end()
+})
+
 t.test('after a snapshot votes are asked of, and counted from, its members alone', (t) => {
   const follower = new Peer(1, { voters: [1, 2, 3], log: [1] })
   follower.step('MsgSnap', 4, 2, { snapshot: snapshotAt(9, 2, conf([1, 4, 5])) })

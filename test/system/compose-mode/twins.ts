@@ -95,9 +95,10 @@ export class Project {
   /**
    * Runs a shell line on both sides, in which `compose` is the tool. Its exit code and the state that it leaves must be equal.
    * @param prints What both must print on stdout.
+   * @param followsFailure True for a crash, or after an outage. skein then starts the containers with a restart delay.
    * @returns False at a difference, after which later steps would tell nothing.
    */
-  async step(line: string, prints?: string): Promise<boolean> {
+  async step(line: string, prints?: string, followsFailure = line.startsWith('crash ')): Promise<boolean> {
     this.#history.push(line)
     const outcomes = await Promise.all(this.#sides.map((side) => run(side, line)))
     const displayed = outcomes.map(({ code, stdout }) => ({ code, ...(prints !== undefined && { stdout }) }))
@@ -110,8 +111,8 @@ export class Project {
       states = await Promise.all(this.#sides.map((side) => this.#stateOf(side).catch(String)))
       return isDeepStrictEqual(seen()[0], seen()[1]) && typeof states[0] !== 'string'
     }
-    // After an outage, skein starts the containers with a restart delay.
-    await eventually('both agree', async () => (await agree()) || sleep(500, false), 90_000).catch(() => undefined)
+    const timeoutMs = followsFailure ? 90_000 : 15_000
+    await eventually('both agree', async () => (await agree()) || sleep(500, false), timeoutMs).catch(() => undefined)
     for (const [at, state] of states.entries())
       for (const [name, id] of typeof state === 'string' ? [] : state.ids) this.#sides[at]?.known.set(name, id)
     return this.#t.strictSame([displayed[0], seen()[0]], [displayed[1], seen()[1]], line, diagnostics)
@@ -123,7 +124,7 @@ export class Project {
       if (typeof line === 'function') await line()
       else if (typeof line === 'object' && 'play' in line) {
         await line.play()
-        if (!(await this.step(`# ${line.name}`))) break
+        if (!(await this.step(`# ${line.name}`, undefined, true))) break
       } else if (!(await (typeof line === 'string' ? this.step(line) : this.step(...line)))) break
     }
     await this.step("compose --profile '*' down -v --remove-orphans")

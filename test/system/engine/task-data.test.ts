@@ -143,7 +143,7 @@ t.test('retired volumes are deleted when the disk fills up, and an event names t
     for await (const { action, detail } of manager.events()) if (action === 'evicted' && detail.includes(id)) return true
     return false
   })
-  t.notMatch(await retired(), [{ id }])
+  t.notOk((await retired()).some((each) => each.id === id))
 })
 
 t.test('a purge erases the volumes of slots, also the retired ones', async (t) => {

@@ -7,8 +7,8 @@ import { seededRandom } from '../../../../lib/base/random.js'
 import type { SwimPacket } from '../../../../lib/overlay/swim/index.js'
 import { healthyNetwork, OverlayNetwork, OverlaySim } from './index.js'
 
-const networkWith = (conditions: Partial<typeof healthyNetwork>, seed = 1): OverlayNetwork =>
-  new OverlayNetwork({ ...healthyNetwork, ...conditions }, seededRandom(seed))
+const networkWith = (conditions: Partial<typeof healthyNetwork>): OverlayNetwork =>
+  new OverlayNetwork({ ...healthyNetwork, ...conditions }, seededRandom(1))
 const times = <T>(count: number, make: () => T): T[] => Array.from({ length: count }, make)
 
 interface Call {
@@ -67,11 +67,11 @@ t.test('loss drops datagrams at the given rate, and only delays link messages', 
 })
 
 t.test('a group tolerates duplicated and reordered packets', async (t) => {
-  const twice = times(10_000, () => networkWith({ duplicateRate: 0.3 }, 2).datagram(0, 1))
-  t.ok(twice.every((copies) => copies.length >= 1))
   const sim = new OverlaySim({ members: 12, seed: 3, conditions: { duplicateRate: 0.3, latencyMinMs: 1, latencyMaxMs: 80 } })
   const network = networkWith({ duplicateRate: 0.3 })
-  const doubled = times(10_000, () => network.datagram(0, 1)).filter((copies) => copies.length === 2).length
+  const deliveries = times(10_000, () => network.datagram(0, 1))
+  t.ok(deliveries.every((copies) => copies.length >= 1))
+  const doubled = deliveries.filter((copies) => copies.length === 2).length
   t.ok(Math.abs(doubled - 3_000) < 200, `${doubled} of 10,000`)
   const gone: string[] = []
   sim.watch(({ event }) => {

@@ -36,7 +36,7 @@ for (const signal of ['SIGKILL', 'SIGTERM', 'SIGSEGV'] as const) {
     t.ok(guardian !== undefined && isRunning(guardian), 'so does the guardian')
     process.kill(peer.pid, signal)
     await peer.ended
-    await allGone(t, [...peer.pids, guardian ?? 0])
+    await allGone(t, [...peer.pids, requirePid(guardian)])
   })
 }
 
@@ -45,7 +45,7 @@ t.test(
   { skip: process.platform !== 'linux' },
   async (t) => {
     const peer = await startHost(t, { commands: [spawnsChild] })
-    const guardian = guardianOf(peer.pid) ?? 0
+    const guardian = requirePid(guardianOf(peer.pid))
     for (const pid of [...peer.pids, guardian]) {
       t.not(groupOf(pid), groupOf(peer.pid), 'another group')
       t.not(sessionOf(pid), sessionOf(peer.pid), 'another session')
@@ -62,10 +62,10 @@ t.test(
 
 t.test('a guardian that is killed is replaced by one that knows the tasks', { skip: process.platform !== 'linux' }, async (t) => {
   const peer = await startHost(t, { commands: [spawnsChild] })
-  const first = guardianOf(peer.pid) ?? 0
+  const first = requirePid(guardianOf(peer.pid))
   process.kill(first, 'SIGKILL')
   await until(() => ![undefined, first].includes(guardianOf(peer.pid)))
-  const second = guardianOf(peer.pid) ?? 0
+  const second = requirePid(guardianOf(peer.pid))
   process.kill(peer.pid, 'SIGKILL')
   await peer.ended
   await allGone(t, [...peer.pids, first, second])
@@ -82,7 +82,7 @@ for (const moved of ['left where it was', 'moved', 'copied'] as const) {
       process.kill(peer.pid, 'SIGSTOP')
       // Remove the liveness socket, so that no other peer cleans up the leftovers.
       rmSync(join(secretsOf(dir), '.alive'), { force: true })
-      process.kill(guardianOf(peer.pid) ?? 0, 'SIGKILL')
+      process.kill(requirePid(guardianOf(peer.pid)), 'SIGKILL')
       process.kill(peer.pid, 'SIGKILL')
       await peer.ended
       t.ok(peer.pids.every(isRunning), 'orphans, for now')
@@ -144,7 +144,7 @@ t.test(
     t.teardown(() => other.kill('SIGKILL'))
     const [, signal] = await Promise.all([guardian.close(), once(unregistered, 'exit').then(([, signal]) => signal)])
     t.equal(signal, 'SIGKILL')
-    t.ok(isRunning(other.pid ?? 0), 'and leaves others alone')
+    t.ok(isRunning(requirePid(other.pid)), 'and leaves others alone')
   },
 )
 
@@ -155,11 +155,11 @@ t.test('a group that was forgotten is not killed', async (t) => {
   const killed = [1, 2].map(() => spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' }))
   t.teardown(() => retained.kill('SIGKILL'))
   const ends = killed.map((child) => once(child, 'exit'))
-  for (const child of [killed[0], retained, killed[1]]) guardian.watch(child?.pid ?? 0)
-  guardian.forget(retained.pid ?? 0)
+  for (const child of [killed[0], retained, killed[1]]) guardian.watch(requirePid(child?.pid))
+  guardian.forget(requirePid(retained.pid))
   await guardian.close()
   await Promise.all(ends)
-  t.ok(isRunning(retained.pid ?? 0))
+  t.ok(isRunning(requirePid(retained.pid)))
 })
 
 t.test('the replacement of a killed guardian receives all groups, marked or not', async (t) => {
@@ -168,8 +168,8 @@ t.test('the replacement of a killed guardian receives all groups, marked or not'
   const child = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' })
   t.teardown(() => child.kill('SIGKILL'))
   const ended = once(child, 'exit')
-  guardian.watch(child.pid ?? 0)
-  const first = guardian.pid ?? 0
+  guardian.watch(requirePid(child.pid))
+  const first = requirePid(guardian.pid)
   process.kill(first, 'SIGKILL')
   await until(() => ![undefined, first].includes(guardian.pid))
   await guardian.close()
@@ -208,7 +208,13 @@ async function startHost(
   t.teardown(() => {
     for (const pid of pids) if (isRunning(pid)) process.kill(pid, 'SIGKILL')
   })
-  return { pid: child.pid ?? 0, pids, ended }
+  return { pid: requirePid(child.pid), pids, ended }
+}
+
+/** A missing pid must not default to 0, because that would signal the test's own process group. */
+function requirePid(pid: number | undefined): number {
+  if (pid === undefined) throw new Error('the process is not running')
+  return pid
 }
 
 function guardianOf(peer: number): number | undefined {
