@@ -37,6 +37,8 @@ t.test('the check finds each way to match a message', async (t) => {
     "task.message === 'stopped'",
     "'the peer stopped' !== why",
     "task?.why.startsWith('waits')",
+    "hint.startsWith('run')",
+    "blocker.includes('port')",
     "line.includes(' failed on ')",
     'messageOf(error).toLowerCase().endsWith(suffix)',
     '/^unhealthy/.test(taskText(task))',

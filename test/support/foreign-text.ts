@@ -6,6 +6,7 @@ export const foreignText = {
   // Our own text is only shortened or decorated for display. No decision depends on it.
   display: {
     'base/async/handler-group.ts': 1,
+    'control/client/connection/call-managers.ts': 1,
     'control/manager/api/audit.ts': 1,
     'features/backup/leader/schedule-controller.ts': 1,
     'features/problems/report/recent-log.ts': 1,
@@ -13,6 +14,7 @@ export const foreignText = {
     'features/volumes/transfers/data-hints.ts': 1,
     'frontends/cli/print/grade-text.ts': 1,
     'frontends/servers/remove-plan.ts': 1,
+    'model/option-warnings.ts': 1, // logs each warning once
     'model/tenants/namespace-flag.ts': 1,
     'peer/host/describe-node.ts': 1,
   },
@@ -24,6 +26,7 @@ export const foreignText = {
     'features/stacks/storage-warnings.ts': 1,
     'frontends/servers/unit.ts': 1,
     'lab/grader/director.ts': 1,
+    'model/spec/spec-promises.ts': 1, // trims a path's trailing slashes
     'protocol/store/resources/namespace/ops.ts': 1,
     'protocol/store/snapshot.ts': 1,
     'runtime/files/tar-checksum.ts': 1,

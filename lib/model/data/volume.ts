@@ -197,8 +197,12 @@ function scopeAt(name: string): number {
 
 /** `volume NAME` or `directory PATH`, for messages. */
 export function describeData(name: string): string {
-  if (isSlotVolume(name)) return `volume ${unscopedData(name)}`
-  return `${isPath(name) ? 'directory' : 'volume'} ${displaySourceOf(name)}`
+  return `${isPath(name) && !isSlotVolume(name) ? 'directory' : 'volume'} ${dataDisplayName(name)}`
+}
+
+/** The NAME or PATH in `describeData`. */
+export function dataDisplayName(name: string): string {
+  return isSlotVolume(name) ? unscopedData(name) : displaySourceOf(name)
 }
 
 /** The name of the volume or the path of the directory, as the task's spec has it. */

@@ -106,9 +106,9 @@ export function readEnvText({ text: input, damaged }: DecodedText, env: Environm
       const caveat = found.caveat ?? inherited
       keep({ ...variable, ...(caveat !== undefined && { caveat }) }, variables)
     } else {
-      const detail = text.slice(at, end).trim()
-      if (detail !== '' && !detail.startsWith('#'))
-        unreadable.push({ line, why: `expected KEY=VALUE, got "${detail.slice(0, 40)}"` })
+      const lineText = text.slice(at, end).trim()
+      if (lineText !== '' && !lineText.startsWith('#'))
+        unreadable.push({ line, why: `expected KEY=VALUE, got "${lineText.slice(0, 40)}"` })
     }
     line = next
     at = end + 1
@@ -133,15 +133,15 @@ export function readLaterEnvText(content: DecodedText, outside: LookUp, earlierF
 export function readRawEnvText({ text, damaged }: DecodedText, outside: LookUp): EnvText {
   const variables = new Map<string, EnvVariable>()
   const unreadable: EnvNote[] = []
-  for (const [index, detail] of text.split(/\r\n?|\n/).entries()) {
+  for (const [index, lineText] of text.split(/\r\n?|\n/).entries()) {
     const line = index + 1
-    const found = /^\s*([^\s=#][^\s=]*)(?:=(.*))?$/.exec(detail)
+    const found = /^\s*([^\s=#][^\s=]*)(?:=(.*))?$/.exec(lineText)
     if (found !== null) {
       const [, name = '', value] = found
       const raw: Raw = value === undefined ? { kind: 'inherited' } : { kind: 'literal', text: value }
       keep(evaluateAssignment({ name, line, end: 0, raw }, damaged.has(line), { outside, lookUp: outside }), variables)
-    } else if (!/^\s*(?:#|$)/.test(detail))
-      unreadable.push({ line, why: `expected KEY=VALUE, got "${detail.trim().slice(0, 40)}"` })
+    } else if (!/^\s*(?:#|$)/.test(lineText))
+      unreadable.push({ line, why: `expected KEY=VALUE, got "${lineText.trim().slice(0, 40)}"` })
   }
   return { variables, unreadable }
 }

@@ -20,7 +20,7 @@ import {
   type Transfer,
   type TransferPlan,
 } from '../../../../model/data/transfer.js'
-import { describeData, isPath, sourceOf } from '../../../../model/data/volume.js'
+import { dataDisplayName, describeData, isPath, sourceOf } from '../../../../model/data/volume.js'
 import { pinsLevel } from '../../../../model/data/volume-backup.js'
 import { stackNodesLevel } from '../../../../model/stacks/stack-node.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -297,7 +297,7 @@ export function volumeExistsError(
 ): SkeinError {
   const name = source.startsWith('/') ? `${source}@` : source
   const message = `${nodeName} already has a ${describeData(name)}; ${hint}`
-  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'volume', name: describeData(name).replace(/^\S+ /, '') })
+  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'volume', name: dataDisplayName(name) })
 }
 
 function boundOn(view: StoreView, node: string, source: string, besides: readonly string[] = []): string | undefined {
