@@ -24,14 +24,14 @@ function platform(name) {
 let added = 0
 for (const [parent, { optionalDependencies = {}, dev }] of Object.entries(lock.packages)) {
   for (const [name, wanted] of Object.entries(optionalDependencies)) {
-    const places = [`${parent}/node_modules/${name}`, `node_modules/${name}`]
-    if (parent === '' || places.some((place) => lock.packages[place] !== undefined)) continue
+    const locations = [`${parent}/node_modules/${name}`, `node_modules/${name}`]
+    if (parent === '' || locations.some((location) => lock.packages[location] !== undefined)) continue
     const version = wanted.replace(/^[\^~=]/, '')
-    const place = platform(name)
-    if (!/^\d+\.\d+\.\d+/.test(version) || place.os === undefined) {
-      if (place.cpu?.[0] !== 'wasm32') throw new Error(`${parent}: cannot complete ${name}@${wanted}`)
+    const target = platform(name)
+    if (!/^\d+\.\d+\.\d+/.test(version) || target.os === undefined) {
+      if (target.cpu?.[0] !== 'wasm32') throw new Error(`${parent}: cannot complete ${name}@${wanted}`)
     }
-    lock.packages[`node_modules/${name}`] = { version, ...place, ...(dev && { dev }), optional: true }
+    lock.packages[`node_modules/${name}`] = { version, ...target, ...(dev && { dev }), optional: true }
     added++
   }
 }

@@ -8,10 +8,10 @@ import { freePorts } from '../dist/test/support/ports.js'
 const server = `console.log('listening')
 require('http').createServer((_, response) => setTimeout(() => response.end(), Math.random() * 30)).listen(process.env.PORT)`
 
-export async function dashboardScene(browser, path, look) {
+export async function dashboardScene(browser, path, pageOptions) {
   const { peers, stop } = await startScene()
   try {
-    const { page } = await openPage(browser, peers[0].dashboard.link({ operate: true }), look)
+    const { page } = await openPage(browser, peers[0].dashboard.link({ operate: true }), pageOptions)
     for (const text of ['asleep', 'canary', 'Latency', 'mailer']) await page.getByText(text).first().waitFor()
     await page.screenshot({ path, animations: 'disabled' })
   } finally {
@@ -50,7 +50,7 @@ async function startScene() {
       update: { ...spec.update, canary: { replicas: 1, promote: 'manual' } },
     }))
     for (const [at, { name }] of loaded.entries()) void load(port, `${name}.example.com`, 20 + 60 * at, stopping.signal)
-    // The figures need some seconds of load.
+    // The stats need some seconds of load.
     await sleep(12_000)
     return { peers, stop }
   } catch (error) {

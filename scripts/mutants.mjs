@@ -12,7 +12,7 @@ import { mutants as table } from './mutants/index.mjs'
 const usage = `usage: npm run mutants -- [--only NAME]... [--layers conformance,paper,core,sim,wal] [--seeds N] [--jobs N]
                        [--short] [--stop-at-kill] [--format table|json] [--built DIR] [--list]
   --only NAME      mutants whose name contains NAME
-  --seeds N        seeds of the simulator for each mutant, besides the kept ones (400)
+  --seeds N        seeds of the simulator for each mutant, besides the saved ones (400)
   --short          the mutants of the test run
   --stop-at-kill   first the file of tests that noticed it before, and only if it no longer does the layers, up to the first that notices
   --built DIR      where the compiled project is (dist)`
@@ -97,11 +97,11 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exi
 
 const layers = options.layers.filter((layer) => layer !== 'conformance' || existsSync(join(conformance, 'testdata')))
 if (layers.length < options.layers.length) console.error(`no etcd scripts at ${conformance}: the layer conformance is left out`)
-const asked = table.filter(isRequested)
+const selected = table.filter(isRequested)
 /** The timeout for a mutant, derived from the slowest unmodified run. */
 let hangMs = HANG_MIN_MS
 const checked = new Map()
-const folders = [...new Set(asked.map(({ folder }) => folder))]
+const folders = [...new Set(selected.map(({ folder }) => folder))]
 for (const of of folders) await (options['stop-at-kill'] ? checkNoticers(of) : checkLayers(of))
 const results = await runAll()
 const survivors = results.filter(({ killedBy }) => killedBy.length === 0)
@@ -131,14 +131,14 @@ function readArguments() {
       throw new Error(`--format: expected table or json, got ${values.format}`)
     const nothing = values.only.find((part) => !table.some(({ name }) => name.includes(part)))
     if (nothing !== undefined) throw new Error(`--only: no mutant has '${nothing}' in its name; --list shows them`)
-    return { ...values, layers, seeds: whole('seeds', values.seeds, 0), jobs: whole('jobs', values.jobs, 1) }
+    return { ...values, layers, seeds: parseInteger('seeds', values.seeds, 0), jobs: parseInteger('jobs', values.jobs, 1) }
   } catch (error) {
     console.error(`${error.message}\n${usage}`)
     process.exit(2)
   }
 }
 
-function whole(name, text, from) {
+function parseInteger(name, text, from) {
   if (/^\d{1,9}$/.test(text) && Number(text) >= from) return Number(text)
   throw new Error(`--${name}: expected a whole number from ${from}, got ${text}`)
 }
@@ -213,7 +213,7 @@ function checkLayers(of) {
 /** Checks the `noticedBy` files of the selected mutants, in one process. */
 function checkNoticers(of) {
   const files = [
-    ...new Set(asked.filter((mutant) => mutant.folder === of && hasNoticer(mutant)).map(({ noticedBy }) => noticedBy)),
+    ...new Set(selected.filter((mutant) => mutant.folder === of && hasNoticer(mutant)).map(({ noticedBy }) => noticedBy)),
   ]
   return checkUnbroken(of, (folder) => (files.length === 0 ? {} : { [files.join()]: testsIn(folder, files) }))
 }
@@ -223,12 +223,12 @@ function hasNoticer({ noticedBy, folder }) {
 }
 
 async function runAll() {
-  const results = new Array(asked.length)
+  const results = new Array(selected.length)
   let next = 0
   const worker = async () => {
-    while (next < asked.length) {
+    while (next < selected.length) {
       const at = next++
-      results[at] = await runMutant(asked[at])
+      results[at] = await runMutant(selected[at])
     }
   }
   await Promise.all(Array.from({ length: options.jobs }, worker))
@@ -305,8 +305,8 @@ function printTable() {
   for (const layer of layers) {
     const killed = results.filter(({ killedBy }) => killedBy.includes(layer))
     const seconds = results.reduce((sum, { layers: outcomes }) => sum + (outcomes[layer]?.ms ?? 0), 0) / 1_000
-    const asked = results.filter(({ layers: outcomes }) => outcomes[layer] !== undefined)
-    console.log(`${layer}: ${killed.length} of ${asked.length} noticed, ${seconds.toFixed(0)} s`)
+    const selected = results.filter(({ layers: outcomes }) => outcomes[layer] !== undefined)
+    console.log(`${layer}: ${killed.length} of ${selected.length} noticed, ${seconds.toFixed(0)} s`)
   }
   for (const kind of ['safety', 'other']) {
     const ofKind = results.filter(({ safety }) => safety === (kind === 'safety'))

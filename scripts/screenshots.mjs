@@ -7,14 +7,14 @@ import { launchBrowser, openPage } from '../dist/test/support/browser.js'
 import { dashboardScene } from './dashboard-scene.mjs'
 
 const root = dirname(import.meta.dirname)
-const look = { colorScheme: 'dark', viewport: { width: 1280, height: 860 } }
+const pageOptions = { colorScheme: 'dark', viewport: { width: 1280, height: 860 } }
 
 /** Each scene sets up a page and saves its picture at `path`. */
 const scenes = {
-  dashboard: (browser, path) => dashboardScene(browser, path, look),
+  dashboard: (browser, path) => dashboardScene(browser, path, pageOptions),
   async lab(browser, path) {
     const twoLeaders = lessons[3].link.replace(/&at=\d+/, '&at=1050')
-    const { page } = await openPage(browser, `${pathToFileURL(join(root, 'dist/npm/raft-lab.html'))}${twoLeaders}`, look)
+    const { page } = await openPage(browser, `${pathToFileURL(join(root, 'dist/npm/raft-lab.html'))}${twoLeaders}`, pageOptions)
     await page.screenshot({ path })
   },
 }

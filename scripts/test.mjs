@@ -25,7 +25,7 @@ const slowChecks = [
   ['lint with types (oxlint)', ...tool('oxlint'), '--type-aware'],
   ['package is well formed (publint)', ...tool('publint'), '--strict'],
   ['types resolve for consumers (attw)', ...tool('attw'), '--pack', '.', '--no-emoji'],
-  ['docs/reference says what the types say', process.execPath, 'scripts/reference.mjs', '--check'],
+  ['docs/reference says what the types print', process.execPath, 'scripts/reference.mjs', '--check'],
   ['no unused files, exports or dependencies (knip)', ...tool('knip')],
 ]
 const spelling = ['spelling (cspell)', ...tool('cspell'), '--no-progress']
@@ -56,37 +56,37 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   // npm passes a signal on, so it can arrive twice. The run then ends as usual, with its failures.
   process.on(signal, async () => {
     if (ending.signal.aborted) return
-    progress.say(`${signal}: ending what runs`)
+    progress.print(`${signal}: ending what runs`)
     ending.abort()
     await endAllContained()
   })
 }
 const buildFlags = ['--if-stale', ...(plan.names.every((name) => isInSuite('main', name)) ? [] : ['--test-deps'])]
 if (await check('build', process.execPath, 'scripts/build.mjs', ...buildFlags)) await runTests()
-else progress.say('tests not run: the build failed')
+else progress.print('tests not run: the build failed')
 progress.end()
-for (const reason of new Set(skips)) progress.say(`skipped ${skips.filter((each) => each === reason).length}: ${reason}`)
-for (const words of failures) progress.say(`\n${words}`)
-if (resumed > 0) progress.say(`not repeated: ${resumed} of the passed tests; --fresh runs them again`)
+for (const reason of new Set(skips)) progress.print(`skipped ${skips.filter((each) => each === reason).length}: ${reason}`)
+for (const failureText of failures) progress.print(`\n${failureText}`)
+if (resumed > 0) progress.print(`not repeated: ${resumed} of the passed tests; --fresh runs them again`)
 if (ending.signal.aborted) {
   progress.counts.failed ||= 1
-  progress.say(`the run was interrupted${results ? '; the same command continues it' : ''}`)
+  progress.print(`the run was interrupted${results ? '; the same command continues it' : ''}`)
 }
 const { passed, failed, skipped } = progress.counts
-progress.say(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`)
+progress.print(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`)
 process.exit(failed === 0 ? 0 : 1)
 
 async function runTests() {
-  const { names, whole } = plan
+  const { names, fullSuites } = plan
   const isSolitary = (name) => solitary.includes(batchOf(name))
   const together = names.filter((name) => !isSolitary(name))
   const again = otherEngine ? onSecondEngine(plan) : []
-  if (!otherEngine && whole.includes('release')) {
+  if (!otherEngine && fullSuites.includes('release')) {
     progress.counts.skipped++
     skips.push('there is no second engine; .ci/run unpacks one, and --engine names another')
   }
   const portable = together.filter((name) => isInSuite('quick', name) || onEachNode.includes(name))
-  const checks = [...new Set(whole.flatMap((suite) => checksOf[suite] ?? []))]
+  const checks = [...new Set(fullSuites.flatMap((suite) => checksOf[suite] ?? []))]
   const jobs = [
     // The failures of checks should show early.
     ...checks.map((each) => ({ cost: { wall: 1, cpu: 1 }, run: () => check(...each) })),
@@ -102,13 +102,13 @@ async function runTests() {
   for (const job of last) if (!ending.signal.aborted) await job.run()
   record.write(records.local, allNames)
   if (plan.record) record.write(records.committed, allNames)
-  progress.say(`${names.length} test files in ${progress.elapsed}; the slowest, in seconds:\n${record.dearest()}`)
+  progress.print(`${names.length} test files in ${progress.elapsed}; the slowest, in seconds:\n${record.slowest()}`)
 }
 
 async function check(name, command, ...args) {
   const { failed, output } = await progress.during(name, () => runCommand(command, args))
   if (failed) report(`not ok: ${name}\n${output}`)
-  else progress.say(`ok  ${name} (${progress.seconds.get(name)} s)`)
+  else progress.print(`ok  ${name} (${progress.seconds.get(name)} s)`)
   return !failed
 }
 
@@ -130,7 +130,7 @@ async function otherNode(version) {
     return await installNode(version)
   } catch (error) {
     progress.counts.failed++
-    progress.say(`FAILED  ${error.message}`)
+    progress.print(`FAILED  ${error.message}`)
     return undefined
   }
 }
@@ -163,7 +163,7 @@ async function runBatch(batch, members, { node = process.execPath, version, engi
   }
   const {
     failed,
-    words,
+    failureText,
     reasons = [],
     costs = [],
     failedPaths,
@@ -175,13 +175,13 @@ async function runBatch(batch, members, { node = process.execPath, version, engi
   skips.push(...reasons)
   for (const [path, cost] of costs) {
     const file = `${label}${members[paths.indexOf(path)]}`
-    record.note(file, cost)
-    if (plan.times) progress.say(`${file}: ${cost.wall.toFixed(1)} s, ${cost.cpu.toFixed(1)} s of processor time`)
+    record.add(file, cost)
+    if (plan.times) progress.print(`${file}: ${cost.wall.toFixed(1)} s, ${cost.cpu.toFixed(1)} s of processor time`)
   }
   if (!failed) return
   const files = failedPaths.map((path) => `test/${members[paths.indexOf(path)]}.test.ts`)
   const flags = [engine && `--engine '${engine}'`, version && `--node ${version}`].filter(Boolean)
-  report(`${words}\nreplay: npm test -- ${[...files, ...flags].join(' ')}`)
+  report(`${failureText}\nreplay: npm test -- ${[...files, ...flags].join(' ')}`)
 }
 
 async function runUnlessPassed(title, paths, options) {
@@ -190,18 +190,18 @@ async function runUnlessPassed(title, paths, options) {
   const passed = results.passedIn(job)
   if (passed !== undefined) {
     resumed += passed
-    progress.say(`ok  ${title} (passed in an earlier run)`)
+    progress.print(`ok  ${title} (passed in an earlier run)`)
     return { passed }
   }
   const outcome = await runTapFiles(title, paths, options)
-  const obstacle = results.note(job, outcome)
-  if (obstacle !== undefined) progress.say(`${title} has passed, but will run again: ${obstacle}`)
+  const reason = results.add(job, outcome)
+  if (reason !== undefined) progress.print(`${title} has passed, but will run again: ${reason}`)
   return outcome
 }
 
-function report(words) {
-  failures.push(words)
-  progress.say(`\n${words}`)
+function report(failureText) {
+  failures.push(failureText)
+  progress.print(`\n${failureText}`)
 }
 
 /** A file that takes longer hangs. Each limit is several times what the longest such file takes on a busy machine. */

@@ -104,8 +104,8 @@ export async function createPlatform(url, { domain, plan = smallPlan, leaveWithi
   }
 
   async function answer(request, signal) {
-    const [, noun, name = ''] = request.url.split('/')
-    const route = `${request.method} /${noun}`
+    const [, resource, name = ''] = request.url.split('/')
+    const route = `${request.method} /${resource}`
     if (route === 'POST /tenants') return await signUp(name)
     const tenant = await signIn(request, signal)
     if (route === 'PUT /app') return await deploy(tenant, await textOf(request))

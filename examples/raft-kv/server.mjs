@@ -19,7 +19,7 @@ const stateMachine = {
   applied: () => {},
   snapshot: () => [Buffer.from(JSON.stringify([...keys]))],
   // Keys are never deleted, so a snapshot overwrites every existing key.
-  restore: async (chunks) => (await json(chunks)).forEach(([key, held]) => void keys.set(key, held)),
+  restore: async (chunks) => (await json(chunks)).forEach(([key, stored]) => void keys.set(key, stored)),
 }
 
 // The transport between members. Raft tolerates lost frames and limits frames in flight, so a failed send is only reported.
@@ -34,9 +34,9 @@ const transport = {
 const cancel = (timer) => () => clearTimeout(timer)
 const after = (ms, act) => cancel(setTimeout(act, ms))
 const every = (ms, act) => cancel(setInterval(act, ms))
-const world = { transport, clock: { now: () => performance.now(), wallMs: Date.now, after, every }, random: Math.random }
+const deps = { transport, clock: { now: () => performance.now(), wallMs: Date.now, after, every }, random: Math.random }
 const bootstrap = { voters: [...urls.keys()], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
-const raft = await RaftRunner.open({ id: Number(id), clusterId: 'kv', dir, bootstrap, stateMachine, ...world })
+const raft = await RaftRunner.open({ id: Number(id), clusterId: 'kv', dir, bootstrap, stateMachine, ...deps })
 
 const routes = {
   async 'POST raft'(request, from, kind) {
@@ -47,8 +47,8 @@ const routes = {
   },
   async 'GET keys'(_request, key) {
     await raft.read() // from here on what is read is linearizable, on any member
-    const held = keys.get(key)
-    return held ? [200, { etag: held.version }, held.value] : [404]
+    const stored = keys.get(key)
+    return stored ? [200, { etag: stored.version }, stored.value] : [404]
   },
   async 'PUT keys'(request, key) {
     const write = { key, value: await text(request), version: request.headers['if-match'] }

@@ -95,17 +95,17 @@ class Comparison {
     const wasGeneric = variantsOf(was).some(({ flags }) => flags & TypeFlags.TypeVariable)
     const replaced = TypeFlags.Conditional | TypeFlags.Index | (wasGeneric ? 0 : TypeFlags.TypeVariable)
     const [before, after] = [this.#variants(was, replaced), this.#variants(now, replaced)]
-    const [given, taken] = flow === 'in' ? [before, after] : [after, before]
+    const [provided, accepted] = flow === 'in' ? [before, after] : [after, before]
     const isTagged = [before, after].some((variants) => variants.filter(isOwnObject).length > 1)
-    const misfits = given.flatMap((variant) => {
-      if (taken.includes(variant)) return []
-      const alike = taken.filter((each) => sortOf(each) === sortOf(variant))
+    const misfits = provided.flatMap((variant) => {
+      if (accepted.includes(variant)) return []
+      const alike = accepted.filter((each) => sortOf(each) === sortOf(variant))
       const candidates = isTagged && isOwnObject(variant) ? this.#withTagsOf(variant, alike) : preferringShapeOf(variant, alike)
       if (sortOf(variant) !== 'plain' && candidates.length > 0)
         return fewest(candidates, (each) => this.#variant(...oldAndNew(variant, each, flow), flow, path, isTagged))
-      if (this.#fitsAny(variant, taken, flow)) return []
+      if (this.#fitsAny(variant, accepted, flow)) return []
       const isNewKind = variant.isStringLiteral()
-        ? taken.some((each) => each.isStringLiteral())
+        ? accepted.some((each) => each.isStringLiteral())
         : isOwnObject(variant) && alike.length > 0
       if (flow === 'out' && isNewKind) return []
       return `${path}: ${flow === 'in' ? 'no longer accepts' : 'may now be'} ${this.#checker.typeToString(variant)}`
@@ -120,11 +120,11 @@ class Comparison {
     ]
   }
 
-  #fitsAny(variant, taken, flow) {
+  #fitsAny(variant, accepted, flow) {
     // `a?: T | undefined` has another `undefined` than `a?: T`. Only those who write the member can tell the difference.
-    if (variant.flags & TypeFlags.Undefined && taken.some(({ flags }) => flags & TypeFlags.Undefined))
+    if (variant.flags & TypeFlags.Undefined && accepted.some(({ flags }) => flags & TypeFlags.Undefined))
       return flow === 'out' || variant !== this.#checker.getUndefinedType()
-    return taken.some((each) => this.#checker.isTypeAssignableTo(variant, each))
+    return accepted.some((each) => this.#checker.isTypeAssignableTo(variant, each))
   }
 
   /** The variants of a type. Those with one of the flags `replaced` stand for their constraints. */
@@ -160,11 +160,11 @@ class Comparison {
     if (isOwnObject(was)) return this.#objects(was, now, flow, nameOf(was) ?? path, isTagged)
     // `ErrorDetail[Code]`: a lookup table may grow.
     if (was.flags & TypeFlags.IndexedAccess) return this.#types(was.objectType, now.objectType, 'out', path)
-    const [given, taken] = flow === 'in' ? [was, now] : [now, was]
-    const isArrayAsReadonly = checker.isArrayType(given) && taken.symbol?.name === 'ReadonlyArray'
+    const [provided, accepted] = flow === 'in' ? [was, now] : [now, was]
+    const isArrayAsReadonly = checker.isArrayType(provided) && accepted.symbol?.name === 'ReadonlyArray'
     if (isArrayAsReadonly || (sortOf(was) === 'external' && was.target !== undefined && shapeOf(was) === shapeOf(now)))
       return this.#typeArguments(was, now, flow, path)
-    const fits = was.isTypeParameter() ? positionOf(was) === positionOf(now) : checker.isTypeAssignableTo(given, taken)
+    const fits = was.isTypeParameter() ? positionOf(was) === positionOf(now) : checker.isTypeAssignableTo(provided, accepted)
     return fits ? [] : [`${path}: changed from ${checker.typeToString(was)} to ${checker.typeToString(now)}`]
   }
 
@@ -247,10 +247,12 @@ class Comparison {
     const [before, after] = [was, now].map((type) =>
       this.#checker.getSignaturesOfType(type, kind).filter(({ declaration }) => isPublic(declaration)),
     )
-    const [given, taken] = flow === 'in' ? [before, after] : [after, before]
+    const [provided, accepted] = flow === 'in' ? [before, after] : [after, before]
     if (before.length > 0 && after.length === 0) return [`${path}: is no longer callable`]
-    if (taken.length > 0 && given.length === 0) return [`${path}: must now be callable`]
-    return taken.flatMap((called) => fewest(given, (each) => this.#signatures(...oldAndNew(each, called, flow), flow, path)))
+    if (accepted.length > 0 && provided.length === 0) return [`${path}: must now be callable`]
+    return accepted.flatMap((called) =>
+      fewest(provided, (each) => this.#signatures(...oldAndNew(each, called, flow), flow, path)),
+    )
   }
 
   #signatures(was, now, flow, path) {
@@ -285,8 +287,8 @@ class Comparison {
   }
 }
 
-function oldAndNew(given, taken, flow) {
-  return flow === 'in' ? [given, taken] : [taken, given]
+function oldAndNew(provided, accepted, flow) {
+  return flow === 'in' ? [provided, accepted] : [accepted, provided]
 }
 
 /** In `Driver[] | URL`, an array is compared with the array, so that the report names what changed inside it. */

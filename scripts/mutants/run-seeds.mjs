@@ -8,12 +8,12 @@ const { simulate } = await load('lib/lab/sim/index.js')
 const { knownSeeds } = await load('test/lab/sim/raft-seeds.js')
 const runs = [...knownSeeds, ...Array.from({ length: Number(count) }, (_, at) => ({ seed: at + 1 }))]
 for (const { seed, eventsMax, without } of runs) {
-  const verdict = simulate({
+  const result = simulate({
     seed,
     ...(eventsMax === undefined ? {} : { eventsMax }),
     ...(without === undefined ? {} : { without }),
   })
-  if (verdict.outcome === 'held') continue
-  console.log(`not ok 1 - seed ${seed} ${verdict.check}`)
+  if (result.outcome === 'held') continue
+  console.log(`not ok 1 - seed ${seed} ${result.check}`)
   process.exit(1)
 }

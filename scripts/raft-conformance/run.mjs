@@ -148,7 +148,7 @@ class Env {
       this.ind = o
     }
   }
-  note(id, k, v) {
+  recordState(id, k, v) {
     this.rec[id] ??= { soft: null, hard: null, ents: [], committed: [], snaps: [] }
     const r = this.rec[id]
     if (k === 'soft' || k === 'hard') r[k] = v
@@ -398,21 +398,21 @@ class Env {
     const s = this.nodes[i].st
     if (!emptyHS(hs)) {
       s.setHardState(hs)
-      this.note(i + 1, 'hard', dHS(hs))
+      this.recordState(i + 1, 'hard', dHS(hs))
     }
     if (snap?.index) {
       if (ents.length) throw new Error("can't apply snapshot and entries at the same time")
       s.applySnapshot(snap)
-      this.note(i + 1, 'snaps', dSnap(snap))
+      this.recordState(i + 1, 'snaps', dSnap(snap))
     } else {
       s.append(ents)
-      for (const e of ents) this.note(i + 1, 'ents', dEnt(e))
+      for (const e of ents) this.recordState(i + 1, 'ents', dEnt(e))
     }
   }
   apply(i, ents) {
     const n = this.nodes[i]
     for (const e of ents) {
-      this.note(i + 1, 'committed', dEnt(e))
+      this.recordState(i + 1, 'committed', dEnt(e))
       const last = n.st.history[n.st.history.length - 1]
       let cs = last.confState,
         upd = ''
@@ -427,7 +427,7 @@ class Env {
       o = []
     if (rd.softState) {
       o.push(`Lead:${rd.softState.lead} State:${rd.softState.raftState}`)
-      this.note(i + 1, 'soft', o[o.length - 1])
+      this.recordState(i + 1, 'soft', o[o.length - 1])
     }
     if (!emptyHS(rd.hardState)) o.push(`HardState ${dHS(rd.hardState)}`)
     if (rd.readStates.length) o.push(`ReadStates ${JSON.stringify(rd.readStates)}`)
@@ -576,7 +576,7 @@ for (const f of files) {
     try {
       r = env.handle(d)
     } catch (e) {
-      bad = { d, why: `threw ${verbose ? e.stack : e.message}` }
+      bad = { d, reason: `threw ${verbose ? e.stack : e.message}` }
       break
     }
     let act = semantic(r.out)
@@ -591,7 +591,7 @@ for (const f of files) {
         0,
         exp.findIndex((l, k) => l !== act[k]),
       )
-      bad = { d, why: `line ${i}:\n    want ${exp[i]}\n    got  ${act[i]}` }
+      bad = { d, reason: `line ${i}:\n    want ${exp[i]}\n    got  ${act[i]}` }
       break
     }
   }
@@ -599,7 +599,7 @@ for (const f of files) {
   compared += c
   if (bad) {
     fail++
-    console.log(`FAIL ${path.basename(f)}:${bad.d.line} ${bad.d.cmd}: ${bad.why}`)
+    console.log(`FAIL ${path.basename(f)}:${bad.d.line} ${bad.d.cmd}: ${bad.reason}`)
   } else {
     pass++
     console.log(`ok   ${path.basename(f)} (${n} commands, ${c} compared)`)

@@ -96,38 +96,43 @@ function section(item, page) {
 }
 
 /** The signatures, their comments, and links to the types in them. */
-function declared(name, place, declarations, page) {
+function declared(name, location, declarations, page) {
   const used = new Set(
     declarations.flatMap((each) => referencesIn(page.checker, each)).map(({ symbol }) => page.items.get(symbol)),
   )
-  const links = [...used].filter((item) => item !== undefined && item !== place).map((item) => linkTo(item, item.name, page.from))
+  const links = [...used]
+    .filter((item) => item !== undefined && item !== location)
+    .map((item) => linkTo(item, item.name, page.from))
   return [
     `\`\`\`ts\n${declarations.map(signatureOf).join('\n')}\n\`\`\``,
-    declarations.map((each) => described(name, place, each, page)),
+    declarations.map((each) => described(name, location, each, page)),
     links.length > 0 && `Types: ${links.join(', ')}.`,
   ]
 }
 
-function described(name, place, declaration, { from, examples }) {
+function described(name, location, declaration, { from, examples }) {
   const { text, tags } = commentOf(declaration)
-  const shown = tags.filter((tag) => tag.name === 'example').map((tag) => `Example:\n\n\`\`\`ts\n${codeOf(tag)}\n\`\`\``)
-  if (shown.length > 0) examples.set(name, place)
-  const notes = tags.filter((tag) => tag.name in tagTitles).map((tag) => `- ${noteOf(tag, from).replace(/\s+/g, ' ')}`)
-  return [prose(text, from), notes.join('\n'), shown]
+  const exampleBlocks = tags.filter((tag) => tag.name === 'example').map((tag) => `Example:\n\n\`\`\`ts\n${codeOf(tag)}\n\`\`\``)
+  if (exampleBlocks.length > 0) examples.set(name, location)
+  const tagLines = tags.filter((tag) => tag.name in tagTitles).map((tag) => `- ${formatTag(tag, from).replace(/\s+/g, ' ')}`)
+  return [prose(text, from), tagLines.join('\n'), exampleBlocks]
 }
 
-function noteOf({ name, text }, from) {
+function formatTag({ name, text }, from) {
   if (name === 'since') return `${tagTitles.since} ${text}.`
-  const words = name === 'param' ? text.replace(/^\w+(\.\w+)*/, '`$&`:') : text.replace(/^\{(\w+)\}/, '`$1`')
+  const description = name === 'param' ? text.replace(/^\w+(\.\w+)*/, '`$&`:') : text.replace(/^\{(\w+)\}/, '`$1`')
   if (name === 'throws' && /^Never\b/.test(text)) return prose(text.replace('Never', 'Never throws'), from)
-  const continued = name === 'throws' ? words.replace(/^[A-Z](?=[a-z]+\b)/, (first) => first.toLowerCase()) : words
+  const continued = name === 'throws' ? description.replace(/^[A-Z](?=[a-z]+\b)/, (first) => first.toLowerCase()) : description
   return `${tagTitles[name]} ${prose(continued, from)}`
 }
 
 /** A row for the member, and rows for the members of an object type that it declares in place, if they have comments. */
 function rowsOf(member, prefix, page) {
   const { text, tags } = commentOf(member)
-  const meaning = [prose(text, page.from), ...tags.filter(({ name }) => name in tagTitles).map((tag) => noteOf(tag, page.from))]
+  const meaning = [
+    prose(text, page.from),
+    ...tags.filter(({ name }) => name in tagTitles).map((tag) => formatTag(tag, page.from)),
+  ]
   const path = `${prefix}${nameOf(member)}`
   const inner = innerMembersOf(member)
   const type =

@@ -4,7 +4,7 @@ import ts from 'typescript'
 import { commentOf, nodesIn, openProgram, root } from './program.mjs'
 
 /** What an example may use without declaring it. The index of the reference says so to the reader. */
-const given = `declare const peer: import('skein').Peer
+const globals = `declare const peer: import('skein').Peer
 declare const cluster: import('skein').Cluster
 declare const signal: AbortSignal`
 
@@ -21,7 +21,7 @@ export function exampleProblems(program, items) {
     ),
   )
   const fileOf = (at) => join(root, 'dist', `example-${at}.mts`)
-  const texts = new Map([[join(root, 'dist', 'given.d.ts'), given], ...examples.map(({ code }, at) => [fileOf(at), code])])
+  const texts = new Map([[join(root, 'dist', 'globals.d.ts'), globals], ...examples.map(({ code }, at) => [fileOf(at), code])])
   const checked = openProgram(texts, program)
   return examples.flatMap(({ of }, at) => {
     const file = checked.getSourceFile(fileOf(at))

@@ -64,12 +64,12 @@ A task that cannot leave its node, because of other bound data or a constraint, 
 
 export function fatesPage(complain) {
   const described = Object.values(sections).flatMap(Object.keys)
-  for (const kind of placeKinds) if (!(kind in kinds)) complain(`the kind of place ${kind} has no description`)
+  for (const kind of placeKinds) if (!(kind in kinds)) complain(`the kind of storage ${kind} has no description`)
   for (const each of dataOperations) if (!described.includes(each)) complain(`the operation ${each} has no description`)
   const tables = Object.entries(sections).map(([title, operations]) => {
     const names = Object.keys(operations)
     const rows = placeKinds.map((kind) => [`\`${kind}\``, ...names.map((name) => labelOf(fateOf({ kind }, name)))])
-    const legend = Object.entries(operations).map(([name, words]) => `- \`${name}\`: ${words}`)
+    const legend = Object.entries(operations).map(([name, description]) => `- \`${name}\`: ${description}`)
     return `## ${title}\n\n${legend.join('\n')}\n\n${table(['Kind', ...names.map((name) => `\`${name}\``)], rows)}`
   })
   const legend = table(

@@ -17,7 +17,7 @@ export function linkTo({ area, heading }, text, from) {
   return `[\`${text}\`](${page === from ? '' : posix.relative(posix.dirname(from), page)}#${anchorOf(heading)})`
 }
 
-/** Turns the words of a comment into Markdown. Error codes and the paths of pages become links. */
+/** Turns the text of a comment into Markdown. Error codes and the paths of pages become links. */
 export function prose(text, from) {
   const to = (path) => posix.relative(posix.dirname(`docs/reference/${from}`), path)
   const outsideCode = (part) =>

@@ -100,11 +100,11 @@ function meaningOf(checker, variants, shapes) {
 
 /** The default, and the meaning without it. The comment gives a default that depends on other fields. */
 function defaultOf(row, meaning, isRequired) {
-  const [sentence = '', words] = defaultSentence.exec(meaning) ?? []
+  const [sentence = '', defaultText] = defaultSentence.exec(meaning) ?? []
   const rest = meaning.replace(sentence, '').trim() || meaning
-  const isSimple = words === undefined || /^[^ ]+$/.test(words)
+  const isSimple = defaultText === undefined || /^[^ ]+$/.test(defaultText)
   if (row.default !== undefined && isSimple) return [`\`${inspect(row.default, { breakLength: Infinity })}\``, rest]
-  if (words !== undefined) return [prose(words, 'spec.md'), rest]
+  if (defaultText !== undefined) return [prose(defaultText, 'spec.md'), rest]
   if (isRequired) return ['required', meaning]
   return [/\bdefault\b|Left out/i.test(meaning) ? 'see the meaning' : 'not set', meaning]
 }

@@ -22,7 +22,7 @@ async function runInTurn() {
   // A file's teardowns run when its own tests are done. Tap would keep them to the end, and end as soon as it is idle.
   const teardowns = []
   t.teardown = (act) => void teardowns.push(act)
-  for (const hook of ['beforeEach', 'afterEach']) t[hook] = () => refuse(`\`t.${hook}\` outside a test would reach later files`)
+  for (const hook of ['beforeEach', 'afterEach']) t[hook] = () => fail(`\`t.${hook}\` outside a test would reach later files`)
   for (const path of paths) {
     if (path !== current) reportCost()
     current = path
@@ -34,12 +34,12 @@ async function runInTurn() {
     await import(pathToFileURL(path).href)
     if (!t.idle) await once(t, 'idle')
     while (teardowns.length > 0) await teardowns.pop()()
-    if (t.count === count) refuse('it holds no test, or tap was ended by `t.end()` or `t.plan()` outside a test')
+    if (t.count === count) fail('it holds no test, or tap was ended by `t.end()` or `t.plan()` outside a test')
   }
 }
 
-function refuse(why) {
-  console.error(`${current}: ${why}`)
+function fail(reason) {
+  console.error(`${current}: ${reason}`)
   process.exit(1)
 }
 

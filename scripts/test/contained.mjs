@@ -67,8 +67,8 @@ async function endMarked(scratch) {
     const found = markedWith(`TMPDIR=${scratch}`)
     if (found.length === 0) return [...killed.values()]
     if (performance.now() - startedMs > CLEANING_MS) {
-      for (const { pid, words } of found) {
-        killed.set(pid, words)
+      for (const { pid, commandLine } of found) {
+        killed.set(pid, commandLine)
         kill(pid)
       }
     }
@@ -82,8 +82,8 @@ function markedWith(mark) {
     if (!/^\d+$/.test(name)) return []
     try {
       if (!readFileSync(`/proc/${name}/environ`, 'latin1').split('\0').includes(mark)) return []
-      const words = readFileSync(`/proc/${name}/cmdline`, 'utf8').replaceAll('\0', ' ').trim()
-      return [{ pid: Number(name), words: words.slice(0, 200) }]
+      const commandLine = readFileSync(`/proc/${name}/cmdline`, 'utf8').replaceAll('\0', ' ').trim()
+      return [{ pid: Number(name), commandLine: commandLine.slice(0, 200) }]
     } catch {
       return [] // it ended meanwhile, or is another user's
     }

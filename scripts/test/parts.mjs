@@ -11,7 +11,7 @@ const features = {
   docker: ['containers'],
   images: ['builds', 'registry', 'travel'],
   jobs: [],
-  kv: ['app-state', 'ephemeral-keys', 'user-keys', 'put-gatherer'],
+  kv: ['app-state', 'ephemeral-keys', 'user-keys', 'put-batcher'],
   logs: [],
   namespaces: ['access-keys', 'tenants', 'model/tenants/isolation', 'paas'],
   ports: [],

@@ -19,7 +19,7 @@ const options = {
 const engineOfCi = '/usr/local/lib/skein-test-engine'
 
 /**
- * Returns the flags' values, the `names` of the files to run, and the suites that run `whole`, with their checks.
+ * Returns the flags' values, the `names` of the files to run, and the `fullSuites` that run, with their checks.
  * @throws an error whose message is for the user
  */
 export function planOf(args, allNames) {
@@ -31,7 +31,7 @@ export function planOf(args, allNames) {
   const givenOr = (usual) => (values.suite.length > 0 ? values.suite : usual)
   const engine = values.engine ?? (values.suite.includes('release') && existsSync(engineOfCi) ? engineOfCi : undefined)
   const flags = { ...values, engine, maySkip: new RegExp(values['may-skip']) }
-  if (parts.length === 0) return { ...flags, whole: givenOr(['main']), names: namesIn(givenOr(['main'])) }
+  if (parts.length === 0) return { ...flags, fullSuites: givenOr(['main']), names: namesIn(givenOr(['main'])) }
 
   const names = parts.flatMap((part) => {
     // A file runs from any suite, and so does a part outside the tiers, such as `mutants`.
@@ -40,5 +40,5 @@ export function planOf(args, allNames) {
     if (found !== undefined) return found
     throw new Error(`No test matches "${part}". Name a file below test/, or one of these parts:\n${partsOf(allowed).join(', ')}`)
   })
-  return { ...flags, whole: [], names: [...new Set(names)].sort() }
+  return { ...flags, fullSuites: [], names: [...new Set(names)].sort() }
 }

@@ -30,7 +30,7 @@ export class Progress {
   }
 
   /** Prints lines that stay. */
-  say(text) {
+  print(text) {
     this.#out.write(`${this.#isLive ? '\r\x1b[K' : ''}${text}\n`)
   }
 
@@ -50,6 +50,6 @@ export class Progress {
     const share = total === undefined ? '' : `${done.size}/${total} files (ok ${passed}, not ok ${failed}); `
     const line = `[${this.elapsed}] ${share}running ${[...this.#running].join(', ')}`
     if (this.#isLive) this.#out.write(`\r\x1b[K${line.slice(0, (this.#out.columns || 80) - 1)}`)
-    else this.say(line)
+    else this.print(line)
   }
 }

@@ -24,13 +24,13 @@ export class Record {
     return { wall: sum('wall'), cpu: sum('cpu') }
   }
 
-  note(title, cost) {
+  add(title, cost) {
     this.#costs.set(title, cost)
     this.#measured.set(title, cost)
   }
 
   /** A table of the ten files that took the most processor time in this run. */
-  dearest() {
+  slowest() {
     const rows = [...this.#measured].sort(([, one], [, other]) => other.cpu - one.cpu)
     return tableOf(rows.slice(0, 10))
   }

@@ -32,7 +32,7 @@ export class Results {
   }
 
   /** Keeps only a complete pass. Returns the reason if such a pass cannot be kept. */
-  note(job, { passed, failed, skipped }) {
+  add(job, { passed, failed, skipped }) {
     if (failed > 0 || skipped > 0) return undefined
     if (this.#sources === undefined) return 'git cannot list the sources'
     try {

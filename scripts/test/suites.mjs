@@ -303,9 +303,9 @@ export const solitary = [
 ]
 
 /** The files that run on the second engine. A whole tier repeats only those of images and builds, and `release` runs all. */
-export function onSecondEngine({ names, whole }) {
-  if (whole.includes('release')) return onEachEngine
-  const repeated = whole.length > 0 ? ['system/engine/builds', 'system/engine/images'] : onEachEngine
+export function onSecondEngine({ names, fullSuites }) {
+  if (fullSuites.includes('release')) return onEachEngine
+  const repeated = fullSuites.length > 0 ? ['system/engine/builds', 'system/engine/images'] : onEachEngine
   return names.filter((name) => repeated.includes(name))
 }
 

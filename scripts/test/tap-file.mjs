@@ -15,7 +15,7 @@ const LEAN = fileURLToPath(new URL('lean.cjs', import.meta.url))
 const OUTPUT_MAX = 4_000
 
 /**
- * Resolves to `{ passed, failed, skipped, reasons, words, costs, failedPaths }`. `reasons` says why each test was skipped, and `words` tells
+ * Resolves to `{ passed, failed, skipped, reasons, failureText, costs, failedPaths }`. `reasons` says why each test was skipped, and `failureText` tells
  * what failed, each failure with its path of names. `costs` has each file's `{ wall, cpu }` by its path.
  * @param options.limitMs When one file has taken this long, the process is killed with all that it started.
  * @param options.node Path of the program that runs it. Default: the one that runs this.
@@ -41,9 +41,9 @@ export async function runTapFiles(name, paths, options) {
   const mark = randomBytes(4).toString('hex')
   const { child, killGroup, ended } = startContained(node, ['--require', LEAN, ...flags, BATCH, mark], { env })
   const counts = { passed: 0, failed: 0, reasons: [] }
-  const words = []
+  const messages = []
   const parser = new Parser()
-  watchTests(parser, [name], counts, words)
+  watchTests(parser, [name], counts, messages)
   let isLate = false
   const timer = setTimeout(() => {
     isLate = true
@@ -61,50 +61,57 @@ export async function runTapFiles(name, paths, options) {
   if (end !== 0) removeFixtures(mark)
   const isCutShort = isLate || seen.underWay.size > 0
   if (isCutShort) {
-    const unprinted = seen.failures.filter(({ names }) => !words.some((each) => each.startsWith(headingOf([name, ...names]))))
-    for (const { names, details } of unprinted) words.push(`${headingOf([name, ...names])}${details}`)
+    const unprinted = seen.failures.filter(({ names }) => !messages.some((each) => each.startsWith(headingOf([name, ...names]))))
+    for (const { names, details } of unprinted) messages.push(`${headingOf([name, ...names])}${details}`)
   }
   // Failures outside any test: a file that crashed, left a handle open or holds no test.
   const isEmpty = end === 0 && results.count === 0 && results.plan.skipReason === 'no tests found'
   if (results.plan.skipAll && !isEmpty && end === 0) counts.reasons.push(results.plan.skipReason || name)
-  const place = seen.path === undefined ? name : `${name} (${seen.path})`
+  const location = seen.path === undefined ? name : `${name} (${seen.path})`
   if (isLate) {
     counts.failed = Math.max(1, counts.failed)
     for (const test of innermost([...seen.underWay]))
-      words.push(`not ok: ${place} > ${test}: it had not ended after ${limitMs / 1_000} s; last result: ${seen.lastResult}`)
+      messages.push(`not ok: ${location} > ${test}: it had not ended after ${limitMs / 1_000} s; last result: ${seen.lastResult}`)
   } else if (counts.failed === 0 && (end !== 0 || !results.ok || isEmpty)) {
     counts.failed++
-    words.push(`not ok: ${place}: ${isEmpty ? 'it holds no test' : `it ended with ${end}`}`)
+    messages.push(`not ok: ${location}: ${isEmpty ? 'it holds no test' : `it ended with ${end}`}`)
   }
   // Without a lab, its first file prints one skip for all.
   const unreached = results.count === 1 && results.skip === 1 ? [] : paths.slice(paths.indexOf(seen.path ?? paths[0]) + 1)
   if (unreached.length > 0) {
     counts.failed = Math.max(1, counts.failed)
-    words.push(`not ok: ${place}: the process ended before these files: ${unreached.join(', ')}`)
+    messages.push(`not ok: ${location}: the process ended before these files: ${unreached.join(', ')}`)
   }
   for (const reason of counts.reasons.filter((each) => !maySkip.test(each))) {
     counts.failed++
-    words.push(`not ok: ${name}: a test was skipped that this machine should run: ${reason}`)
+    messages.push(`not ok: ${name}: a test was skipped that this machine should run: ${reason}`)
   }
-  if (counts.failed > 0 && left.length > 0) words.push(`${name} left processes, which were killed:\n${left.join('\n')}`)
-  if (counts.failed > 0 && seen.output !== '') words.push(`${name} said last:\n${seen.output}`)
+  if (counts.failed > 0 && left.length > 0) messages.push(`${name} left processes, which were killed:\n${left.join('\n')}`)
+  if (counts.failed > 0 && seen.output !== '') messages.push(`last output of ${name}:\n${seen.output}`)
   const reasons = counts.reasons.filter((each) => maySkip.test(each))
   const blamed = [...seen.failures, ...(isCutShort || unreached.length > 0 ? [seen] : [])].map(({ path }) => path ?? paths[0])
   const failedPaths = blamed.length === 0 && counts.failed > 0 ? paths : [...new Set(blamed)]
-  return { ...counts, failedPaths, reasons, skipped: reasons.length, words: inSources(words.join('\n')), costs: seen.costs }
+  return {
+    ...counts,
+    failedPaths,
+    reasons,
+    skipped: reasons.length,
+    failureText: inSources(messages.join('\n')),
+    costs: seen.costs,
+  }
 }
 
-/** Counts the innermost tests (those whose children are assertions, not tests), and notes what failed. */
-function watchTests(parser, path, counts, words) {
+/** Counts the innermost tests (those whose children are assertions, not tests), and records what failed. */
+function watchTests(parser, path, counts, messages) {
   let children = 0
   parser.on('child', (child) => {
     children++
-    watchTests(child, [...path, child.name], counts, words)
+    watchTests(child, [...path, child.name], counts, messages)
   })
   parser.on('assert', (result) => {
     if (result.skip) counts.reasons.push(result.skip === true ? result.name : result.skip)
     if (result.todo) counts.reasons.push(`to do: ${result.name}`)
-    if (isFailure(result)) words.push(`${headingOf([...path, result.name])}${detailsOf(result)}`)
+    if (isFailure(result)) messages.push(`${headingOf([...path, result.name])}${detailsOf(result)}`)
   })
   parser.on('complete', (results) => {
     if (children > 0 || results.plan?.skipAll) return
@@ -165,11 +172,11 @@ function removeFixtures(mark) {
 
 /** Turns locations in dist/ into locations in the sources. With `--enable-source-maps` every test that passes would pay for that too. */
 function inSources(text) {
-  return text.replace(/dist\/([\w./-]+)\.js:(\d+):(\d+)/g, (place, file, line, column) => {
+  return text.replace(/dist\/([\w./-]+)\.js:(\d+):(\d+)/g, (location, file, line, column) => {
     const path = `dist/${file}.js.map`
-    if (!existsSync(path)) return place
+    if (!existsSync(path)) return location
     const found = new SourceMap(JSON.parse(readFileSync(path, 'utf8'))).findEntry(line - 1, column - 1)
-    if (found.originalSource === undefined) return place
+    if (found.originalSource === undefined) return location
     return `${join(dirname(path), found.originalSource)}:${found.originalLine + 1}:${found.originalColumn + 1}`
   })
 }

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { createPeer } from '../../lib/index.js'
 import { freePorts } from '../support/ports.js'
-import { ChildProcessPeer } from './laptop.js'
+import { ChildProcessPeer } from './child-process-peer.js'
 import { eventually, startPeer } from './support.js'
 
 t.jobs = 2

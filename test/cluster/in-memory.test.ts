@@ -2,7 +2,7 @@
 import t from 'tap'
 import { connect, createPeer, makeFoundingToken, type Peer } from '../../lib/index.js'
 import { freePorts } from '../support/ports.js'
-import { ChildProcessPeer } from './laptop.js'
+import { ChildProcessPeer } from './child-process-peer.js'
 import { eventually } from './support.js'
 
 t.setTimeout(600_000)

@@ -8,7 +8,7 @@ import { connect, type Peer, type PeerOptions, type ServiceSpec } from '../../li
 import { LinkFaults } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
 import { formatJoinString, parseJoinString } from '../../lib/protocol/security/index.js'
-import { ChildProcessPeer } from './laptop.js'
+import { ChildProcessPeer } from './child-process-peer.js'
 import { eventually, type Teardown } from './support.js'
 import { realNetwork, withFaults } from './test-nodes.js'
 

@@ -4,10 +4,10 @@
  */
 import { existsSync } from 'node:fs'
 import t from 'tap'
-import { testScope } from './hold-scope.js'
 import { replay } from './replay.js'
 import { type Scope, scopes } from './scopes.js'
 import { Stepper } from './steps.js'
+import { testScope } from './test-scope.js'
 
 /** Histories that are deeper than this file's search, and that once violated a property. */
 const onceFailed = [

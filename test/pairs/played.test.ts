@@ -6,7 +6,7 @@
 import { fileURLToPath } from 'node:url'
 import { formatCase } from './case.js'
 import { allPairs, stableShuffle } from './draw.js'
-import { testPairwiseCases } from './hold-cases.js'
+import { testPairwiseCases } from './test-cases.js'
 
 const onceFailed = fileURLToPath(new URL('../../../test/pairs/once-failed.cases', import.meta.url))
 const sample = stableShuffle(allPairs()).slice(0, 20).map(formatCase)

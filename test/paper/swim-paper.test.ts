@@ -15,7 +15,7 @@ import {
   transmissionsOf,
 } from '../../lib/overlay/swim/index.js'
 import { OverlaySim } from '../lab/sim/overlay/index.js'
-import { alive, IsolatedMember, nodeId, packetsOfType } from '../overlay/swim/lonely.js'
+import { alive, IsolatedMember, nodeId, packetsOfType } from '../overlay/swim/isolated-member.js'
 
 const options = resolveSwimOptions()
 

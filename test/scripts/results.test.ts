@@ -31,7 +31,7 @@ t.test('only a complete pass is cached, and a partly written result is ignored',
   const { dir, write } = createProject(t)
   const results = new Results(dir)
   const outcomes = { passed: pass, failed: { ...pass, failed: 1 }, skipped: { ...pass, skipped: 1 } }
-  for (const [job, outcome] of Object.entries(outcomes)) results.note(job, outcome)
+  for (const [job, outcome] of Object.entries(outcomes)) results.add(job, outcome)
   t.strictSame(
     Object.keys(outcomes).map((job) => results.passedIn(job)),
     [12, undefined, undefined],
@@ -42,12 +42,12 @@ t.test('only a complete pass is cached, and a partly written result is ignored',
     write(path, torn)
     t.equal(results.passedIn('passed'), undefined)
   }
-  results.note('passed', pass)
+  results.add('passed', pass)
   t.equal(new Results(dir).passedIn('passed'), 12)
 
   write('lib/new.ts', '')
   t.equal(new Results(dir).passedIn('passed'), undefined, 'a change invalidates it')
-  t.match(results.note('late', pass), /changed during this run/)
+  t.match(results.add('late', pass), /changed during this run/)
   t.equal(results.passedIn('late'), undefined)
 })
 

@@ -1,5 +1,5 @@
 /**
- * Tests `runTapFiles`, with which the test runner runs tap files in one child process. In its outcome, `words` is the text of the
+ * Tests `runTapFiles`, with which the test runner runs tap files in one child process. In its outcome, `failureText` is the text of the
  * failure report, and `reasons` are the reasons for skipped tests.
  */
 import { existsSync, readFileSync } from 'node:fs'
@@ -13,7 +13,7 @@ interface Outcome {
   readonly failed: number
   readonly skipped: number
   readonly reasons: readonly string[]
-  readonly words: string
+  readonly failureText: string
   readonly costs: ReadonlyMap<string, { readonly wall: number; readonly cpu: number }>
 }
 type RunTapFiles = (
@@ -41,22 +41,22 @@ t.test('outer', async (t) => {
     const pids = [true, false].map((detached) => spawn('sleep', ['1000'], { detached, stdio: 'inherit' }).pid)
     const dir = mkdtempSync(join(tmpdir(), 'left-'))
     writeFileSync(process.env.STARTED, JSON.stringify({ pids, dir }))
-    console.log('its last words')
+    console.log('its last line')
     t.fail('seed 7', { replay: 'play 7' })
     // Even its timers are blocked.
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
   })
 })`
 
-t.test('a file of tests that hangs is ended with all that it started, and the words say where it hung', async (t) => {
+t.test('a file of tests that hangs is ended with all that it started, and the report says where it hung', async (t) => {
   const dir = t.testdir({ 'hanging.test.mjs': hanging })
   const started = join(dir, 'started.json')
   process.env.STARTED = started
   const outcome = await runTapFiles('hanging', [join(dir, 'hanging.test.mjs')], { limitMs: 20_000 })
   t.match(outcome, { passed: 1, failed: 1 })
-  t.match(outcome.words, /hanging > outer > waits for ever: it had not ended after 20 s; last result: not ok 1 - seed 7/)
-  t.match(outcome.words, /waits for ever > seed 7\n+replay: play 7\n/, 'the case that failed before is shown')
-  t.match(outcome.words, /said last:\nits last words/)
+  t.match(outcome.failureText, /hanging > outer > waits for ever: it had not ended after 20 s; last result: not ok 1 - seed 7/)
+  t.match(outcome.failureText, /waits for ever > seed 7\n+replay: play 7\n/, 'the case that failed before is shown')
+  t.match(outcome.failureText, /last output of hanging:\nits last line/)
   const left = JSON.parse(readFileSync(started, 'utf8')) as { readonly pids: readonly number[]; readonly dir: string }
   for (const pid of left.pids) await until(`process ${pid} is gone`, () => readProcess(pid) === undefined, 5_000)
   t.notOk(existsSync(left.dir), 'its temporary directory is gone')
@@ -70,9 +70,12 @@ async function outcomeOf(t: Test, body: string, maySkip = /./): Promise<Outcome>
 for (const stray of ['setImmediate(() => { throw new Error("astray") })', 'void Promise.reject(new Error("astray"))'])
   t.test(`an error that nobody catches fails the file, and is shown: ${stray}`, async (t) => {
     const wait = 'await new Promise((resolve) => setTimeout(resolve, 1))'
-    const { failed, words } = await outcomeOf(t, `t.test('a', async (t) => { ${wait}; ${stray}; ${wait}; ${wait}; t.pass() })`)
+    const { failed, failureText } = await outcomeOf(
+      t,
+      `t.test('a', async (t) => { ${wait}; ${stray}; ${wait}; ${wait}; t.pass() })`,
+    )
     t.ok(failed > 0)
-    t.match(words, 'astray')
+    t.match(failureText, 'astray')
   })
 
 t.test(
@@ -88,13 +91,13 @@ t.test(
     t.test('skips', { skip: 'needs a moon' }, async (t) => t.pass())`,
     )
     t.match(outcome, { passed: 1, failed: 2, skipped: 1, reasons: ['needs a moon'] })
-    t.match(outcome.words, /not ok: one > fails > should be equal.*test\/documents\.ts:\d+/s)
+    t.match(outcome.failureText, /not ok: one > fails > should be equal.*test\/documents\.ts:\d+/s)
   },
 )
 
 t.test('a skip fails unless its reason is allowed', async (t) => {
   const body = `for (const skip of ['needs a moon', 'needs docker']) t.test('a', { skip }, async (t) => t.pass())`
-  t.match(await outcomeOf(t, body, /moon/), { failed: 1, skipped: 1, words: /should run: needs docker/ })
+  t.match(await outcomeOf(t, body, /moon/), { failed: 1, skipped: 1, failureText: /should run: needs docker/ })
 })
 
 t.test(
@@ -123,6 +126,6 @@ t.test('no file can silently keep the later files of its process from running', 
   ] as const) {
     const dir = t.testdir({ 'a.mjs': head + first, 'b.mjs': head + passing })
     const outcome = await runTapFiles('both', [join(dir, 'a.mjs'), join(dir, 'b.mjs')], { limitMs: 200_000 })
-    t.match(outcome, { failed: 1, words: message }, JSON.stringify(first))
+    t.match(outcome, { failed: 1, failureText: message }, JSON.stringify(first))
   }
 })

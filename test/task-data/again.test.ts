@@ -6,7 +6,7 @@
  * the host whose running container sees the marker, and `site.holders()` lists the volumes that contain it.
  */
 import t from 'tap'
-import { runScenario } from './play.js'
+import { runScenario } from './run-scenario.js'
 import { markerFile } from './site.js'
 
 const stackOf = (name: string) => ({ name, text: JSON.stringify({ services: { pg: { image: 'registry.test/store:v1' } } }) })

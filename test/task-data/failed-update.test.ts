@@ -5,7 +5,7 @@
  */
 import t from 'tap'
 import { specOf } from './kinds.js'
-import { runScenario } from './play.js'
+import { runScenario } from './run-scenario.js'
 
 t.test('in Compose mode, an automatic rollback returns to the anonymous volume', async (t) => {
   await runScenario({ kind: 'compose-anonymous', operation: 'stop', variant: 'plain' }, async ({ site, cluster, host }) => {

@@ -4,7 +4,7 @@
  * case.
  */
 import t from 'tap'
-import { type Case, check, nameOf } from './play.js'
+import { type Case, check, nameOf } from './run-scenario.js'
 
 /** `SKEIN_DATA_CASES` is a pattern that the names of the cases must match. */
 export function testDataInvariants(cases: readonly Case[]): void {

@@ -31,7 +31,7 @@ async function drain({ site, host }: Scene, moveVolumes: boolean) {
   return () => nodes.activate(host.name)
 }
 
-/** A snapshot and a backup change no task, so they do nothing here. `play.ts` checks what they contain. */
+/** A snapshot and a backup change no task, so they do nothing here. `run-scenario.ts` checks what they contain. */
 export const operations: Readonly<Record<DataOperation, PerformOperation>> = {
   restart: async ({ host, container }) => host.engine.crash(container),
   update: (scene) => update(scene, withEnv),

@@ -5,7 +5,7 @@
 import t from 'tap'
 import { stackLabel } from '../../lib/model/stacks/stack-label.js'
 import type { StackEvent } from '../../lib/protocol/contract/stacks.js'
-import { runScenario } from './play.js'
+import { runScenario } from './run-scenario.js'
 
 t.test('a plan and a deploy name the data of a service that they prune', async (t) => {
   await runScenario({ kind: 'database', operation: 'remove', variant: 'plain' }, async ({ cluster }) => {

@@ -3,7 +3,7 @@
  * storage on a simulated cluster, and checks that no data is lost unannounced.
  */
 import { testDataInvariants } from './hold.js'
-import { allCases } from './play.js'
+import { allCases } from './run-scenario.js'
 
 // 31 shares no factor with the numbers of operations and variants, so the sample has some of each.
 testDataInvariants(allCases.filter((_, index) => index % 31 === 0))

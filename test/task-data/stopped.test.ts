@@ -4,7 +4,7 @@
  * marker.
  */
 import t from 'tap'
-import { runScenario } from './play.js'
+import { runScenario } from './run-scenario.js'
 
 for (const [kind, variant] of [
   ['image', 'election'],

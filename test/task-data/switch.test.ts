@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import type { Mount } from '../../lib/model/data/mount.js'
 import type { Scene } from './operations.js'
-import { runScenario } from './play.js'
+import { runScenario } from './run-scenario.js'
 
 const named: Mount = { type: 'volume', source: 'rows', target: '/data' }
 

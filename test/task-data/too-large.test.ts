@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { runScenario } from './play.js'
+import { runScenario } from './run-scenario.js'
 
 t.test('a removal keeps a volume that exceeds a tenth of its disk, and promises only a day', async (t) => {
   const isRetained = await runScenario({ kind: 'database', operation: 'remove', variant: 'plain' }, async (scene) => {

@@ -16,8 +16,8 @@ import { eventually, freshDir, pass } from './support.js'
 async function setUp(t: Test, managerCount = 1) {
   const calendar = new Calendar()
   const nodeOptions = { network: calendar.network(), options: { logger: silentLogger } }
-  const town = await bootstrapCluster(t, managerCount, 1, nodeOptions)
-  const [manager, worker] = [town.managers[0] as TestNode, town.workers[0] as TestNode]
+  const testCluster = await bootstrapCluster(t, managerCount, 1, nodeOptions)
+  const [manager, worker] = [testCluster.managers[0] as TestNode, testCluster.workers[0] as TestNode]
   const addNode = (name: string, copyOf?: TestNode): TestNode => {
     const made = new TestNode(name, freshDir(t), nodeOptions)
     if (copyOf !== undefined) cpSync(copyOf.dir, made.dir, { recursive: true })
@@ -29,7 +29,7 @@ async function setUp(t: Test, managerCount = 1) {
     calendar.aheadMs += days * dayMs
     await manager.start()
   }
-  return { town, calendar, manager, worker, addNode, skip, join: await manager.peer.invite('worker') }
+  return { testCluster, calendar, manager, worker, addNode, skip, join: await manager.peer.invite('worker') }
 }
 
 const problemsOf = async (peer: Peer) => (await peer.problems()).items
@@ -192,11 +192,11 @@ for (const next of ['first', 'second'])
   })
 
 t.test('an election replaces no task, also after a change of a label that its environment shows', async (t) => {
-  const { town, manager, worker } = await setUp(t, 3)
+  const { testCluster, manager, worker } = await setUp(t, 3)
   const labelled = (team: string) => web({ TEAM: '{{.Service.Labels.team}}' }, { labels: { team } })
   await manager.peer.services.create(labelled('a'), { wait: true })
   await manager.peer.services.update('web', () => labelled('b'), { wait: true })
-  const leader = await leaderOf(town)
+  const leader = await leaderOf(testCluster)
   await leader.stop()
   await leader.start()
   await pass(10_000)
@@ -224,9 +224,11 @@ t.test('a clone acts as the node until the original returns, and is then rejecte
 
 for (const scenario of ['worker', 'expired worker', 'retired root', 'only manager', 'one of three managers'] as const)
   t.test(`after a snapshot from before a change of key, only a fresh join string helps: ${scenario}`, async (t) => {
-    const { town, calendar, manager, worker, addNode, skip } = await setUp(t, scenario === 'one of three managers' ? 3 : 1)
+    const { testCluster, calendar, manager, worker, addNode, skip } = await setUp(t, scenario === 'one of three managers' ? 3 : 1)
     const [node, role] =
-      scenario === 'one of three managers' ? [town.managers[2] as TestNode, 'manager' as const] : [worker, 'worker' as const]
+      scenario === 'one of three managers'
+        ? [testCluster.managers[2] as TestNode, 'manager' as const]
+        : [worker, 'worker' as const]
     const [restored, { id }] = [scenario === 'only manager' ? manager : node, node.peer]
     await manager.peer.tokens.rotate(role)
     await restored.stop()

@@ -21,9 +21,9 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
 }
 
 t.test('managers, workers and clients share a cache that never enters the log', async (t) => {
-  const town = await startCluster(t, { managers: 3, workers: 1 })
-  const leader = (await leaderOf(town)).peer
-  const caches = [town.client, ...town.nodes.map(({ peer }) => peer)].map((each) => createCache(each, 'users'))
+  const testCluster = await startCluster(t, { managers: 3, workers: 1 })
+  const leader = (await leaderOf(testCluster)).peer
+  const caches = [testCluster.client, ...testCluster.nodes.map(({ peer }) => peer)].map((each) => createCache(each, 'users'))
   const [cache, other] = [caches[0]!, createCache(leader, 'users2', { ttlMs: 1_000 })]
   const value = { at: new Date(5), bytes: Uint8Array.of(0, 255), text: 'é', none: null }
   for (const [at, each] of caches.entries()) t.equal(await each.set(`k${at}`, value), true)
@@ -119,9 +119,9 @@ t.test('a load that hangs gets no more callers after 10 s', async (t) => {
 })
 
 t.test('a leader that is cut off serves no old value, and acknowledges no write', async (t) => {
-  const town = await startCluster(t)
-  const old = await leaderOf(town)
-  const others = town.managers.filter((each) => each !== old)
+  const testCluster = await startCluster(t)
+  const old = await leaderOf(testCluster)
+  const others = testCluster.managers.filter((each) => each !== old)
   const [cutOff, cache] = [createCache(old.peer, 'c'), createCache((others[0] as TestNode).peer, 'c')]
   await cache.set('k', 'old')
   const heal = split([old], others)
@@ -136,14 +136,14 @@ t.test('a leader that is cut off serves no old value, and acknowledges no write'
 })
 
 t.test('a worker whose link breaks retries its set as a delete', async (t) => {
-  const town = await startCluster(t, { managers: 3, workers: 1 })
-  const worker = town.workers[0] as TestNode
+  const testCluster = await startCluster(t, { managers: 3, workers: 1 })
+  const worker = testCluster.workers[0] as TestNode
   const cache = createCache(worker.peer, 'c')
   await cache.set('k', 'old')
-  const heal = split([worker], town.managers)
+  const heal = split([worker], testCluster.managers)
   const inDoubt = cache.set('k', 'new')
   await pass(100)
-  for (const { peer } of town.managers) worker.faults.set(peer.id, 'refused')
+  for (const { peer } of testCluster.managers) worker.faults.set(peer.id, 'refused')
   await pass(100)
   heal()
   t.strictSame([await inDoubt, await cache.get('k')], [false, undefined])

@@ -9,10 +9,10 @@ import { leaderOf, split, type TestCluster, type TestNode } from '../cluster/tes
 import { connect, eventually, startCluster, type Teardown } from './support.js'
 
 async function rolesOf(
-  town: TestCluster,
+  testCluster: TestCluster,
 ): Promise<{ readonly leader: TestNode; readonly cut: TestNode; readonly third: TestNode }> {
-  const leader = await leaderOf(town)
-  const [cut, third] = town.managers.filter((each) => each !== leader) as [TestNode, TestNode]
+  const leader = await leaderOf(testCluster)
+  const [cut, third] = testCluster.managers.filter((each) => each !== leader) as [TestNode, TestNode]
   return { leader, cut, third }
 }
 
@@ -48,30 +48,30 @@ async function keysReported(
 }
 
 t.test('calls and watches move from a manager without a leader to one that has one', async (t) => {
-  const town = await startCluster(t, { managers: 3, workers: 1 })
-  const { leader, cut } = await rolesOf(town)
-  const client = await clientOf(t, town, cut)
+  const testCluster = await startCluster(t, { managers: 3, workers: 1 })
+  const { leader, cut } = await rolesOf(testCluster)
+  const client = await clientOf(t, testCluster, cut)
   t.equal((await client.clusterStatus()).node, cut.peer.id)
   const { seen, end } = await keysReported(t, client, leader)
 
   const heal = split(
     [cut],
-    town.managers.filter((each) => each !== cut),
+    testCluster.managers.filter((each) => each !== cut),
   )
   await eventually('it is without a leader', async () => (await cut.peer.clusterStatus()).leader === undefined)
   await leader.peer.kv.put('written-meanwhile', '1')
   await eventually('the watch delivers the missed change', async () => seen.includes('written-meanwhile'))
   await client.kv.put('by-client', '1')
   t.equal((await client.nodes.list()).stale, false)
-  await (town.workers[0] as TestNode).peer.kv.put('by-worker', '1')
+  await (testCluster.workers[0] as TestNode).peer.kv.put('by-worker', '1')
   await eventually('and goes on', async () => seen.includes('by-client') && seen.includes('by-worker'))
   heal()
   await end()
 })
 
 t.test('a manager that is cut off only from the leader sends its own calls and watches through another manager', async (t) => {
-  const town = await startCluster(t, { managers: 3 })
-  const { leader, cut } = await rolesOf(town)
+  const testCluster = await startCluster(t, { managers: 3 })
+  const { leader, cut } = await rolesOf(testCluster)
   const { seen, end } = await keysReported(t, cut.peer, leader)
   const heal = split([cut], [leader])
   await eventually('it is without a leader', async () => (await cut.peer.clusterStatus()).leader === undefined)
@@ -88,13 +88,13 @@ t.test('a manager that is cut off only from the leader sends its own calls and w
 })
 
 t.test('without any quorum writes are refused, and watches go on once there is one', async (t) => {
-  const town = await startCluster(t, { managers: 3 })
-  const { leader, cut, third } = await rolesOf(town)
-  const client = await clientOf(t, town, cut)
+  const testCluster = await startCluster(t, { managers: 3 })
+  const { leader, cut, third } = await rolesOf(testCluster)
+  const client = await clientOf(t, testCluster, cut)
   const { seen, end } = await keysReported(t, client, leader)
   const heals = [split([cut], [leader, third]), split([leader], [cut, third])]
   await eventually('nobody knows a leader', async () => {
-    const all = await Promise.all(town.managers.map(({ peer }) => peer.clusterStatus()))
+    const all = await Promise.all(testCluster.managers.map(({ peer }) => peer.clusterStatus()))
     return all.every(({ leader }) => leader === undefined)
   })
   await t.rejects(client.kv.put('in-vain', '1'), { code: 'ERR_SKEIN_NO_QUORUM' })
@@ -109,15 +109,15 @@ t.test('without any quorum writes are refused, and watches go on once there is o
 })
 
 t.test('a leader that is demoted refuses no write', async (t) => {
-  const town = await startCluster(t, { managers: 3 })
-  const { leader, cut: writer } = await rolesOf(town)
+  const testCluster = await startCluster(t, { managers: 3 })
+  const { leader, cut: writer } = await rolesOf(testCluster)
   let isOver = false
   const write = async (name: number): Promise<void> => {
     for (let at = 0; !isOver; at++) await writer.peer.kv.put(`${name}/${at}`, '1', { deadlineMs: 60_000 })
   }
   const writes = Promise.all([1, 2, 3, 4, 5, 6, 7, 8].map(write))
   await writer.peer.nodes.demote(leader.peer.id)
-  await eventually('another one leads', async () => town.managers.some((each) => each !== leader && each.peer.leading))
+  await eventually('another one leads', async () => testCluster.managers.some((each) => each !== leader && each.peer.leading))
   await eventually('it is a worker', async () => (await writer.peer.nodes.get(leader.peer.id)).role === 'worker')
   isOver = true
   await t.resolves(writes)

@@ -25,14 +25,14 @@ async function behindFirewalls(t: Teardown) {
       return await network.transport.dial(address, credentials, signal)
     },
   }
-  const town = await bootstrapCluster(t, 3, 1, { network: { ...network, transport }, options: { logger: silentLogger } })
-  const [m1, m2, m3, w1] = town.nodes as [TestNode, TestNode, TestNode, TestNode]
+  const testCluster = await bootstrapCluster(t, 3, 1, { network: { ...network, transport }, options: { logger: silentLogger } })
+  const [m1, m2, m3, w1] = testCluster.nodes as [TestNode, TestNode, TestNode, TestNode]
   const allMayLose = (count: number) =>
     eventually(`each manager says that ${count} may be lost`, async () =>
-      town.managers.map(({ peer }) => peer.status().quorum).every(({ mayLose, unknown }) => mayLose === count && !unknown),
+      testCluster.managers.map(({ peer }) => peer.status().quorum).every(({ mayLose, unknown }) => mayLose === count && !unknown),
     )
   await allMayLose(1)
-  return { ...town, m1, m2, m3, w1, closed, counts, allMayLose }
+  return { ...testCluster, m1, m2, m3, w1, closed, counts, allMayLose }
 }
 
 const finding = async (peer: Peer, node: string, name: string) =>
@@ -60,15 +60,15 @@ t.test('the reported reachability changes when a firewall closes and opens', asy
 })
 
 t.test('a new leader still knows that a worker is unreachable, and a restart is not mistaken for a closed port', async (t) => {
-  const town = await behindFirewalls(t)
-  const { m1, w1, closed, counts } = town
+  const testCluster = await behindFirewalls(t)
+  const { m1, w1, closed, counts } = testCluster
   closed.add(w1.peer.address)
   t.match(await finding(m1.peer, 'w1', 'addresses'), { state: 'watch', text: /^w1 cannot be reached/ })
   await m1.stop()
   await pass(3_000)
   await m1.start()
-  await town.allMayLose(1)
-  const { peer } = await leaderOf(town)
+  await testCluster.allMayLose(1)
+  const { peer } = await leaderOf(testCluster)
   await t.rejects(peer.nodes.promote('w1'), { code: 'ERR_SKEIN_PRECONDITION', message: /w1 is unreachable/ })
   closed.clear()
   t.match(await finding(peer, 'm1', 'addresses'), { state: 'fine' })

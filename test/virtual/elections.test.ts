@@ -7,11 +7,13 @@ import { areReady, leaderOf, split } from '../cluster/test-nodes.js'
 import { eventually, pass, startCluster } from './support.js'
 
 t.test('frequent failovers are a problem, and rolling restarts are not', async (t) => {
-  const town = await startCluster(t)
+  const testCluster = await startCluster(t)
   const settled = async () => {
     await pass(3_000)
-    const leader = await leaderOf(town)
-    await eventually('all are back', async () => town.managers.every(({ peer }) => peer.status().leader === leader.peer.id))
+    const leader = await leaderOf(testCluster)
+    await eventually('all are back', async () =>
+      testCluster.managers.every(({ peer }) => peer.status().leader === leader.peer.id),
+    )
     await eventually('all are ready', () => areReady(leader.peer, 3))
     return leader
   }
@@ -26,7 +28,7 @@ t.test('frequent failovers are a problem, and rolling restarts are not', async (
 
   for (let count = 0; count < 6; count++) {
     const leader = await settled()
-    const managers = town.managers.filter((each) => each !== leader)
+    const managers = testCluster.managers.filter((each) => each !== leader)
     const heal = split([leader], managers)
     await leaderOf({ managers })
     heal()

@@ -92,50 +92,53 @@ const edge = { labels: { place: 'edge' } }
 t.test(
   'a worker that reaches no manager, or only a deposed leader, stops its fenced task before a replacement starts',
   async (t) => {
-    const town = new FencingCluster(t)
-    const m1 = await town.add('m1', {})
+    const testCluster = new FencingCluster(t)
+    const m1 = await testCluster.add('m1', {})
     const join = { manager: await m1.peer.invite('manager'), worker: await m1.peer.invite('worker') }
-    for (const name of ['m2', 'm3']) await town.add(name, { join: join.manager })
+    for (const name of ['m2', 'm3']) await testCluster.add(name, { join: join.manager })
     const workers: TestNode[] = []
     // If many nodes are unresponsive at once, the leader delays rescheduling for a minute. Two of seven are too few to trigger
     // that.
     for (const name of ['w1', 'w2', 'w3', 'w4'])
-      workers.push(await town.add(name, { join: join.worker, ...(['w1', 'w2'].includes(name) && edge) }))
-    const managers = town.nodes.filter(({ name }) => name.startsWith('m'))
+      workers.push(await testCluster.add(name, { join: join.worker, ...(['w1', 'w2'].includes(name) && edge) }))
+    const managers = testCluster.nodes.filter(({ name }) => name.startsWith('m'))
     await eventually('three vote', async () => (await m1.peer.clusterStatus()).quorum.voters === 3)
 
     const fenced = await m1.peer.services.create(spec('fenced', { selfFenceAfterMs: 5_000 }))
     // One on each of the two nodes.
     const loose = await m1.peer.services.create({ ...spec('loose'), mode: { replicas: 2 } })
-    await eventually('both run', async () => town.runsOf(fenced.id).length === 1 && town.runsOf(loose.id).length === 2)
-    const [first] = town.runsOf(fenced.id) as [TaskRun]
+    await eventually(
+      'both run',
+      async () => testCluster.runsOf(fenced.id).length === 1 && testCluster.runsOf(loose.id).length === 2,
+    )
+    const [first] = testCluster.runsOf(fenced.id) as [TaskRun]
     const alone = workers.find(({ name }) => name === first.node) as TestNode
-    const unfenced = town.runsOf(loose.id).find(({ node }) => node === alone.name)
+    const unfenced = testCluster.runsOf(loose.id).find(({ node }) => node === alone.name)
 
-    town.cutOff([alone])
-    const second = await eventually('another runs', async () => town.runsOf(fenced.id)[1])
+    testCluster.cutOff([alone])
+    const second = await eventually('another runs', async () => testCluster.runsOf(fenced.id)[1])
     t.not(second.node, first.node)
     t.ok(first.endedMs !== undefined && first.endedMs < second.beganMs, 'the first had ended, by itself')
     t.ok(unfenced !== undefined && unfenced.endedMs === undefined, 'and what need not be fenced runs on there')
-    town.heal()
+    testCluster.heal()
     const reported = await eventually('the worker reports the fencing', async () => {
       const { items } = await m1.peer.tasks.list({ service: 'fenced' })
       return items.find(({ id, observed }) => id === first.task && observed === 'shutdown')
     })
     t.equal(reported.why, 'fenced: no manager for 5 s')
     await eventually('all are ready', async () => (await m1.peer.nodes.list()).items.every(({ state }) => state === 'ready'))
-    t.equal(town.runsOf(fenced.id).length, 2, 'and it does not run there again')
+    t.equal(testCluster.runsOf(fenced.id).length, 2, 'and it does not run there again')
 
     // Isolate the worker together with the leader. They still reach each other, but the leader has no quorum.
     const leader = await eventually('a leader', async () => managers.find(({ peer }) => peer.leading))
     const where = workers.find(({ name }) => name === second.node) as TestNode
-    town.cutOff([leader, where])
-    const third = await eventually('a third runs', async () => town.runsOf(fenced.id)[2])
+    testCluster.cutOff([leader, where])
+    const third = await eventually('a third runs', async () => testCluster.runsOf(fenced.id)[2])
     t.not(third.node, second.node)
     t.ok(second.endedMs !== undefined && second.endedMs < third.beganMs, 'the second had ended, by itself')
     t.comment(
       `waits: ${[second.beganMs - (first.endedMs ?? 0), third.beganMs - (second.endedMs ?? 0)].map(Math.round).join(', ')} ms`,
     )
-    town.heal()
+    testCluster.heal()
   },
 )

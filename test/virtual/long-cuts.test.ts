@@ -34,12 +34,12 @@ t.test(
   'when three of seven nodes fall silent together nothing is moved, under this leader or the next, and nothing when they are back',
   async (t) => {
     const passed = (endMs: number): Promise<void> => pass(endMs - clock.now())
-    const town = await startCluster(t, { managers: 3, workers: 4 })
-    const old = await leaderOf(town)
+    const testCluster = await startCluster(t, { managers: 3, workers: 4 })
+    const old = await leaderOf(testCluster)
     await deployWeb(old, 14)
     const before = await attempts(old.peer)
-    const begunBefore = begun(town.nodes)
-    const silent = town.workers.slice(0, 3)
+    const begunBefore = begun(testCluster.nodes)
+    const silent = testCluster.workers.slice(0, 3)
     t.ok(executing(silent).length > 0, 'there are tasks to be moved')
     // A single silent node would be declared down by this time.
     const pastToleranceMs = pauseToleranceMs + 3_000
@@ -52,7 +52,7 @@ t.test(
     t.same(await attempts(old.peer), before)
 
     old.faults.set(anyPeer, 'silent')
-    const next = await leaderOf({ managers: town.managers.filter((each) => each !== old) })
+    const next = await leaderOf({ managers: testCluster.managers.filter((each) => each !== old) })
     const nextAloneUntilMs = clock.now() + pastToleranceMs
     old.faults.heal(anyPeer)
     await eventually('the old leader follows', async () => old.peer.status().leader === next.peer.id)
@@ -62,10 +62,10 @@ t.test(
 
     for (const { faults } of silent) faults.heal(anyPeer)
     await eventually('all are ready', () => areReady(next.peer, 7))
-    await eventually('every node sees all members', async () => town.nodes.every((node) => membersOf(node) === 7))
+    await eventually('every node sees all members', async () => testCluster.nodes.every((node) => membersOf(node) === 7))
     t.same(await attempts(next.peer), before, 'the same attempts, and no other')
-    t.same(begun(town.nodes), begunBefore, 'no function was begun again')
-    t.same(executing(town.nodes), before.running, 'and none was stopped')
+    t.same(begun(testCluster.nodes), begunBefore, 'no function was begun again')
+    t.same(executing(testCluster.nodes), before.running, 'and none was stopped')
   },
 )
 
@@ -73,12 +73,12 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   // The partition lasts about 70 s of virtual time. That covers the grace period (3 s), the pause tolerance (30 s), the brake (60
   // s after the grace period, since three of seven nodes are away) and the rescheduling that follows. No further timeout would
   // expire within ten minutes.
-  const town = await startCluster(t, { managers: 3, workers: 4 })
-  const leader = await leaderOf(town)
-  const follower = town.managers.find((each) => each !== leader) as TestNode
-  const awayWorkers = town.workers.slice(0, 2) as [TestNode, TestNode]
+  const testCluster = await startCluster(t, { managers: 3, workers: 4 })
+  const leader = await leaderOf(testCluster)
+  const follower = testCluster.managers.find((each) => each !== leader) as TestNode
+  const awayWorkers = testCluster.workers.slice(0, 2) as [TestNode, TestNode]
   const away = [follower, ...awayWorkers]
-  const main = town.nodes.filter((node) => !away.includes(node))
+  const main = testCluster.nodes.filter((node) => !away.includes(node))
   const [holder] = awayWorkers
   // A task that can only run on one node stays assigned there, however long the node is away.
   await leader.peer.services.create({
@@ -90,7 +90,7 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   await eventually('it runs', async () => holder.executing.size === 1)
   const pinnedTasks = [...holder.executing]
   await deployWeb(leader, 14)
-  const [atMain, atAway, slots] = [executing(main), executing(away), slotsOf(executing(town.nodes))]
+  const [atMain, atAway, slots] = [executing(main), executing(away), slotsOf(executing(testCluster.nodes))]
   t.ok(atMain.length > 0 && atAway.length > pinnedTasks.length, 'both halves have tasks that might move')
 
   const heal = split(away, main)
@@ -116,14 +116,14 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
 
   heal()
   await eventually('all are ready', () => areReady(leader.peer, 7))
-  await eventually('every node sees all members', async () => town.nodes.every((node) => membersOf(node) === 7))
-  await eventually('each slot has one running task', async () => executing(town.nodes).length === slots.length)
+  await eventually('every node sees all members', async () => testCluster.nodes.every((node) => membersOf(node) === 7))
+  await eventually('each slot has one running task', async () => executing(testCluster.nodes).length === slots.length)
   await eventually('managers follow one leader', async () => {
-    const views = town.managers.map(({ peer }) => peer.status())
+    const views = testCluster.managers.map(({ peer }) => peer.status())
     return new Set(views.map(({ leader: id, term }) => `${id} ${term}`)).size === 1 && views[0]?.leader !== undefined
   })
-  t.equal(town.managers.filter(({ peer }) => peer.leading).length, 1)
-  t.same(slotsOf(executing(town.nodes)), slots)
+  t.equal(testCluster.managers.filter(({ peer }) => peer.leading).length, 1)
+  t.same(slotsOf(executing(testCluster.nodes)), slots)
   t.same(executing(main), during, 'nothing at home was stopped, begun or moved back')
   t.same(executing(away), pinnedTasks, 'what was replaced is stopped; what was not goes on')
   t.same(begun(away), atAway, 'and was not begun again')

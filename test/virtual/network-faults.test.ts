@@ -15,9 +15,9 @@ async function occupy(t: Teardown, address: string): Promise<void> {
 }
 
 t.test('a manager that comes back at another address is found there, and counts for the quorum', async (t) => {
-  const town = await startCluster(t, { managers: 3 })
-  const leader = await leaderOf(town)
-  const [moved, other] = town.managers.filter((each) => each !== leader) as [TestNode, TestNode]
+  const testCluster = await startCluster(t, { managers: 3 })
+  const leader = await leaderOf(testCluster)
+  const [moved, other] = testCluster.managers.filter((each) => each !== leader) as [TestNode, TestNode]
   const before = moved.peer.address
   await moved.stop()
   await occupy(t, before)
@@ -35,8 +35,8 @@ t.test('a manager that comes back at another address is found there, and counts 
 })
 
 t.test('a worker that comes back at another address gets tasks there, and every member knows where it is', async (t) => {
-  const town = await startCluster(t, { managers: 1, workers: 2 })
-  const [leader, [moved]] = [await leaderOf(town), town.workers as [TestNode, TestNode]]
+  const testCluster = await startCluster(t, { managers: 1, workers: 2 })
+  const [leader, [moved]] = [await leaderOf(testCluster), testCluster.workers as [TestNode, TestNode]]
   await deployWeb(leader, 3)
   const before = moved.peer.address
   await moved.stop()
@@ -56,42 +56,46 @@ t.test('a worker that comes back at another address gets tasks there, and every 
       ({ nodeName, observed, desired }) => nodeName === moved.name && observed === 'running' && desired === 'running',
     )
   })
-  await eventually('all are members', async () => town.nodes.every((node) => membersOf(node) === 3))
+  await eventually('all are members', async () => testCluster.nodes.every((node) => membersOf(node) === 3))
 })
 
 t.test('all nodes agree after a rolling restart', async (t) => {
-  const town = await startCluster(t, { managers: 3, workers: 2 })
-  await deployWeb(await leaderOf(town), 5)
-  for (const [at, node] of town.nodes.entries()) {
+  const testCluster = await startCluster(t, { managers: 3, workers: 2 })
+  await deployWeb(await leaderOf(testCluster), 5)
+  for (const [at, node] of testCluster.nodes.entries()) {
     await node.stop()
     await node.start()
-    const { peer } = await leaderOf(town)
+    const { peer } = await leaderOf(testCluster)
     await peer.kv.put(`round-${at}`, node.name)
   }
-  const leader = await leaderOf(town)
+  const leader = await leaderOf(testCluster)
   await eventually('five run on five nodes that are ready', async () => {
     const { running } = await attempts(leader.peer)
     return running.length === 5 && (await areReady(leader.peer, 5))
   })
-  for (const { peer } of town.managers) {
+  for (const { peer } of testCluster.managers) {
     await eventually('it has applied every write', async () => (await peer.kv.get('round-4', { stale: true })) !== undefined)
-    for (const at of town.nodes.keys()) t.ok(await peer.kv.get(`round-${at}`, { stale: true }))
+    for (const at of testCluster.nodes.keys()) t.ok(await peer.kv.get(`round-${at}`, { stale: true }))
   }
-  await eventually('everybody counts five members', async () => town.nodes.every((node) => membersOf(node) === 5))
+  await eventually('everybody counts five members', async () => testCluster.nodes.every((node) => membersOf(node) === 5))
   const rows = (peer: Peer): Promise<string> =>
     peer.nodes
       .list()
       .then(({ items }) => JSON.stringify(items.map(({ id, address, state, role }) => [id, address, state, role]).sort()))
-  t.equal(new Set(await Promise.all(town.nodes.map(({ peer }) => rows(peer)))).size, 1, 'all peers report the same node records')
+  t.equal(
+    new Set(await Promise.all(testCluster.nodes.map(({ peer }) => rows(peer)))).size,
+    1,
+    'all peers report the same node records',
+  )
 })
 
 t.test('a worker keeps its tasks through a 4 s cut in either or both directions', async (t) => {
-  const town = await startCluster(t, { managers: 3, workers: 2 })
-  const leader = await leaderOf(town)
+  const testCluster = await startCluster(t, { managers: 3, workers: 2 })
+  const leader = await leaderOf(testCluster)
   const { peer } = leader
   await deployWeb(leader, 5)
   const before = await attempts(peer)
-  const [deaf, mute] = town.workers as [TestNode, TestNode]
+  const [deaf, mute] = testCluster.workers as [TestNode, TestNode]
   for (const [node, fault] of [
     [deaf, 'deaf'],
     [mute, 'mute'],
@@ -106,8 +110,8 @@ t.test('a worker keeps its tasks through a 4 s cut in either or both directions'
 })
 
 t.test('clocks that jump an hour ahead, and then two hours back, change nothing', async (t) => {
-  const town = await startCluster(t, { managers: 3, workers: 1 })
-  const leader = await leaderOf(town)
+  const testCluster = await startCluster(t, { managers: 3, workers: 1 })
+  const leader = await leaderOf(testCluster)
   await deployWeb(leader, 4)
   const before = await attempts(leader.peer)
   const { term } = await leader.peer.clusterStatus()
@@ -124,7 +128,7 @@ t.test('clocks that jump an hour ahead, and then two hours back, change nothing'
     t.same(await attempts(leader.peer), before, `${hours} h: nothing was restarted`)
     t.equal((await leader.peer.clusterStatus()).term, term, `${hours} h: the same leader`)
     t.ok(
-      town.nodes.every((node) => membersOf(node) === 4),
+      testCluster.nodes.every((node) => membersOf(node) === 4),
       `${hours} h: nobody was given up`,
     )
   }

@@ -34,10 +34,10 @@ export async function startCluster(
   t: Teardown,
   { managers = 3, workers = 0, options = {} }: { managers?: number; workers?: number; options?: PeerOptions } = {},
 ): Promise<VirtualCluster> {
-  const town = await bootstrapCluster(t, managers, workers, { network, options: { logger: silentLogger, ...options } })
-  const client = await connect(await (town.managers[0] as TestNode).peer.invite('manager'))
+  const testCluster = await bootstrapCluster(t, managers, workers, { network, options: { logger: silentLogger, ...options } })
+  const client = await connect(await (testCluster.managers[0] as TestNode).peer.invite('manager'))
   t.teardown(() => client.stop())
-  return { ...town, client }
+  return { ...testCluster, client }
 }
 
 /** A peer that is stopped after the test. */

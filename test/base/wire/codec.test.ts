@@ -138,7 +138,7 @@ function bytesAsText(_key: string, value: unknown): unknown {
   return Object.is(value, -0) ? 0 : value
 }
 
-t.test('encodeLent reuses one buffer, and does not overwrite earlier results of encode', async (t) => {
+t.test('encodeBorrowed reuses one buffer, and does not overwrite earlier results of encode', async (t) => {
   const retained = encode('kept')
   const buffers = new Set([2, 1, 2, 1].map((mebibytes) => encodeBorrowed(new Uint8Array(mebibytes << 20)).buffer))
   t.equal(buffers.size, 1)

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { connect, type Peer } from '../../../lib/index.js'
 import { freePort } from '../../support/ports.js'
-import { ChildProcessPeer } from '../laptop.js'
+import { ChildProcessPeer } from '../child-process-peer.js'
 import { createPeer, eventually, freshDir, startPeer } from '../support.js'
 
 t.setTimeout(240_000)

@@ -1,6 +1,6 @@
 /**
  * Runs the simulated drill, a chaos test of examples/shop, for a range of seeds. Each seed generates its own changes and faults.
  */
-import { testDrillSeeds } from './hold-seeds.js'
+import { testDrillSeeds } from './test-seeds.js'
 
 testDrillSeeds(66, 110)

@@ -3,7 +3,7 @@
  * first 10%.
  */
 import t from 'tap'
-import { runAll, seedsBetween } from './hold-seeds.js'
+import { runAll, seedsBetween } from './test-seeds.js'
 
 t.test('every invariant holds on the remaining seeds', (t) => {
   const { failures, events, counts } = runAll(seedsBetween(10, 100))

@@ -4,8 +4,8 @@
  */
 import t from 'tap'
 import { simulate } from '../../../lib/lab/sim/index.js'
-import { runAll, seedsBetween } from './hold-seeds.js'
 import { knownSeeds } from './raft-seeds.js'
+import { runAll, seedsBetween } from './test-seeds.js'
 
 t.test('every invariant holds on the first tenth of the seeds', (t) => {
   const { failures, events, counts } = runAll(seedsBetween(0, 10))

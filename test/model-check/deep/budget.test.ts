@@ -1,4 +1,4 @@
 /** Model-checks the orchestrator with up to three commands or faults, on three stop-first replicas with `minRunning: 2`. */
-import { testScope } from '../hold-scope.js'
+import { testScope } from '../test-scope.js'
 
 testScope('budget', 3)

@@ -1,6 +1,6 @@
 /**
  * Model-checks the orchestrator with up to three commands or faults, on two start-first replicas with a manually promoted canary.
  */
-import { testScope } from '../hold-scope.js'
+import { testScope } from '../test-scope.js'
 
 testScope('canary-web', 3)

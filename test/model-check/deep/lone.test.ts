@@ -1,4 +1,4 @@
 /** Model-checks the orchestrator with up to three commands or faults, on a single start-first replica. */
-import { testScope } from '../hold-scope.js'
+import { testScope } from '../test-scope.js'
 
 testScope('lone', 3)

@@ -19,7 +19,7 @@ import {
 import { numberMax } from '../../../lib/overlay/swim/member.js'
 import { decodePacket, encodePacket } from '../../../lib/overlay/swim/swim-codec.js'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
-import { alive, IsolatedMember, nodeId, packetsOfType } from './lonely.js'
+import { alive, IsolatedMember, nodeId, packetsOfType } from './isolated-member.js'
 
 const idOf = (number: number): NodeId => `m${String(number).padStart(11, '0')}` as NodeId
 const [victim, thief] = [idOf(0), idOf(1)]

@@ -18,7 +18,7 @@ import {
   type SwimPacket,
 } from '../../../lib/overlay/swim/index.js'
 import { broadcast, detectDeath, healPartition, OverlaySim, restartAll, restartOne } from '../../lab/sim/overlay/index.js'
-import { alive, IsolatedMember } from './lonely.js'
+import { alive, IsolatedMember } from './isolated-member.js'
 
 const seeds = Array.from({ length: 10 }, (_, index) => index + 1)
 const options = resolveSwimOptions()

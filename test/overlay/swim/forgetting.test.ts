@@ -6,7 +6,7 @@
 import t from 'tap'
 import { resolveSwimOptions } from '../../../lib/overlay/swim/index.js'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
-import { alive, IsolatedMember, nodeId, packetsOfType } from './lonely.js'
+import { alive, IsolatedMember, nodeId, packetsOfType } from './isolated-member.js'
 
 t.test('an expired tombstone is not restored by members that still hold it', async (t) => {
   const sim = new OverlaySim({ members: 6, seed: 21, swim: { tombstoneMs: 40_000 } })

@@ -10,7 +10,7 @@ import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { type MemberProfile, type MemberRecord, packetBytes, roundTripMs } from '../../../lib/overlay/swim/index.js'
 import { bucketOf } from '../../../lib/overlay/swim/member-table.js'
-import { alive, IsolatedMember, nodeId, packetsOfType, suspect } from './lonely.js'
+import { alive, IsolatedMember, nodeId, packetsOfType, suspect } from './isolated-member.js'
 
 const refuted = (number: number): MemberRecord => ({ ...alive(number), incarnation: 2, profile: undefined })
 

@@ -17,7 +17,7 @@ import {
   type SwimPacket,
 } from '../../../lib/overlay/swim/index.js'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
-import { alive, IsolatedMember, nodeId, packetsOfType, suspect } from './lonely.js'
+import { alive, IsolatedMember, nodeId, packetsOfType, suspect } from './isolated-member.js'
 
 t.test('consul#9927, #14200: rumours of thousands of deaths stay bounded and drain, and a leave goes first', async (t) => {
   const size = 3_000

@@ -2,6 +2,6 @@
  * Runs shard 7 of 8 of the pairwise tests in a child process. They run every ordered pair of operations, such as a deploy and a
  * scale-down, against a simulated cluster, and fail if an invariant is violated.
  */
-import { testPairwiseCases } from '../hold-cases.js'
+import { testPairwiseCases } from '../test-cases.js'
 
 testPairwiseCases('part 7 of all pairs', ['--shard', '7/8'])

@@ -5,7 +5,7 @@
  */
 import fc from 'fast-check'
 import t from 'tap'
-import { isEndpointGossip, NetworkGossipSim, networkA, networkB, serviceA, serviceB } from './network-town.js'
+import { isEndpointGossip, NetworkGossipSim, networkA, networkB, serviceA, serviceB } from './network-gossip-sim.js'
 
 const nodes = ['m1', 'm2', 'w1', 'w2', 'w3']
 

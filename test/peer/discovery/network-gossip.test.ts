@@ -11,7 +11,7 @@ import { gossipMessageMaxBytes } from '../../../lib/overlay/gossip/messages.js'
 import type { Endpoint } from '../../../lib/protocol/contract/networks.js'
 import { endpointTable, scopeOf } from '../../../lib/protocol/contract/peers/endpoint-rows.js'
 import { found, openHarness, put } from '../../protocol/store/harness.js'
-import { isEndpointGossip, NetworkGossipSim, networkA, networkB, serviceA, serviceB } from './network-town.js'
+import { isEndpointGossip, NetworkGossipSim, networkA, networkB, serviceA, serviceB } from './network-gossip-sim.js'
 
 const six = ['m1', 'm2', 'm3', 'w1', 'w2', 'w3']
 
@@ -24,11 +24,11 @@ async function setUp(seed = 1) {
     await made.runTask(serviceB, 1, 'w3'),
   ]
   made.run(2_000)
-  return { town: made, a1, a2, b1 }
+  return { sim: made, a1, a2, b1 }
 }
 
 t.test('managers hold the endpoints of all networks, and a worker receives only those of its own tasks’ networks', async (t) => {
-  const { town: w, a1, a2, b1 } = await setUp()
+  const { sim: w, a1, a2, b1 } = await setUp()
   for (const manager of ['m1', 'm2', 'm3']) t.same(w.visibleTasks(manager), [a1, a2, b1])
   for (const worker of ['w1', 'w2']) t.same(w.visibleTasks(worker), [a1, a2])
   t.same(w.visibleTasks('w3'), [b1])
@@ -51,7 +51,7 @@ t.test('managers hold the endpoints of all networks, and a worker receives only 
 t.test(
   'a worker joins a network with its first task on it and leaves with its last; then it keeps nothing and is sent nothing',
   async (t) => {
-    const { town: w, a1, a2 } = await setUp()
+    const { sim: w, a1, a2 } = await setUp()
     const late = await w.runTask(serviceA, 3, 'w3')
     const knows = (id: string): boolean => w.visibleTasks(id, 'a-service').join() === [a1, a2, late].join()
     const tookMs = w.until(5_000, () => ['w1', 'w2', 'w3', 'm1'].every(knows))
@@ -69,7 +69,7 @@ t.test(
 )
 
 t.test('a worker that asks before its manager knows of its attachment is answered as soon as the manager does', async (t) => {
-  const { town: w } = await setUp()
+  const { sim: w } = await setUp()
   w.process('w3').networks.attach(networkA)
   w.run(150)
   t.same(w.visibleTasks('w3', 'a-service'), [])
@@ -79,7 +79,7 @@ t.test('a worker that asks before its manager knows of its attachment is answere
 })
 
 t.test('a task that is to stop is draining, a dead one is gone from every holder within 300 ms (moby#35548)', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   await w.desire(a1, 'shutdown')
   w.run(300)
   for (const id of ['m1', 'm2', 'm3', 'w1', 'w2']) {
@@ -95,7 +95,7 @@ t.test('a task that is to stop is draining, a dead one is gone from every holder
 })
 
 t.test('a dead node’s rows are hidden, and are retracted once it has no task on the network (moby#36940)', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   await w.crash('w1')
   for (const id of ['m1', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a1, a2], 'not known yet')
   w.member('w1', 'failed')
@@ -114,7 +114,7 @@ t.test('a dead node’s rows are hidden, and are retracted once it has no task o
 })
 
 t.test('a restarted node withdraws a dead task’s endpoint before the store knows of it', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   const was = w.taskOf('w1')
   await w.crash('w1')
   w.start('w1')
@@ -124,7 +124,7 @@ t.test('a restarted node withdraws a dead task’s endpoint before the store kno
 })
 
 t.test('all nodes converge within 10 s of a rolling restart (moby#47728)', async (t) => {
-  const { town: w } = await setUp()
+  const { sim: w } = await setUp()
   for (const id of six) {
     const tasks = w.tasksOf(id)
     await w.crash(id)
@@ -152,7 +152,7 @@ t.test('all nodes converge within 10 s of a rolling restart (moby#47728)', async
 })
 
 t.test('when every push is lost, endpoints arrive by anti-entropy within 5 s (moby#53437)', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   w.loses = ({ message }) => message.type === 'deltas' && message.push
   const next = await w.runTask(serviceA, 3, 'w1')
   const late = await w.runTask(serviceA, 4, 'w3')
@@ -164,7 +164,7 @@ t.test('when every push is lost, endpoints arrive by anti-entropy within 5 s (mo
 })
 
 t.test('if all gossip is lost for 2 s after a worker joins a network, the endpoints converge within 2 s more', async (t) => {
-  const { town: w } = await setUp()
+  const { sim: w } = await setUp()
   w.loses = isEndpointGossip
   await w.runTask(serviceA, 3, 'w3')
   w.run(2_000)
@@ -179,7 +179,7 @@ t.test('if all gossip is lost for 2 s after a worker joins a network, the endpoi
 t.test(
   'endpoints of a node that was cut off for 3 s are back within 1 s of its return, and of one away for ten minutes too (moby#53141)',
   async (t) => {
-    const { town: w, a1, a2 } = await setUp()
+    const { sim: w, a1, a2 } = await setUp()
     for (const awayMs of [3_000, 600_000]) {
       w.cutOff('w1')
       w.member('w1', 'failed')
@@ -208,7 +208,7 @@ for (const [how, renew] of [
   ],
 ] as const)
   t.test(`rows in flight are resent at once when a quiet link was ${how}`, async (t) => {
-    const { town: w, a1, a2 } = await setUp()
+    const { sim: w, a1, a2 } = await setUp()
     w.run(60_000)
     w.loses = ({ to }) => to === 'w2'
     await w.report(a1, 'failed')
@@ -222,7 +222,7 @@ for (const [how, renew] of [
   })
 
 t.test('a worker that joins a network sees no endpoints of a lost node until that node returns', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   w.knows = (id, other) => id !== 'w3' || other !== 'w1'
   w.cutOff('w1')
   w.member('w1', 'failed')
@@ -247,7 +247,7 @@ t.test('a worker that joins a network sees no endpoints of a lost node until tha
 })
 
 t.test('a restarted node shows only the endpoints that it publishes again', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   const was = w.taskOf('w1')
   await w.crash('w1')
   w.member('w1', 'failed')
@@ -263,7 +263,7 @@ t.test('a restarted node shows only the endpoints that it publishes again', asyn
 })
 
 t.test('a node republishes its endpoints after membership has raised its epoch', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   w.outbid('w1')
   const isComplete = (): boolean => six.slice(0, 5).every((id) => w.visibleTasks(id, 'a-service').join() === `${a1},${a2}`)
   const tookMs = w.until(10_000, isComplete)
@@ -274,7 +274,7 @@ t.test('a node republishes its endpoints after membership has raised its epoch',
 })
 
 t.test('a row deleted and written again between two reads is one change of the watch (moby#50393)', async (t) => {
-  const { town: w, a1 } = await setUp()
+  const { sim: w, a1 } = await setUp()
   const running = w.taskOf('w1')
   const stop = new AbortController()
   const watch = w.process('w2').endpoints.watch({ service: serviceA, signal: stop.signal })
@@ -295,7 +295,7 @@ t.test('a row deleted and written again between two reads is one change of the w
 })
 
 t.test('a slow watcher receives only the net change', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   const watch = w.process('m2').endpoints.watch({ service: 'a-service' })
   await watch.next()
   w.member('w1', 'suspect')
@@ -311,7 +311,7 @@ t.test('a slow watcher receives only the net change', async (t) => {
 })
 
 t.test('endpoints of a node that is paused or suspected are shown and not eligible', async (t) => {
-  const { town: w, a1 } = await setUp()
+  const { sim: w, a1 } = await setUp()
   const decisionOn = (id: string): boolean | undefined =>
     w
       .process(id)
@@ -335,7 +335,7 @@ t.test('endpoints of a node that is paused or suspected are shown and not eligib
 })
 
 t.test('a watch reacts only to store writes that affect endpoints, and checks only the task that changed', async (t) => {
-  const { town: w, a1 } = await setUp()
+  const { sim: w, a1 } = await setUp()
   const { networks, endpoints } = w.process('m1')
   const checks = { all: 0, one: 0 }
   const { rows, rowsOf } = networks
@@ -365,7 +365,7 @@ t.test('a watch reacts only to store writes that affect endpoints, and checks on
 })
 
 t.test('a promoted worker checks endpoints against its store only once the store is populated', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   const peer = w.process('w1')
   const eligible = () =>
     peer.endpoints
@@ -385,7 +385,7 @@ t.test('a promoted worker checks endpoints against its store only once the store
 })
 
 t.test('a demoted manager again shows nodes that only the store had marked down', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   const own = await w.runTask(serviceA, 3, 'm3')
   await w.submit({ op: 'node.status', id: 'w1', state: 'down', message: 'silent' })
   t.same(w.visibleTasks('m3', 'a-service'), [a2, own])
@@ -394,7 +394,7 @@ t.test('a demoted manager again shows nodes that only the store had marked down'
 })
 
 t.test('a false rumour that a node left hides its endpoints only until the node refutes it', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   w.loses = () => true
   w.member('w1', 'left')
   for (const id of ['m1', 'w2']) t.same(w.visibleTasks(id, 'a-service'), [a2])
@@ -403,7 +403,7 @@ t.test('a false rumour that a node left hides its endpoints only until the node 
 })
 
 t.test('a node that joins a network receives nothing about a node that left two minutes earlier', async (t) => {
-  const { town: w, a2 } = await setUp()
+  const { sim: w, a2 } = await setUp()
   await w.crash('w1')
   w.member('w1', 'left')
   w.run(120_000)
@@ -425,7 +425,7 @@ t.test('a node that joins a network receives nothing about a node that left two 
 })
 
 t.test('a departed node’s old endpoints stay hidden after its restart, and a removed node’s are never shown', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   await w.crash('w1')
   w.member('w1', 'left')
   t.same(w.visibleTasks('w2', 'a-service'), [a2])
@@ -442,7 +442,7 @@ t.test('a departed node’s old endpoints stay hidden after its restart, and a r
 t.test(
   'while a worker takes 10,000 endpoints in, one made elsewhere reaches all within 1 s, in messages below their bound (moby#50193)',
   async (t) => {
-    const { town: w, a1 } = await setUp()
+    const { sim: w, a1 } = await setUp()
     const running = w.taskOf('w1')
     for (let slot = 10; slot < 10_010; slot++) {
       const id = `${serviceA}.${slot}.1`
@@ -466,7 +466,7 @@ t.test(
 )
 
 t.test('without managers a worker keeps its known endpoints, and still hides those of failed nodes', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   for (const id of ['m1', 'm2', 'm3']) {
     await w.crash(id)
     w.member(id, 'failed')
@@ -481,7 +481,7 @@ t.test('without managers a worker keeps its known endpoints, and still hides tho
 })
 
 t.test('a modified worker cannot join a network by itself, read its rows or write to it', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   w.sent = []
   // An unmodified worker does this only for an assigned task.
   w.process('w3').networks.attach(networkA)
@@ -506,7 +506,7 @@ t.test('a modified worker cannot join a network by itself, read its rows or writ
 })
 
 t.test('a worker cannot write, delete or relay another node’s endpoints', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   const value = encode({ serviceName: 'a-service', host: '6.6.6.6', ports: [], state: 'ready' })
   for (const to of ['m1', 'w2']) {
     for (const row of [undefined, value]) {
@@ -530,7 +530,7 @@ t.test('a worker cannot write, delete or relay another node’s endpoints', asyn
 t.test(
   'rows that a worker keeps publishing on a network it has left are retracted within seconds and stay retracted',
   async (t) => {
-    const { town: w, a1, a2 } = await setUp()
+    const { sim: w, a1, a2 } = await setUp()
     w.loses = ({ from, message }) => from === 'w1' && message.scope === scopeOf(networkA)
     await w.report(a1, 'failed')
     w.loses = () => false
@@ -549,7 +549,7 @@ t.test(
 )
 
 t.test('a worker cannot override a retraction through a manager that has not received it yet', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   await w.report(a1, 'failed')
   const value = encode({ serviceName: 'a-service', host: '6.6.6.6', ports: [], state: 'ready' })
   const rows = [{ table: endpointTable, key: a1, version: 1, value }]
@@ -571,7 +571,7 @@ t.test('a worker cannot override a retraction through a manager that has not rec
 })
 
 t.test('on managers an endpoint is eligible only under its service’s name and on its service’s networks', async (t) => {
-  const { town: w, a1, b1 } = await setUp()
+  const { sim: w, a1, b1 } = await setUp()
   const eligible = (of: string): readonly string[] =>
     w
       .process('m1')
@@ -595,7 +595,7 @@ t.test('on managers an endpoint is eligible only under its service’s name and 
 })
 
 t.test('on managers an endpoint is eligible only if the store assigns its task to the publishing node', async (t) => {
-  const { town: w, a2 } = await setUp()
+  const { sim: w, a2 } = await setUp()
   const w1 = w.process('w1').networks
   w1.set(networkA, a2, { serviceName: 'a-service', host: '6.6.6.6', ports: [], state: 'ready' })
   w1.set(networkA, `${serviceA}.7.1`, { serviceName: 'a-service', host: '6.6.6.6', ports: [], state: 'ready' })
@@ -610,7 +610,7 @@ t.test('on managers an endpoint is eligible only if the store assigns its task t
 })
 
 t.test('a network that is removed is forgotten on managers', async (t) => {
-  const { town: w, b1 } = await setUp()
+  const { sim: w, b1 } = await setUp()
   await w.report(b1, 'failed')
   await w.submit({ op: 'service.remove', id: serviceB }, { op: 'network.remove', id: networkB.id })
   w.run(10_000)
@@ -623,7 +623,7 @@ t.test('a network that is removed is forgotten on managers', async (t) => {
 t.test(
   'a manager’s own task has its endpoint although its tables do not know the network yet, and for as long as it runs',
   async (t) => {
-    const { town: w } = await setUp()
+    const { sim: w } = await setUp()
     const { networks } = w.process('m1')
     const early = { id: 'network0000c', name: 'c' }
     networks.attach(early)
@@ -640,7 +640,7 @@ t.test(
 )
 
 t.test('a demoted manager keeps only its own networks and relays nothing', async (t) => {
-  const { town: w, a1, a2 } = await setUp()
+  const { sim: w, a1, a2 } = await setUp()
   const own = await w.runTask(serviceB, 2, 'm3')
   w.run(1_000)
   await w.runTask(serviceA, 3, 'w1')

@@ -4,8 +4,8 @@
  */
 import t from 'tap'
 import type { PeerMembership } from '../../../lib/peer/membership/peer-membership.js'
-import { NetworkGossipSim, serviceA } from '../discovery/network-town.js'
-import { MembershipSim, type SimulatedMember } from '../town.js'
+import { NetworkGossipSim, serviceA } from '../discovery/network-gossip-sim.js'
+import { MembershipSim, type SimulatedMember } from '../membership-sim.js'
 
 const nodes = ['m1', 'm2', 'm3', 'w1', 'w2', 'w3', 'w4', 'w5']
 /** Counted from the moment a resolver's own membership declares the machine dead. */

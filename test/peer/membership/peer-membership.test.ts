@@ -10,19 +10,19 @@ import t from 'tap'
 import { evaluateNodes } from '../../../lib/control/dispatcher/node-liveness.js'
 import { rotateKeyring } from '../../../lib/model/nodes/keyring.js'
 import { eventually } from '../../cluster/support.js'
-import { firstRing, MembershipSim, type SimulatedMember, secret } from '../town.js'
+import { firstRing, MembershipSim, type SimulatedMember, secret } from '../membership-sim.js'
 
 const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 }
 
 /** The node state changes that `observer` would make as leader, given the last heartbeat time of each unresponsive node. */
 function decisions(
-  town: MembershipSim,
+  sim: MembershipSim,
   observer: SimulatedMember,
   silentSinceMs: ReadonlyMap<string, number>,
 ): ReadonlyMap<string, string> {
-  const nowMs = town.clock.now()
+  const nowMs = sim.clock.now()
   const { changes } = evaluateNodes({
-    nodes: town.residents.map(({ node }) => ({ id: node, state: 'ready' as const, message: '' })),
+    nodes: sim.residents.map(({ node }) => ({ id: node, state: 'ready' as const, message: '' })),
     liveness: (node) => ({
       session: 'registered',
       heardMs: silentSinceMs.get(node) ?? nowMs,
@@ -39,71 +39,71 @@ function decisions(
 
 for (const datagrams of ['on', 'off'] as const) {
   t.test(`datagrams ${datagrams}: all peers detect a dead process within a second, from two accusers`, async (t) => {
-    const town = new MembershipSim(t)
-    await town.form(12, { datagrams })
+    const sim = new MembershipSim(t)
+    await sim.form(12, { datagrams })
     // By then the peers that probe it have links and have tried its address.
-    await town.pass(2_500)
-    const [dead] = town.residents.slice(-1) as [SimulatedMember]
-    const atMs = town.clock.now()
-    await town.crash(dead)
-    await town.until(() => town.residents.every(({ membership }) => membership.member(dead.node)?.state === 'failed'), 1_500)
-    t.ok(town.clock.now() - atMs <= 1_000, `${town.clock.now() - atMs} ms`)
-    const memberStatus = town.residents[0]?.membership.member(dead.node)
+    await sim.pass(2_500)
+    const [dead] = sim.residents.slice(-1) as [SimulatedMember]
+    const atMs = sim.clock.now()
+    await sim.crash(dead)
+    await sim.until(() => sim.residents.every(({ membership }) => membership.member(dead.node)?.state === 'failed'), 1_500)
+    t.ok(sim.clock.now() - atMs <= 1_000, `${sim.clock.now() - atMs} ms`)
+    const memberStatus = sim.residents[0]?.membership.member(dead.node)
     t.ok((memberStatus?.accusers ?? 0) >= 2)
     t.equal(memberStatus?.isRefused, true, 'its machine refused')
-    t.equal(town.residents[0]?.membership.metrics().skein_members, 11)
+    t.equal(sim.residents[0]?.membership.metrics().skein_members, 11)
   })
 
   t.test(
     `datagrams ${datagrams}: a worker survives a 4 s partition, and is marked down within seconds of a lasting one`,
     async (t) => {
-      const town = new MembershipSim(t)
-      await town.form(12, { datagrams })
-      const [leader, , , worker, lost] = town.residents as [
+      const sim = new MembershipSim(t)
+      await sim.form(12, { datagrams })
+      const [leader, , , worker, lost] = sim.residents as [
         SimulatedMember,
         SimulatedMember,
         SimulatedMember,
         SimulatedMember,
         SimulatedMember,
       ]
-      town.cutOff(worker)
-      const silent = new Map([[worker.node, town.clock.now()]])
+      sim.cutOff(worker)
+      const silent = new Map([[worker.node, sim.clock.now()]])
       const seen = new Set<string>()
       const check = (): boolean => {
-        const decision = decisions(town, leader, silent).get(worker.node)
+        const decision = decisions(sim, leader, silent).get(worker.node)
         if (decision !== undefined) seen.add(decision)
         return decision === 'down'
       }
       for (let passed = 0; passed < 4_000; passed += 50) {
-        await town.pass(50)
+        await sim.pass(50)
         check()
       }
-      town.heal(worker)
+      sim.heal(worker)
       for (let passed = 0; passed < 2_000; passed += 50) {
-        await town.pass(50)
+        await sim.pass(50)
         check() // its session is no faster than the slowest of its links
       }
       t.notOk(seen.has('down'), 'nothing is moved')
-      await town.until(() => town.isOne(), 5_000)
+      await sim.until(() => sim.isOne(), 5_000)
 
       // Use another worker. The first one's machine answered recently, so it may be paused and gets more time.
-      town.cutOff(lost)
+      sim.cutOff(lost)
       silent.delete(worker.node)
-      silent.set(lost.node, town.clock.now())
-      const tookMs = await town.until(() => decisions(town, leader, silent).get(lost.node) === 'down', 20_000)
+      silent.set(lost.node, sim.clock.now())
+      const tookMs = await sim.until(() => decisions(sim, leader, silent).get(lost.node) === 'down', 20_000)
       t.ok(tookMs < 15_000, `down after ${tookMs} ms, long before its silence alone would say so`)
-      t.notOk(decisions(town, lost, new Map()).size > 0, 'nodes with a live session get no verdict')
+      t.notOk(decisions(sim, lost, new Map()).size > 0, 'nodes with a live session get no verdict')
     },
   )
 }
 
 t.test('the number of links grows linearly with the number of members', async (t) => {
-  const town = new MembershipSim(t)
+  const sim = new MembershipSim(t)
   const managers = 3
-  for (let number = 0; number < managers; number++) await town.add({ role: 'manager' })
-  await town.form(21)
-  await town.pass(4_000) // the last arrival changes the ring, and probes begin once arrivals stop
-  const { residents } = town
+  for (let number = 0; number < managers; number++) await sim.add({ role: 'manager' })
+  await sim.form(21)
+  await sim.pass(4_000) // the last arrival changes the ring, and probes begin once arrivals stop
+  const { residents } = sim
   const linked = (one: SimulatedMember): number => residents.filter(({ node }) => one.pool.link(node) !== undefined).length
   const links = residents.reduce((sum, one) => sum + linked(one), 0) / 2
   const [ring, sessions, mesh] = [5 * residents.length, residents.length - managers, (managers * (managers - 1)) / 2]
@@ -122,35 +122,35 @@ t.test('the number of links grows linearly with the number of members', async (t
 })
 
 t.test('where UDP is blocked peers stay members over links, warn once and report it in metrics', async (t) => {
-  const town = new MembershipSim(t)
-  await town.form(6)
-  const [alone] = town.residents.slice(-1) as [SimulatedMember]
+  const sim = new MembershipSim(t)
+  await sim.form(6)
+  const [alone] = sim.residents.slice(-1) as [SimulatedMember]
   const isStreamOnly = ({ membership }: SimulatedMember): boolean => membership.metrics().skein_swim_stream_only === 1
-  town.filtered.add(alone.name)
-  await town.until(() => isStreamOnly(alone), 60_000)
-  t.notOk(town.residents.slice(0, -1).some(isStreamOnly), 'the other peers keep using datagrams')
-  for (const { name } of town.residents) town.filtered.add(name)
+  sim.filtered.add(alone.name)
+  await sim.until(() => isStreamOnly(alone), 60_000)
+  t.notOk(sim.residents.slice(0, -1).some(isStreamOnly), 'the other peers keep using datagrams')
+  for (const { name } of sim.residents) sim.filtered.add(name)
   // The last peer to notice has no datagram partner left, but still warns.
-  await town.until(() => town.residents.every(isStreamOnly), 120_000)
-  await town.pass(60_000)
-  for (const one of town.residents) {
+  await sim.until(() => sim.residents.every(isStreamOnly), 120_000)
+  await sim.pass(60_000)
+  for (const one of sim.residents) {
     t.equal(one.warnings.length, 1, 'exactly one warning')
     t.ok(one.warnings.every((message) => message.startsWith('UDP traffic between this node and others is blocked')))
   }
-  t.ok(town.isOne(), 'and nobody was lost')
-  town.filtered.clear()
-  await town.until(() => !town.residents.some(isStreamOnly), 120_000)
+  t.ok(sim.isOne(), 'and nobody was lost')
+  sim.filtered.clear()
+  await sim.until(() => !sim.residents.some(isStreamOnly), 120_000)
   t.ok(
-    town.residents.every(({ warnings }) => warnings.length <= 1),
+    sim.residents.every(({ warnings }) => warnings.length <= 1),
     'recovery logs no warning',
   )
 })
 
 t.test('a node that missed one or two key rotations can still communicate', async (t) => {
-  const town = new MembershipSim(t)
-  await town.form(6)
-  const [away] = town.residents.slice(-1) as [SimulatedMember]
-  const rest = town.residents.slice(0, -1)
+  const sim = new MembershipSim(t)
+  await sim.form(6)
+  const [away] = sim.residents.slice(-1) as [SimulatedMember]
+  const rest = sim.residents.slice(0, -1)
   const dropped = (one: SimulatedMember): Readonly<Record<string, number>> => one.lane?.counters.dropped ?? {}
   const second = rotateKeyring(firstRing, secret(3), 1)
   const rotations = [
@@ -158,13 +158,13 @@ t.test('a node that missed one or two key rotations can still communicate', asyn
     { ring: rotateKeyring(rotateKeyring(second, secret(4), 2), secret(5), 3), isUnderstood: false },
   ]
   for (const { ring, isUnderstood } of rotations) {
-    town.cutOff(away)
+    sim.cutOff(away)
     for (const one of rest) one.keyring = ring
-    await town.until(() => rest.every(({ membership }) => membership.member(away.node)?.state === 'failed'), 30_000)
+    await sim.until(() => rest.every(({ membership }) => membership.member(away.node)?.state === 'failed'), 30_000)
     const before = rest.map((one) => dropped(one)['unknown-key'] ?? 0)
-    town.heal(away)
-    await town.until(() => town.isOne(), 30_000)
-    await town.pass(3_000)
+    sim.heal(away)
+    await sim.until(() => sim.isOne(), 30_000)
+    await sim.pass(3_000)
     const after = rest.map((one) => dropped(one)['unknown-key'] ?? 0)
     if (isUnderstood) t.same(after, before, 'all peers accept the previous key')
     else
@@ -173,22 +173,22 @@ t.test('a node that missed one or two key rotations can still communicate', asyn
         'datagrams with retired keys are counted and dropped, and the node uses links until it has the new keys',
       )
     away.keyring = ring
-    await town.pass(3_000)
+    await sim.pass(3_000)
     const last = rest.map((one) => dropped(one)['unknown-key'] ?? 0)
-    await town.pass(5_000)
+    await sim.pass(5_000)
     t.same(
       rest.map((one) => dropped(one)['unknown-key'] ?? 0),
       last,
       'then its datagrams are accepted again',
     )
-    t.ok(town.isOne())
+    t.ok(sim.isOne())
   }
 })
 
 t.test('packets with a foreign cluster, key or sender are counted and dropped', async (t) => {
-  const town = new MembershipSim(t)
-  await town.form(4)
-  const [first] = town.residents as [SimulatedMember]
+  const sim = new MembershipSim(t)
+  await sim.form(4)
+  const [first] = sim.residents as [SimulatedMember]
   const { DatagramLane } = await import('../../../lib/overlay/datagram/index.js')
   const { cluster } = await import('../../overlay/transport/support.js')
   const members = (): number => first.membership.members().length
@@ -202,42 +202,42 @@ t.test('packets with a foreign cluster, key or sender are counted and dropped', 
     },
   ] as const
   for (const [number, { cluster, ring, reason }] of strangers.entries()) {
-    const socket = town.datagrams.bind(`stranger${number}:1`)
+    const socket = sim.datagrams.bind(`stranger${number}:1`)
     const lane = new DatagramLane(socket, { node: `stranger000${number}`, cluster, epoch: 1, keyring: () => ring })
     const before = first.lane?.counters.dropped[reason] ?? 0
     for (let sent = 0; sent < 100; sent++) lane.send(first.pool.address, new Uint8Array(80).fill(sent))
     socket.send(first.pool.address, Buffer.from('nonsense'))
-    await town.pass(1_000)
+    await sim.pass(1_000)
     t.equal((first.lane?.counters.dropped[reason] ?? 0) - before, 100, reason)
     await lane.close()
   }
   t.equal(first.lane?.counters.dropped.truncated, 2)
   t.equal(members(), known)
-  t.ok(town.isOne())
+  t.ok(sim.isOne())
 })
 
 t.test('a node that only other peers can reach counts as recently seen on the leader', async (t) => {
-  const town = new MembershipSim(t)
-  await town.form(12)
-  const [leader, worker] = [town.residents[0], town.residents[6]] as [SimulatedMember, SimulatedMember]
-  town.switchboard.cut(leader.name, worker.name)
-  await town.pass(15_000)
+  const sim = new MembershipSim(t)
+  await sim.form(12)
+  const [leader, worker] = [sim.residents[0], sim.residents[6]] as [SimulatedMember, SimulatedMember]
+  sim.switchboard.cut(leader.name, worker.name)
+  await sim.pass(15_000)
   const memberStatus = leader.membership.member(worker.node)
   t.equal(memberStatus?.state, 'alive')
-  const agoMs = town.clock.now() - (memberStatus?.heardMs ?? 0)
+  const agoMs = sim.clock.now() - (memberStatus?.heardMs ?? 0)
   t.ok(agoMs <= 4_000, `heard ${agoMs} ms ago`)
 })
 
 t.test('two clusters stay separate when one reuses the address of the other’s former member (alertmanager#2250)', async (t) => {
-  const town = new MembershipSim(t)
-  await town.form(4)
-  const others = new MembershipSim(t, { beside: town })
+  const sim = new MembershipSim(t)
+  await sim.form(4)
+  const others = new MembershipSim(t, { beside: sim })
   await others.form(3)
   const [theirs] = others.residents as [SimulatedMember]
-  const moved = await town.add({ address: theirs.pool.address })
-  await town.until(() => town.isOne(), 20_000)
-  await town.crash(moved)
-  await town.pass(45_000)
+  const moved = await sim.add({ address: theirs.pool.address })
+  await sim.until(() => sim.isOne(), 20_000)
+  await sim.crash(moved)
+  await sim.pass(45_000)
   const known = (all: MembershipSim): unknown =>
     all.residents.map(({ membership }) =>
       membership
@@ -245,10 +245,10 @@ t.test('two clusters stay separate when one reuses the address of the other’s 
         .map(({ id, state }) => `${id} ${state}`)
         .sort(),
     )
-  const [ours, its] = [town.residents.map(({ node }) => `${node} alive`), others.residents.map(({ node }) => `${node} alive`)]
+  const [ours, its] = [sim.residents.map(({ node }) => `${node} alive`), others.residents.map(({ node }) => `${node} alive`)]
   t.same(
-    known(town),
-    town.residents.map(() => [...ours, `${moved.node} dead`].sort()),
+    known(sim),
+    sim.residents.map(() => [...ours, `${moved.node} dead`].sort()),
   )
   t.same(
     known(others),
@@ -260,38 +260,38 @@ t.test('two clusters stay separate when one reuses the address of the other’s 
 t.test('a restarted peer finds the others from its member file, and remembers failed members', async (t) => {
   const dir = t.testdir()
   const file = join(dir, 'members')
-  const town = new MembershipSim(t)
-  await town.form(5)
-  const sleeper = await town.add({ file })
-  await town.until(() => town.isOne(), 10_000)
-  const [dead] = town.residents.slice(3, 4) as [SimulatedMember]
-  await town.crash(dead)
-  await town.until(() => sleeper.membership.member(dead.node)?.state === 'failed', 5_000)
-  await town.pass(1_500)
+  const sim = new MembershipSim(t)
+  await sim.form(5)
+  const sleeper = await sim.add({ file })
+  await sim.until(() => sim.isOne(), 10_000)
+  const [dead] = sim.residents.slice(3, 4) as [SimulatedMember]
+  await sim.crash(dead)
+  await sim.until(() => sleeper.membership.member(dead.node)?.state === 'failed', 5_000)
+  await sim.pass(1_500)
   // Disk writes take real time, not virtual time.
   await eventually('the members are kept', async () => existsSync(file))
-  await town.crash(sleeper) // no clean stop, so only earlier writes count
-  await town.until(() => town.residents.every(({ membership }) => membership.member(sleeper.node)?.state === 'failed'), 5_000)
+  await sim.crash(sleeper) // no clean stop, so only earlier writes count
+  await sim.until(() => sim.residents.every(({ membership }) => membership.member(sleeper.node)?.state === 'failed'), 5_000)
   // The manager through which the peer joined is gone, so only the file can help.
-  await town.crash(town.residents[0] as SimulatedMember)
-  const back = await town.add({ file, node: sleeper.node, epoch: 2, name: 'again' })
+  await sim.crash(sim.residents[0] as SimulatedMember)
+  const back = await sim.add({ file, node: sleeper.node, epoch: 2, name: 'again' })
   t.equal(back.membership.member(dead.node)?.state, 'failed')
-  await town.until(() => town.isOne(), 10_000)
-  t.ok(town.residents.length === 4 && town.residents.every(({ membership }) => membership.member(dead.node)?.state === 'failed'))
+  await sim.until(() => sim.isOne(), 10_000)
+  t.ok(sim.residents.length === 4 && sim.residents.every(({ membership }) => membership.member(dead.node)?.state === 'failed'))
 
   t.test('an unreadable member file is logged, and the peer starts without it', async (t) => {
     await writeFile(file, (await readFile(file)).subarray(0, 20))
-    const other = await town.add({ file, name: 'other' })
+    const other = await sim.add({ file, name: 'other' })
     t.equal(other.warnings.length, 1)
     t.match(other.warnings[0], /unreadable/)
   })
 })
 
 t.test('a removed node stays out, despite messages from itself or from uninformed peers', async (t) => {
-  const town = new MembershipSim(t)
-  await town.form(7)
-  const [removed] = town.residents.slice(-1) as [SimulatedMember]
-  const [notified, unnotified] = [town.residents.slice(0, 4), town.residents.slice(4, 6)]
+  const sim = new MembershipSim(t)
+  await sim.form(7)
+  const [removed] = sim.residents.slice(-1) as [SimulatedMember]
+  const [notified, unnotified] = [sim.residents.slice(0, 4), sim.residents.slice(4, 6)]
   const notify = (all: readonly SimulatedMember[]): void => {
     for (const { membership } of all) membership.remove([removed.node])
   }
@@ -302,56 +302,56 @@ t.test('a removed node stays out, despite messages from itself or from uninforme
       if (refusing.has(name) && membership.member(removed.node) !== undefined) returns.push(name)
     })
   notify(notified)
-  await town.pass(10_000)
+  await sim.pass(10_000)
   for (const { membership } of unnotified) t.equal(membership.member(removed.node)?.state, 'alive', 'uninformed peers keep it')
   for (const { name } of unnotified) refusing.add(name)
   notify(unnotified)
-  await town.pass(10_000)
+  await sim.pass(10_000)
   t.same(returns, [], 'it is never back where it is refused')
   for (const { membership } of [...notified, ...unnotified]) t.equal(membership.member(removed.node), undefined)
-  t.ok(town.isOne([...notified, ...unnotified]))
+  t.ok(sim.isOne([...notified, ...unnotified]))
 })
 
 for (const datagrams of ['on', 'off'] as const) {
   t.test(`datagrams ${datagrams}: a peer that can dial out and not be dialled stays a member`, async (t) => {
-    const town = new MembershipSim(t)
-    await town.form(8, { datagrams })
+    const sim = new MembershipSim(t)
+    await sim.form(8, { datagrams })
     const [node, seen]: [string, string[]] = ['hiddenmember', []]
-    for (const { membership } of town.residents)
+    for (const { membership } of sim.residents)
       membership.observe(() => {
         const state = membership.member(node)?.state ?? 'gone'
         if (state !== seen.at(-1)) seen.push(state)
       })
-    const hidden = await town.add({ datagrams, node, address: 'nowhere:1' })
-    await town.until(() => town.isOne(), 20_000)
+    const hidden = await sim.add({ datagrams, node, address: 'nowhere:1' })
+    await sim.until(() => sim.isOne(), 20_000)
     // An address that never took a connection proves nothing when it refuses one.
-    await town.pass(60_000)
+    await sim.pass(60_000)
     t.notOk(seen.includes('failed'), seen.join())
     seen.length = 0
     const bytes = (): number => Number(hidden.membership.metrics().skein_swim_sent_bytes_total)
     const before = bytes()
-    await town.pass(60_000)
+    await sim.pass(60_000)
     t.same(seen, [], 'no further suspicion')
     t.ok((bytes() - before) / 60 < 600, `${Math.round((bytes() - before) / 60)} bytes a second`)
-    t.ok(town.isOne())
+    t.ok(sim.isOne())
   })
 }
 
 t.test(
   'a manager that starts again knows of the links that came before its membership began, also where no datagram passes',
   async (t) => {
-    const town = new MembershipSim(t)
-    await town.form(4, { datagrams: 'off' })
-    const [manager] = town.residents as [SimulatedMember]
+    const sim = new MembershipSim(t)
+    await sim.form(4, { datagrams: 'off' })
+    const [manager] = sim.residents as [SimulatedMember]
     const { node, name, pool } = manager
     const listen = pool.address
-    await town.crash(manager)
-    const again = await town.add({ datagrams: 'off', role: 'manager', node, name, listen, epoch: 2, lateMs: 5_000 })
+    await sim.crash(manager)
+    const again = await sim.add({ datagrams: 'off', role: 'manager', node, name, listen, epoch: 2, lateMs: 5_000 })
     t.ok(again.pool.links.length > 0, 'workers came back meanwhile')
-    await town.pass(10_000)
+    await sim.pass(10_000)
     for (let second = 0; second < 60; second++) {
-      t.ok(town.isOne(), `after ${10 + second} s`)
-      await town.pass(1_000)
+      t.ok(sim.isOne(), `after ${10 + second} s`)
+      await sim.pass(1_000)
     }
   },
 )

@@ -74,16 +74,16 @@ export class NetworkGossipSim {
   /** Managers m1… share one store, and the first running manager leads. Services A and B use networks a and b. */
   static async open(nodes: readonly string[], seed = 1, clock = new ManualClock()): Promise<NetworkGossipSim> {
     const harness = await openHarness()
-    const town = new NetworkGossipSim(harness, seed, clock)
+    const sim = new NetworkGossipSim(harness, seed, clock)
     const service = (id: string, name: string, network: NetworkRef): Op[] => [
       { op: 'network.create', ...network, labels: {} },
       { op: 'service.create', id, spec: { name, task: { command: ['x'], networks: [network.name] } } },
     ]
     await harness.submit(found, ...nodes.flatMap((id) => nodeOps(id)))
     await harness.submit(...service(serviceA, 'a-service', networkA), ...service(serviceB, 'b-service', networkB))
-    for (const id of nodes) town.start(id)
-    town.run(1_000)
-    return town
+    for (const id of nodes) sim.start(id)
+    sim.run(1_000)
+    return sim
   }
 
   private constructor(harness: Harness, seed: number, clock: ManualClock) {
