@@ -4,10 +4,19 @@ import { catalogue } from '../reference/catalogue.mjs'
 import { root } from '../reference/program.mjs'
 
 /** Bases and helpers of exported types. Users name the exported type instead, but may need the types of their members. */
-const helpers = ['AuditFacts', 'EventFacts', 'InNamespace', 'ServiceRollouts', 'Declarations', 'Inherited', 'ByPeer', 'Filled']
+const helpers = [
+  'AuditFacts',
+  'EventFacts',
+  'InNamespace',
+  'ServiceRollouts',
+  'Declarations',
+  'Inherited',
+  'ByPeer',
+  'RequiredDefined',
+]
 
 /** Internals that show through the API. Users write neither these nor their parts. The model's `Node` is not the exported one. */
-const internals = ['EngineStore', 'ParsedStack', 'Findings', 'Access', 'Node']
+const internals = ['EngineStore', 'ParsedStack', 'Diagnostics', 'Access', 'Node']
 
 /** One line for each type that needs an export. */
 export function unnamedTypes(program) {
