@@ -48,9 +48,11 @@ function copyObject(value: object, ancestors: object[], shared: readonly string[
   // The spread keeps symbols, and keeps a key named __proto__ an ordinary key.
   const copy: Fields = { ...value }
   for (const key of Object.keys(copy)) {
+    // A nested object with methods is passed on as it is. The top-level object is copied even if it has functions.
     if (typeof copy[key] === 'function' && ancestors.length > 1) return value
     if (!shared?.includes(key)) copy[key] = copyValue(copy[key], ancestors)
   }
+  // The spread skipped the non-enumerable properties.
   for (const key of Object.getOwnPropertyNames(value))
     if (!Object.hasOwn(copy, key)) Object.defineProperty(copy, key, { value: Reflect.get(value, key), writable: true })
   const prototype = Object.getPrototypeOf(value)

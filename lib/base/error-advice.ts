@@ -87,6 +87,7 @@ const transientCodes: readonly ErrorCode[] = ['ERR_SKEIN_SESSION_INVALID', 'ERR_
 
 export function adviceOf(code: ErrorCode): RetryAdvice | 'by reason' {
   const retryClass = retryClassOfCode(code)
+  // `unknown` means that the failed attempt may have been executed, so a retry needs the same id to be deduplicated.
   if (retryClass !== undefined) return retryClass === 'unknown' ? 'same id' : 'yes'
   if (code in reasonsByCode) return 'by reason'
   return transientCodes.includes(code) ? 'later' : 'no'

@@ -27,6 +27,7 @@ export function stderrLogger(write: (text: string) => void = toStderr, nowMs: ()
     (level: 'warn' | 'error') =>
     (o: object, msg: string): void => {
       debug[level](o, msg)
+      // Rate-limits the output. `pass` returns undefined for a line that it suppresses.
       const line = limit.pass(logLine(o, msg), nowMs())
       if (line !== undefined) write(`skein: ${line}\n`)
     }
@@ -91,6 +92,7 @@ export function safeLogger(logger: Logger): Logger {
         isReported = true
       }
       try {
+        // If the logger is async, its rejection goes to `report`.
         dismissPromise(logger[level](o, msg), report)
       } catch (error) {
         report(error)

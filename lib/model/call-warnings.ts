@@ -1,4 +1,4 @@
-/** Delivers warnings to a call's `onWarning`. */
+/** Delivers warnings to the `onWarning` callback in the options of an API call. */
 import { copyInput } from '../base/copy.js'
 import { notifyListener, notifySafely } from '../base/user-code.js'
 import { checkWarningListener } from './options.js'

@@ -2,7 +2,7 @@ import type { RebuildRecord } from './data/rebuild.js'
 import type { Access } from './nodes/access.js'
 import { checkSchema, integerInRange, number, object, plainData } from './validate.js'
 
-/** The one record about the cluster itself. */
+/** The replicated record of the cluster itself: its identity, trust data, settings and former members. */
 export interface ClusterRecord {
   readonly id: string
   readonly createdAtMs: number
@@ -16,11 +16,17 @@ export interface ClusterRecord {
   readonly version: number
   /** Former managers that are now workers. Their manager certificates are accepted only for renewal. */
   readonly demotedNodes: readonly string[]
-  /** Ephemeral workers whose records were deleted. They are refused until their certificates expire. */
+  /**
+   * Ephemeral workers (those without a data directory) whose records were deleted. They are refused until their certificates
+   * expire.
+   */
   readonly formerNodes: readonly FormerNode[]
   /** The feature level: the set of features that all managers support. Absent means 1. See `model/level`. */
   readonly level?: number | undefined
-  /** The `expect` option of the managers that bootstrapped the cluster, for managers that were started without it. */
+  /**
+   * How many managers were expected when the cluster was bootstrapped (the `expect` option). Managers that were started without
+   * the option use this.
+   */
   readonly expect?: number
   /** The leader's memory for the cache, if an operator has set it. From level 8 on. */
   readonly cacheBytes?: number

@@ -1,6 +1,7 @@
 /**
- * The metadata and the outcome of a command, which is one Raft log entry. Its operations are defined in
- * `protocol/store/resources`. "Level" means the cluster's feature level.
+ * The metadata and the outcome of a command: one Raft log entry, whose operations change the cluster state. The operations are
+ * defined in `protocol/store/resources`. "Needs level N" means that a field is written only once all managers support feature
+ * level N.
  */
 
 import type { TaskState } from './tasks/task.js'
@@ -11,8 +12,8 @@ export interface CommandHead {
   /** Makes retries safe. A command whose id was applied recently returns the first outcome and changes nothing. */
   readonly requestId: string
   /**
-   * The first identifies the request's method and target. Any others stand for other names of that target, which a retry may use.
-   * A different request with the same id is rejected. Needs level 7.
+   * Hashes that detect the reuse of a request id for a different request, which is rejected. The first covers the request's
+   * method and target. Any others cover other names of that target, which a retry may use. Needs level 7.
    */
   readonly fingerprints?: readonly number[] | undefined
   /** The leader's time when it proposed the command (see `protocol/store/leader-time`). Apply reads no local clock. */

@@ -1,5 +1,6 @@
 /**
- * The records of the cluster's event log, and how many are retained. Events need feature level 3, and never contain `undefined`.
+ * The records of the cluster's event log, and how many are retained. Events are recorded once all managers support feature level
+ * 3, and never contain `undefined`.
  */
 
 import type { Shortage } from './tasks/shortage.js'
@@ -61,6 +62,10 @@ export const eventsRetained = { changes: 1_000, nodes: 500, tasks: 200, runs: 20
 export const tenantsEventLinesMax = 125_000
 export type EventGroup = keyof typeof eventsRetained
 
+/**
+ * Chooses the retention limit that an event counts against. `runs` are job runs and volume snapshots that went well, and
+ * `missedRuns` are the others. An empty `by` means that the cluster acted by itself.
+ */
 export function groupOf({ kind, action, by }: Pick<StoredEvent, 'kind' | 'action' | 'by'>): EventGroup {
   if (kind === 'job') return action === 'started' || action === 'succeeded' ? 'runs' : 'missedRuns'
   if (kind === 'volume' && (action === 'copied' || action === 'uncopied')) return action === 'copied' ? 'runs' : 'missedRuns'

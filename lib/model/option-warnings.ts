@@ -73,7 +73,7 @@ export class OptionWarnings {
   }
 }
 
-/** True if the call's `onWarning` got the warning, which is then not logged. */
+/** Passes the warning to the call's `onWarning`. Returns false if there is none, so that the caller logs the warning instead. */
 function delivered(o: WarningOptions | undefined, code: WarningCode, message: string): boolean {
   if (typeof o?.onWarning !== 'function') return false
   notifySafely('onWarning', o.onWarning, message, { code })

@@ -25,6 +25,7 @@ export interface ConnectOptions extends ClientOptions, ThreadOptions {}
 export async function connect(url: string, options: ConnectOptions = {}): Promise<Client> {
   const o = copyInput(options, ['logger'])
   requireRealTimers()
+  // `hangMs` is defined only with `thread: true`, which runs the client's connections in a worker thread.
   const hangMs = hangMsOf(o)
   if (hangMs === undefined) return await connectHere(url, o)
   const { connectInThread } = await import('./thread/threaded-client.js')

@@ -70,6 +70,7 @@ export class OwnCaller implements ControlCaller {
     const { manager, relay, clock, stopping } = this.#deps
     const own = manager()
     const traits = traitsOf(method)
+    // A method declared `stale: 'always'` reports on this manager itself and needs no leader, so it stays local.
     if (own === undefined || (own.isCutOff && traits.stale !== 'always')) return await relay.call(method, params, head)
     const endMs = clock.now() + head.deadlineMs
     try {
@@ -84,6 +85,7 @@ export class OwnCaller implements ControlCaller {
       try {
         return await relay.call(method, params, { ...head, deadlineMs: endMs - clock.now() })
       } catch (later) {
+        // If the retry does not settle whether the first write took effect, report the unknown outcome.
         throw failure !== undefined && isInconclusive(later) ? failure : later
       }
     }
@@ -98,6 +100,8 @@ export class OwnCaller implements ControlCaller {
     const traits = traitsOf(method)
     const cursor = traits.cursor?.(params)
     const open: Open = (source, over) => source.stream(method, (cursor?.request() ?? params) as MethodParams<M>, over, head)
+    // `servedBy: 'manager'` means that any manager can serve the stream from its own tables; otherwise only the leader can. A
+    // method without a cursor cannot resume, so it is opened once.
     const fromAny = traits.servedBy === 'manager' && cursor !== undefined
     if (traits.cursor === undefined) yield* open(this.#source(), signal) as AsyncIterable<MethodResult<M>>
     else

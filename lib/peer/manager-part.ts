@@ -1,4 +1,8 @@
-/** The manager side of a peer. It starts and stops as a unit, with the peer or on a role change while tasks keep running. */
+/**
+ * The manager side of a peer. It opens the Raft log and the tables (the replicated cluster state), connects them to the peer's
+ * keys, gossip and connections, and waits for a leader. It starts and stops with the peer, or on a role change while tasks keep
+ * running.
+ */
 
 import { anySignal } from '../base/async/any-signal.js'
 import type { Clock } from '../base/clock.js'
@@ -43,9 +47,12 @@ export interface ManagerPartDeps {
   readonly own: OwnKeys
   readonly gossip: PeerGossip
   readonly membership: PeerMembership
+  /** Logs slow waits, and receives the fatal errors that stop the peer. */
   readonly startupWatch: StartupWatch
   readonly clock: Clock
+  /** Tests with a plain TCP connection whether an address accepts connections. */
   readonly triage: TcpTriage
+  /** The app's own replicated state machines. */
   readonly machines: OwnMachines
   self(): StoredIdentity
   /** Records that this manager has taken part in Raft. From then on a missing log is an error. */
@@ -53,11 +60,13 @@ export interface ManagerPartDeps {
   /** Receives the cluster's trusted roots and removed nodes whenever the cluster record changes. */
   learn(update: TrustUpdate): void
   /**
-   * Receives the cluster's feature level, at startup and on changes. It is recorded so that older releases refuse the directory.
+   * Receives the cluster's feature level (the version of the feature set that all managers support), at startup and on changes.
+   * It is recorded so that older releases refuse the directory.
    */
   levelIs(level: number): void
-  /** Called when the tables list another node. */
+  /** Called when the tables list another node, so that the directory is no longer marked `standalone`. */
   hasCompany(): void
+  /** Second clusters, and clones of this manager, that were found at the join addresses. */
   readonly duplicates: NonNullable<ManagerOptions['duplicates']>
   leaderChanged(leader: string | undefined, term: number): void
   /** Called if the leader knows this node although this manager sees no leader. */
@@ -151,6 +160,7 @@ export class ManagerPart {
       confirm: (wait) => manager.raft.read(wait),
       refresh: (name) => manager.offers.machineHub.refresh(name),
     })
+    // While this peer is a manager, its connections check node keys and access keys against the tables.
     own.credentials.isOnRecord = (node, key) => manager.isOnRecord(node, key)
     own.credentials.keyDesk = manager.keyLinks
     this.#unfollow = gossip.followStore(manager.store, () => manager.leading)
@@ -158,6 +168,7 @@ export class ManagerPart {
     // A failed manager stops the whole peer. The others can elect a leader, and the operator sees the error.
     void manager.failed.then((error) => startupWatch.fail(error))
     manager.store.onChange((changes) => {
+      // An empty list means that a snapshot replaced all tables.
       if (changes.length > 0 && !changes.some(({ kind }) => kind === 'cluster')) return
       learn(manager.desk.trust('member'))
       levelIs(levelOf(manager.store.view().cluster))

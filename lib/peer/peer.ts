@@ -34,7 +34,9 @@ import type { Peer, PeerNetwork } from './types.js'
 export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   requireRealTimers()
   const copy = copyInput(options, ['logger', 'drivers', 'machines'])
+  // `hangMs` is defined only with `thread: true`, which runs the peer in a worker thread.
   const hangMs = hangMsOf(copy)
+  // During a `pm2 reload`, the start is retried until the previous instance has released the directory and the port.
   return await afterPredecessor(copy, async () => {
     if (hangMs === undefined) return await createPeerOver({}, copy)
     const { createPeerInThread } = await import('./thread/threaded-peer.js')
@@ -47,7 +49,11 @@ export async function createPeerOver(network: PeerNetwork, options: PeerOptions)
   return await startPeer(network, options)
 }
 
-/** @internal */
+/**
+ * Starts a peer in the current thread.
+ * @param remote Set in a worker thread: the connection to the app, which stays in its own thread.
+ * @internal
+ */
 export async function startPeer(network: PeerNetwork, inputOptions: PeerOptions, remote?: RemoteApp): Promise<Peer> {
   const options = isModule(inputOptions?.drivers)
     ? { ...inputOptions, drivers: await loadDrivers(inputOptions.drivers) }

@@ -26,7 +26,7 @@ export interface RoleChangeDeps {
   /** The last known managers. */
   managers(): readonly ManagerAddress[]
   openManager(): Promise<ManagerPart>
-  /** Adapts gossip and the control file to the current role. */
+  /** Adapts gossip and the control file (the credentials of CLI commands on this host) to the current role. */
   settle(): void
   /** Deletes the Raft log and the cluster's tables from this peer's disk. */
   forget(): Promise<void>
@@ -94,7 +94,8 @@ export class RoleChange {
     const { own, pool } = this.#deps
     const presentedRole = own.credentials.role
     await own.certified(keys, response, () => {
-      // Existing links are still authenticated with the old role.
+      // Existing connections are still authenticated with the old role, so reopen them. `was` is the role in which the leader saw
+      // this peer's request.
       if (mustRenew({ role: response.was }) || presentedRole !== own.credentials.role) pool.renewLinks('new certificate')
     })
   }

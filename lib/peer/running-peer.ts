@@ -104,12 +104,16 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     }),
   )
   readonly #app: AppSide
-  /** The app's locks, duties and queue workers, which hold leases and are released when the peer stops. */
+  /**
+   * The app's locks, singletons, cron jobs, leader callbacks and queue workers, which hold leases and are released when the peer
+   * stops.
+   */
   readonly #holders: LeaseHolders
   /** Calls made as this node, to drain it and undo the drain. On a manager, calls through `#app` count as an operator's. */
   readonly #nodesAsSelf: Cluster['nodes']
   /** The error that made the peer stop by itself. */
   failure: unknown
+  /** Whether containers keep running after the peer has stopped. Undefined leaves it to the `keepTasks` option. */
   #keepsContainers: boolean | undefined
   #isUnableToWrite = false
   #stopped: Promise<void> | undefined
@@ -266,10 +270,15 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     return this.#ended.promise
   }
 
+  /** True while the peer is in contact with a leader, unless a second cluster or a clone of this manager makes it unready. */
   ready(): boolean {
     return this.#isInContact() && !this.#state.duplicates.failsReadiness
   }
 
+  /**
+   * Whether the agent, which runs this node's tasks, is registered with the leader. A manager must also know the leader, or be
+   * cut off, in which case its calls go through other managers.
+   */
   #isInContact(): boolean {
     return (
       this.#stopped === undefined &&
@@ -386,6 +395,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
       return Promise.reject(error)
     }
     if (this.#stopped === undefined && (drain || tasks !== undefined)) this.#keepsContainers = tasks === 'keep'
+    // `skein down` writes a marker file to ask that the containers stop too.
     if (this.#stopped === undefined && hasDownMarker(this.#state.dir)) this.#keepsContainers = false
     this.#stopped ??=
       shutdownTimeoutMs === undefined
@@ -434,6 +444,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     if (leaving.blocker !== undefined) throw notRemoved(this.name, leaving.blocker)
   }
 
+  /** Keeps this manager voting while other stopping processes need a quorum to finish their jobs. */
   async #keepQuorum(): Promise<void> {
     const { usableManager: manager, clock, pool, membership } = this.#state
     if (manager === undefined || this.failure !== undefined) return
@@ -521,6 +532,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     await this.#holders.stop(quorumGone)
     if (failure === undefined) await this.#state.usableManager?.offers.machineHub.close(quorumGone)
     this.#state.agent?.announceStop()
+    // Transfer leadership before the tasks stop, so that the app's `onLeader` work can resume elsewhere.
     if (failure === undefined && (this.#holders.hasLeaderWork || resigned !== undefined))
       await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, quorumGone, resigned)
     if (this.#isUnableToWrite) await this.#state.gossip?.reportDiskError(messageOf(failure))

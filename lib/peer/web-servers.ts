@@ -24,8 +24,11 @@ interface WebDeps {
   manager(): FullManager | undefined
   ingress(): Ingress | undefined
   isStopping(): boolean
+  /** Whether this peer is in contact with a leader. */
   isInContact(): boolean
+  /** Second clusters, and clones of this manager, that were found at the join addresses. */
   readonly duplicates: DuplicatePeers
+  /** Set while the peer runs in a worker thread and the app's event loop has been blocked for too long. */
   hangReason(): string | undefined
   isDiskStalled(): boolean
 }

@@ -154,7 +154,7 @@ function bytesOf(value: unknown): Uint8Array | undefined {
   return types.isAnyArrayBuffer(value) ? new Uint8Array(value) : undefined
 }
 
-/** The runner only sees the TypedMachine wrapper, so the user's machine is validated here. */
+/** The runner only sees the `AppCode` wrapper, so the user's machine is validated here. */
 function requireMachine(machine: unknown): void {
   const { codec, apply, snapshot, restore } = fieldsOf(machine)
   const { encode, decode } = fieldsOf(codec)

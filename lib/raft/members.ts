@@ -31,6 +31,7 @@ export function planMember(action: MemberAction, id: RaftId, view: MembersView):
   if (conf.votersOutgoing.length > 0)
     throw rejection(action, id, 'in-progress', 'another change of members is under way; wait until it is done')
   const [isVoter, isLearner] = [conf.voters.includes(id), conf.learners.includes(id)]
+  // In the result, `v` makes the member a voter, `l` makes it a learner (which does not vote), and `r` removes it.
   switch (action) {
     case 'addVoter':
       if (isVoter) return undefined

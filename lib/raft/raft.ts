@@ -1,3 +1,8 @@
+/**
+ * The high-level API of the standalone Raft library. It wraps `RaftRunner`, which replicates plain bytes, and adds typed
+ * commands, exactly-once retries, checked membership changes, and an optional autopilot that promotes learners and removes dead
+ * voters.
+ */
 import { types } from 'node:util'
 import type { Clock } from '../base/clock.js'
 import { SkeinError, unexpectedOption } from '../base/errors.js'
@@ -374,6 +379,7 @@ export class Raft<C, R> implements AsyncDisposable {
     return voters.filter((id) => this.#runner.hears(id)).length
   }
 
+  /** The other voter with the most of the log. Those that have responded recently come first. */
   #successor(): RaftId {
     const { conf, progress } = this.#runner.status()
     const others = conf.voters.filter((id) => id !== this.id)

@@ -133,6 +133,7 @@ export function changesToStayAlone(id: RaftId, members: ConfState): readonly Con
   const { voters, votersOutgoing, learners, learnersNext } = members
   if (![...voters, ...votersOutgoing, ...learners].includes(id)) return undefined
   const changes: ConfChange[] = []
+  // `v` makes the member a voter, and `r` removes it.
   const single = (type: 'v' | 'r', nodeId: RaftId): void => void changes.push({ v1: true, changes: [{ type, nodeId }] })
   if (votersOutgoing.length > 0) changes.push({ changes: [] }) // leaves the joint configuration
   if (!voters.includes(id)) single('v', id)

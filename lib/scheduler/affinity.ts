@@ -113,15 +113,26 @@ export function nodesOfFollowers(view: StoreView, { name, task }: ResolvedServic
   return new Set(bound.flatMap((follower) => nodesOf(view, follower, ({ meantToRun }) => meantToRun > 0)))
 }
 
-/** A follower's requests may be all that can wake a sleeping service, so the follower must not wait for it. */
+/**
+ * Whether the autoscaler has scaled the service to zero. A follower's requests may be all that can wake it, so the follower must
+ * not wait for it.
+ */
 function isAsleep(view: StoreView, service: Service | undefined): boolean {
   return service?.spec.autoscale !== undefined && view.spec(service.id, service.specVersion)?.mode.replicas === 0
 }
 
+/**
+ * The nodes with unfinished tasks of the service. `counts` filters the shares, each of which is one version's tasks on one node.
+ * A share's `meantToRun` is the number that are not being stopped.
+ */
 function nodesOf(view: StoreView, service: Service | undefined, counts = (_share: NodeVersionTasks) => true): readonly string[] {
   return service === undefined ? [] : [...sharesOf(view.taskCounts(service.id))].filter(counts).map(({ node }) => node)
 }
 
+/**
+ * The nodes on which a slot (replica) of the service has ended its last task, and has no placed successor yet. Only `unsteady`
+ * slots, those that do not simply run one healthy task, can qualify.
+ */
 function* vacatedBy(view: StoreView, service: Service | undefined): Generator<string> {
   if (service === undefined) return
   for (const slot of view.taskCounts(service.id).unsteady.unordered) {

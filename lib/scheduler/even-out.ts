@@ -51,13 +51,18 @@ export class TaskMover {
     this.#table ??= tableFor(view, id)
     const table = this.#table
     countService(table, taskCounts)
+    // Only steady tasks move: those that run, pass their probes and are their replica's only live task. The filters read just the
+    // length of this array.
     const tasks = new Array<number>(taskCounts.steadyCount)
     const group = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks }
     new NodeFilters(table, group).fillHeadroom()
     fillPenalty(table, group, taskCounts.failures, this.#nowMs)
     penaliseStalled(table)
+    // No task moves to a penalised node: one on which this version has recently failed, that lacks the image, or whose disk is
+    // stalled.
     for (const row of table.rows) if (table.penalty[row]! > 0 || closed?.has(table.nodes[row]!.id)) table.headroom[row] = 0
     const movable = new Int32Array(table.rows.length)
+    // Count the steady tasks on each node that accepts tasks (`open`).
     for (const { node, steady } of sharesOf(taskCounts)) {
       const row = table.row(node)
       if (row !== undefined && table.status[row] === nodeStatusCodes.open) movable[row]! += steady.size
@@ -67,6 +72,7 @@ export class TaskMover {
       const row = table.row(node)
       if (row !== undefined && movable[row]! > 0) movable[row]!--
     }
+    // For each spread preference, such as a zone label, a column with the index of each node's value.
     const preferences = readSpread(spec.placement.spread).map((attribute) => table.valueColumn(attribute))
     if (preferences.length === 0 && isEven(table, movable)) return { count: 0, moves: [] }
     const layout = { table, movable, isPacked: spec.placement.strategy === 'binpack', target: new Int32Array(movable.length) }

@@ -19,7 +19,11 @@ import type { TaskGroup } from './groups.js'
 import type { NodeTable, OccupiedPort } from './node-table.js'
 import type { QueuePosition } from './queue-position.js'
 
-/** One reason why nodes take no task of a group. `nodes` is their number, `names` the first three. */
+/**
+ * One reason why nodes take no task of a group. `nodes` is their number, `names` the first three. `degraded` nodes are
+ * unresponsive or stopped, `release` means that their skein version is too old, and `runtime` that their driver or network cannot
+ * take the task.
+ */
 export type PlacementReason = { readonly nodes: number; readonly names: readonly string[] } & (
   | { readonly kind: 'down' | 'unknown' | 'drained' | 'paused' | 'degraded' | 'release' }
   /** `port` reads like `8080/tcp`. `service` names the service whose task has the port. */

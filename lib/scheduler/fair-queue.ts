@@ -75,22 +75,23 @@ export class FairQueue {
 
   *#servePriority(lines: Line[]): Generator<PlacementStep, void> {
     for (const line of lines) line.share = this.#weightedShare(line.namespace)
-    // The sort is stable, so the older line wins a tie.
+    // The sort is stable, so the older queue wins a tie.
     lines.sort((a, b) => a.share - b.share)
     for (let line = lines.shift(); line !== undefined; line = lines.shift()) {
       yield* this.#takeTurn(line, lines[0]?.share ?? Number.POSITIVE_INFINITY)
       if (line.group === line.groups.length) continue
       const share = this.#weightedShare(line.namespace)
-      // A line whose share has not grown keeps its place.
+      // A queue whose share has not grown keeps its place.
       const at = share === line.share ? 0 : lines.findLastIndex((other) => other.share <= share) + 1
       line.share = share
       lines.splice(at, 0, line)
     }
   }
 
-  /** Places as many tasks of the line's first group as keep its share at or below that of the next line, and at least one. */
+  /** Places as many tasks of the queue's first group as keep its share at or below that of the next queue, and at least one. */
   *#takeTurn(line: Line, nextShare: number): Generator<PlacementStep, void> {
     const group = line.groups[line.group] as TaskGroup
+    // How much one task adds to the namespace's weighted share.
     const step = this.#dominantShare(group.spec.task.reserve) / this.#weightOf(line.namespace)
     const count = step === 0 ? group.tasks.length : Math.max(1, (nextShare - line.share) / step, line.tried * turnGrowth)
     const tasks = group.tasks.slice(line.task, line.task + Math.floor(count))
@@ -112,7 +113,10 @@ export class FairQueue {
     line.task = 0
   }
 
-  /** True unless a task may be tied to a node of its own. If one task of such a group fits nowhere, none does. */
+  /**
+   * True unless a task may be tied to a node of its own: as in a global service, or by its volumes or other data. If one task of
+   * an interchangeable group fits nowhere, none does.
+   */
   #areInterchangeable({ service, spec }: TaskGroup): boolean {
     const record = this.#view.service(service)
     const mayStay = record !== undefined && returnsToItsNode(record, spec)

@@ -44,12 +44,18 @@ export interface ResourceShortage {
 export class NodeFilters {
   readonly #table: NodeTable
   readonly #group: TaskGroup
+  /** The fixed host ports that each task needs. */
   readonly #ports: readonly PortClaim[]
+  /** By row, 1 if the node has the task's driver. */
   readonly #drivers: Uint8Array
+  /** By row, 0 if the node meets all constraints, or else 1 + the index of the first that it does not. */
   readonly #constraints: Uint8Array
+  /** By row, 1 if the node's skein version supports the task. */
   readonly #releases: Uint8Array
   readonly #rules: readonly ResolvedAffinityRule[]
+  /** Set if the task is on a routed network, whose addresses work across nodes through WireGuard. */
   readonly #routed: RoutedPlacement | undefined
+  /** The countable resources, such as GPUs, that each task reserves. */
   readonly #generic: readonly (readonly [kind: string, need: number | 'all'])[]
 
   constructor(table: NodeTable, group: TaskGroup) {

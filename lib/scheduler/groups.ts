@@ -11,6 +11,7 @@ import { isMeantToRun, isTerminal, type Task, wasDisplaced } from '../model/task
 import type { VolumeOwner } from '../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../protocol/store/view.js'
 
+/** Pending tasks of one service version, which the scheduler places together. */
 export interface TaskGroup {
   readonly key: string
   readonly service: string

@@ -1,7 +1,7 @@
 /**
  * Reserves node capacity while a deploy renames a service. Between the old service's stop and the new one's start, no task holds
- * that capacity, so the scheduler withholds it from all other services. The reservation is stored as `room` in the stack's fence
- * record, and expires. Pure.
+ * that capacity, so the scheduler withholds it from all other services. The reservation is the `room` of a per-stack record in
+ * the store (its fence): the amounts on each node, the services that may use them, and an expiry time. Pure.
  */
 
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
@@ -32,6 +32,7 @@ export class HandoverReservations {
       if (room === undefined || room.untilMs <= nowMs) continue
       const unused = new Map(Object.entries(room.nodes))
       for (const name of room.services) this.#reservations.set(qualifiedName(fence, name), unused)
+      // Deduct what those services' tasks already use. `holding` counts one version's unfinished tasks on the node.
       for (const node of unused.keys())
         for (const { service, specVersion, holding } of view.sharesOfNode(node)) {
           const spec = view.spec(service, specVersion)
@@ -57,11 +58,13 @@ export class HandoverReservations {
     return this.#reservations.get(qualifiedName(task, name))
   }
 
+  /** Deducts the reservations of `count` tasks from what is unused on the node. */
   #use(unused: UnusedByNode, node: string, spec: ResolvedServiceSpec, count: number): void {
     const amounts = unused.get(node)
     if (amounts !== undefined) unused.set(node, withTasks(this.#view, amounts, node, spec, -count))
   }
 
+  /** A `sign` of 1 takes the amounts out of the table's free capacity, and -1 puts them back. */
   #withhold(unused: UnusedByNode, sign: 1 | -1): void {
     for (const [node, amounts] of unused) this.#table.withhold(node, amounts, sign)
   }

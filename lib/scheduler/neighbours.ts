@@ -1,7 +1,10 @@
 /**
  * Finds the node for a task whose data has no binding yet, but belongs with data that has one. A binding records which node has a
  * volume or host path. Data belongs together if some service mounts both volumes (they are "tied"), or if another service uses
- * the same host path. The name of a path's binding ends in `.SLOT`. Pure.
+ * the same host path. Pure.
+ *
+ * A path's binding is named `PATH@SERVICE.SLOT`, where the slot is the replica number. `keyOf` drops the service from that name,
+ * so bindings with equal keys mean the same data.
  */
 
 import { boundVolumesOf, isPath, keyOf } from '../model/data/volume.js'
@@ -58,6 +61,7 @@ function standInsFor(view: StoreView, name: string): readonly string[] {
   const lowest = [...view.services()].flatMap(({ id: service, specVersion, spec, parked }) => {
     if (spec.task.mounts === undefined) return []
     const slots = [...view.tasksOfService(service)].flatMap(({ slot, desired }) => (desired === 'remove' ? [] : slot))
+    // A service without tasks falls back on `parked`, which lists the slots that were scaled away with their data kept.
     const [slot = parked?.[0]?.slot ?? 1] = slots.sort((a, b) => a - b)
     return boundVolumesOfTask(view, { service, specVersion, slot }).filter((each) => isSamePath(each) && view.volume(each))
   })
@@ -100,8 +104,8 @@ export function neighbourOf(view: StoreView, task: SlotRef, claimed?: ReadonlyMa
     ...paths.flatMap(({ name }) => bindingsOfPath(view, name).flatMap((each) => volumeOwnerOf(view, each) ?? [])),
     ...paths.flatMap(({ name }) => claimed?.get(keyOf(name)) ?? []),
   ]
-  // Below feature level 5 no path can be bound. The node of the slot's last run then keeps the task with its data, even while its
-  // peer is upgraded.
+  // Below feature level 5 (`hasMarks` is false), the managers cannot record a binding for a path. For a path that the task would
+  // bind, the node of the slot's last run then keeps the task with its data, even while its peer is upgraded.
   const path = hasMarks(view) ? undefined : paths.find(({ binds }) => binds)
   const last = path && view.node(lastRunOf(view, task.service, task.slot)?.node ?? '')
   if (path !== undefined && last !== undefined) owners.unshift({ volume: path.name, node: last.id, nodeName: last.name })

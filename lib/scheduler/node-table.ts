@@ -53,7 +53,7 @@ export class NodeTable {
 
   /** The fixed ports of the tasks on each node, by row. */
   readonly #ports = new Map<number, OccupiedPort[]>()
-  /** The generic resources that tasks hold, by kind and row. */
+  /** The generic (countable) resources, such as GPUs, that tasks hold, by kind and row. */
   readonly #generic = new Map<string, Int32Array>()
   /**
    * The nodes to which this pass has assigned each service's tasks, by `affinityKeyOf`. Only services involved in affinity rules
@@ -95,6 +95,7 @@ export class NodeTable {
     }
   }
 
+  /** The check of whether a node can take a task on routed networks, whose addresses work across nodes. */
   routedPlacement(task: ResolvedServiceSpec['task']): RoutedPlacement | undefined {
     return RoutedPlacement.of(this.#view, task)
   }
@@ -103,7 +104,10 @@ export class NodeTable {
     return this.#rows.get(node)
   }
 
-  /** Takes tasks that are on a node into account. A stopping task holds its reservation, but does not count for spreading. */
+  /**
+   * Takes tasks that are on a node into account. `holding` counts all unfinished tasks, which hold their reservations.
+   * `meantToRun` leaves out the stopping ones, which do not count for spreading.
+   */
   count(
     { node, holding, meantToRun }: Pick<NodeVersionTasks, 'node' | 'holding' | 'meantToRun'>,
     spec: ResolvedServiceSpec | undefined,

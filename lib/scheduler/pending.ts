@@ -17,7 +17,7 @@ interface Pending {
 }
 
 export interface PendingGroup extends TaskGroup {
-  /** False if every task of the service that waits is the first of its slot. */
+  /** False if every pending task of the service is the first attempt (generation 1) for its slot, or replica. */
   readonly hasReplacements: boolean
 }
 

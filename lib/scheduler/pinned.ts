@@ -1,4 +1,7 @@
-/** Places the tasks of a global service. Each task names its node, so the scheduler only checks that the task fits there. Pure. */
+/**
+ * Places the tasks of a global service. Each task names its node, so the scheduler only checks that the task fits there. Returns
+ * the assignments, and a report on why the other nodes refused their tasks. Pure.
+ */
 import type { StoreView } from '../protocol/store/view.js'
 import { explainPlacement } from './explain.js'
 import type { NodeFilters } from './filters.js'
@@ -13,6 +16,7 @@ export function placePinned(
   view: StoreView,
   nowMs: number,
 ): PlacementStep {
+  // Sets `table.headroom`: how many of these tasks each node (a row of the table) can take.
   filters.fillHeadroom()
   const tasks: number[] = []
   const nodes: string[] = []
@@ -26,6 +30,7 @@ export function placePinned(
       continue
     }
     table.headroom[row]! -= 1
+    // Deducts one task's reservations from the node.
     table.give(row, group.spec, 1)
     tasks.push(handle)
     nodes.push(node)

@@ -41,6 +41,7 @@ export function fillPenalty(table: NodeTable, group: TaskGroup, tasksOfService: 
     const few = rejections.has(row) ? penaltyOf.rejection : penaltyOf.failure
     penalty[row] = failures < manyFailuresThreshold ? few : penaltyOf.rejection + failures
   }
+  // For an image without a registry, its id on each node at deploy time, or '' where it was missing.
   const ids = group.spec.task.localImage?.ids
   if (ids === undefined) return
   // A node that lacked the image at deploy is the last resort, however often the task fails elsewhere.

@@ -22,6 +22,7 @@ export function* unreplacedTasks(view: StoreView, nowMs: number): Generator<Plac
   let rows = 0
   for (const service of [...view.services()]) {
     const { id, specVersion } = service
+    // The slots (replicas) that neither run one healthy task nor are starting their first. No other can have an unreplaced task.
     const { eventful } = view.taskCounts(id)
     // The ended tasks of jobs and of stopped services may never be marked as replaced.
     if (eventful.size === 0 || view.spec(id, specVersion)?.mode.job !== undefined || stopOf(view, service) !== undefined) continue
@@ -55,6 +56,7 @@ export class ReservedCapacity {
   constructor(view: StoreView, groups: readonly TaskGroup[], unreplaced: readonly Task[]) {
     this.#view = view
     for (const task of unreplaced) if (task.node !== undefined) this.#hold(task.node, task)
+    // Snapshots (`copy`) are left out. Only groups whose node depends on their volumes can be affected.
     const transfers = [...view.transfers()].filter(({ kind }) => kind !== 'copy')
     const withData = transfers.length === 0 ? [] : groups.filter(({ spec, service }) => followsData(view, service, spec))
     for (const task of withData.flatMap(({ tasks }) => tasks.flatMap((handle) => view.task(handle) ?? []))) {
@@ -62,7 +64,8 @@ export class ReservedCapacity {
       if (task.generation === 1) continue
       for (const transfer of transfers.filter(({ names }) => usesData(view, task, names))) {
         const { to, names, startedAtMs, phaseAtMs } = transfer
-        // Reserve on both nodes: until the transfer switches over, a failure sends the task back to the data's current node.
+        // While the transfer holds the task back, reserve on both nodes: until it switches over, a failure sends the task back to
+        // the data's current node. Afterwards, a task that was created during the transfer counts as released.
         if (blocksTaskStarts(transfer))
           for (const { node } of [to, volumeOwnerOf(view, names[0] ?? '') ?? to]) this.#hold(node, task)
         else if (task.createdAtMs >= startedAtMs && task.createdAtMs <= phaseAtMs) this.released.add(task.handle)

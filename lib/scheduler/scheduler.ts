@@ -48,11 +48,14 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
   const reserved = new ReservedCapacity(view, groups, yield* unreplacedTasks(view, nowMs))
   let rows = 0
   for (const { id } of table.nodes) {
-    // Count a node's tasks within one step, so that its free resources are consistent.
+    // Count a node's tasks within one step, so that its free resources are consistent. A share is one service version's tasks on
+    // the node.
     for (const share of view.sharesOfNode(id)) {
       table.count(share, specOf(share))
       rows++
     }
+    // Also keep the capacity of tasks whose replacements cannot be placed yet. They hold resources, but do not count for
+    // spreading.
     for (const task of reserved.on(id)) table.count({ node: id, holding: 1, meantToRun: 0 }, specOf(task))
     if (++rows > rowsPerStep) {
       rows = 0
@@ -68,6 +71,8 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
       newGroups.push(group)
       continue
     }
+    // In order of placement: the tasks that a volume move or restore has just released, ordinary replacements, replacements that
+    // had no capacity before the rollout, and tasks whose slot (replica) is new or has lost its node.
     const [released, replacing, waiting, nodeless]: [number[], number[], number[], number[]] = [[], [], [], []]
     for (const handle of group.tasks) {
       const task = view.task(handle)
@@ -88,8 +93,10 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
     if (waiting.length > 0) replacementGroups.push({ ...group, tasks: waiting })
     if (nodeless.length > 0) newGroups.push({ ...group, tasks: nodeless })
   }
+  // While a deploy renames a service, its capacity is withheld from all others. `lend` makes it available to that service.
   const handovers = new HandoverReservations(view, table, nowMs)
   if (handovers.endsAtMs !== undefined) yield { ...emptyPlacementStep, wakeAtMs: handovers.endsAtMs }
+  // Splits each group by the nodes that have its tasks' volumes.
   const placer = new VolumePlacer(view, (group) => handovers.lend(group.spec, () => place(table, group, view, nowMs)))
   /**
    * The saved task counts per node of services that may be placed again in this pass. The view may not show this pass's
@@ -121,6 +128,7 @@ export function placementBlocker(view: StoreView, { id, specVersion }: Service, 
   const spec = view.spec(id, specVersion)
   if (spec === undefined) return undefined
   const table = tableFor(view, id)
+  // A group of one dummy task. `fillHeadroom` returns how many tasks fit on all nodes together.
   const group: TaskGroup = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks: [0] }
   const filters = new NodeFilters(table, group)
   return filters.fillHeadroom() > 0 ? undefined : explainPlacement(table, filters, group, 0, nowMs)
@@ -159,6 +167,7 @@ export function tableFor(view: StoreView, service: string): NodeTable {
  */
 function discountReplacedTasks(table: NodeTable, view: StoreView, { service, spec }: TaskGroup): void {
   if (spec.placement.maxPerNode > 0 || view.runningOfService(service).size === 0) return
+  // `eventful` slots neither run one healthy task nor are starting their first. No other can have two live tasks.
   for (const slot of view.taskCounts(service).eventful) {
     const live = [...view.tasksOfSlot(service, slot)].filter((task) => countsForSpread(task) || awaitsPlacement(task))
     const row = live.length > 1 ? table.row(live[0]?.node ?? '') : undefined
@@ -178,6 +187,7 @@ export function countService(table: NodeTable, taskCounts: TaskCounts): void {
 
 function place(table: NodeTable, group: TaskGroup, view: StoreView, nowMs: number): PlacementStep {
   if (group.spec.mode.isGlobal) return placePinned(table, new NodeFilters(table, group), group, view, nowMs)
+  // First place the tasks that have a preferred node: the one with their slot's data, or with services that must run beside them.
   const { tasks, nodes, others } = placeStaying(table, group, view, nowMs)
   const step = others.length === 0 ? emptyPlacementStep : placeAnywhere(table, { ...group, tasks: others }, view, nowMs)
   return tasks.length === 0 ? step : { ...step, ops: [{ op: 'tasks.assign', tasks, nodes }, ...step.ops] }
@@ -187,6 +197,8 @@ function placeAnywhere(table: NodeTable, group: TaskGroup, view: StoreView, nowM
   const filters = new NodeFilters(table, group)
   const placeable = Math.min(group.tasks.length, filters.fillHeadroom())
   if (placeable > 0) {
+    // Rank the nodes with recent failures or a stalled disk last. Failures are ignored if the group's volumes dictate its node
+    // (`owners`).
     fillPenalty(table, group, group.owners === undefined ? view.taskCounts(group.service).failures : [], nowMs)
     penaliseStalled(table)
     const preferences = readSpread(group.spec.placement.spread).map((attribute) => table.valueColumn(attribute))

@@ -1,10 +1,10 @@
 /**
- * Sends a replacement task back to a preferred node, if that has capacity: the node with its slot's unbound data, or one where
- * followers run (services with `placement.with` on this one). Unbound data, such as an image's VOLUME, is on a node without the
- * task being pinned there.
+ * Sends a replacement task back to a preferred node, if that has capacity: the node with the unbound data of its slot (replica),
+ * or one where followers run (services with `placement.with` on this one). Unbound data, such as an image's VOLUME, is on a node
+ * without the task being pinned there.
  *
- * The giver is the slot's previous task, whose data the new one takes over. A parked slot has none, but its service has recorded
- * its node. Pure.
+ * The giver is the slot's previous task, whose data the new one takes over. A parked slot, which was scaled away with its data
+ * kept, has none, but its service has recorded its node. Pure.
  */
 
 import { noResources, resourcesFit } from '../model/spec/resources.js'
@@ -35,6 +35,7 @@ export function volumeGiverOf(view: StoreView, task: Task): Task | undefined {
   const last = lastRunOf(view, task.service, task.slot)
   if (last === undefined) return undefined
   const [service, spec] = [view.service(task.service), view.spec(task.service, task.specVersion)]
+  // Tasks up to `imageVolumesVersion` may have data in their image's VOLUME.
   const hasImageData = last.specVersion <= (service?.imageVolumesVersion ?? 0)
   if (!hasImageData && !(spec && hasUnboundMounts(spec))) return undefined
   // A host that shuts down is marked down before its tasks are reported as stopped.
@@ -51,6 +52,7 @@ export function awaitsNode(view: StoreView, task: Task, id: string): boolean {
   const [node, service, spec] = [view.node(id), view.service(task.service), view.spec(task.service, task.specVersion)]
   if (node?.availability !== 'active' || node.state === 'down' || service === undefined || spec === undefined) return false
   if (!resourcesFit(spec.task.reserve, node.description?.resources ?? noResources)) return false
+  // The stand-in task has ended, so it frees no capacity. `() => true` counts all the service's tasks there against `maxPerNode`.
   const fitsThere = (each: ResolvedServiceSpec): boolean =>
     hasCapacityToReplace(view, service, each, { ...task, node: id, observed: 'shutdown' }, () => true)
   return node.state !== 'ready' || (!fitsThere(spec) && fitsThere({ ...spec, task: { ...spec.task, reserve: noResources } }))
@@ -77,8 +79,13 @@ export function isDrawnToNode(view: StoreView, task: Task, spec: ResolvedService
   return owner === task.node || [...nodesOfFollowers(view, spec)].includes(task.node ?? '')
 }
 
+/**
+ * Assigns those of a group's pending tasks that have a preferred node. The table's `headroom` is how many of them each node can
+ * take.
+ */
 export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView, nowMs: number): StickyPlacement {
   const service = view.service(group.service)
+  // A group with `owners` is pinned by its volumes, and needs no preference.
   if (group.owners !== undefined) return { tasks: [], nodes: [], others: group.tasks }
   if (service === undefined || !returnsToItsNode(service, group.spec)) return placeBesideFollowers(table, group, view, nowMs)
   const [tasks, nodes, others]: [number[], string[], number[]] = [[], [], []]
@@ -98,7 +105,10 @@ export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView
     const node = giver?.node ?? parkedOn.get(task?.slot ?? 0)
     if (awaitsBoot(view, node ?? '', giver)) continue
     const row = table.row(node ?? '')
+    // Give up on a node that is gone, lacks the image, has rejected a task, or has seen many early failures.
     const isShunned = row === undefined || !isLightPenalty(table.penalty[row]!) || (task && wasRejectedInOutage(view, task, node))
+    // If the node cannot take the task now, the task waits only if its giver will free enough capacity, if the node is briefly
+    // unresponsive, or if its slot was parked and `awaitsNode` says so.
     if (node === undefined || isShunned) others.push(handle)
     else if (table.headroom[row]! > 0) {
       table.headroom[row]! -= 1

@@ -18,7 +18,9 @@ export function couldRun(view: StoreView, node: Node, { task, placement }: Resol
   if (node.state !== 'ready' || node.availability !== 'active' || node.description === undefined) return false
   if (node.shutdownAtMs !== undefined) return false
   if (!node.description.drivers.includes(task.driver) || !resourcesFit(task.reserve, node.description.resources)) return false
+  // Generic resources are countable ones, such as GPUs. Each pair is a task's needs and a number of tasks.
   if (task.reserve.generic && scarceKindOf(node.description.generic, [[task.reserve.generic, 1]]) !== undefined) return false
+  // Each of the task's routed networks, which span nodes through WireGuard, must work on this node.
   if (routedNetworksOf(view, task).some((network) => routingBlocker(view, node, network) !== undefined)) return false
   return driverBlocker(node, task) === undefined && meetsConstraints(node, placement.constraints)
 }
@@ -31,7 +33,7 @@ export function rejectedByNode(task: Task): boolean {
 /** Returns true for a task that will not be replaced or removed. Only such tasks count against `maxPerNode`. */
 export type TaskStaysPredicate = (task: Task) => boolean
 
-/** True if some node has capacity for one more task of this spec. */
+/** True if some node whose disk is not stalled has capacity for one more task of this spec, and meets its affinity rules. */
 export function hasCapacityFor(view: StoreView, service: Service, spec: ResolvedServiceSpec, stays: TaskStaysPredicate): boolean {
   const rules = rulesForPlacing(view, spec)
   for (const node of view.nodes())
@@ -55,6 +57,7 @@ function obeys({ id }: Node, rules: readonly ResolvedAffinityRule[]): boolean {
   return !rules.some((rule) => breaksAffinity(rule, id))
 }
 
+/** Whether one more task fits on the node. `without` is a task there that counts as already stopped. */
 function hasCapacity(
   view: StoreView,
   node: Node,

@@ -43,7 +43,10 @@ function keyWith(groupKey: string, owners: readonly VolumeOwner[]): string {
 export class VolumePlacer {
   readonly #view: StoreView
   readonly #place: (group: TaskGroup) => PlacementStep
-  /** The volumes that this pass has bound, by name and by `keyOf`. The view shows them only after the assignments are applied. */
+  /**
+   * The volumes that this pass has bound, by name and by `keyOf`, which is equal for services that use the same host path. The
+   * view shows them only after the assignments are applied.
+   */
   readonly #claimed = new Map<string, VolumeOwner>()
 
   constructor(view: StoreView, place: (group: TaskGroup) => PlacementStep) {
@@ -52,15 +55,19 @@ export class VolumePlacer {
   }
 
   *place(inputGroup: TaskGroup): Generator<PlacementStep, void> {
+    // Leave out the tasks that wait for disaster recovery (a rebuild), or for the node or project files of their Compose stack.
     const isDue = (task: Task | undefined): boolean => task === undefined || placementHold(this.#view, task) === undefined
     const mayBeHeld = this.#view.cluster?.rebuild !== undefined || modeOfService(inputGroup.spec) === 'compose'
     const all = mayBeHeld ? { ...inputGroup, tasks: inputGroup.tasks.filter((each) => isDue(this.#view.task(each))) } : inputGroup
     if (all.tasks.length === 0) return
+    // No volume or path decides where this service runs.
     if (!followsData(this.#view, all.service, all.spec)) return yield this.#place(all)
+    // Leave out the tasks that a move or restore of their data holds back.
     const isFree = (task: Task | undefined): boolean => task === undefined || transferHolding(this.#view, task) === undefined
     const group = { ...all, tasks: all.tasks.filter((handle) => isFree(this.#view.task(handle))) }
     const unbound = yield* this.#placeBound(group)
     if (unbound.length === 0) return
+    // Volume names may depend on the slot (replica number). Comparing slots 1 and 2 shows whether they share an unbound volume.
     const ofFirstSlot = tiedVolumes(this.#view, { ...group, slot: 1 })
     const isShared = [...tiedVolumes(this.#view, { ...group, slot: 2 })].some(
       (name) => ofFirstSlot.has(name) && this.#mayBind(name),

@@ -1,4 +1,9 @@
-/** Checks the results of an app's state machine, for both `replicate` and `skein/raft`. */
+/**
+ * Catches mistakes in the codec and the snapshot `restore` of an app's replicated state machine, so that a replica does not
+ * silently lose commands. Both `replicate` and `skein/raft` use these checks.
+ *
+ * `dismissPromise` tells whether a value is a promise, and if so keeps its rejection from going unhandled.
+ */
 import { setImmediate } from '../timers.js'
 import { dismissPromise, kindOf, warnProcess } from '../user-code.js'
 
@@ -18,9 +23,9 @@ export function checkDecoded<C>(command: C): C {
 }
 
 /**
- * Passes a snapshot's chunks to the app's `restore`, and resolves with `unread` if there were chunks and it read none. If
- * `restore` returns while it is still reading, as after a forgotten `await`, this waits for as long as the reading makes
- * progress.
+ * Passes a snapshot's chunks to the app's `restore`. If `restore` returns while it is still reading, as after a forgotten
+ * `await`, this waits for as long as the reading makes progress. Resolves with `unread` if that late reading stalls halfway, or
+ * if there were chunks and `restore` read none.
  * @throws what `restore` throws
  */
 export async function restoreFrom(
@@ -29,6 +34,7 @@ export async function restoreFrom(
 ): Promise<'read' | 'unread'> {
   let next = chunks.next()
   const isEmpty = (await next).done === true
+  // `steps` measures progress. It rises when a chunk is handed out, and again when the next one is requested.
   const reader = { hasBegun: false, hasEnded: false, steps: 0 }
   async function* all(): AsyncGenerator<Uint8Array> {
     reader.hasBegun = true

@@ -1,3 +1,5 @@
+/** The types in which an app's replicated state machine returns its serialised state, as chunks of bytes. */
+
 /** What a state machine's `snapshot` may return. */
 export type SnapshotChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 

@@ -1,3 +1,4 @@
+/** Marker keys with which a peer's local LevelDB database detects and records that it has lost its contents. */
 import { makeKey } from './keyspace.js'
 
 /** Marks a database that was emptied after damage. The key stays until the database's owner removes it. */

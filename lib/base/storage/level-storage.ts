@@ -11,8 +11,9 @@ type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>
 
 export interface LevelStorageOptions {
   /**
-   * How to handle an unreadable database. `refuse` (default) throws ERR_SKEIN_CORRUPT. `empty` resets the database to just
-   * `emptiedKey`, for an owner that can refill it. A new database gets `createdKey`, because an empty one counts as damaged.
+   * How to handle an unreadable database. `refuse` (default) throws ERR_SKEIN_CORRUPT. `empty` wipes it and writes the marker
+   * `emptiedKey`, which tells the owner to refill it. In that mode a database without keys counts as damaged, so a new one gets
+   * the marker `createdKey`.
    */
   readonly whenDamaged?: 'refuse' | 'empty'
 }

@@ -1,4 +1,8 @@
-/** Encodes job data, job results and topic messages, all by one rule. See "Values" in docs/guides/queues.md. */
+/**
+ * Encodes an app's job data, job results and pub/sub messages as MessagePack. JSON values, dates, bytes and objects with `toJSON`
+ * are accepted. A value that would lose its contents, such as a Map, is rejected with its path. See "Values" in
+ * docs/guides/queues.md.
+ */
 
 import { types } from 'node:util'
 import { isError } from '../errors.js'
@@ -20,6 +24,7 @@ export function packData(value: unknown, name: string, bytesMax: number): Uint8A
   if (value === undefined) return new Uint8Array()
   const copier = new Copier(bytesMax)
   try {
+    // The marks are byte order marks at the start of strings, which the decoder would otherwise drop.
     const bytes = encodeKeepingMarks(copier.copy(value))
     if (bytes.length <= bytesMax) return bytes
     return { message: `${name}: ${bytes.length} bytes, at most ${bytesMax}`, sizeBytes: bytes.length }

@@ -31,6 +31,7 @@ export const channels = {
   session: { name: 'session', number: 3, order: 'ordered', maxBytes: 4 * KiB },
   gossip: { name: 'gossip', number: 4, order: 'lossy', maxBytes: 64 * KiB },
   sync: { name: 'sync', number: 5, order: 'ordered', maxBytes: 1 * MiB },
+  /** Messages of SWIM, the protocol by which peers detect each other's failures. */
   swim: { name: 'swim', number: 6, order: 'lossy', maxBytes: 64 * KiB },
   /** Raft appends, which may be large and stay in order. Heartbeats and votes on `raft` overtake them. */
   appends: { name: 'appends', number: 7, order: 'lossy', maxBytes: 16 * MiB },

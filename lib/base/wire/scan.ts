@@ -32,6 +32,7 @@ export function scanMessagePack(
     if (at >= bytes.length) return `ends early at byte ${at}`
     const token = bytes[at++] as number
     let children = 0
+    // These tokens hold their value or length themselves: fixint, then fixmap, fixarray and fixstr.
     if (token <= 0x7f || token >= 0xe0) continue
     if (token <= 0x8f) children = (token & 0x0f) * 2
     else if (token <= 0x9f) children = token & 0x0f

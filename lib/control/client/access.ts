@@ -21,6 +21,7 @@ export function accessOver({ call, caller, warn }: ClientCalls): AccessKeys {
     async create(spec, o) {
       rejectUnknownOptions('access.create', spec, ['name', 'role', 'namespace', 'expiresInMs'])
       const { name, role, namespace, expiresInMs } = spec
+      // The call's metadata: its request id, deadline and signal.
       const head = headOf('access.create', o)
       const made = unsettled.get(head.requestId) ?? (await makeAccessSecret())
       const { secret, fingerprint } = made
@@ -30,6 +31,8 @@ export function accessOver({ call, caller, warn }: ClientCalls): AccessKeys {
         const { created, anchor, addresses } = await scoped.call('access.create', params, head)
         unsettled.delete(head.requestId)
         const caution = warningOf(created)
+        // The key that the user receives combines the secret, the addresses to dial, and the trust anchor by which a client
+        // verifies the cluster.
         return { ...created, key: formatAccessString({ anchor, secret, addresses }), ...(caution && { warning: caution }) }
       } catch (error) {
         if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) unsettled.set(head.requestId, made)
@@ -48,6 +51,7 @@ export function accessOver({ call, caller, warn }: ClientCalls): AccessKeys {
   }
 }
 
+/** Warns of a key that looks limited to the namespace `default`, but can in fact control every host. */
 function warningOf({ role, reach, namespace }: AccessKey): string | undefined {
   if (reach === 'cluster' || namespace !== undefined || (role !== 'deployer' && role !== 'admin')) return undefined
   const summary = `namespace default has no isolation, so ${role === 'admin' ? 'its admin' : 'a deployer there'} is effectively a cluster admin`

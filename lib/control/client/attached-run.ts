@@ -28,6 +28,7 @@ export async function* attachedOutputOf(
   { input, onOutput, signal }: JobStreams & { readonly signal?: AbortSignal | undefined },
 ): AsyncGenerator<JobEvent, JobExit> {
   const task = await awaitTask(calls, job, signal, ({ observed }) => observed === 'starting' || isTerminal(observed))
+  // Only an exit event has `type`: the job failed before a task started.
   if ('type' in task) return task
   if (isTerminal(task.observed)) return exitOf(task)
   const lines = new LineSplitter(task, calls)
@@ -38,7 +39,8 @@ export async function* attachedOutputOf(
     else await onOutput(response.stream, response.data)
   }
   yield* lines.end()
-  // Only the task's stored state shows whether the command finished or was stopped by its node.
+  // Only the task's stored state shows whether the command finished or was stopped by its node. `away` means that the node is
+  // down, so no final state may arrive.
   const ended = await awaitTask(calls, job, signal, ({ id, observed, away }) => id === task.id && (away || isTerminal(observed)))
   return 'type' in ended ? ended : exitOf(ended)
 }
@@ -61,6 +63,7 @@ async function awaitTask(
     const task = items.find(isAwaited)
     if (task !== undefined) return task
     if (status?.exitCode !== undefined) return { type: 'exit', exitCode: status.exitCode || 1, why }
+    // `gate` is the status of the job's wait for the services that it depends on.
     if (gate?.state !== 'stuck') lastNotStuckMs = clock.now()
     else if (clock.now() - lastNotStuckMs > stuckMsMax) return { type: 'exit', exitCode: 1, why }
     items.forEach(rejectOlderNodes)

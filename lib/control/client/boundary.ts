@@ -72,8 +72,10 @@ function wrapMethod(method: Method, code: WarningCode | undefined): Method {
     // `specs.map(services.create)` passes the index and the whole array too.
     const isMapped = typeof callArgs[1] === 'number' && Array.isArray(callArgs[2])
     const args = callArgs.map((each, at) => (isMapped && at === 2 ? each : copyInput(each)))
+    // Options are the last argument of every method.
     const o = args.findLast((each) => each !== undefined) as WarningOptions | null | undefined
     if (typeof o?.onWarning !== 'function') return method(...args)
+    // Change the options only if they were copied, never the app's own object.
     if (!callArgs.includes(o)) Object.assign(o, { onWarning: withoutRepeats(o.onWarning) })
     const result = method(...args)
     // The promise of a job's run is also iterable, which a derived promise would not be.

@@ -55,6 +55,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     /** The call's extra options, and its public name if that differs from the RPC method's. */
     { own = [], name = method }: { readonly own?: readonly string[]; readonly name?: string } = {},
   ): Promise<MethodResult<M>> => {
+    // Validates the options, and builds the call's metadata: its request id, deadline and signal.
     const head = headOf(name, o, own)
     if (own.includes('wait')) checkWait(name, o)
     return await caller.call(method, readParams(method, params, name), head)
@@ -98,6 +99,7 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     o: ServiceLogOptions | undefined,
     extra: readonly unknown[],
   ) => {
+    // Warns if the app passed a plain number in place of `{ tail }`.
     warnings.bareNumber(name, o, 'tail', extra)
     rejectUnknownOptions(
       name,

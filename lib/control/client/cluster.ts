@@ -43,6 +43,7 @@ export function coreMembers(deps: ClientDeps, { loadFiles, evacuate }: CoreClien
     ...payloadsOver(deps),
     ...historiesOver(caller, clock),
     watch(o: WatchOptions = {}) {
+      // Warns if the app passed a plain number in place of `{ since }`.
       warnings.bareNumber('watch', o, 'since')
       rejectUnknownOptions('watch', o, ['kinds', 'since', 'signal'], sharedOptions)
       const { kinds, since, signal } = o

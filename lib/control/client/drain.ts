@@ -6,7 +6,7 @@ import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { DrainCall, Node } from '../../protocol/contract/nodes.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 
-/** Begins the drain of a node, without waiting for it. */
+/** Asks the leader to move all tasks off the node `ref` (a name or id), without waiting for that. */
 export async function requestDrain(caller: ControlCaller, ref: string, o: DrainCall | undefined): Promise<Node> {
   const head = headOf('nodes.drain', o, ['wait', 'timeoutMs', 'moveVolumes', 'onProgress'])
   const params = readParams('nodes.availability', { ref, availability: 'drain' })
@@ -20,6 +20,7 @@ export async function requestDrain(caller: ControlCaller, ref: string, o: DrainC
   }
 }
 
+/** How long the drain lets tasks keep running that no other node can take. Undefined means that they are stopped at once. */
 function holdMsOf({ wait, timeoutMs, deadlineMs = deadlineMsMax }: DrainCall): number | undefined {
   // Leave half of the caller's deadline for stopping the tasks.
   if (timeoutMs === undefined) return wait === true ? Math.min(defaultDrainTimeoutMs, Math.floor(deadlineMs / 2)) : undefined

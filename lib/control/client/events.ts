@@ -61,6 +61,7 @@ function history<Item>(
       headOf(name, withoutRequestId(o)),
     )
     namespaceId ??= namespace?.id
+    // A different id means that the namespace was removed, and created again under the same name.
     if (namespace !== undefined && namespace.id !== namespaceId) throw namespaceRemoved(namespace.name)
     if (stale === true && items.length === 0 && !follow) {
       // An empty result has no event that could carry the `stale` flag, so fail instead.

@@ -44,6 +44,7 @@ export function iterableRun(started: Promise<JobRun>): Promise<JobRun> & AsyncIt
 }
 
 async function start(deps: JobsDeps, spec: JobSpec, o: JobRunOptions): Promise<JobRun> {
+  /** Called only to validate the options. */
   headOf('jobs.run', o, ['payload', ...streamOptions])
   const { payload, input, terminal, onOutput, ...call } = o
   const isAttached = (input ?? terminal ?? onOutput) !== undefined

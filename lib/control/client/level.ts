@@ -13,7 +13,9 @@ export function levelOver(deps: ClientDeps): Level {
   const showAfter =
     (name: string, change?: (flow: Workflow) => Promise<void>): Level['show'] =>
     async (o) => {
+      // Called only to validate the options.
       headOf(name, o)
+      // A workflow gives the following calls one shared deadline and signal, as `flow.call`.
       const flow = new Workflow(deps, name, o)
       await change?.(flow)
       return await show(flow)

@@ -22,6 +22,7 @@ export function nodesOver(calls: ClientCalls, evacuate: Evacuate): Nodes {
       if (o?.moveVolumes === true)
         await evacuate(calls, ref, { ...signalOf(o), ...(o.onProgress && { onProgress: o.onProgress }) })
       const drain = (): Promise<Node> => requestDrain(caller, ref, o).then(completeNode)
+      // With `wait`, `done` also waits until all tasks on the node have exited.
       const node = await done(o, drain, ({ id }) => ({ type: 'drained', node: id }))
       return o?.wait === true ? await call('nodes.get', { ref: node.id }, signalOf(o)) : node
     },

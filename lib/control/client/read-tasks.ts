@@ -31,6 +31,7 @@ export async function readTasks(
   let version: number | undefined
   let isStale = false
   const reportedUntilMs = new Map<string, number>()
+  // By task id, the times during which a node could not observe its task.
   const gaps = new Map<string, ObservationGap>()
   const reports: NodeReports = {
     ...instantReports,

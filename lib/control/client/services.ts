@@ -35,6 +35,8 @@ export interface SpecFiles {
 const hasFilesToUpload = (spec: ServiceSpec): boolean => unsentPathOf(spec?.task ?? {}) !== undefined
 
 export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFiles>): PlainServices {
+  // `call` validates and sends one RPC; `own` lists the extra options that it accepts. `done` runs an action, and with `wait`
+  // also waits for a goal state.
   const { clock, warnings, checkWait, call, done, logs } = calls
   /** A spec without files is written at once, so that calls keep their order. */
   const uploadAndWrite = (spec: ServiceSpec, o: WaitingCall | undefined, write: (spec: ServiceSpec) => Promise<Service>) => {

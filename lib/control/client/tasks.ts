@@ -13,6 +13,7 @@ export function tasksOver({ caller, call, logs }: ClientCalls): Tasks {
     get: (ref, o) => call('tasks.get', { ref }, o),
     async list(input = {}, options) {
       const [filter, o] = splitFilter(withServiceRef(input), options)
+      // Called only to validate the options.
       headOf('tasks.list', o)
       rejectUnknownOptions('tasks.list', input, ['service', 'node', ...sharedOptions])
       const { items, version, stale } = await readTasks(caller, readParams('tasks.list', filter), () =>

@@ -31,6 +31,7 @@ export async function updateService(
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) throw unknownOutcome('services.replace', callId, error)
       if (!isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
+      // A conflict about an older version than the one just read is the stored result of an earlier attempt.
       const isRemembered = providedId !== undefined && error.detail.expected < service.version
       if ((isRemembered ? ++skipped : ++conflicts) === conflictsMax) throw error
     }

@@ -47,14 +47,17 @@ export class AssignmentFeed {
   readonly #sent = new Map<string, DesiredState>()
   readonly #secrets = new PayloadFeed()
   readonly #configs = new PayloadFeed()
+  /** Each service's `availability.minRunning`, for drivers whose tasks another system may evict. */
   readonly #budgets: () => readonly ServiceBudget[]
+  /** True for a task that must not be sent yet, because the worker may still have an older task with the same id. */
   readonly #isWithheld: (task: string) => boolean
+  /** Changes to the list of stopped containers that the worker must keep for reuse. */
   readonly #nextRetention: () => RetentionUpdate | undefined
   #budgetsSent: readonly ServiceBudget[] = []
   #managersSent = ''
   #sequence = 0
   #routedSent = 'null'
-  /** Set this when a table has changed from which the node's plan for routed networks is derived. */
+  /** Set this when a table has changed from which the node's routed plan (its address blocks and WireGuard peers) is derived. */
   isRoutedPlanStale = false
   /** The ids of removed namespaces, for the next message. */
   readonly removedNamespaces: string[] = []
@@ -94,6 +97,7 @@ export class AssignmentFeed {
       ...this.#retentionUpdate(),
       ...this.#routedUpdate(view),
     }
+    // From feature level 7, all namespace ids are sent, so that the worker can delete the logs of removed namespaces.
     const namespaces = levelOf(view.cluster) >= 7 && { namespaces: Array.from(view.namespaces(), ({ id }) => id) }
     return {
       type: 'complete',
@@ -229,6 +233,7 @@ function copied(piece: AssignedPayload): AssignedPayload {
 /** Ids of the secrets and configs used by this node's tasks, excluding tasks that have ended or are being stopped. */
 function payloadsNeeded(view: StoreView, node: string): Readonly<Record<PayloadKind, ReadonlySet<string>>> {
   const needed = { secret: new Set<string>(), config: new Set<string>() }
+  // Each share counts the node's tasks of one service version.
   for (const { service, specVersion, meantToRun } of view.sharesOfNode(node)) {
     if (meantToRun === 0) continue
     const spec = view.spec(service, specVersion)

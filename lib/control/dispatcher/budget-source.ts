@@ -19,6 +19,7 @@ export class BudgetSource {
 
   set(service: string, spec: ServiceSpec | undefined): boolean {
     const [driver, minRunning] = [driverOf(spec?.task ?? {}), spec?.availability?.minRunning]
+    // `isAssumed` marks a driver that is not built in.
     const now = minRunning && abilitiesOf(driver).isAssumed ? { service, driver, minRunning } : undefined
     const was = this.all.find((each) => each.service === service)
     if (was?.minRunning === now?.minRunning && was?.driver === now?.driver) return false

@@ -10,6 +10,11 @@ import type { CatalogService, CatalogTask } from '../../model/traffic/catalog.js
 import { canaryRoleOf } from '../../protocol/store/resources/service/canary-role.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
+/**
+ * Empty unless a canary (the first few tasks of a new version) holds the rollout back. `percent` is its share of the requests.
+ * `period` identifies the window in which requests are counted. `isWatched` means that the canaries have had time to start, so a
+ * refused connection counts against them.
+ */
 export function canaryEntryOf(service: Service): Pick<CatalogService, 'canary'> {
   const canary = openCanaryOf(service)
   if (canary === undefined) return {}
@@ -25,6 +30,10 @@ export function canaryKeyOf(service: Service | undefined): string {
   return [specVersion, phase, canary?.stage, open === undefined, open?.percent].join()
 }
 
+/**
+ * Marks a canary task as `current`, or as `abandoned` if its version has failed or was superseded. Proxies use an `isFailing`
+ * task only if no other is healthy, and send no requests to an `isWithheld` one.
+ */
 export function canaryMarksOf(view: StoreView, task: Task): Pick<CatalogTask, 'canary' | 'isFailing' | 'isWithheld'> {
   const service = view.service(task.service)
   const canary = service && canaryRoleOf(view, service, task.specVersion)

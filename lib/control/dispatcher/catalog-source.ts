@@ -125,10 +125,12 @@ export class CatalogSource {
 
   #readService(view: StoreView, id: string, was?: Service): void {
     const [before, service, entry] = [this.#services.get(id), view.service(id), serviceEntryOf(view, id)]
+    // Older nodes ignore access rules (guards). They get a stand-in entry without tasks for such routes, and respond with 503.
     const [sent, standIn] =
       entry && service ? withGuardsHidden({ ...entry, ...this.#routes.entryOf(view, service, this.#decryptSecret) }) : []
     this.#set(this.#services, id, sent)
     this.#set(this.#services, standInId(id), standIn)
+    // The tasks' entries depend on the service's canary state and versions, so they are rebuilt when those change.
     const movesCanaries = canaryKeyOf(was) !== canaryKeyOf(service)
     if ((before === undefined) !== (sent === undefined) || movesCanaries || !isDeepStrictEqual(before?.versions, sent?.versions))
       for (const task of view.tasksOfService(id)) this.#readTask(view, task)
@@ -168,6 +170,8 @@ function serviceEntryOf(view: StoreView, id: string): Omit<CatalogService, 'port
   if (spec === undefined) return undefined
   const { task, drainMs } = spec
   const { namespace, networks, container: { aliases, hostname = '' } = {} } = task
+  // A service in a namespace is sent with its id as `name`. Releases without namespaces would take its real name for a service of
+  // `default`.
   const names = namespace === undefined ? namesOf(spec) : { name: id, tenant: { namespace, ...namesOf(spec) } }
   const host = fillTemplates(hostname, { 'Service.Name': spec.name, 'Task.Slot': '#' })
   return {
@@ -197,6 +201,7 @@ function namesOf({ name, labels }: ResolvedServiceSpec): Pick<CatalogService, 'n
   return { name, ...(stack !== undefined && name.startsWith(`${stack}_`) && { stack }) }
 }
 
+/** Where nodes read the app's own metric, on which the service autoscales. */
 function gaugeEntryOf({ spec }: Service): Pick<CatalogService, 'gauge'> {
   if (spec.autoscale?.metric === undefined) return {}
   const { name, path = autoscaleDefaults.metricPath, port } = spec.autoscale.metric
@@ -239,6 +244,7 @@ function isAwaited(view: StoreView, task: Task, node: Node): boolean {
   return template !== undefined && awaitedUntilMs(task, template, node) !== undefined
 }
 
+/** Only a `ready` task gets new connections. `isWithheld` marks a canary whose share of the requests is 0. */
 function stateOf(task: Task, { isWithheld }: Pick<CatalogTask, 'isWithheld'>): CatalogTask['state'] {
   if (taskStateRank(task.desired) > taskStateRank('running')) return 'draining'
   return task.observed === 'running' && !isUnready(task) && !isWithheld ? 'ready' : 'starting'

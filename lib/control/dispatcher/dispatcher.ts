@@ -79,7 +79,7 @@ export class Dispatcher implements SessionApi {
     return this.#term?.watermarks.untilMs(node) ?? 0
   }
 
-  /** See `NodeReports`. */
+  /** Up to this time, a new leader assumes that the nodes have reported their tasks' failures, instead of waiting for reports. */
   get assumedUntilMs(): number {
     return this.#term?.watermarks.assumedUntilMs ?? 0
   }

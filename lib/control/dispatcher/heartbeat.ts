@@ -27,8 +27,8 @@ export function lostAfterMs(settings: HeartbeatSettings): number {
 }
 
 /**
- * How long after its link ended a node's process counts as dead, provided that a dial confirms it.
- * Undefined if this kind of link failure proves nothing.
+ * How long after its connection (link) ended a node's process counts as dead, provided that a dial confirms it. `evidence` says
+ * how the connection ended. Undefined if that kind of failure proves nothing.
  */
 export function provenDeadMs(evidence: Evidence, { heartbeatMs }: Pick<HeartbeatSettings, 'heartbeatMs'>): number | undefined {
   if (evidence === 'refused' || evidence === 'reset') return Math.min(processDeathMs, heartbeatMs)

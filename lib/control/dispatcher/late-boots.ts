@@ -9,10 +9,12 @@ export class LateBoots {
   readonly #expected = new Set<string>()
   #hasSeenBoot = false
 
+  /** Call this at the start of a term for each node that is not down. */
   expect(node: string): void {
     this.#expected.add(node)
   }
 
+  /** `hasBooted`: the node has returned from a recorded shutdown. */
   registered(node: string, hasBooted: boolean): void {
     this.#hasSeenBoot ||= hasBooted
     this.#expected.delete(node)

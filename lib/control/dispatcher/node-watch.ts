@@ -24,6 +24,7 @@ export interface MembershipView {
 
 export interface NodeWatchDeps {
   readonly clock: Clock
+  /** `lostMs` is the total time for which this process was stalled. It does not count as any node's silence. */
   readonly awake: Pick<AwakeTime, 'lostMs'>
   readonly sessions: WorkerSessions
   readonly membership: MembershipView | undefined
@@ -92,6 +93,7 @@ export class NodeWatch {
     this.#arm(this.#deps.clock.now() + this.#pauseMs)
   }
 
+  /** Records how a connection to the node ended. If that suggests a dead process, the node is dialled to confirm it. */
   linkDown(node: string, evidence: Evidence): void {
     const { sessions, clock, settings } = this.#deps
     sessions.linkDown(node, evidence, clock.now())

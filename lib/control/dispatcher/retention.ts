@@ -21,12 +21,14 @@ const usualFailuresMax = 3
 
 /** Undefined if the service reuses no containers. */
 export function retentionOf(view: StoreView, service: Service): ContainerRetention | undefined {
+  // `kept` lists the earlier versions that are kept for a rollback.
   const { id, rollout, kept = [] } = service
   const spec = view.spec(id, service.specVersion)
   // An automatic rollback returns to the container of an earlier version.
   const versions = [service, ...(hasEnded(rollout) ? [] : kept)]
   const keys = versions.flatMap(({ specVersion }) => keyOf(view, service, specVersion) ?? [])
   if (spec === undefined || keys.length === 0) return undefined
+  // All tasks of a global service are listed under slot 0.
   const slots = spec.mode.isGlobal
     ? [{ slot: 0, tasks: slotsInUse(view, service).flatMap((slot) => retainedSlot(view, service, slot).tasks) }]
     : slotNumbersOf(view, service, spec).map((slot) => retainedSlot(view, service, slot))
@@ -39,6 +41,10 @@ export function retentionOf(view: StoreView, service: Service): ContainerRetenti
   }
 }
 
+/**
+ * Undefined if the version's containers cannot be reused. The key includes the counter `discards`, so raising that invalidates
+ * all existing containers.
+ */
 function keyOf(view: StoreView, { id, discards = 0 }: Service, specVersion: number): string | undefined {
   const spec = view.spec(id, specVersion)
   const key = spec && containerKeyOf(spec)

@@ -47,6 +47,7 @@ export class RouteEntries {
     return due
   }
 
+  /** The service's routes and ports, with the decrypted TLS certificates and basic-auth user lists that the routes need. */
   entryOf(
     view: StoreView,
     service: Service,
@@ -102,6 +103,7 @@ export class RouteEntries {
   #servedOnChangingHosts(view: StoreView): Map<string, ServedRoute[]> {
     const hosts = new Set([...this.#changing.values()].flat())
     if (hosts.size === 0) return new Map()
+    // Wildcards overlap with other hosts, so hosts are matched in both directions.
     const wider = new Set([...hosts].flatMap(hostPatterns))
     const isAffected = ({ host }: ResolvedRoute) => wider.has(host) || hostPatterns(host).some((each) => hosts.has(each))
     const services = [...view.services()].filter((service) => routesOf(view, service).some(isAffected))
@@ -111,7 +113,10 @@ export class RouteEntries {
   }
 }
 
-/** A setting that was changed without a new version applies to the old tasks too, as it would after a rollback. */
+/**
+ * The routes and ports that an earlier version's tasks expect. `lasting` lists the settings that were changed without a new
+ * version. They apply to the old tasks too, as they would after a rollback.
+ */
 function versionEntryOf({ lasting = [] }: Service, current: ServedSpec, { version, spec }: EarlierVersion): CatalogVersion {
   const routes = new Map(spec.routes?.map((route) => [routeKey(route), route]))
   for (const {

@@ -18,7 +18,13 @@ import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 import { lastWithdrawal, takesRoutedPlan } from '../../protocol/store/resources/routed/queries.js'
 import type { StoreView } from '../../protocol/store/view.js'
 
-/** Undefined if the node needs no WireGuard device and has nothing to confirm. */
+/**
+ * The plan's `revision` is the log index at which a block was last withdrawn from a node, or the cluster was recovered from older
+ * state. The node must confirm that its routes reflect it. `recorded` is the node's last stored report; it reports again until
+ * that is up to date.
+ *
+ * Undefined if the node needs no WireGuard device and has nothing to confirm.
+ */
 export function routedPlanOf(view: StoreView, id: string): RoutedPlan | undefined {
   const [node, record] = [view.node(id), view.routedNode(id)]
   if (!view.hasRoutedNetworks && record === undefined) return undefined
@@ -72,7 +78,10 @@ export function withRoutedAddresses(view: StoreView, { addresses }: Task, spec: 
   return { ...spec, networks }
 }
 
-/** The leader expands a host name's templates as the task's node does, so that every node can resolve the name. */
+/**
+ * A task's addresses and host name, for service discovery. The leader expands the name's templates as the task's node does, so
+ * that every node can resolve it. `isHeld` marks a task that may not start yet.
+ */
 export function routedEntryOf(view: StoreView, task: Task, node: Node): Pick<CatalogTask, 'routed'> | undefined {
   const { addresses, service, slot } = task
   const spec = addresses && view.spec(service, task.specVersion)

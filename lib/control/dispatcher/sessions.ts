@@ -132,6 +132,7 @@ export class WorkerSessions {
   }
 }
 
+/** How strongly the way in which a link ended suggests that the node's process has died. */
 function weight(evidence: Evidence): number {
   return { local: 0, silent: 1, closed: 2, reset: 3, refused: 4 }[evidence]
 }

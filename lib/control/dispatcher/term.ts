@@ -100,6 +100,7 @@ const catalogBatchMs = 25
 const workerStates: ReadonlySet<TaskState> = new Set(reportedStates)
 
 export class DispatcherTerm {
+  /** For each node, the time up to which all failures of its tasks are in the store. Rollouts wait for it. */
   readonly watermarks: ReportWatermarks
   readonly #deps: DispatcherDeps
   readonly #sessions: WorkerSessions
@@ -108,9 +109,11 @@ export class DispatcherTerm {
   readonly #nodes: StatusBatch<string, NodeStatus>
   readonly #tasks: StatusBatch<number, TaskObservation>
   readonly #watch: NodeWatch
+  /** A clock that leaves out the stalls of this process. */
   readonly #awake: AwakeTime
   /** The nodes whose tasks this leader has recorded at a registration. */
   readonly #reported = new Set<string>()
+  /** When each node was last replied to. A node that gets no replies stops some of its tasks by itself (self-fencing). */
   readonly #contacts: NodeContacts
   readonly #confirmation: LeaderConfirmation | undefined
   /**
@@ -123,8 +126,11 @@ export class DispatcherTerm {
   >()
   readonly #ending = new AbortController()
   readonly #catalog = new CatalogSource((id) => this.#deps.openSecret?.(id))
+  /** After a reboot of the whole cluster, records missing nodes as shut down instead of merely down. */
   readonly #lateBoots = new LateBoots()
+  /** Each service's `availability.minRunning`, for drivers whose tasks another system may evict. */
   readonly #budgets = new BudgetSource()
+  /** The stopped containers that nodes must keep for reuse. */
   readonly #retention = new RetentionSource()
   readonly #reusedIds = new ReusedIds()
   #cancelCatalog: (() => void) | undefined
@@ -289,9 +295,11 @@ export class DispatcherTerm {
     this.#contacts.recordResponse(node)
     this.#sendWithheldTasks(node, session)
     const usualMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
-    // Below level 8 the heartbeat may pass a manager that refuses the field.
+    // Asks the worker to list the tasks that it could not observe. Below feature level 8 the heartbeat may pass a manager that
+    // refuses the field.
     const wantsObservation = levelOf(this.#deps.store.view().cluster) >= 8
     const heartbeatMs = this.watermarks.beat(node, this.#leaderMs(), usualMs, observation)
+    // `fresh` makes the worker ping its drivers now, because a rollout is waiting for its report.
     const observe = this.watermarks.isAwaited(node) ? 'fresh' : 'recent'
     const ledAgoMs = this.#confirmation?.agoMs()
     return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }), ...(wantsObservation && { observe }) }

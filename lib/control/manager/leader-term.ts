@@ -32,7 +32,11 @@ export interface TermDeps extends FeatureDeps, Pick<TermContext, 'confirm'> {
   fail(error: unknown): void
 }
 
-/** All that a manager runs during one term as leader: the dispatcher, the reconciler, and the controllers of the core and the features. */
+/**
+ * All that a manager runs during one term as leader. The dispatcher serves the workers' sessions. The reconciler runs the
+ * planners, which create, place and replace tasks. The group holds the other controllers (background reconcile loops), of the
+ * core and the features.
+ */
 export class LeaderTerm {
   readonly dispatcher: Dispatcher
   readonly reconciler: Reconciler
@@ -136,6 +140,7 @@ function dispatcherOf({ store, options, survey, confirm, knownManagers }: TermDe
     rows,
     watchEndpoints,
     openSecret: secretOpener(store, options),
+    // An address that was unreachable even while its node ran says nothing about that node's death, so it is not dialled.
     dial: (address) => (survey.isClosed(address) ? Promise.resolve('silent') : options.dial(address)),
     confirm,
   })

@@ -60,8 +60,11 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   readonly store: Store
   readonly raft: RaftRunner
   readonly links: RaftLinks
+  /** The connections of clients that use access keys. */
   readonly keyLinks: KeyLinks
+  /** The regular tests of which nodes can connect to each other. */
   readonly survey: DialSurvey
+  /** Waits for this manager's Raft vote at a start, and gives it up at a stop. */
   readonly vote: OwnVote
   /** The objects that features, such as queues and volumes, expose to the rest of this process. */
   readonly offers: Offers
@@ -72,6 +75,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
   readonly #firstElection: FirstElection
   readonly #deps: FeatureDeps & DepartureDeps
   readonly #features: CompleteFeatures<Offers>
+  /** A new cluster's initial records, until they have been written. */
   #founding: FoundingRecords | undefined
   /** The last term in which this manager led. */
   #leaderTerm: LeaderTerm | undefined
@@ -227,6 +231,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     await this.store.close()
   }
 
+  /** Stopped managers lose their vote while there are more voters than this. Undefined if they always keep it. */
   #minVoters(): number | undefined {
     return voterFloor(this.#options.expect ?? this.store.view().cluster?.expect, this.#options.votersWanted)
   }
@@ -294,7 +299,7 @@ export class Manager<Offers extends FeatureHooks = FeatureHooks> {
     return this.#managersCache.known
   }
 
-  /** The records of this node and of the managers that are not retired. */
+  /** The records of this node and of the managers that are not retired. A retired manager is down and has lost its vote. */
   #activeManagers() {
     const [floor, learners] = [this.#minVoters(), this.raft.status().conf.learners]
     const nodes = [...this.store.view().nodes()]

@@ -1,3 +1,7 @@
+/**
+ * Lets the leader query the ingress proxy of any node: for a canary's request counts, for how long services have been idle, for
+ * the addresses of tasks, or to probe a port. Each request has a timeout, and its response is validated.
+ */
 import * as v from 'valibot'
 import { abortable } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'

@@ -26,6 +26,7 @@ export function taskDiagnostics(store: Store, reconciler: () => LeaderTerm['reco
     pendingReason: (task) => {
       const report = reconciler()?.placementReport(task.handle)
       if (report !== undefined) return pendingReasonOf(store.view(), task, report)
+      // The scheduler has no report on a task that waits for the node with its data.
       const detail = parkedText(store.view(), task)
       return detail === undefined ? undefined : { code: 'other', detail }
     },

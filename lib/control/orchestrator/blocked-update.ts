@@ -14,6 +14,7 @@ export function blockedUpdateReason(view: StoreView, task: Task): TaskReason | u
   if (freshness === undefined || freshness.isCurrent(task) || freshness.canReplace(task)) return undefined
   const blocker = blockerOf(view, task.service)
   if (blocker === undefined) return undefined
+  // A task that already has the current version is outdated only by an affinity rule (`placement.with` or `apartFrom`).
   const rule = task.specVersion === view.service(task.service)?.specVersion ? freshness.brokenRule(task) : undefined
   if (rule === undefined) return { code: 'update-blocked', detail: blocker }
   return {

@@ -23,17 +23,24 @@ export function drainsOutsideSlot(view: StoreView, task: Task): boolean {
   const [service, own] = [view.service(task.service), view.spec(task.service, task.specVersion)?.task]
   const spec = service && view.spec(service.id, service.specVersion)
   if (service === undefined || spec === undefined || own === undefined || spec.mode.job !== undefined) return false
+  // A task with a volume, a host port or data in its image's VOLUME keeps the slot until it exits.
   if (holdsVolumeOrHostPort(own) || task.specVersion <= (service.imageVolumesVersion ?? 0)) return false
+  // So does a task that gets no connections, or that must never run twice (self-fencing).
   if (!isReachable(own) || own.selfFenceAfterMs !== undefined || policyOf(view, service, spec).order !== 'start-first')
     return false
   const { namespace } = service
   return namespace === undefined || fits.get(view, namespace, () => isWithinSurge(view, namespace))
 }
 
-/** Without this bound, a tenant could pile up any number of draining tasks by deploying again and again. */
+/**
+ * True if the namespace's use, including its stopping tasks, is within `surgeFactor` times its quotas. Without this bound, a
+ * tenant could pile up any number of draining tasks by deploying again and again.
+ */
 function isWithinSurge(view: StoreView, namespace: string): boolean {
   const [settings, used] = [view.namespace(namespace) ?? {}, { ...demandIn(view, namespace) }]
   for (const { id, spec } of view.servicesIn(namespace)) {
+    // For each version and node, `holding` counts the tasks that have not ended, and `meantToRun` those of them that are not
+    // stopping.
     for (const { specVersion, holding, meantToRun } of sharesOf(view.taskCounts(id))) {
       const own = holding > meantToRun ? view.spec(id, specVersion) : undefined
       if (own === undefined) continue

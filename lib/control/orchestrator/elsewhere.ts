@@ -12,10 +12,12 @@ import { ViewCache } from './view-cache.js'
  */
 export function nextNode(view: StoreView, service: Service, spec: ResolvedServiceSpec, last: Task): 'now' | 'later' | undefined {
   if (last.observed !== 'rejected' || last.node === undefined || last.pinnedNode !== undefined) return undefined
+  // A task whose volume is on one node cannot go elsewhere.
   if (volumeOwnersFor(view, last).length > 0) return undefined
   const tried = triedNodes(view, service.id, last.specVersion)
   const firstMs = tried.get(last.node)
   for (const node of view.nodes()) {
+    // An empty image id means that the node lacks the local image.
     if (tried.has(node.id) || !couldRun(view, node, spec) || spec.task.localImage?.ids[node.name] === '') continue
     return firstMs !== undefined && firstMs < last.createdAtMs ? 'later' : 'now'
   }

@@ -48,6 +48,7 @@ function needsNoEviction(view: StoreView, node: Node, specOf: SpecReader): boole
   let cpuNanos = 0
   let memoryBytes = 0
   const generic: [GenericNeeds, number][] = []
+  // Each share counts the node's tasks of one service version.
   for (const share of view.sharesOfNode(node.id)) {
     if (share.meantToRun > 0 && !maySuit(view, node, share, specOf)) return false
     const reserve = specOf(share)?.task.reserve
@@ -62,7 +63,8 @@ function needsNoEviction(view: StoreView, node: Node, specOf: SpecReader): boole
 
 function tasksToEvict(view: StoreView, node: Node, specOf: SpecReader): readonly Task[] {
   const tasks = [...view.tasksOfNode(node.id)].filter((task) => isMeantToRun(task) && !isTerminal(task.observed))
-  // A migration finishes where it is. The service's planner moves the others, replacement first.
+  // A migration finishes where it is. If a service sets `availability`, its own planner moves the running tasks, replacement
+  // first.
   const isSpared = (task: Task): boolean => isMigrating(view, task) || (isServing(task) && movesWithinBudget(view, task))
   const out = new Set(tasks.filter((task) => !maySuit(view, node, task, specOf) && !isSpared(task)))
   const rest = tasks.filter((task) => !out.has(task))
@@ -71,7 +73,7 @@ function tasksToEvict(view: StoreView, node: Node, specOf: SpecReader): readonly
   return [...out, ...beyondGeneric(node, left, specOf)]
 }
 
-/** The tasks whose generic resources the node no longer declares. The oldest tasks stay. */
+/** The tasks whose generic resources (countable ones, such as GPUs) the node no longer declares. The oldest tasks stay. */
 function beyondGeneric(node: Node, tasks: readonly Task[], specOf: SpecReader): readonly Task[] {
   const retained: (readonly [GenericNeeds, number])[] = []
   return tasks

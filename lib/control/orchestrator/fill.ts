@@ -23,9 +23,12 @@ export class SlotFiller {
   wakeAtMs: number | undefined
   readonly #context: RolloutContext
   readonly #silence: NodeSilence
+  /** Tasks that stop now, after which their slots are filled again. */
   readonly #replaced: ReadonlySet<Task>
+  /** Slots whose broken old task makes way for a canary of the new version. */
   readonly #takenOver: ReplacementPlan['takenOver']
 
+  /** Creates a successor in each slot whose replacement has `begun`, and shuts down the `stopped` tasks. */
   constructor(context: RolloutContext, silence: NodeSilence, { begun, stopped, replaced, takenOver }: ReplacementPlan) {
     this.#context = context
     this.#silence = silence
@@ -37,7 +40,10 @@ export class SlotFiller {
     for (const task of stopped) this.changes.shutdown(task)
   }
 
-  /** Stops the tasks that the slot no longer needs, and creates or starts the task that it needs next. */
+  /**
+   * Stops the tasks that the slot no longer needs, and creates or starts the task that it needs next. A slot is `filled` if it
+   * has a live task, `empty` if its last task needs a replacement, and `ended` if the restart policy starts no other.
+   */
   fill(slotState: SlotState): void {
     const { slot, occupancy } = slotState
     const { view, service, nowMs } = this.#context
@@ -48,6 +54,7 @@ export class SlotFiller {
     }
     const keeps = occupancy.state === 'filled' && !this.#replaced.has(occupancy.task) ? occupancy.task : undefined
     this.#stopOthers(slotState, keeps)
+    // During an update this may be an earlier version. Undefined if no version may start.
     const specVersion = versionFor(this.#context, slot)
     if (occupancy.state === 'ended' || specVersion === undefined) return
     if (occupancy.state === 'empty' && occupancy.createAfterMs !== undefined) {
@@ -96,7 +103,10 @@ export class SlotFiller {
     else this.changes.remove(task)
   }
 
-  /** If the answer is no, the planner is woken when it may change. */
+  /**
+   * True once the delay is over and the predecessors have stopped, or the wait for them has timed out. One that must never run
+   * twice (self-fencing) must certainly have stopped. If the answer is no, the planner is woken when it may change.
+   */
   #mayStart(predecessors: readonly Task[], startAfterMs: number | undefined, createdAtMs: number): boolean {
     if (predecessors.length === 0 && startAfterMs === undefined) return true
     const { view, nowMs } = this.#context

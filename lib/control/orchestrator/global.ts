@@ -1,5 +1,6 @@
 /**
- * A global service has one slot for each node that suits it. The slot's tasks are pinned to that node and never move. Pure.
+ * A global service has one slot (replica) for each node that suits it. The slot's tasks are pinned to that node and never move. A
+ * node is in service if it can take tasks now. Pure.
  * Source: SwarmKit's global orchestrator. Here global slots have numbers, so restarts and rollouts treat all slots alike.
  */
 

@@ -30,7 +30,7 @@ export function* layoutOf(context: RolloutContext): Generator<PlanStep, SlotLayo
   const { view, service, spec } = context
   if (spec.mode.isGlobal || context.canary !== undefined) return yield* fullLayoutOf(context)
   const { resting, restless } = surveyOf(context)
-  // Updates below level 3 derive their progress from all slots.
+  // Updates below feature level 3 derive their progress from all slots.
   if (levelOf(view.cluster) < 3 && restless.length + resting.outdatedCount > 0) return yield* fullLayoutOf(context)
   const slotStates: SlotState[] = []
   yield* inSteps(restless, (number) => {
@@ -52,6 +52,7 @@ export function* fullLayoutOf(context: RolloutContext): Generator<PlanStep, Slot
   if (spec.mode.isGlobal) return { ...globalSlots(view, spec, all), resting: noneResting }
   const taken = all.filter(({ occupancy }) => occupancy.state !== 'vacant')
   yield emptyStep
+  // After a scale-down, this chooses the slots that stay.
   const { slotStates: retained, undecidedUntilMs } = yield* retainedSlotsOf(context, taken)
   yield emptyStep
   const surplus: Task[] = []

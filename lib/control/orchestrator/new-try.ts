@@ -1,4 +1,7 @@
-/** Lets a deploy retry failed slots even if the spec is unchanged. Pure. */
+/**
+ * Lets a deploy retry a service's failed slots (replicas) even if the spec is unchanged. A slot is exhausted once it has used up
+ * its restart attempts. Pure.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { levelOf } from '../../model/level.js'
@@ -24,6 +27,7 @@ export function retryFailedOps(view: StoreView, service: string): readonly Op[] 
   if (record === undefined || levelOf(view.cluster) < 2) return []
   const ops: Op[] = hasFailuresToRetry(view, record) ? [{ op: 'service.restart', id: service, tasks: 'failed' }] : []
   const { phase, isDismissed } = record.rollout ?? {}
+  // Dismissing a finished rollback keeps later waits from reporting it as a failure.
   return phase === 'rolled-back' && !isDismissed ? [...ops, { op: 'rollout.steer', id: service, action: 'dismiss' }] : ops
 }
 
@@ -42,6 +46,10 @@ export function redeployOps(view: StoreView, service: string, spec?: ServiceSpec
   return [...retryFailedOps(view, service), ...(phase === 'paused' && !isPausedByRequest ? [resume] : [])]
 }
 
+/**
+ * True if a long-running server in Compose mode has exited with 0, as after `docker stop`. That counts as finished, but a deploy
+ * must start it again.
+ */
 function isStoppedServer(view: StoreView, { id, spec }: Service): boolean {
   if (modeOfService(spec) !== 'compose' || spec.mode?.job !== undefined) return false
   return isServer(spec) && [...view.taskCounts(id).eventful].some((slot) => slotEnd(view, id, slot)?.kind === 'finished')
@@ -53,6 +61,7 @@ function hasFailuresToRetry(view: StoreView, record: Service): boolean {
   if (record.spec.mode?.schedule === undefined && overdueOf(record) !== undefined) return true
   let slot = 0
   for (const task of view.tasksOfService(record.id)) {
+    // A quarantined task has a long delay, because it is suspected of crashing its nodes.
     if (restart !== undefined && isQuarantined(task, restart)) return true
     // A service may have very many tasks. Examine only slots with a task that can have used a restart attempt.
     const mayBeUsed =

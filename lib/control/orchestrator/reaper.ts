@@ -1,6 +1,7 @@
 /**
- * Deletes old tasks: ended tasks with desired state `remove`, and each slot's history beyond the limit. Tasks that the restart
- * policy still counts are kept. Source: SwarmKit's task reaper and its 24-hour orphan rule.
+ * Deletes the records of old tasks: ended tasks with desired state `remove`, and the history of each slot (replica) beyond the
+ * limit `taskHistory`. A negative limit keeps all history. Tasks that the restart policy still counts are kept. Source:
+ * SwarmKit's task reaper and its 24-hour orphan rule.
  */
 
 import { dayMs, earlier } from '../../base/clock.js'
@@ -41,6 +42,7 @@ export function* planReaping(view: StoreView, nowMs: number, silence: NodeSilenc
     if (gone.some((task) => task.specVersion === service.specVersion && countsAgainstNode(task)))
       yield* inSteps(slotsOf(view, id), (slot) => slots.push(slot))
     const settledAtMs = settlesAtMs(slots)
+    // Until every slot has run stably, keep one failure for each node.
     const tried = settledAtMs <= nowMs ? new Set() : failurePerNode(slots, service.specVersion)
     yield emptyStep
     // The task that stopped the last rollout stays for its logs.
@@ -55,7 +57,10 @@ export function* planReaping(view: StoreView, nowMs: number, silence: NodeSilenc
   for (const { id, state } of [...view.nodes()]) if (state === 'down') yield planOrphans(view, id, nowMs, silence)
 }
 
-/** A new slot has nothing to delete, and neither has a steady slot unless its history is too long. */
+/**
+ * The slots that may have tasks to delete: those whose tasks are changing (`eventful`), and those that run steadily but have too
+ * many ended tasks. A new slot has nothing to delete.
+ */
 function slotsToTidy(view: StoreView, service: string, history: number): Iterable<number> {
   const { eventful, histories } = view.taskCounts(service)
   const crowded = [...histories].filter(([length]) => length > history)
@@ -94,6 +99,7 @@ function deletableTasks(view: StoreView, { tasks }: Slot, { restart }: ResolvedS
   const newestMs = endedMs.reduce((newest, atMs) => Math.max(newest, atMs), 0)
   // Keep the last task that read a host folder. Without its record, a later attempt would recreate the folder if it had vanished.
   const reader = retained.findLast((task) => foldersReadBy(view, task).length > 0)
+  // Keep the completed tasks that show that a periodic or run-once service has done its work.
   const runs = runsToKeep(view, retained)
   for (const task of ended) {
     const isRecent = restart.windowMs === 0 || newestMs - task.observedAtMs <= restart.windowMs

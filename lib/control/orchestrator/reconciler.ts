@@ -183,6 +183,8 @@ export class Reconciler {
     const { view, time, silence = noSilence } = this.#deps
     const waitMs = this.#placementDelayMs()
     const reports = new Map<string, PlacementReport>()
+    // In order: evict tasks from unsuitable nodes, start and record job runs, start volume snapshots, advance volume transfers,
+    // create and stop the services' tasks, assign tasks to nodes, hand routes over, rebalance, and delete old tasks.
     const stages: readonly (() => Iterable<PlanStep>)[] = [
       () => planEnforcement(view()),
       () => planJobRuns(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }),

@@ -57,6 +57,7 @@ export function* planServices(
   for (const id of Array.from(view.services(), (service) => service.id)) {
     const service = view.service(id)
     if (service === undefined) continue
+    // A resting service runs steadily, so its plan would be empty. Tests subscribe to `skippedPlans` to verify that.
     if (!isResting(view, service, nowMs, silence.reports)) yield* planFully(service)
     else if (skippedPlans.hasSubscribers) skippedPlans.publish(planFully(service))
   }
@@ -99,8 +100,10 @@ export function* planService(
   if (cancellationOf(service) !== undefined) return yield* planCancelled(view, service, spec, nowMs)
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
   const { reports: allReports = instantReports } = silence
+  // A new leader assumes that nodes had reported until shortly before its term, unless an outage has hidden this version's tasks.
   const reports = wasUnobserved(service) ? withoutAssumptions(allReports) : allReports
   const ranking = new TaskRanking(view, service, nowMs, reports)
+  // Whether the current version may start, or must wait for a dependency or its pre-deploy task.
   const gate = startGateAt(startGateOf(view, service, spec), nowMs)
   const baseContext: RolloutContext = {
     view,
@@ -115,6 +118,7 @@ export function* planService(
     reports,
     freshness: new TaskFreshness(view, service, spec),
   }
+  // The trial names the slots that try an update's new version until it has succeeded in one.
   const context = { ...baseContext, trial: yield* trialOf(baseContext) }
   const layout = yield* readLayout(context)
   const {
@@ -127,8 +131,11 @@ export function* planService(
   yield* inSteps(layout.slotStates, (slotState) => filler.fill(slotState))
   // Discard the plan if the service was changed or removed meanwhile. That change triggers another pass.
   if (view.service(service.id) !== service) return
+  // The rollout has failed. Only its pause or rollback is written.
   if (decision.isHalted) return yield decision
   const gateOps = (gate.state === 'wait' && service.rollout?.phase !== 'paused' && gate.ops) || []
+  // Besides the task changes, this records outages that hid tasks, the trial slots, the rollout's status, the pre-deploy job,
+  // removed slots that keep their data (parking), and tasks that a drain stops without a replacement (stranded).
   yield {
     ops: [
       ...unobservedOps(context),
@@ -154,6 +161,10 @@ interface Steering {
   readonly surplus?: readonly Task[] | undefined
 }
 
+/**
+ * Chooses the replacements that begin and end now, and decides whether the rollout continues. Outside a rollout, it records when
+ * the current version has proved stable.
+ */
 function* steer(
   context: RolloutContext,
   { slotStates, resting, undecidedUntilMs }: SlotLayout,
@@ -187,7 +198,7 @@ function* steer(
   return { moves, surplus: canaries?.surplus, decision: { ...decision, wakeAtMs: earlier(decision.wakeAtMs, summary.wakeAtMs) } }
 }
 
-/** Below level 3 an older manager may lead next, so an update must proceed as that release would do it. */
+/** Below feature level 3 an older manager may lead next, so an update must proceed as that release would do it. */
 function steerWithoutRecord({ view, service, spec, nowMs }: RolloutContext, layout: SlotLayout): Steering {
   if (layout.undecidedUntilMs !== undefined) return { moves: noMoves, decision: noRolloutDecision }
   const slotStates = layout.slotStates.filter(({ occupancy }) => occupancy.state !== 'vacant')

@@ -1,6 +1,6 @@
 /**
- * Computes the delay before a slot's next attempt. The previous delay is read from the tasks, so a new leader continues the
- * backoff. Pure.
+ * Computes the restart backoff: the delay before the next task (attempt) of a slot, which is one replica. The previous delay is
+ * read from the tasks, so a new leader continues the backoff. Pure.
  * Source: the crash-loop delays of Kubernetes' kubelet.
  */
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
@@ -20,6 +20,7 @@ type Restart = ResolvedServiceSpec['restart']
  */
 export function restartDelayMs(tasks: readonly Task[], last: Task, { delayMs, attemptsMax }: Restart): number {
   if (attemptsMax > 0 || last.observed === 'complete') return delayMs
+  // A task that ran for `settledMs` had started successfully, which resets the backoff.
   return runTimeMs(tasks, last) >= settledMs ? delayMs : nextDelayMs(tasks, last, delayMs)
 }
 

@@ -1,6 +1,6 @@
 /**
- * The restart policy decides whether a slot gets another task, and when that task may start. History and deadlines are read from
- * the stored tasks, so a new leader continues where the old leader stopped.
+ * The restart policy decides whether a slot (replica) gets another task, and when that task may start. History and deadlines are
+ * read from the stored tasks, so a new leader continues where the old leader stopped.
  * Source: SwarmKit's restart supervisor. Unlike in SwarmKit, losing a node costs no delay and no attempt.
  */
 
@@ -41,10 +41,12 @@ export function restartDecisionAfter(
   // A new spec version always gets an attempt, however the old task ended.
   if (last.specVersion !== specVersion && !survivedSpecChange(view, last, service, spec))
     return { again: true, startAfterMs: undefined }
+  // A container keeps running while skein restarts on its node, so wait for the node before replacing the task.
   const awaitedMs = awaitedUntilMs(last, spec.task, view.node(last.node ?? ''))
   if (awaitedMs !== undefined && awaitedMs > nowMs) return { again: true, startAfterMs: undefined, createAfterMs: awaitedMs }
   if (wasMoved(last)) return { again: true, startAfterMs: startAfterMove(view, tasks, last, restart, nowMs) }
   if (wasStopped(service, last)) return { again: true, startAfterMs: undefined }
+  // A rejected task tries every other suitable node before the policy may give up. Undefined means that there is none to try.
   const next = nextNode(view, service, spec, last)
   if (next === 'now') return { again: true, startAfterMs: pendingStartMs(last, nowMs) }
   if (next === undefined) {

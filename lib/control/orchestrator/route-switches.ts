@@ -1,6 +1,7 @@
 /**
- * Completes the handover of a route or published port (an address) from one service to another. The leader switches it once the
- * new service is ready to serve.
+ * Completes the handover of a route or published port (an address) from one service, its owner, to another. The leader switches
+ * it once the new service is ready to serve. `served.waiting` lists the addresses that a service declares but has not got yet. A
+ * version is proven once it has run for its monitor period without failing.
  */
 import { isFailing } from '../../model/spec/health.js'
 import type { Service } from '../../model/spec/service.js'
@@ -40,6 +41,7 @@ function needsProof(view: StoreView, service: Service, { address, owner }: Pendi
 /** A healthy task accepts connections, and no task of an earlier version, which does not know the route, gets requests. */
 function isReadyToServe(view: StoreView, service: Service): boolean {
   const spec = view.spec(service.id, service.specVersion)
+  // Not before the version has accepted a connection, and any canary has been promoted.
   if (spec === undefined || portWaitOf(view, service) !== undefined || openCanaryOf(service) !== undefined) return false
   if (service.autoscaled?.replicas === 0) return isProven(service)
   const running = [...view.tasksOfService(service.id)].filter(

@@ -69,6 +69,7 @@ function waitingOf(view: StoreView, { id, specVersion, spec }: Service, nowMs: n
     const task = tasks.findLast((each) => each.observed === 'pending' && isMeantToRun(each))
     if (task === undefined) continue
     read++
+    // A new node does not help if the replica's earlier task will free its capacity, or if a volume ties the task to its node.
     if (tasks.some(freesCapacity) || volumeOwnersFor(view, task).length > 0) continue
     if (nowMs < task.createdAtMs + pendingMinMs) waiting.hasYoung = true
     else {
@@ -82,6 +83,7 @@ function waitingOf(view: StoreView, { id, specVersion, spec }: Service, nowMs: n
 
 function shortageOf({ task, placement }: ResolvedServiceSpec, tasks: number): Shortage {
   const needs = Object.entries(task.reserve.generic ?? {})
+  // A task that binds host ports, or takes all of a resource such as GPUs, needs a node to itself.
   const isAlone = claimsOfTask(task).length > 0 || needs.some(([, need]) => need === 'all')
   return {
     tasks,

@@ -72,6 +72,7 @@ export function* retainedSlotsOf(context: RolloutContext, taken: readonly SlotSt
  */
 export function reportWaitOf(ranking: TaskRanking): { readonly untilMs: number; readonly reason: string } | undefined {
   const { view, service, spec, reports, nowMs } = ranking
+  // The wait counts from the scale, or from the start of this leader's term if that is later.
   const sinceMs = Math.max(scaledAtMs(service), (reports.assumedUntilMs ?? Number.NEGATIVE_INFINITY) + assumedReportAgeMs)
   // A node that is silent for this many heartbeats is degraded.
   const { heartbeatMs, graceFactor } = view.cluster?.settings ?? defaultClusterSettings
@@ -110,6 +111,8 @@ function* inOrderOfKeeping(
 ): Generator<PlanStep, { ranked: SlotState[]; placedCount: number }> {
   const { spec, ranking, nowMs } = context
   const hasData = givesUpData(ranking)
+  // With data at stake, only two things count: whether the task gets traffic (is not `out`), and whether its node confirms its
+  // state.
   const worthOf = (task: Task): number => {
     const isOut = ranking.of(task) === taskTier.out
     const isKnown = isConfirmed(ranking, task)
@@ -156,6 +159,7 @@ function worthOfSlot(worthOf: (task: Task) => number, slotState: SlotState, { vi
   return 3 * best + (isFailing(slotState, nowMs) ? 0 : onNode(slotState) === undefined ? 1 : 2)
 }
 
+/** True if a stop-first update has replaced this slot's task, and the new task has not yet proved to work. */
 function holdsTrial({ service: { rollout }, policy, ranking }: RolloutContext, { occupancy, slot }: SlotState): boolean {
   if (rollout?.phase !== 'updating' || policy.order !== 'stop-first') return false
   // A failed task keeps its slot until the rollout has counted the failure.

@@ -1,4 +1,4 @@
-/** Explains why a slot gets no more tasks, for `converge`, `service ps` and `task why`. Pure. */
+/** Explains why a slot (one replica of a service) gets no more tasks, for `converge`, `service ps` and `task why`. Pure. */
 
 import type { Task } from '../../model/tasks/task.js'
 import type { StoreView } from '../../protocol/store/view.js'
@@ -17,6 +17,7 @@ export interface SlotEnd {
 /** How a slot ended, or undefined if it has or will get a live task. @param service Service id. */
 export function slotEnd(view: StoreView, service: string, slot: number): SlotEnd | undefined {
   const record = view.service(service)
+  // A scheduled job follows the version with which its last run began. Any other service follows its current version.
   const version = record && runVersionOf(view, record)
   if (version === undefined) return undefined
   const tasks = [...view.tasksOfSlot(service, slot)]

@@ -68,7 +68,9 @@ export function slotAt(view: StoreView, service: string, number: number): Slot {
 export function viableTasks(view: StoreView, tasks: readonly Task[]): readonly Task[] {
   return tasks.filter((task) => {
     if (!isMeantToRun(task) || isTerminal(task.observed)) return false
+    // A task on an unusable node counts only while a drain lets it stay.
     if (nodeIsLost(view, task)) return isLingering(view, task)
+    // A stateless task that does not run yet is given up if its host is shutting down.
     return task.observed === 'running' || !leavesAtShutdown(view, task)
   })
 }
@@ -80,6 +82,7 @@ export function occupancyOf(
   spec: ResolvedServiceSpec,
   nowMs: number,
 ): SlotOccupancy {
+  // After a rollback to a version that runs only once, work that it has already completed is not repeated.
   const finished = finishedBeforeRollback(view, service, slot.tasks)
   if (finished !== undefined)
     return {

@@ -38,6 +38,7 @@ const servicesAheadMax = 64
 export function startGateOf(view: StoreView, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): StartGate {
   const cancelled = cancellationOf(service)
   if (cancelled !== undefined) return { state: 'failed', reason: cancelled.why ?? '' }
+  // A job that a stack rollback has restored without running it waits for nothing.
   const own = isSkipped(service) ? open : conditionsGate(view, service, spec, seen)
   const gate = own.state === 'open' && service.starting ? resumeGate(view, service, seen) : own
   const migration = gate.state === 'open' ? runningMigrationOf(view, service, spec) : undefined
@@ -97,7 +98,8 @@ function dependenciesGate(view: StoreView, service: Service, spec: ResolvedServi
     // An optional dependency that exists is waited for, because every new task is briefly without a node.
     const other = view.serviceByName(dependency.service, service.namespace)
     const isLost = gate.state === 'failed' || other === undefined || other.stopped !== undefined
-    // Many migration tools fail on a database that is newer than their files. That must not keep the bad version running.
+    // After a stack rollback (`isReverted`), a migration runs again with its older files. Many migration tools fail on a database
+    // that is newer than their files. That must not keep the bad version running.
     const isRerun =
       isReverted(service) && spec.mode.job === undefined && dependency.condition === 'service_completed_successfully'
     if (gate.state === 'open' || (isLost && !dependency.required)) return open
@@ -134,6 +136,7 @@ export function completionGate(view: StoreView, migration: Service): StartGate {
   return conditionGate(view, migration, 'service_completed_successfully', new Map())
 }
 
+/** True if the current task template already has a task, or has had one. */
 function hasStarted(view: StoreView, service: Service, spec: ResolvedServiceSpec): boolean {
   // A rollback restores a version that has passed the gate before.
   if (service.rollout?.rollback !== undefined) return true
@@ -156,7 +159,7 @@ function dependencyGate(
 ): StartGate {
   const other = view.serviceByName(name, waiting.namespace)
   if (other === undefined) return { state: 'wait', reason: `waits for ${name}, which does not exist`, isStuck: true }
-  // A proven version has worked with the tasks that run, and does not need their update.
+  // A version that has run successfully (is proven) has worked with the tasks that run, and does not need their update.
   const isUpdated = other.rollout !== undefined && !hasEnded(other.rollout)
   if (isUpdated && isProven(waiting) && view.runningOfService(other.id).size > 0) return open
   const gate = conditionGate(view, other, condition, seen)
@@ -164,8 +167,10 @@ function dependencyGate(
   return isUndone ? { state: 'failed', reason: `its dependency ${name} was rolled back` } : gate
 }
 
+/** Whether the dependency `other` meets the condition. `isStuck` marks a wait that nothing in progress will end. */
 function conditionGate(view: StoreView, other: Service, condition: Required<Dependency>['condition'], seen: Seen): StartGate {
   const { name } = other.spec
+  // Sorts the dependency's replicas into waiting, active, succeeded and failed, whether or not it is a job.
   const run = runOf(view, other)
   if (other.stopped && !(run && condition === 'service_completed_successfully' && meets(view, run, condition)))
     return { state: 'wait', reason: `waits for ${name}, which is stopped`, isStuck: true }

@@ -1,6 +1,7 @@
 /**
- * Plans stopped services, and the operations that start them. The tasks are shut down and not removed, so each slot keeps its
- * number, the node of its data and its finished work. Pure.
+ * Plans stopped services, and the operations that start them. The tasks are shut down and not removed, so each slot (replica)
+ * keeps its number, the node of its data and its finished work. A migration is a service that others wait for with
+ * `service_completed_successfully`. Pure.
  */
 
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
@@ -47,6 +48,7 @@ export function* planStarted(view: StoreView, id: string): Generator<PlanStep, v
   const service = view.service(id)
   const spec = service?.starting && !service.stopped ? view.spec(id, service.specVersion) : undefined
   if (service === undefined || spec === undefined) return
+  // A service that was changed also waits until its new version may start, so that the old one does not run.
   const gate = service.starting === 'changed' ? startGateOf(view, service, spec) : resumeGate(view, service, new Map())
   if (gate.state === 'open') yield { ops: [{ op: 'service.started', id, version: service.version }], wakeAtMs: undefined }
 }

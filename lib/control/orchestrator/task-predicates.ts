@@ -89,6 +89,7 @@ export function isOfGlobalService(view: StoreView, { service, specVersion }: Pla
 export function leavesAtShutdown(view: StoreView, task: PlacedTask): boolean {
   const node = view.node(task.node ?? '')
   if (node?.shutdownAtMs === undefined || node.state === 'down' || !isReplica(view, task)) return false
+  // Tasks up to this version may have data in their image's own VOLUME.
   if (task.specVersion <= (view.service(task.service)?.imageVolumesVersion ?? 0)) return false
   const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
   return mounts.every(({ type, readOnly }) => type === 'tmpfs' || readOnly === true)
@@ -107,6 +108,10 @@ export function mustLeave(view: StoreView, task: PlacedTask): boolean {
   )
 }
 
+/**
+ * True if the task leaves an unsuitable node by a paced replacement that respects `availability`, instead of being evicted at
+ * once.
+ */
 export function movesWithinBudget(view: StoreView, task: PlacedTask): boolean {
   return view.service(task.service)?.spec.availability !== undefined && isReplica(view, task)
 }

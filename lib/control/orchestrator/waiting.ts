@@ -38,6 +38,8 @@ export function waitsFor(view: StoreView, task: Task, silence: NodeSilence, nowM
     const decision = ranking && evaluateStops(ranking, [incumbent], 'replace')
     return decision?.awaited === undefined ? 'waits for its turn to replace the task before it' : decision.reason
   }
+  // A self-fencing predecessor must never run twice. It has certainly stopped only once its node has been out of contact for long
+  // enough.
   const [unfenced] = before
     .map((each) => ({ each, inMs: fencedInMs(view, each, silence) }))
     .filter(({ inMs }) => inMs > 0)
@@ -51,6 +53,7 @@ export function waitsFor(view: StoreView, task: Task, silence: NodeSilence, nowM
   if (startMs <= nowMs) return undefined
   const inTime = seconds(startMs - nowMs)
   const spec = view.spec(task.service, task.specVersion)
+  // The task is suspected of crashing its nodes.
   if (spec !== undefined && isQuarantined(task, spec.restart)) {
     const hint = `fix the task and update the service, or try now with \`skein service restart ${spec.name}\``
     return `waits ${inTime} to spare the other nodes, less if the lost nodes return; ${hint}`
@@ -83,10 +86,12 @@ function scaleDownText(view: StoreView, task: Task, silence: NodeSilence, nowMs:
  * no report on such a task.
  */
 export function parkedText(view: StoreView, task: Task): string | undefined {
+  // The earlier task of the same replica whose volumes this task would take over.
   const giver = volumeGiverOf(view, task)
   const last = giver?.node ?? ''
   const hasImageData = view.service(task.service)?.imageVolumesVersion !== undefined
   const data = hasImageData ? "the data of its image's VOLUME" : 'the data of its mounts'
+  // The node on which the replica kept its data when it was scaled away (parked).
   const owner = view.nodeByName(view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)?.nodeName ?? '')
   const holder = giver?.node ?? owner?.id ?? ''
   if (awaitsBoot(view, holder, giver) && volumeOwnersOfTask(view, task).length === 0) {

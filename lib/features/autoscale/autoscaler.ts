@@ -74,6 +74,7 @@ export class Autoscaler {
 
   #decide(services: readonly Service[]): void {
     const { store, clock, usage } = this.#deps
+    // `silentNode` names a node whose usage report is missing, if there is one.
     const [view, nowMs, silentNode] = [store.view(), clock.now(), usage.unreported()[0]?.name]
     const wakeBlocker = wakeBlockerOf(view)
     const sleepy: Service[] = []
@@ -86,6 +87,8 @@ export class Autoscaler {
       const { replicas, reason, obstacle, maySleep, history } = decideCount(scalable, load, followed.history, nowMs)
       Object.assign(followed, { history, maySleep })
       const write = (op: Op): void => this.loop.spawn(followed, () => this.#write(followed, op))
+      // An obstacle is what keeps the replica count from following the load, such as `max` or a quota. It is stored too.
+      // A service that gets work only from a queue sleeps at once. For any other, the proxies must first confirm that it is idle.
       if (replicas !== scalable.count.replicas || obstacle?.text !== scalable.count.obstacle?.text)
         write(countOp(service, replicas, reason, obstacle))
       else if (maySleep && hasOnlyJobs(scalable.autoscale, view.spec(service.id, service.specVersion)?.ports))
@@ -115,7 +118,11 @@ export class Autoscaler {
     await Promise.all(writes)
   }
 
-  /** Gossip is seconds old, and a connection that has opened since must not be cut. So every proxy is asked. */
+  /**
+   * Returns the services that every node's ingress proxy reports as idle for `downAfterMs`. The gossiped load is seconds old, and
+   * a connection that has opened since must not be cut.
+   * @param holdMs How long the proxies hold new connections to these services. 0 releases them.
+   */
   async #idleOf(services: readonly Service[], holdMs: number): Promise<readonly Service[]> {
     if (services.length === 0) return []
     const { clock, proxies } = this.#deps

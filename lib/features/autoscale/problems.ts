@@ -52,6 +52,7 @@ function ofAutoscaler(service: Service): FoundProblem | undefined {
     remedy: remedyFor(spec.name),
     scope: namespaceOf(service),
     service: id,
+    // If one of these problems is listed, this one is shown as a part of it, with the text `asEffect`.
     causes: kind === 'sleep' ? ['releases'] : kind === 'figures' || kind === 'wake' ? [tasksProblemId(id)] : [],
     asEffect: kind === 'sleep' ? title : `${title}: ${text}`,
   }

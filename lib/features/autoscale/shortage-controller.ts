@@ -17,6 +17,8 @@ export function shortageController(deps: ControlDeps, reconciler: Pick<Reconcile
     wakeOn: ({ kind }) => kind !== 'kv',
     gatherMs: roundMs,
     async round({ view, submit }) {
+      // A placement report shows that the scheduler has tried a task and found no node. `isOpen` means that the plan may change
+      // without any write to the store, so another round must follow.
       const { ops, isOpen } = planShortages(
         view,
         deps.store.time.now(),

@@ -53,6 +53,7 @@ export async function* storedArchive(
   { onWarning, onMarker }: ArchiveListener,
 ): AsyncGenerator<Uint8Array> {
   const top = directories.at(-1)
+  // In an entry's path, the archive's root is named `0`, so `slice(2)` gives the path relative to that root.
   const moved = (path: string): string => posix.join('0', top?.path ?? '', path.slice(2))
   const common = { type: 'directory', modifiedUs: Math.floor(wallMs) * 1000, sizeBytes: 0, link: '', isSparse: false } as const
   let namesBytes = 0

@@ -19,6 +19,8 @@ export async function omissionsOfFile({ call }: ClientCalls, { images, signal }:
     images ? undefined : call('images.list', {}, o).catch(() => undefined),
   ])
   const isCovered = status?.lastGood !== undefined && ['waiting', 'running'].includes(status.schedule?.state ?? '')
+  // A binding is the record of one volume. `isUnchanged` marks an uploaded folder that no task has changed, whose files the
+  // backup does contain.
   const volumes = (plan?.bindings ?? [])
     .filter(({ isUnchanged }) => !isUnchanged)
     .map((each) => qualifiedName(each, each.name))

@@ -38,6 +38,8 @@ export async function* streamBackup(
       what: 'founding',
       reason: 'starting',
     })
+  // A backup has no tasks, so the service's record itself must list its replicas with data, including those that were scaled away
+  // ("parked").
   const services = new Map(Array.from(store.view().services(), (each) => [each.id, parkedForBackup(store.view(), each)]))
   const source = { cluster, index, rows: withServices(store.rows(), services), nowMs: clock.wallMs(), openSecret }
   // A blob that is lost for good must not prevent backups. The restore names it.

@@ -17,6 +17,7 @@ export function backupManager(deps: FeatureDeps & { readonly bulk: BulkTransport
     handlers: { ...ofFile, ...offSiteHandlers(deps, data) },
     controllers: [data.controller, () => backupScheduleController(deps), () => imagePathsController(deps)],
     problems: backupProblems,
+    // Lets the rest of the manager hold back a volume's scheduled snapshot while a backup is waiting to read it.
     offers: { isAwaitedByBackup: data.waiting.has },
   })
 }

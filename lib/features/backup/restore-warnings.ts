@@ -12,6 +12,7 @@ import type { StoreView } from '../../protocol/store/view.js'
 export function completedJobs(view: StoreView): readonly Service[] {
   return [...view.services()].filter(({ spec, specVersion, runs, reverted }) => {
     const last = runs?.at(-1)
+    // `reverted.isSkipped` marks a job that does not run for this version anyway.
     const isSkipped = reverted?.specVersion === specVersion && reverted.isSkipped
     return spec.mode?.job && !spec.mode.schedule && last?.state === 'succeeded' && last.specVersion === specVersion && !isSkipped
   })

@@ -83,6 +83,7 @@ export class RestoredTables {
   /** Added to every version. */
   readonly #jump: number
   readonly #index: number
+  /** False for a backup from before host directories had bindings. */
   readonly #locatesPaths: boolean
   readonly #tables = new Tables()
   readonly #nodes: Node[] = []
@@ -95,6 +96,7 @@ export class RestoredTables {
     this.#index = head.index + this.#jump + 1
   }
 
+  /** Adds one row of the backup, converted by the restore rule that its kind of row declares. */
   take(row: StoreRow): void {
     if (row.kind === 'cluster') this.#old = row.record
     else if (row.kind === 'node') this.#nodes.push(...(row.record === undefined ? [] : [row.record]))
@@ -133,6 +135,7 @@ export class RestoredTables {
           key: blobKey(blob.namespace, blob.digest),
           record: { ...blob, holders: [this.#firstManager.node.id] },
         })
+    // The fencing tokens of locks must also exceed those that the old cluster has issued.
     const fenceBase = raisedFenceBase(tables.counters.fenceBase, atMs)
     tables.write({ kind: 'counters', key: '', record: { ...tables.counters, fenceBase } })
     for (const record of this.#locatesPaths ? [] : unlocatedPaths(tables))
@@ -147,6 +150,8 @@ export class RestoredTables {
     const restoredFrom = [this.#old?.id ?? [], this.#old?.restoredFrom ?? []].flat().slice(0, restoresMax)
     const { cacheBytes, routedPool, expect } = this.#old ?? {}
     const settings = { ...(cacheBytes && { cacheBytes }), ...(routedPool && { routedPool }), ...(expect && { expect }) }
+    // Restoring an off-site backup starts a rebuild (disaster recovery). Its record lists the other nodes, which get no
+    // placeholders. `started` is present only in a rehearsal (a test restore).
     const rebuild = run && {
       run: run.run,
       nodes: others.map(({ name, labels, availability }) => ({ name, labels, availability })),

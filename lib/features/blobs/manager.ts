@@ -10,6 +10,7 @@ import { blobProblems } from './problems.js'
  * replicas of each.
  */
 export function blobsManager(deps: FeatureDeps & Pick<BlobDeps, 'callBlobStore' | 'bulk'>) {
+  // Holds the controller of the current term of leadership. `get` throws unless this manager leads.
   const blobs = termSlot<BlobController>(deps)
   return managerFeature({
     handlers: blobHandlers({ ...deps, blobController: blobs.get }, deps.writer),

@@ -45,6 +45,7 @@ export async function readFilesOf(
     if (mount.type !== 'files' || !isUnsent(mount)) mounts.push(mount)
     else {
       const { digest } = await read(`task.mounts[${index}].source`, mount.source, 'mount')
+      // A writable mount gets its own copy of the files, stored under this name.
       const copy = mount.readOnly === true ? undefined : copyNameOf(`${spec.name}.service`, mount.target)
       mounts.push({ ...mount, source: basename(resolve(mount.source)) || '.', digest, ...(copy && { copy }) })
     }

@@ -135,6 +135,8 @@ export class CacheBatcher {
       this.#pass = pass === undefined ? this.#warnOfLevel() : { id: pass, receivedMs: this.clock.now() }
       this.#lastResponseTick = this.#tick
       this.#failure = undefined
+      // The leader may stop early, as at a `set` without a valid pass; the rest is sent again. A `set` that was sent as a delete
+      // resolves with false.
       for (const [at, each] of batch.entries()) {
         if (at >= results.length) notRun(each, at)
         else settle(each, each.op.op === request.ops[at]?.op ? (results[at] as CacheResult) : false)
@@ -142,6 +144,7 @@ export class CacheBatcher {
     } catch (error) {
       const [kind, { stopping }] = [retryClassOf(error), this.#deps.caller]
       this.#failure = error
+      // `unknown`: the batch may have been applied. Undefined: the error is permanent. Any other class is safe to retry.
       if (kind !== 'unknown') batch.forEach(notRun)
       if (kind === undefined || stopping?.aborted) for (const each of batch) fail(each, error)
       else await pause(this.clock, tickMs)

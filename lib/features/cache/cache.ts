@@ -39,6 +39,7 @@ interface Cohort {
 
 interface Load {
   readonly startedMs: number
+  /** Tracks the load function, to detect calls that it makes itself. */
   readonly loader: HandlerGroup
   /** Resolves with a function that gives a caller its own copy of the value. */
   readonly done: Promise<() => unknown>
@@ -84,6 +85,7 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, defaultLifetim
   const scope = `${name}/`
   const limitsOf = (call: string, o: CacheCall | undefined, own?: readonly string[]): CallLimits => {
     const { requestId, deadlineMs, signal } = headOf(call, o, own)
+    // Without an explicit deadline, a read is "hasty": it resolves as a miss as soon as the leader is unresponsive.
     return { requestId, deadlineMs, endMs: batcher.clock.now() + deadlineMs, isHasty: o?.deadlineMs === undefined, signal }
   }
   const send = <Op extends CacheOp>(op: Op, limits: CallLimits) => unlessAborted(batcher.send(op, limits), limits)
@@ -125,6 +127,7 @@ export function cacheOver<Value>(deps: BatcherDeps, name: string, defaultLifetim
       rejectGenerator(`${call}: load`, load)
       const cohort = shared.cohorts.get(key) ?? { waiting: 0 }
       if (cohort.waiting++ === 0) shared.cohorts.set(key, cohort)
+      // The result is the value's bytes on a hit, a ticket (a string) on a miss, or null if the cache is unavailable.
       const ticket = await send({ op: 'reserve', key }, limits).finally(() => {
         if (--cohort.waiting === 0) closeCohort(shared, key, cohort)
       })

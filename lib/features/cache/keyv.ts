@@ -80,6 +80,7 @@ export function keyvStore(cluster: Pick<Cluster, 'duties' | 'kv'>, options: Keyv
   const { durable, name = 'default', deadlineMs } = options
   const call = { deadlineMs }
   checkedName('keyvStore', name, partCharsMax)
+  /** Called only to validate `deadlineMs`. */
   headOf('keyvStore', call)
   const backend = durable
     ? durableBackend(cluster.kv, `keyv/${name}/`, call)

@@ -66,6 +66,7 @@ export class Coordinator {
     this.#locks = new OwnLocks(deps)
     this.#warnings = new OptionWarnings(deps.logger)
     setMaxListeners(0, this.#jobsFinished.signal)
+    // Attached to the public object under a symbol, so that `skein/queue` and `skein/cache` can use these leases.
     const holder: LeaseProvider = {
       deps,
       locks: this.#locks.losses,

@@ -18,7 +18,7 @@ export interface HolderDeps {
   readonly logger: Pick<Logger, 'warn'>
   /** See `ClientDeps.busy`. */
   readonly busy?: Set<object> | undefined
-  /** A client has no epoch. */
+  /** This process's node id, and its epoch, which rises with each start of the node. A client has no epoch. */
   self(): { readonly node: string; readonly epoch?: number }
   /** The id of the task that this process is, if any. */
   readonly task?: string | undefined

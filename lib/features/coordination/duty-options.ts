@@ -9,6 +9,10 @@ import type { CronOptions, LeaseOptions } from '../../protocol/contract/apps/lea
 import { claimNameMessage, isClaimName } from '../../protocol/contract/apps/leases.js'
 import type { LeaseTerms } from './lease-pool.js'
 
+/**
+ * The default duration of the lease under which a lock or singleton is held. With `mayExtend`, the leader lengthens it if the
+ * cluster's elections are slow.
+ */
 export const defaultTerms: LeaseTerms = { ttlMs: 10_000, mayExtend: true }
 /** Shorter, because a paused leader's lease starts to run out only after an election. */
 export const leaderTerms: LeaseTerms = { ttlMs: 5_000, mayExtend: true }

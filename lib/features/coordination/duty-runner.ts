@@ -131,6 +131,8 @@ export class DutyRunner {
     whenAborted(own.signal, () => signal.abort(own.signal.reason))
     this.#signal = signal
     const turn = { signal: signal.signal, fence: BigInt(fence), node: this.deps.self().node }
+    // The work may watch a lock's signal instead of its own, and return early. So locks that are lost from here on affect its
+    // outcome.
     const mark = this.#locks.mark()
     const afterReturn = (): WorkOutcome => {
       if (signal.isSeen || (this.#locks.hasAnySince(mark) && !claim.lease.isLive())) return 'interrupted'
@@ -285,6 +287,7 @@ export class DutyRunner {
 export function holdForWork(work: (turn: Turn) => unknown): DutyOffer['hold'] {
   return async (runner, claim, { fence }) => {
     const ended = deferred()
+    // `yielding` aborts when the leader asks for a handover to balance the load, or when the claim ends.
     whenAborted(claim.yielding, () => {
       claim.lost(runner.reason('moves to a peer with fewer duties'))
       ended.resolve()

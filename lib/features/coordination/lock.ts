@@ -69,6 +69,7 @@ export async function acquireLock(
       // If the cluster is unresponsive meanwhile, the lease's expiry ends the wait.
       const isPatient = claim.lease.isCrowded && waitMs === Number.POSITIVE_INFINITY
       if (isPatient) cancelTimer?.()
+      // With `ifFree`, the leader rejects the claim if the lock is held, instead of queueing it.
       const pending = claim.request({ name, kind: 'lock', ifFree: clock.now() >= endMs }, isPatient ? awaitResponse : undefined)
       await abortable(pending, givenUp.signal, label)
       setDeadline(

@@ -6,6 +6,7 @@ import { dutyProblems } from './leader/problems.js'
 
 /** The manager side of the leases under which apps hold locks, singletons and cron jobs. */
 export function coordinationManager(deps: FeatureDeps) {
+  // Holds the controller of the current term of leadership. Unless this manager leads, `get` throws and `peek` returns undefined.
   const leases = termSlot<LeaseController>(deps)
   return managerFeature({
     handlers: leaseHandlers({ ...deps, leaseController: leases.get }, deps.writer),

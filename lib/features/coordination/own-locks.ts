@@ -1,4 +1,7 @@
-/** The locks that one process holds or waits for, and their orderly end when the process stops. */
+/**
+ * The distributed locks that one process holds or waits for, and their orderly release when the process stops. A claim is the
+ * cluster's record of one lock request. It lasts no longer than the lease that the process keeps renewing.
+ */
 import { whenAborted } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import { settlesWithin } from '../../base/pause.js'
@@ -46,6 +49,8 @@ export class OwnLocks {
     const recordLoss = this.losses.granted()
     // A release aborts the signal too, and the lease may end later.
     let isLost = false
+    // The second callback runs once the app may have noticed the abort. The loss is then recorded, so that a job that returned
+    // early because of it does not count as a success.
     const own = new WorkSignal(
       () => claim.signal.aborted,
       () => isLost && recordLoss(claim.signal.reason),

@@ -152,6 +152,7 @@ class Renewer implements LeaseRenewal {
     const brokeMs = clock.now()
     const isInDoubt = (): boolean => this.isLive() && this.#renewedMs < brokeMs
     void this.#renew()
+    // Also renew through another manager, if there is one.
     const other = detour?.()
     if (other !== undefined) void this.#renew(other)
     // Also check now: the leader acts on one refusal, even if the firewall opens again a moment later.

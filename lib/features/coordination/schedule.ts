@@ -32,6 +32,8 @@ export function holdForSchedule(
   work: (turn: ScheduledTurn) => unknown,
 ): DutyOffer['hold'] {
   const { missed } = timetable
+  // The grant carries the job's history: `sinceMs` is when this schedule was first registered, `repeatMs` is the scheduled time
+  // of an interrupted run to repeat, and all times up to `settledMs` were started or skipped.
   return async (runner, claim, { sinceMs, repeatMs, settledMs }) => {
     const [{ clock }, { lease, ticket }] = [runner.deps, claim]
     /** Times up to here have been started or skipped. */
@@ -53,11 +55,13 @@ export function holdForSchedule(
       }
     }
     const start = async (forMs: number): Promise<boolean> => await run(await lease.call('runs.start', { ticket, forMs }), forMs)
+    // Starts a run that was requested manually with `duties.run`.
     const startRequested = async (): Promise<boolean> => {
       claim.isRunRequested = false
       const taken = await lease.call('runs.take', { ticket })
       return taken !== null && (await run(taken.fence, taken.forMs))
     }
+    // `fence` is the run's fencing token, or null if the cluster did not start the run for the scheduled time `forMs`.
     const run = async (fence: number | null, forMs: number): Promise<boolean> => {
       if (fence === null || claim.signal.aborted) return false
       const running = new AbortController()
@@ -82,6 +86,7 @@ export function holdForSchedule(
     }
 
     if (repeatMs !== undefined) await start(repeatMs)
+    // `yielding` aborts when the job should move to another process, or the turn is lost.
     while (!claim.yielding.aborted) {
       const nowMs = lease.wallMs()
       const dueMs = latestTime(timetable, missed === 'skip' ? Math.max(doneMs, nowMs - lateMsMax) : doneMs, nowMs)

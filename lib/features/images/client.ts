@@ -92,6 +92,7 @@ async function buildImage(calls: ClientCalls, spec: BuildSpec, o: BuildOptions =
       node: queried,
       registries,
       settings: { ...settings, dockerfile } as MethodParams<'builds.start'>['settings'],
+      // If the cluster's feature level allows it, ask for the image to be kept in the built-in registry.
       ...(level >= blobsLevel && { store: true }),
     },
     step,
@@ -103,6 +104,7 @@ async function buildImage(calls: ClientCalls, spec: BuildSpec, o: BuildOptions =
       if (!isRunning) break
       offset += data.length
     }
+    // An empty piece marks the end of the context.
     await call('builds.feed', { ...build, offset, data: new Uint8Array() }, step)
     for (let from = 0; ; ) {
       const { lines, next, end } = await call('builds.read', { ...build, from }, step)

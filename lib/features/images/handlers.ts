@@ -38,6 +38,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter
     build: scopeOf(scopedIn(store.view(), namespace)) + params.build,
   })
   return {
+    // Resolves the spec's tag to an exact image. With `held`, the image that the engines already have is used.
     'images.pin': async ({ spec, explain, held }, context) => {
       if (held) return await findLocalPin(deps, newServiceSpec(spec), context)
       const { spec: pinned, warning } = await findImagePin(deps, newServiceSpec(spec), context)
@@ -45,6 +46,8 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter
       const warnings = explain ? [warning ?? [], (await imageVolumeWarning(engines, pinned, owner)) ?? []].flat() : []
       return { ...pinned, ...(warnings.length > 0 && { warnings }) }
     },
+    // The node `ref` gets the credentials of the namespace `tenant` only if a task with this image is starting there, or is about
+    // to move there.
     'images.credentials': async ({ ref, image, tenant }) => {
       const coming = slotsComingTo(store.view(), ref).map(
         ({ service, specVersion }) => store.view().spec(service, specVersion)?.task,
@@ -53,6 +56,7 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter
       if (tasksAwaiting(store.view(), ref, image, tenant).length === 0 && !isComing) return null
       return credentialsFor(deps, parseImage(image).registry, tenant) ?? null
     },
+    // Shows the progress of a pull (`words`) in the status of the tasks that wait for it.
     'images.progress': async ({ ref, image, words, tenant }, context) => {
       const tasks = tasksAwaiting(store.view(), ref, image, tenant).map(({ handle }) => handle)
       const status = taskStatus({ code: 'pulling-image', detail: `${image.split('@')[0]}: ${words}` })
@@ -74,6 +78,8 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: CommandWriter
       const build = idFrom(requestId)
       const last = lastBuild(store.view(), namespace, settings.image)
       const isStored = mayStore && !push && nodeLevelOf(node) >= blobsLevel
+      // `store` keeps the result in the built-in registry. `helped` lists the registries for which the node may use its
+      // credential helpers.
       const order = {
         build: scopeOf(owner) + build,
         settings,

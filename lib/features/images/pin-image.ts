@@ -64,6 +64,8 @@ export async function findImagePin(
   const { image } = task
   if (image === undefined) return { spec }
   const driver = driverOf(task)
+  // What the task's driver declares: it runs `images`, can use the built-in registry (`store`), or runs tasks on a `remote`
+  // system.
   const abilities = abilitiesOf(driver, declarationsIn(store.view().nodes()))
   // If the driver declares no abilities, its image need not be in a registry.
   if (!abilities.images || abilities.isAssumed) return { spec }
@@ -96,6 +98,7 @@ export async function findImagePin(
     ),
   )
   const currentTask = store.view().serviceByName(spec.name, namespace)?.spec.task
+  // An image that was created after the last deploy counts as a local build, even if its engine reports a digest.
   const rebuilt = known === undefined ? [] : rebuiltDigests(nodeImages, known)
   const usable = suitable.length > 0 ? nodeImages : withoutStandIns(image, nodeImages, currentTask)
   const pin = choosePin(image, response, withoutDigests(usable, rebuilt), currentTask, known?.digest)

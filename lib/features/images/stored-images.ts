@@ -42,6 +42,8 @@ export function storedImageHandlers(
       const locateBlob = async () => blobLocationFor(store.view(), config, deps.node, deps.openSecret)
       const info = readImageConfig(await buffer(fetchBlob(deps, locateBlob, signal)))
       const isMoved = store.view().imageTag(name, namespace)?.digest !== digest
+      // The writes of a deploy that a later one has overtaken are rejected ("fenced"). One that leaves the tag unchanged is
+      // exempt.
       await submit(
         [{ op: 'image.tag', ...inNamespace(namespace), name, digest, ...info, isBuilt }],
         isMoved ? context : withoutDeployFence(context),
@@ -65,6 +67,7 @@ export function storedImageHandlers(
         }
         await submit([{ op: 'image.untag', ...inNamespace(context.namespace), name }], context)
       }),
+    // Relays one part of a built layer from the building node into its upload. Resolves with the next offset, or null when done.
     'builds.send': async ({ node, build, digest, offset, length }, { namespace, deadlineMs, signal }) => {
       const part = { build: scopeOf(scopedIn(store.view(), namespace)) + build, digest, offset, length }
       const data = length === 0 ? new Uint8Array() : await engines.call(node, 'readBuilt', part, deadlineMs, signal)

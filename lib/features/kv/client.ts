@@ -79,6 +79,7 @@ export function kvOver(
   }
   const put = async (name: string, ...[key, value, o]: Parameters<KV['put']>): Promise<Version> => {
     const head = headOf(name, o, putOptions, nextPutId)
+    // Warns if the caller passed a number in place of the options object.
     warnings.bareNumber(name, o, 'ttlMs')
     const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
     const params = readParams('kv.put', { key, value: copyBytes(value), ...conditionOf(o) }, name)

@@ -1,4 +1,7 @@
-/** Reports the loss of a process's ephemeral keys. They share one lease, so they are all lost together. */
+/**
+ * Reports the loss of a process's ephemeral `kv` keys. They last only while the process keeps renewing its lease with the leader.
+ * They share that lease, so they are all lost together.
+ */
 import { isSkeinError, messageOf, type SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'

@@ -14,6 +14,7 @@ import type { MethodParams } from '../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../protocol/contract/fingerprint.js'
 import { rejectionOf, type Store } from '../../protocol/store/store.js'
 
+/** `[requestId, key, value]`. */
 type Put = MethodParams<'kv.puts'>['puts'][number]
 type Settled = PromiseSettledResult<number>
 
@@ -39,6 +40,7 @@ async function submitRun(
   { puts, ...first }: NonNullable<ReturnType<typeof runAt<Put>>>,
   context: CallContext,
 ): Promise<readonly Settled[]> {
+  // A fingerprint is a hash of a call, by which the store detects a request id that is reused for a different call.
   const run = {
     ...first,
     by: submissionOf(context).by,

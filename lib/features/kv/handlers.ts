@@ -90,6 +90,10 @@ function asPutIfOne({ writes }: Transaction, context: CallContext): CallContext 
   return { ...context, fingerprints: [...ofPut, ...(context.fingerprints ?? [])] }
 }
 
+/**
+ * The matching keys in the caller's namespace or, with `seesAll`, in every namespace, `default` first. `after` and `afterIn` are
+ * the last key of the previous page and its namespace. `start` is an inclusive lower bound.
+ */
 function* visibleKeys(
   view: StoreView,
   visibility: Visibility,

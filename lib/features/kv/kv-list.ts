@@ -15,6 +15,7 @@ export function keyList(
   fetchPage: (params: MethodParams<'kv.list'>, head: CallHead) => Promise<Page>,
 ): KeyList {
   const head = () => headOf('kv.list', o, ['limit', 'start', 'after'])
+  /** Validate the options now, before any page is read. */
   head()
   const { limit = Number.POSITIVE_INFINITY, start, after } = o ?? {}
   if (!(Number.isSafeInteger(limit) && limit >= 0) && limit !== Number.POSITIVE_INFINITY)

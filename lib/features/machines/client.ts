@@ -34,6 +34,7 @@ export function machinesClient(deps: MachineHandleDeps & { readonly logger: Logg
         own?.add(keyOf(deps, name), checked)
       }
       const copy = own?.running(keyOf(deps, name))
+      // On a manager, wait until the local replica has applied every stored command.
       await copy?.at(copy.lastIndex, () => undefined, head)
       return handleOf(deps, name, codec) as Replicated<C, R, Q, A>
     },

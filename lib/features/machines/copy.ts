@@ -226,6 +226,10 @@ export class MachineCopy {
     this.#isAwake = false
   }
 
+  /**
+   * `restore` the checkpoint, `apply` the tail, `rest` when up to date, `wait` for a checkpoint from the older code that applied
+   * the tail, or `halt` because the replica has failed, is outdated or was removed.
+   */
   #nextStep(source: MachineSource): MachineCopyStep {
     const { machines, version } = source.view()
     const state = { position: this.#position, failed: this.#failed, version: this.version, mayAdopt: this.#mayAdopt }
@@ -306,6 +310,7 @@ export class MachineCopy {
       const { results, isUnread } = await restoreSnapshot(this.machine, pieces, this.#clock, checkpoint.version)
       const unread = isUnread ? machineFailed(this.name, 'restore', unreadSnapshot) : undefined
       if (unread !== undefined) this.#log('unread', unread)
+      // `record.id` is the log index at which the machine was created, so a later checkpoint includes commands.
       this.#missingState = checkpoint.index > record.id ? unread : undefined
       this.#results = results
       this.#digests = new MachineDigests(checkpoint.index)

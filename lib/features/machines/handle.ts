@@ -41,6 +41,9 @@ export function handleOf(deps: MachineHandleDeps, name: string, codec: Codec<unk
       const left = countdown(clock, head)
       const version = versionOf(codec)
       const params = { name, command: encodedCommand(name, codec, command), ...(version !== undefined && { version }) }
+      // The answer is a `value`, an exception (`threw`), a result that cannot be serialised (`local`), or `missing` if the
+      // serving replica has no result. `words` is the error message. Only a local result has `own`, the app's original value or
+      // exception.
       const { index, answer } = await caller.call('machines.propose', params, head).catch((error: unknown) => {
         const isUnknown = isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') && error.detail.option === 'version'
         throw isUnknown ? versionUnknown(name, error) : error
@@ -95,6 +98,8 @@ async function read<T>(deps: MachineHandleDeps, name: string, look: () => T, o: 
     const message = `machine ${name}: read needs a manager's own replica, and ${reason}; use query(message), which the machine's query method answers`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'machine', reason: 'unsupported' })
   }
+  // `at(index, look)` calls `look` once the replica has applied that log index. `confirm` waits until this manager has every
+  // committed write.
   if (consistency === 'stale') return await copy.at(0, look, left())
   await replica.confirm(left())
   return await copy.at(copy.lastIndex, look, left())

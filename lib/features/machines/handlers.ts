@@ -1,4 +1,8 @@
-/** The RPC methods of an app's state machines. */
+/**
+ * The leader's RPC handlers for an app's replicated state machines. The router passes commands and queries to a manager with a
+ * working replica. A machine is stored as a checkpoint (snapshot) and a tail of later commands. A digest is a checksum of
+ * results, by which replicas detect divergence.
+ */
 
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import type { CommandWriter } from '../../control/manager/api/writer.js'

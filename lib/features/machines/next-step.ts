@@ -44,6 +44,7 @@ export function nextStep(state: MachineCopyState, record: MachineRecord | undefi
   }
   if (failed !== undefined) return { type: 'halt', reason: 'failed' }
   if (position !== undefined && !isSameMachine) return { type: 'halt', reason: 'removed' }
+  // A machine's id is the log index at which it was created.
   const index = position?.index ?? record?.id ?? 0
   if (record === undefined || index >= record.lastIndex) return { type: 'rest', index }
   const mayReplay = (record.version ?? 0) === own || (record.version === undefined && mayAdopt === true)

@@ -55,7 +55,7 @@ export class OwnMachines {
   readonly #entries = new Map<string, Entry>()
   /** Keyed by the machine's name without its namespace. */
   readonly #makers = new Map<string, MachineMaker>()
-  /** Calls that wait until a machine is named, or until a manager is attached. */
+  /** Calls that wait until a machine is named, or until a manager is attached. All wait at the dummy index 0. */
   readonly #changes: Waiters
   #attached: ManagerAccess | undefined
   #isHurrying = false
@@ -205,6 +205,7 @@ export class OwnMachines {
     setMaxListeners(0, ended)
     inUse.add(machine)
     ended.addEventListener('abort', () => inUse.delete(machine), { once: true })
+    // Called only to record the current ids of the machine and its namespace.
     this.#isObsolete(entry)
     entry.copy.follow({ ...replica, view: () => replica.store.view(), ended })
   }

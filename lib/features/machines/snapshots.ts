@@ -74,6 +74,7 @@ export async function restoreSnapshot(
   const outcome = await restoreFrom(withYields(chunks, clock), (all) =>
     machine.restore(all, version === undefined ? {} : { version }),
   )
+  // `isUnread`: the app's `restore` returned without reading all the chunks.
   return { results, isUnread: outcome === 'unread' }
 }
 

@@ -48,6 +48,7 @@ export function namespaceHandlers(
       // If the name is taken, nothing is adopted: the command will be rejected, or is a retry.
       const adopted = adopt === undefined || view().namespace(name) !== undefined ? [] : adoptOps(view(), responses, name, adopt)
       await submit([create, ...adopted], context)
+      // Tell the caller about volumes that an earlier namespace of this name has left on the nodes.
       const earlier = earlierData(view(), responses).get(name)
       const isUndecided =
         settings.blockMetadata === undefined && engines.nodes().length > 0 && levelOf(view().cluster) >= blockMetadataLevel
@@ -84,6 +85,7 @@ export function namespaceHandlers(
     'namespaces.remove': async ({ name }, context) => {
       rejectDefaultNamespace(name, 'removed')
       return await once(context, async () => {
+        // The store rejects a namespace that still has resources. Only the engines know the volumes of which it has no record.
         if (Object.values(contentsOf(view(), name)).every((names) => names.length === 0)) await rejectUnboundVolumes(deps, name)
         return await submit([{ op: 'namespace.remove', name }], context)
       })

@@ -6,7 +6,11 @@ import { purgeProblems } from './problems.js'
 import { PurgeController } from './purge-controller.js'
 import { purgeHandlers } from './purge-handlers.js'
 
-/** Creates, removes and purges namespaces. The core enforces their limits. */
+/**
+ * Registers with a manager the handlers that create, update and remove namespaces (each team's part of the cluster), and the
+ * leader's controller for purges. A purge deletes a namespace with everything in it. Quotas and isolation are enforced by the
+ * core.
+ */
 export function namespacesManager(deps: FeatureDeps) {
   const { store, writer } = deps
   return managerFeature({

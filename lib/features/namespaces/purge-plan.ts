@@ -31,6 +31,7 @@ type Step = (view: StoreView, namespace: string, wallMs: number) => readonly Op[
  */
 const handlingByKind: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
   service: (view, namespace) => first(view.servicesIn(namespace)).map(({ id }) => ({ op: 'service.retire', id })),
+  /** Moves, restores and snapshots of volumes. */
   transfer: (view, namespace) =>
     first([...view.transfers()].filter((each) => each.namespace === namespace)).map((each) =>
       isActive(each)
@@ -64,6 +65,7 @@ const handlingByKind: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = 
   // Each of these removals searches all services.
   secret: (view, namespace) => first(view.secretsIn(namespace), 20).map(({ id }) => ({ op: 'secret.remove', id })),
   config: (view, namespace) => first(view.configsIn(namespace), 20).map(({ id }) => ({ op: 'config.remove', id })),
+  /** Volume snapshots, and other copies of data that no task uses. */
   spare: (view, namespace) =>
     first([...view.dataCopies()].filter((each) => each.namespace === namespace && !each.isDropped && !isInUse(view, each))).map(
       ({ id, kind }) => ({ op: 'spare.drop', id, kind }),

@@ -37,6 +37,7 @@ export function problemsClient(deps: ClientDeps): Pick<Cluster, 'problems' | 'we
         asOf = list.asOf
         return list
       } catch (error) {
+        // `caller.stopping` aborts when this peer or client stops, which says nothing about the managers.
         if (!isOneOf(error, noResponseCodes) || caller.stopping?.aborted) throw error
         unreachableSince ??= requestedAt
         return { items: [unreachable(error, unreachableSince)], omitted: 0, stale: true, ...(asOf && { asOf }) }

@@ -45,6 +45,7 @@ export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Han
     },
     'webhook.get': async () => present(),
     'webhook.set': async (spec, context) => {
+      // `receiver` identifies the recipient of earlier alerts. It stays the same while the URL does.
       const receiver = (monitor.spec()?.url === spec.url && store.view().webhook()?.receiver) || idFrom(context.requestId)
       await submit([{ op: 'webhook.set', receiver, sealed: deps.sealSecret(webhookId, toBytes(JSON.stringify(spec))) }], context)
       return present() ?? Promise.reject(noWebhook())
@@ -57,6 +58,7 @@ export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Han
       const message = `the webhook's test failed: ${failure}; check the URL, and that the managers reach it`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'webhook', reason: 'webhook-failed' })
     },
+    // Tells another manager whether this one has sent, or could send, the alert about a lost quorum.
     'webhook.alarm': () => monitor.alarm(),
   }
 }

@@ -9,6 +9,11 @@ import { inNamespace } from '../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../model/tenants/namespace-flag.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
 
+/**
+ * A problem with its start time. `scope` is its namespace, and is absent for the cluster itself. `causes` holds the ids of
+ * problems that explain it, and `asEffect` is its text within their entry. With `isOnlyCause`, it is listed only if it explains
+ * another. `unknown` says why it may be over. With `isLive`, it is observed directly, and so is certain even without a leader.
+ */
 export type DatedProblem = FoundProblem & { readonly sinceMs: number }
 
 /** What a caller may see. Everybody sees the loss of the quorum, because it makes every response stale. */

@@ -39,6 +39,7 @@ export class ListenerWatch {
   of(service: string): ListeningState {
     const result = this.#results.get(service) ?? { state: 'unknown', atMs: 0 }
     const last = this.#deps.usage.lastRequests(service)
+    // A request succeeded after the last failure, or in the same report as it (`isMixed`).
     const isServed = last !== undefined && (last.servedSince > 0 || last.isMixed) && last.atMs > result.atMs
     return isServed ? { state: 'accepted', atMs: last.atMs } : result
   }
@@ -91,6 +92,7 @@ export class ListenerWatch {
  */
 export function isWatched(view: StoreView, service: Service | undefined): boolean {
   if (service === undefined || service.spec.update?.skipPortCheck || service.spec.autoscale?.min === 0) return false
+  // The current version has run for its whole monitoring time, or an earlier version is recorded as good.
   const wasGood = isProven(service) || (service.kept ?? []).some(({ verdict }) => verdict === 'good')
   return wasGood && portsToProbe(view.spec(service.id, service.specVersion)).length > 0
 }

@@ -17,6 +17,7 @@ export function problemsManager(deps: CollectorDeps & { readonly fetchPeerReport
   return managerFeature({
     handlers: { ...problemHandlers(deps, monitor), ...reportHandlers(deps, deps.fetchPeerReport) },
     problems: coreProblems,
+    // For the core: a test for unresponsive nodes while no leader can record their state, and a lookup of open problems.
     offers: {
       unrecordedSilence: () => collector.unrecordedSilence(),
       openProblem: (id: string) => collector.collect().find((each) => each.id === id),

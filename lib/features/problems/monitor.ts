@@ -71,7 +71,10 @@ export class ProblemMonitor {
     return await (await this.#openReporter())?.test()
   }
 
-  /** This manager's state regarding the webhook message about a lost quorum. The other managers ask for it. */
+  /**
+   * This manager's state regarding the webhook alert about a lost quorum, for which the other managers ask. It has sent that
+   * alert (`raised`), still has a leader (`led`), could send it (`ready`), or has no webhook (`none`).
+   */
   async alarm(): Promise<AlarmState> {
     const reporter = await this.#openReporter()
     if (reporter?.hasRaisedAlarm) return 'raised'
@@ -95,6 +98,7 @@ export class ProblemMonitor {
         if (leading()) this.#checkHostAgain()
         if (leading()) void this.collector.listeners.step(new Set(this.collector.seenIds()))
         else this.collector.listeners.forget()
+        // A rehearsal (a test restore) sends no alerts.
         const reporter = isRehearsal(store.view()) ? undefined : await this.#openReporter()
         if (reporter !== undefined) await reporter.step()
         else if (leading()) this.collector.collect()

@@ -84,12 +84,16 @@ export const coreProblems = {
   },
 }
 
-/** The kind is `host`, which clients of earlier releases know. */
+/** Reports a second cluster that this manager has detected. The kind is `host`, which clients of earlier releases know. */
 function findDuplicates({ duplicates = [], self }: ProblemContext): readonly FoundProblem[] {
   if (duplicates.length === 0) return []
   return [{ id: 'duplicate', kind: 'host', severity: 'critical', ...describeDuplicates(duplicates), node: self, isLive: true }]
 }
 
+/**
+ * Reports each node id that two machines use. `isLive` marks a problem that this manager observes directly, even without a
+ * quorum.
+ */
 function* findClones({ view, rivals = [] }: ProblemContext): Generator<FoundProblem> {
   for (const { node, holder, refused } of rivals) {
     const name = view.node(node)?.name

@@ -40,6 +40,7 @@ export function crashLoopProblem({ view, nowMs }: ProblemContext, service: Servi
     scope: namespaceOf(service),
     service: id,
     sinceMs: first.observedAtMs,
+    // If the service also lacks tasks, this is shown as a part of that problem, with the text `asEffect`.
     causes: [tasksProblemId(id)],
     asEffect: count,
     ...crashOf(last),

@@ -1,6 +1,11 @@
 /**
  * Finds the problems (built-in alerts in `skein status`) of the quorum, of nodes and of their hosts, as one manager sees them.
  * The `endOf` functions decide whether a problem that is no longer detected has really recovered. Pure.
+ *
+ * A problem is listed after `graceMs`, and is merged into any listed problem among its `causes`. With `isOnlyCause`, it is listed
+ * only if it explains another. `isLive` means that it is observed directly, and so is certain even without a quorum. A silent
+ * node does not respond to this manager, whatever its record says. A retired node is a worker that is down, and drained or
+ * ephemeral.
  */
 
 import { type FoundProblem, joinNonEmpty, nodeProblemId, type ProblemContext } from '../../control/manager/problem-context.js'
@@ -184,6 +189,7 @@ export function* findHosts(context: ProblemContext, nodeProblems: ReadonlyMap<st
       if (check === 'log' && isLagging(load)) continue
       const measure: HostMeasure = hostMeasures[check]
       const value = load && measure.value(load, context.wallMs)
+      // Each metric has two thresholds: `watch` for a warning, and `stop` for a critical problem.
       if (load === undefined || value === undefined || !reachesThreshold(measure, value, 'watch')) continue
       yield {
         ...about(check),
@@ -292,6 +298,7 @@ export function findReleases({ view }: ProblemContext): readonly FoundProblem[] 
     ]
   }
   const level = findLevel(view.cluster, view.nodes())
+  // An operator may hold the feature level (the set of features in use), so that a downgrade stays possible.
   if (level.type !== 'stay' || !level.because.some(({ why }) => why === 'held')) return []
   const remedy = 'run skein level release, once you no longer need to downgrade'
   return [{ ...common, title: `Feature level ${level.level} is held`, detail: 'newer features are unavailable', remedy }]

@@ -127,6 +127,8 @@ export function notListeningProblem({ listeningOf }: ProblemContext, presented: 
 export function endOfListener(context: ProblemContext, id: string, sinceMs: number): ProblemOutcome {
   return serviceOutcome(context, id, (_, service) => {
     const { state, atMs } = context.listeningOf(id)
+    // Recovered if a connection was accepted after the problem began. The times are on different clocks, so their ages are
+    // compared.
     if (state === 'accepted' && context.wallMs - atMs <= context.nowMs - sinceMs) return recovered
     if (!isWatched(context.view, service)) return closedBecause('its ports are no longer checked')
     return unknownBecause('no task has accepted a connection since', `tasks/${id}`)

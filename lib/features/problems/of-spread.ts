@@ -20,6 +20,7 @@ export function* findLostSpread({ view, nowMs }: ProblemContext): Generator<Foun
     if (count < 2 || node === undefined || spec === undefined || rebalanceBlocker(view, service, spec) !== undefined) continue
     // Skip a service with no task history on another node: the cluster has merely grown, and no redundancy was lost.
     if (![...view.tasksOfService(service.id)].some((task) => task.node !== undefined && task.node !== nodeId)) continue
+    // Count the tasks that a rebalance could move, without planning any move.
     if (mover.movesFor(service, spec, { most: 0 }).count === 0) continue
     yield {
       id: `spread/${service.id}`,

@@ -54,6 +54,9 @@ export function tasksProblem(
 ): FoundProblem | undefined {
   const { view, nowMs } = context
   const { desired, name } = presented
+  // The kinds of slot problem, most informative first: `exhausted` (no more restarts), `failing`, `data` (waits for its volume),
+  // `unhealthy`, `looping` (runs now, but keeps crashing), `pending`, `node` (its node is the cause) and `starting`. `finished`
+  // counts the slots that have ended on purpose.
   const { slotProblems, finished } = slotProblemsOf(context, service, slotsMax, (node) => nodes.has(node))
   const isJob = presented.job !== undefined
   const away = awayTasks(context, service, nodes)
@@ -61,7 +64,10 @@ export function tasksProblem(
   const unready = Math.max(notReady, slotProblems.filter(({ kind }) => kind === 'unhealthy').length)
   const running = sum(view.runningOfService(service.id).values()) - away.count
   const isShort = isJob || running + finished < desired
+  // No task can be serving, even if those on unresponsive nodes still run.
   const isDown = !isJob && desired > finished && running + away.mayServe <= notReady
+  // Whether a slot's problem is worth reporting. `isOnTrial`: a crash loop may be over, but its task has not run long enough to
+  // be sure.
   const counts = ({ kind, sinceMs = nowMs, task, isOnTrial }: SlotProblem): boolean => {
     if (isOnTrial) return away.count === 0
     if (kind === 'unhealthy' || kind === 'looping') return true
@@ -83,6 +89,7 @@ export function tasksProblem(
       ? `${subject} keeps crashing`
       : `${subject} ${isAway && context.leaderlessSinceMs !== undefined ? 'is known to run' : 'runs'} ${running} of ${pluralize(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${presented.ready === undefined ? 'healthy' : 'ready'}`}`
   const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(context, name, worst)
+  // The ids of other problems that keep this task from starting.
   const holds = worst === undefined ? [] : holdProblemIds(context, worst.task)
   const isLoopOfAll = slotProblems.filter(({ kind }) => kind === 'looping').length >= running
   const failsClients = isDown && !isFirstStart(service, worst, nowMs)
@@ -96,6 +103,7 @@ export function tasksProblem(
     scope: namespaceOf(service),
     service: service.id,
     sinceMs: worst === undefined ? nodes.get(causes[0] ?? '')?.sinceMs : worst.sinceMs,
+    // After repeated crashes, a recovery counts only once the problem has been absent this long.
     relapseMs: isJob ? 0 : (worst?.relapseMs ?? 0),
     ...(worst?.isOnTrial && { unknown: 'it has not run for long enough yet' }),
     ...(holds.length > 0 && { causes: holds }),

@@ -19,6 +19,7 @@ import { ingressPortNamesOf } from './of-ports.js'
 
 /** Fewer errors are ignored: every site has some, and losing a task fails the requests that it was serving. */
 const errorsMin = 3
+/** The error rates at which a problem is reported. `ofFew` applies to a service with little traffic. */
 const shareOfErrors = { warning: 0.05, critical: 0.5, ofFew: 0.25 } as const
 /** After this long without a request, earlier errors no longer reflect the current state. */
 const idleMs = 60_000
@@ -73,6 +74,8 @@ function recentErrors({ requestsOf }: ProblemContext, id: string) {
  * arrive.
  */
 function lastErrors({ lastRequestsOf, wallMs }: ProblemContext, presented: PublicService) {
+  // `failed` and `served` count the latest series of failures and the successes between them. `servedSince` counts the successes
+  // after it. With `isMixed`, successes came in the same report as the last failure, so their order is unknown.
   const last = lastRequestsOf(presented.id)
   if (last === undefined || Math.round(last.failed) < errorsMin || Math.round(last.servedSince) > 0) return undefined
   const [requests, errors, agoMs] = [last.failed + last.served, last.failed, wallMs - last.atMs]

@@ -49,6 +49,7 @@ export class OpenProblems {
     const notices = new Map(Array.from(context.view.notices(), (notice) => [notice.id, notice]))
     for (const [id, notice] of notices) if (!this.#open.has(id) && !this.#ends.has(id)) this.#inherit(context, notice)
     const cited = new Set(found.flatMap(({ causes = [] }) => causes))
+    // A problem with `isOnlyCause` counts only while it explains another. One that is already open gets no new grace period.
     const relevant = found
       .filter(({ id, isOnlyCause }) => !isOnlyCause || cited.has(id))
       .map((each) => (this.#open.has(each.id) ? { ...each, graceMs: 0 } : each))
@@ -103,6 +104,7 @@ function outcomeFor(
   const outcome = endings[topic as ProblemTopic](context, subject, problem.sinceMs)
   if (outcome.is === 'unknown' && absentMs >= unknownMsMax)
     return closedBecause(`nothing has been known for a day: ${outcome.why}`)
+  // A problem that comes and goes must stay away for `relapseMs` before it counts as recovered.
   return outcome.is === 'recovered' && absentMs < (problem.relapseMs ?? 0)
     ? unknownBecause('it has not run for long enough yet')
     : outcome

@@ -77,6 +77,7 @@ export function slotProblemsOf(
   }
 }
 
+/** Returns `finished` for a slot that has ended on purpose, and undefined for one with nothing to report. */
 function classifySlot(
   { view, nowMs }: ProblemContext,
   service: Service,
@@ -90,7 +91,9 @@ function classifySlot(
   const task = live.find(({ observed }) => observed === 'running') ?? live.at(-1) ?? tasks.at(-1)
   if (task === undefined || task.desired === 'remove' || isSuspended(view, task)) return undefined
   const isLive = live.length > 0
+  // A task's generation numbers the attempts of its slot.
   const earlier = tasks.filter(({ generation }) => generation < task.generation || (!isLive && generation === task.generation))
+  // The latest unbroken series of crashes. A crash of an outdated version ends it.
   const crashes = earlier.slice(
     earlier.findLastIndex(
       (each) => !hasCrashed(each, service) || (each.specVersion !== task.specVersion && !isCurrent(view, each)),
@@ -116,6 +119,7 @@ function classifySlot(
   const node = [task.node, earlier.at(-1)?.node, ...owners].find((each) => each !== undefined && hasProblem(each))
   if (node !== undefined) return { kind: 'node', task, node, sinceMs }
   if (waitsForData(task)) return { kind: 'data', task, sinceMs }
+  // The desired state `ready` means that the replacement is waiting for its restart.
   if (first !== undefined && last !== undefined && (task.observed !== 'pending' || task.desired === 'ready'))
     return { kind: 'failing', task: last, sinceMs: first.observedAtMs, relapseMs }
   // A task that completes and is restarted repeats on purpose.

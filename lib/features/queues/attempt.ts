@@ -26,6 +26,10 @@ import type { Stopwatch } from './stopwatches.js'
 import { attemptChannel, traced } from './tracing.js'
 import type { Job } from './types.js'
 
+/**
+ * `outcome` is `completed`, `failed`, `final` (no retry) or `timeout`. `released` and `unstarted` hand the job back without
+ * counting a failure.
+ */
 export type AttemptOutcome = Omit<MethodParams<'queues.exchange'>['ends'][number], 'id' | 'turn'>
 
 export interface AttemptDeps {
@@ -170,6 +174,8 @@ export class JobAttempt {
   /** Never rejects. */
   async #run(): Promise<void> {
     const [{ handler, starter, locks, queue, namespace }, [id, data, attempt, group, timeoutMs]] = [this.#deps, this.taken]
+    // The handler may watch a lock's signal instead of its own, and return early. So locks that are lost from here on affect the
+    // outcome.
     const mark = locks.mark()
     this.#stopwatch = starter.stopwatches.begin(timeoutMs)
     if (timeoutMs > 0) this.#timeOutAfter(timeoutMs)
@@ -205,6 +211,7 @@ export class JobAttempt {
     }
   }
 
+  /** True if there was no abort, or only the loss of the lease, which the handler has not noticed. */
   #maySucceed(): boolean {
     return this.#aborted === undefined || (this.#aborted.cause === 'lease' && !this.#signal?.isSeen)
   }
@@ -303,6 +310,7 @@ export class JobAttempt {
 
   #failure(thrown: unknown): AttemptOutcome {
     this.#thrown = thrown
+    // A leader that sends no `failuresLeft` is too old to store stacks.
     const stack = this.taken[5] === undefined ? '' : stackText(thrown)
     return { outcome: isFinal(thrown) ? 'final' : 'failed', error: errorText(thrown), ...(stack && { stack }) }
   }

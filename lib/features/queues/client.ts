@@ -12,7 +12,7 @@ import { invalidOption, rejectUnknownOptions } from '../../protocol/contract/cal
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { MethodParams } from '../../protocol/contract/control.js'
 
-/** The default timeout of `retry` and `purge`. A million jobs take a thousand commands. */
+/** The default timeout of `retry` and `purge`. They handle a thousand jobs per Raft command, and a queue may have a million. */
 const bulkDeadlineMs = 300_000
 
 export function queuesClient({ call }: ClientCalls): Pick<Cluster, 'queues'> {

@@ -1,4 +1,7 @@
-/** Chooses the lease under which a worker takes its next jobs. A handler that blocks the event loop needs a longer one. Pure. */
+/**
+ * Chooses the duration of the lease under which a queue worker takes its next jobs. The worker loses those jobs unless it renews
+ * the lease in time, so a handler that blocks the event loop needs a longer one. Pure.
+ */
 import { longerLeaseMs } from '../../model/apps/lease.js'
 import type { LeaseTerms } from '../coordination/lease-pool.js'
 
@@ -29,6 +32,7 @@ export class LeaseSelector {
   /** @param hasThread A thread renews the lease, whatever the handlers do. */
   constructor(own: LeaseTerms, { hasThread }: { readonly hasThread: boolean }) {
     this.#own = own
+    // `mayExtend` is true if the duration is the default, and not the app's own choice.
     this.#mayBlock = own.mayExtend && !hasThread
   }
 

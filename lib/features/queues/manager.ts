@@ -10,6 +10,7 @@ import { scheduleHandlers } from './schedules/handlers.js'
 
 /** The manager side of job queues and their schedules. `handover` passes recent job events on to the next leader. */
 export function queuesManager(deps: FeatureDeps & Pick<QueueControllerDeps, 'leaseLeftMs'>) {
+  // Holds the controller of the current term of leadership. Unless this manager leads, `get` throws and `peek` returns undefined.
   const queues = termSlot<QueueController>(deps)
   const handover = new BacklogHandover(
     deps,

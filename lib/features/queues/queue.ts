@@ -115,6 +115,7 @@ export function createQueue<Data = unknown, Result = unknown>(
     if (bytes > transactionBytesMax) throw tooLarge(label, 'bytes', bytes, transactionBytesMax, hint)
     const isAlone = keys !== undefined || o?.requestId !== undefined
     const onWarning = o?.onWarning
+    // For each job, `news` has true if it was added, or else the state of the job that already has its id (false if unknown).
     const { news, version } = await adder.add({ jobs, replaces, keys, head, isAlone, items: jobs.length + weight.items, bytes })
     return jobs.map(([id], at): AddedJob<Result> => {
       const [state, added] = [news[at], { id, isNew: news[at] === true, result: (o?: ResultOptions) => result(id, version, o) }]

@@ -64,7 +64,8 @@ export class WorkerSession {
   readonly #done = deferred()
   readonly #unlisten: () => void
   /**
-   * The leader's notices of cancelled or replaced jobs, by job id. A notice can arrive before the response that delivers its job.
+   * The leader's notices of cancelled or replaced jobs, by job id. Each is `[id, turn, 'cancelled' | 'replaced']`. A notice can
+   * arrive before the response that delivers its job.
    */
   #revoked: ReadonlyMap<string, Revocation> | undefined
   #exchangeCount = 0
@@ -213,6 +214,7 @@ export class WorkerSession {
     const attempt = new JobAttempt(this.#deps, job, turn, this.lease, this.#sender, this.#onAttemptEnded)
     this.#running.add(attempt)
     this.#checkRevoked(attempt)
+    // `job[5]` is the number of failures left. The leader sends 0 for a job that is already cancelled or replaced.
     if (this.#isClosing || !hasSlot || job[5] === 0) attempt.withdraw()
     else this.#deps.starter.add({ attempt, roundTrip: this.#roundTrip })
   }

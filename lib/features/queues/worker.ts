@@ -146,12 +146,14 @@ export class JobWorker {
       retired.resolve()
     }
     const receive = (notice: WorkerNotice): void => {
+      // The next job needs a longer lease. This session takes no more jobs, and `#run` starts another.
       if (typeof notice === 'object' && notice.leaseMs !== undefined && session.mayBlock && session.free > 0) {
         this.#leaseSelector.requestTtl(notice.leaseMs)
         retire()
       }
       session.receive(notice)
     }
+    // A lease that differs from the usual one is used only for `forMs`.
     const cancel = choice.forMs === undefined ? undefined : clock.after(choice.forMs, () => lease.isLive() && retire())
     // The session may be over before the leader's first notice arrives.
     if (choice.forMs !== undefined) session.receive(true)

@@ -63,6 +63,7 @@ async function inspectHosts({ store, engines }: FeatureDeps): Promise<ReadonlyMa
 
 function* findRebuild({ view }: ProblemContext): Generator<FoundProblem> {
   const lost = lostBindings(view).map(({ name }) => describeData(name))
+  // Left-over data belonged to removed replicas, so no task waits for it.
   const isAwaited = lost.length > leftOverData(view).size
   if (lost.length > 0)
     yield {

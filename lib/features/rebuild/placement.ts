@@ -95,6 +95,7 @@ export function planRebuild(
     const existing = existingData(view, group, sites)
     const [site] = existing ? [] : fitting(group).sort(byPreference(view, group))
     const reasons = sites.slice(0, reasonsMax).map((each) => blockerOf(view, group, each))
+    // Unchanged uploaded files that the node already gets for another slot need no import of their own.
     const shared = group.names.filter((name) => site?.sources.includes(sourceOf(name)))
     if (site !== undefined) reserve(site, group)
     const isLeftOver = existing === undefined && group.names.every((name) => leftOver.has(name))
@@ -254,7 +255,11 @@ function ownNamesOf({ names, archives }: Group): readonly string[] {
   return names.filter((name) => !archives.some(({ binding, isUnchanged }) => isUnchanged && sourceOf(binding) === sourceOf(name)))
 }
 
-/** What shared a node stays together, and what did not stays apart. That keeps affinities and spreads as they were. */
+/**
+ * Orders the nodes for a group: first one with a stored copy of its data, then the one with the old node's name, then one that
+ * has other data of that old node, then the least used. What shared a node stays together, and what did not stays apart. That
+ * keeps affinities and spreads as they were.
+ */
 function byPreference(view: StoreView, { names, oldNode }: Group) {
   const ranks = ({ node, oldNodes, planned }: Site): readonly number[] => [
     Number(

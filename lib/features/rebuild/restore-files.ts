@@ -37,6 +37,7 @@ export async function restoreFiles(
   const step = { deadlineMs: stepMs, signal }
   const { node, offset: first, warnings = [] } = await call('stacks.openFiles', { stack, path, isNamed, ...(to && { to }) }, step)
   for (const text of warnings) warn?.(text)
+  // Without an offset, the node does not need the files.
   if (first === undefined) return { node, isWritten: false }
   // Symlinks that point outside are allowed, because they came from the node itself. With an empty index, nothing on the node is
   // removed.
@@ -48,6 +49,7 @@ export async function restoreFiles(
       await call('stacks.feedFiles', { stack, path, offset: offset + at, data: frames.subarray(at, at + feedBytesMax) }, step)
     offset += frames.length
   }
+  // Empty data marks the end.
   await call('stacks.feedFiles', { stack, path, offset, data: new Uint8Array() }, step)
   return { node, isWritten: true }
 }

@@ -49,6 +49,7 @@ export async function restoreVolume(
   const files = filesIn(run.manifest).find(({ path }) => path === name)
   if (files !== undefined) return await restorePath(deps, run, files, { ...o, signal })
   const { volumes, misplaced = [] } = run.manifest
+  // A misplaced archive would put a database in the wrong directory, so it is used only if the user has named the backup.
   const offered = source.run === undefined ? volumes : [...volumes, ...misplaced]
   const [volume, holder] = findVolume({ ...run.manifest, volumes: offered }, namespace, name)
   for (const text of [...skippedBackupWarnings(run), ...holder.omissions]) warn(text)

@@ -84,6 +84,7 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
       flow.emit({ type: 'plan', ...plan })
     lastProgress = JSON.stringify([left, plan.unmet])
     followsStacks = first.length > 0
+    // Left-over data belonged to removed replicas, so no task waits for it.
     const awaited = [...steps.map(({ volume }) => volume), ...plan.volumes.filter(({ isLeftOver }) => wait || !isLeftOver)]
     if (run === undefined || awaited.length === 0) return restored
     if (due.length === 0 && !wait) throw notRestoredError(awaited, failures)
@@ -147,6 +148,7 @@ async function importVolume(flow: Workflow<RebuildEvent>, run: OpenedBackup, vol
   const entry = run.manifest.volumes.find((each) => each.namespace === volume.namespace && importedAs(each) === name)
   if (entry === undefined) throw notInBackupError(name)
   const onBytes = (doneBytes: number) => flow.emit({ type: 'bytes', volume, doneBytes, totalBytes: entry.sizeBytes })
+  // Shared data is unchanged uploaded files that the node gets for another replica, so its own record is just dropped.
   if (isShared) await volumes.remove(name, { force: true, signal, onWarning })
   // Without `force`, the import is rejected if the data has been restored meanwhile.
   else

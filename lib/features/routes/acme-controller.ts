@@ -31,6 +31,7 @@ export interface AcmeDeps extends ControllerDeps {
   readonly node: string
   readonly proxies: NodeProxies
   readonly random: Random
+  /** Encrypts the value of the secret with this id. `open` decrypts a stored one. */
   seal(id: string, data: Uint8Array): Uint8Array
   open(id: string): Uint8Array | undefined
   /** Called after an order has failed. */
@@ -293,6 +294,7 @@ export class AcmeController {
     return runDnsCommand(action, record, { command, timeoutMs, clock, logger, signal })
   }
 
+  /** Reads the secret for a subject: a host's certificate, the account key of a directory URL, or the pending DNS record. */
   #read(subject: string): string | undefined {
     const secret = this.#deps.store.view().secretByName(acmeSecretName(subject))
     const value = secret && this.#deps.open(secret.id)

@@ -76,10 +76,13 @@ export class CanaryWatch {
       byService: new Map(canaries.map((report) => [report.service, report])),
     }))
     const counted = services.map((service): [string, Counted] => {
+      // A period names the span over which requests are counted. A further deploy, a resume or an outage begins a new one, and
+      // earlier counts are discarded.
       const [period, last] = [periodOf(service), this.#counted.get(service.id)]
       const reports = new Map(last?.traffic.period === period ? last.reports : [])
       for (const { node, byService } of responses) {
         const report = byService.get(service.id)
+        // `counter` tells a node's successive proxy processes apart, so that a restart loses no counts.
         if (report?.period === period) reports.set(`${node.id} ${report.counter}`, report)
       }
       const [canary, old] = [sumOf(reports.values(), 'canary'), sumOf(reports.values(), 'old')]
@@ -91,6 +94,7 @@ export class CanaryWatch {
   }
 }
 
+/** True during a rollout with an undecided canary, if the service has HTTP routes. */
 function isCounted(service: Service): boolean {
   return openCanaryOf(service) !== undefined && isUnderWay(service.rollout) && Boolean(service.spec.routes?.length)
 }

@@ -16,6 +16,7 @@ import { rejectBadUsers } from './users.js'
  * canaries.
  */
 export function routesManager(deps: FeatureDeps & Pick<AcmeDeps, 'acme'>) {
+  // Each slot holds a controller of the current term of leadership. `peek` returns undefined unless this manager leads.
   const canaries = termSlot<CanaryWatch>(deps)
   const watch = termSlot<ControllerLoop>(deps)
   const acme = termSlot<AcmeController>(deps)

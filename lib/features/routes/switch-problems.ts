@@ -19,6 +19,7 @@ const graceMs = 30_000
 export function* findSwitches({ view }: ProblemContext): Generator<FoundProblem> {
   for (const service of view.services()) {
     const { id, spec, served, namespace } = service
+    // `served` is set only while a switch is pending. An address is a route or a published port.
     if (served === undefined) continue
     const pending = pendingSwitches(view, service)
     // An address that this service keeps for a successor is reported with that successor, if there is one.

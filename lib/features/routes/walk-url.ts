@@ -212,6 +212,7 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
     ]
   const tasks = [...view.tasksOfService(service.id)]
   const canary = openCanaryOf(service)
+  // A canary that gets 0% of the requests does not count as serving.
   const withheldFrom = canary?.percent === 0 ? canary.fromVersion : Number.POSITIVE_INFINITY
   const [unready, ...alsoUnready] = unreadyTasksOf(view, service.id)
   const healthy = tasks.flatMap((task) => {

@@ -83,6 +83,8 @@ export function releaseHandlers(
       if (clock.now() >= endMs || context.signal?.aborted) throw concurrentDeployError(last, since)
     }
   }
+  // Opens a release, and records the final outcome of the one that it replaces. `selection` names the services of a partial
+  // deploy.
   const begin = async (
     op: Omit<Extract<Op, { op: 'release.begin' }>, 'replaced'>,
     {
@@ -100,7 +102,8 @@ export function releaseHandlers(
     if (selection === undefined) return void (await submit([{ ...op, replaced }], context))
     rejectPartialDuring(op.stack, unfinishedRelease(view(), op)?.number)
     const rest = servicesOfStack(view(), op).filter(({ spec }) => !selection.includes(spec.name))
-    // A rollback to this release would remove the missing services.
+    // `isSound` says whether a rollback may return to this partial release by default. That needs the unselected services to work
+    // and to exist, because such a rollback would remove the missing ones.
     const isSound = !lacksServices && haveSucceeded(view(), rest, nowMs)
     await submit([{ ...op, replaced, partial: { selection, isSound } }], context)
   }
@@ -112,6 +115,8 @@ export function releaseHandlers(
       )
       return { items: items.reverse(), version: view().version, stale: false }
     },
+    // Finds the release that a rollback restores. `scaled` names the services whose replica count was set by the files of that or
+    // a later release.
     'releases.target': async ({ stack, to }, context) => {
       const releases = releasesOf(stack, context)
       const target = targetOf(stack, releases, to)
@@ -128,7 +133,10 @@ export function releaseHandlers(
         namesakes: target.uses.filter(wasRecreated).map(({ kind, name }) => ({ kind, name })),
       }
     },
+    // Gives a deploy its `place`, which is the Raft log index of this command.
     'releases.enter': (_params, context) => submit([{ op: 'deploy.enter' }], context),
+    // Rejects if another deploy has written meanwhile. With `isUnchanged`, it records that this deploy has succeeded without
+    // changes, so that earlier deploys can no longer write.
     'releases.leave': async ({ stack, place, since, isUnchanged }, context) => {
       const deploy = { ...stackIn(stack, context), place }
       if (isUnchanged) await submit([{ op: 'deploy.unchanged', ...deploy, since, by: callerName(view(), context) }], context)
@@ -158,6 +166,7 @@ export function releaseHandlers(
       }
       return { id, number: numberOf(of, id) ?? 0 }
     },
+    // Records a deploy's stage or outcome. A report with `place` takes or renews the claim, and returns the release's number.
     'releases.report': async ({ stack, outcome, reason = '', code, ...params }, context) => {
       const report = { ...stackIn(stack, context), ...params }
       const ofError = code !== undefined && levelOf(view().cluster) >= releaseResultsLevel && { code }
@@ -166,6 +175,7 @@ export function releaseHandlers(
       await submit([{ op: 'release.report', ...report, ...verdict }], context)
       return report.place === undefined ? null : (numberOf(report, report.id) ?? null)
     },
+    // Deletes the history of a stack that is being removed.
     'releases.forget': async ({ stack }, context) =>
       await once(context, async () => {
         const of = stackIn(stack, context)

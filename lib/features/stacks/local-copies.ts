@@ -1,6 +1,7 @@
 /**
- * Warns if a stack in Compose mode mounts project files on another node, while the same paths exist on this machine. That happens
- * after `stacks.move`, and local edits then have no effect.
+ * Warns if a stack mounts project files on another node, while the same paths exist on this machine. That happens after
+ * `stacks.move`, and local edits then have no effect. It applies only to Compose mode, which runs a stack on one node and mounts
+ * its project directory there.
  */
 
 import { existsSync } from 'node:fs'
@@ -16,6 +17,7 @@ import { bindsOf, recordedHostOf } from './mode/context.js'
 export async function warnOfLocalCopies(flow: Workflow, stack: string, services: readonly Service[]): Promise<void> {
   const paths = services.flatMap(({ spec }) => {
     const dir = spec.labels?.[modeLabels.dir]
+    // Skip services that have no project directory, or that the file places itself instead of leaving them on the stack's node.
     if (dir === undefined || stackConstraintOf(spec) === undefined) return []
     return bindsOf(spec).flatMap(({ source }) => (isWithin(source, dir) && existsSync(source) ? source : []))
   })

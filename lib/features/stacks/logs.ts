@@ -1,4 +1,7 @@
-/** `stacks.logs`: merges the logs of a stack's services and of their pre-deploy commands. */
+/**
+ * Implements `stacks.logs` in the client. It merges the logs of a stack's services and of their pre-deploy commands, which run as
+ * separate jobs before a new version starts.
+ */
 
 import { setMaxListeners } from 'node:events'
 import { anySignal } from '../../base/async/any-signal.js'

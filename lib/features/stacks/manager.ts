@@ -21,6 +21,8 @@ export function stacksManager(deps: FeatureDeps) {
       ...memoryHandlers(deps),
     },
     controllers: [() => releaseController(deps), () => releaseOutcomeController(deps), () => takeoverController(deps)],
+    // When a stack rollback writes a service, this hook adds the operations that decide whether its jobs and pre-deploy command
+    // run again.
     offers: { opsAfterWrite: restorationOps },
   })
 }

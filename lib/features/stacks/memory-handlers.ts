@@ -32,6 +32,8 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps)
         const images = [...forget.map((name) => ({ name })), ...prepared.flatMap(({ name, pin }) => (pin ? { name, pin } : []))]
         return submit([{ op: 'keptService.prepare', ...stackIn(stack, context), images }], context)
       }),
+    // Begins a removal after which the cluster remembers the stack's specs, as for `compose down`. It also records the final
+    // outcome of the newest release (deploy).
     'stacks.down': ({ stack, keepsHistory }, context) =>
       once(context, () => {
         const of = stackIn(stack, context)
@@ -47,6 +49,8 @@ function memoryOf(view: StoreView, of: StackIdentity, nowMs: number): StackMemor
   const [services, retained, releases] = [servicesOfStack(view, of), view.retainedServicesOf(of), view.releasesOf(of)]
   const removed = retained.flatMap((each) => each.removed ?? [])
   const last = new Map([...removed, ...services.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
+  // `preparedOver` is the image that the service had at the time of the pull or build. If it now has neither that nor the
+  // prepared image, the prepared one is outdated.
   const isPending = ({ name, prepared, preparedOver }: RetainedService): boolean => {
     const image = imageText(last.get(name)?.task ?? {})
     return image === undefined || image === preparedOver || image === imageText(prepared ?? {})
@@ -63,6 +67,7 @@ function memoryOf(view: StoreView, of: StackIdentity, nowMs: number): StackMemor
     const pin = pinOf(spec)
     return pin === undefined ? [] : { service, pin }
   })
+  // A template is a digest that identifies a service's current anonymous volumes, so that the next deploy can keep them.
   const templates = services.flatMap(({ id, specVersion }) => {
     const spec = view.spec(id, specVersion)
     const template = spec && anonymousPathsOf(spec).length > 0 ? anonymousTemplateOf(spec) : undefined

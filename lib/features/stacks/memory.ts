@@ -13,11 +13,12 @@ import { withoutHistory } from './releases.js'
 
 const nothing: StackMemory = { removed: [], images: [], templates: [] }
 
-/** Returns an empty record below feature level 8. */
+/** Returns an empty record if the managers are too old to keep one (below feature level 8). */
 export async function readMemory({ calls, call, name }: Pick<Workflow, 'calls' | 'call' | 'name'>, stack: string) {
   return (await calls.call('stacks.memory', { stack }, call, { name }).catch(withoutHistory)) ?? nothing
 }
 
+/** Records the images of `specs` for the stack's next deploy, and drops those recorded for the services named in `forget`. */
 export async function prepareImages(
   { calls, call, name }: Workflow,
   stack: string,

@@ -21,6 +21,7 @@ export function releaseOutcomeController(deps: FeatureDeps): ControllerLoop {
     subscribe: (wake) => [store.onWrite(['release', 'service'], () => wake())],
     async round({ view, submit }) {
       if (levelOf(view.cluster) < releaseResultsLevel) return
+      // `written` means that all changes of the release are stored, so its outcome depends only on whether its services come up.
       const open = [...view.releases()].filter(({ stage, outcome }) => stage === 'written' && outcome !== 'succeeded')
       for (const release of open) {
         const { outcome, reason } = evaluateRelease(store.view(), release, store.time.peek())

@@ -19,9 +19,12 @@ import { evaluateRelease, haveSucceeded } from './release-result.js'
  */
 export function rejectedImagesOf(view: StoreView, of: StackIdentity, nowMs: number): readonly RejectedImage[] {
   const releases = view.releasesOf(of)
+  // The newest release (deploy) that was submitted to the leader. Its `run` lists the images that it built, and the rejected
+  // images that it inherited.
   const last = releases.findLast(({ run }) => run !== undefined)
   const { builtImages = [], rejectedImages = [], stoppedService } = last?.run ?? {}
   if (last === undefined || builtImages.length + rejectedImages.length === 0) return []
+  // A release also counts as failed if it was cancelled because someone stopped one of its services.
   const hasFailed = stoppedService !== undefined || evaluateRelease(view, last, nowMs).outcome === 'failed'
   const good = lastGoodImagesOf(view, of).map(({ pin }) => imageText(pin))
   return [
@@ -42,6 +45,7 @@ export function lastGoodImagesOf(
   })
 }
 
+/** Whether the tag now holds an image that was pushed to the cluster, instead of being built there. */
 function wasPushed(view: StoreView, { namespace }: StackIdentity, image: string): boolean {
   const [name = ''] = image.split('@')
   return view.imageTag(tagName(name), namespace)?.isBuilt === false

@@ -68,6 +68,7 @@ function evaluate(view: StoreView, release: Release, nowMs: number, moment: Mome
   const { outcome, reason, stage, selection } = release
   const services = release.services.filter(({ name }) => selection?.includes(name) ?? true)
   if (outcome === 'succeeded' || (stage !== 'written' && outcome !== 'under-way')) return recordedResult(release)
+  // A deploy that is writing keeps renewing a claim on the stack. If that has expired, the deploy was interrupted.
   if (stage === 'writing') return { outcome: isClaimed(release, nowMs) ? 'under-way' : 'interrupted', reason }
   const states = services.map((each) => stateOf(view, each, nowMs, outcome === 'failed' ? 'after-failure' : moment))
   if (stage === 'written' && states.every((state) => state === 'succeeded')) return { outcome: 'succeeded', reason: '' }
@@ -115,9 +116,11 @@ function failureReason(view: StoreView, { id, specVersion }: VersionRef): string
   return rollout.rollback?.from === specVersion ? rollout.reason : undefined
 }
 
+/** The outcome of the version of one service that a release has written. */
 function stateOf(view: StoreView, { id, specVersion }: VersionRef, nowMs: number, moment: Moment): ReleaseOutcome {
   const service = view.service(id)
   if (service === undefined) return 'superseded'
+  // A later version has replaced it. Use the verdict in the service's version history (`kept`), if there is one.
   if ((service.rollout?.specVersion ?? 0) > specVersion) {
     const { verdict } = service.kept?.find((version) => version.specVersion >= specVersion) ?? {}
     // A restart is the way to end a hung migration, and the new run takes its place.
@@ -127,10 +130,12 @@ function stateOf(view: StoreView, { id, specVersion }: VersionRef, nowMs: number
   }
   const { job, gate, rollout, desired, running, networkProblem } = presentService(view, service)
   if (service.spec.mode?.schedule !== undefined || job?.state === 'succeeded') return 'succeeded'
+  // A failed `gate` means that something the service waits for, such as a migration, has failed.
   if (job?.state === 'failed' || gate?.state === 'failed') return 'failed'
   if (service.stopped !== undefined && !isProven(service)) return service.rollout?.phase === 'paused' ? 'failed' : 'under-way'
   if (job === undefined && desired === 0) return 'succeeded'
   if (job !== undefined || isUnderWay(rollout) || service.rollout?.isPausedByRequest) return 'under-way'
+  // The verdict that the current version would get if it were replaced now.
   const verdict = verdictOnReplaced(view, service, nowMs)
   if (verdict === 'failed' || rollout?.phase === 'paused') return 'failed'
   const isGood = moment === 'closing' ? verdict === 'good' : isProven(service) && (moment === 'open' || running >= desired)

@@ -72,6 +72,8 @@ export async function startStack(deps: ClientDeps, stack: string, o: Options): P
     const isOneShot = started.job !== undefined || all.some(({ spec }) => awaitsCompletion(spec, service.name))
     const end = await endOfTasks(flow, started)
     const isNamed = chosen.includes(service) && (o?.services?.length ?? 0) > 0
+    // A service whose tasks have all exited is restarted if they failed, or if it is a server or the caller named it. Jobs and
+    // migrations are never run again.
     const runsAgain = !isOneShot && (end === 'failed' || (end === 'completed' && (isNamed || isServer(service.spec))))
     if (end !== undefined && !runsAgain)
       flow.warn(
@@ -135,6 +137,7 @@ async function endOfTasks(flow: Workflow, { id, running, spec }: Service): Promi
   if (running > 0 || spec.mode?.schedule !== undefined) return undefined
   const { items } = await flow.cluster.tasks.list({ service: id }, flow.call)
   const last = [...new Map(items.toSorted((a, b) => a.generation - b.generation).map((task) => [task.slot, task])).values()]
+  // `exhausted` marks a failed task that its restart policy will not replace.
   if (last.length === 0 || !last.every(({ finished, exhausted }) => finished || exhausted)) return undefined
   return last.some(({ exhausted }) => exhausted) ? 'failed' : 'completed'
 }

@@ -32,6 +32,8 @@ export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof 
       ])
       const runs = lastRunsOf(store.view(), namespace, request.stack)
       const of = { stack: request.stack, ...inNamespace(namespace) }
+      // A stack in Compose mode runs on one recorded node. That node's entry gets `awaited`: the project files that have not been
+      // seen there since the stack changed node.
       const stackNode =
         stacksMayMove(store.view()) && membersOf(store.view(), of).length > 0 ? stackNodeOf(store.view(), of) : undefined
       const items = Array.from(store.view().nodes(), ({ id, name }): StackHostSurvey => {
@@ -61,7 +63,10 @@ function lastRunsOf(view: StoreView, namespace: string, stack: string) {
     }))
 }
 
-/** The data of a stopped service may have moved since its last run. */
+/**
+ * The nodes on which the service's replicas last ran. The data of a stopped service may have moved since, so for it the nodes
+ * that have its automatically created volumes take precedence.
+ */
 function nodesOf(view: StoreView, service: Service): readonly (string | undefined)[] {
   const owners = service.stopped ? slotVolumesOf(view, service).map(({ name }) => volumeOwnerOf(view, name)?.node) : []
   return owners.length > 0 ? owners : slotsInUse(view, service).map((slot) => lastRunOf(view, service.id, slot)?.node)

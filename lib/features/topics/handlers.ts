@@ -39,6 +39,7 @@ export function topicHandlers(
 ): Handlers<keyof typeof topicMethods> {
   return {
     'topics.send': async (params, { namespace, deadlineMs }) => {
+      // Large messages are accepted only once all managers support them (the cluster's feature level).
       if (params.messages.some(isLarge)) await levelReached(deps.store, [largeMessages], deps.clock, { deadlineMs })
       return (await relays.ready()).send(namespace, params)
     },
@@ -155,6 +156,10 @@ export class TopicRelays implements Backlogs<RelayLabel, RelayedMessage> {
     }
   }
 
+  /**
+   * Caps all namespaces' backlogs at the same size, so that together they fit the shared limit. The largest lose their oldest
+   * messages.
+   */
   #trim(): void {
     const backlogs = Array.from(this.#ofTenants.values(), ({ relay }) => relay.recent)
     const sizes = () => backlogs.map(({ bufferedBytes }) => bufferedBytes)
@@ -164,6 +169,7 @@ export class TopicRelays implements Backlogs<RelayLabel, RelayedMessage> {
   }
 }
 
+/** One namespace's backlog, and the long polls that wait on it. */
 class TopicRelay {
   readonly #clock: Clock
   readonly term: number
@@ -224,6 +230,7 @@ class TopicRelay {
       messages: items,
       next: { term: this.term, index: last },
       newest: this.recent.newest,
+      // Messages up to the number `gone` have been dropped from the backlog.
       hasGap: after < this.recent.gone,
     }
   }

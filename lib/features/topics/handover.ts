@@ -110,6 +110,7 @@ export class BacklogHandover<State extends Backlogs> {
     }
   }
 
+  /** Whether all managers support handovers, according to the cluster's feature level. */
   get #hasLevel(): boolean {
     return levelOf(this.#deps.store.view().cluster) >= handoverLevel
   }

@@ -79,6 +79,8 @@ export class Mailbox implements Subscription {
   async *#read(): AsyncGenerator<unknown, void> {
     try {
       for (let read = 0; this.#end === undefined; ) {
+        // `gone` counts the messages that have left the buffer. If it has grown since the last read, an overflow has dropped
+        // some.
         const hasOverflowed = this.#unread.gone > read
         const item = this.#unread.shift()
         read = this.#unread.gone

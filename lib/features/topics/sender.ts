@@ -22,6 +22,7 @@ export class TopicSender {
   readonly #clock: Clock
   readonly #subscribed: () => Promise<unknown>
   readonly #id = nanoid()
+  /** Its messages are numbered in order: `newest` is the last that was added, and `gone` the last that was removed. */
   readonly #unsent = new MessageBacklog<Unsent>()
   /** Contains this sender while it sends. */
   readonly #busy: Set<object>

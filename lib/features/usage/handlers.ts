@@ -54,6 +54,8 @@ function servicesOf({ store, usage }: Deps, context: CallContext): readonly Serv
   const view = store.view()
   const present = (service: Service): ServiceUsage => {
     const sums = usage.of(service.id)
+    // Without samples, report zero requests only if every node has reported and the service is behind skein's proxies. Otherwise
+    // its traffic is unknown.
     const isKnown = sums.traffic !== noTraffic || (sums.unreportedNodes === 0 && isProxied(view, service))
     let tasks = 0
     for (const [node, count] of view.runningOfService(service.id)) if (!isNodeAway(view.node(node))) tasks += count

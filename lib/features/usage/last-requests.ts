@@ -14,7 +14,10 @@ const weightMax = 20
 const reportSeconds = 2
 const none: LastRequests = { failed: 0, served: 0, servedSince: 0, isMixed: false, atMs: 0 }
 
-/** Adds traffic that has lasted `seconds`. */
+/**
+ * Adds traffic that has lasted `seconds`. `failed` and `served` are weighted counts up to the last failure, and `servedSince`
+ * counts the successes after it. `isMixed` means that the last sample with failures also had successes.
+ */
 export function withTraffic(
   before: LastRequests | undefined,
   traffic: TrafficSample,
@@ -39,6 +42,7 @@ export function withTraffic(
  * hangs must not be taken for a success.
  */
 function estimateServed({ requestsPerSecond, errorsPerSecond, inFlight, latencies }: TrafficSample): number {
+  // `latencies` is a histogram of the finished requests, as alternating bucket numbers and counts.
   const ended = latencies.reduce((sum, count, at) => sum + (at % 2) * count, 0)
   if (ended > 0 && errorsPerSecond === 0) return ended / reportSeconds
   if (inFlight === 0) return Math.max(0, requestsPerSecond - errorsPerSecond)

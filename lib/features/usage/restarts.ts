@@ -9,7 +9,10 @@ const selfExitStates: ReadonlySet<TaskState> = new Set(['complete', 'failed', 'r
 export class RestartCounter {
   readonly #counts = new Map<string, number>()
 
-  /** A restart is a new task that follows a task of the same version which has ended by itself. */
+  /**
+   * A restart is a new task that follows a task of the same version which has ended by itself. `slot` is the replica's number,
+   * and `generation` numbers that replica's tasks from 1.
+   */
   apply(view: StoreView, changes: readonly RecordChange[]): void {
     for (const change of changes) {
       if (change.kind === 'service' && change.type === 'removed') this.#counts.delete(change.was.id)

@@ -67,7 +67,10 @@ export class UsageTable {
     else this.#meters.set(node, { ...meter, atMs: nowMs })
   }
 
-  /** True if the node's rows are fresh and cover all its requests. A service without a row then has none there. */
+  /**
+   * True if the node's rows are fresh and cover all its requests. A service without a row then has none there. `isBlind` means
+   * that one of the node's proxies has stopped reporting.
+   */
   isReported(node: string, nowMs: number): boolean {
     return this.#isFresh(node, nowMs) && this.#meters.get(node)?.isBlind !== true
   }

@@ -170,12 +170,17 @@ export class UsageWatch {
     return Array.from({ length: stepsRetained }, (_, index) => end - stepsRetained + index)
   }
 
+  /**
+   * The last hour of a node, or of the sum of some services. With `removed`, the sum includes the removed services of that
+   * namespace (`owner`) and stack.
+   */
   hour({ services, node, removed }: Extract<UsageRequest, { type: 'hour' }>): readonly HourEntry[] {
     const view = this.#deps.view()
     const parts = services
       .flatMap((id) => view.service(id) ?? [])
       .map((service) => ({
         series: this.#services.get(service.id),
+        // From this time on, a step without a sample means zero requests, provided that all nodes reported.
         quietFromMs: isProxied(view, service) && this.#services.takes(service.id) ? service.createdAtMs : undefined,
       }))
     for (const [id, { owner, stack }] of removed === undefined ? [] : this.#measured)

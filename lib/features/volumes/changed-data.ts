@@ -14,7 +14,7 @@ import { boundVolumesOfTask, volumeOwnerOf } from '../../protocol/store/resource
 import { plannedIn } from './transfers/adopt.js'
 import { evaluateData } from './transfers/data-decision.js'
 
-/** Returns the names of such bindings for the first slot of each spec. Data on an unresponsive node counts as unchanged. */
+/** Returns the names of such bindings for the first replica of each spec. Data on an unresponsive node counts as unchanged. */
 export async function changedData(
   { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   specs: readonly ServiceSpec[],
@@ -28,12 +28,14 @@ export async function changedData(
   })
   const isChanged = async (name: string): Promise<boolean> => {
     const [binding, owner] = [view.volume(name), volumeOwnerOf(view, name)]
+    // Skip a binding that has no data yet, that already awaits something such as a restore, or whose data is being copied.
     if (!binding?.hasData || binding.awaits || owner === undefined || activeTransferOf(view, [name])) return false
     const tasks = [...view.tasksOfNode(owner.node)]
     if (tasks.some((task) => !isTerminal(task.observed) && boundVolumesOfTask(view, task).includes(name))) return false
     const targets = engines.nodes().filter(({ id }) => id === owner.node)
     const [inspection] =
       (await engines.callAll(targets, 'inspectData', { sources: [sourceOf(name)] }, 2 * lookUpMs))[0]?.response ?? []
+    // Apply the check that precedes a task's start. It returns `wait` if the data is missing or was replaced.
     return (
       inspection !== undefined &&
       evaluateData({ binding, isWritten: false, here: { ...owner, inspection }, others: [], mayMove: false }).type === 'wait'

@@ -1,4 +1,8 @@
-/** The client side of `cluster.volumes`. To "bind" a volume is to record which node has its data. */
+/**
+ * The client side of `cluster.volumes`. To "bind" a volume is to record which node has its data, and `reserve` does so for
+ * services before they are created. A "loose" volume is an image's VOLUME or an anonymous volume that does not tie its task to a
+ * node. `own` lists the options that a method accepts besides the common ones.
+ */
 
 import type { ClientCalls } from '../../control/client/calls.js'
 import { refOf } from '../../model/service-ref.js'

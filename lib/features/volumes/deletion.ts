@@ -53,6 +53,9 @@ export async function withdrawBinding(
   context: CallContext,
 ): Promise<() => Promise<unknown>> {
   const { node, hasData, mark, awaits, automatic } = view.volume(name) ?? {}
+  // Nothing is withdrawn for a binding without data, one that skein created for an image's VOLUME or an anonymous volume
+  // (`automatic`), or one that a restore has partly overwritten. Nor is it if the managers are too old to record fingerprints of
+  // data (`mark`).
   if (node === undefined || !hasData || automatic || awaits === 'restore' || !hasMarks(view)) return async () => undefined
   // Derive new request ids. The caller's id is reserved for the final write, or a retry would be treated as done too early.
   const bind = (step: string, data: Pick<BindOp, 'hasData' | 'mark' | 'awaits'>, call = context) =>

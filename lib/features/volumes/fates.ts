@@ -80,6 +80,7 @@ function affectedOf(view: StoreView, service: Service, operation: DataOperation,
   const { id, specVersion, namespace, spec } = service
   return slotsInUse(view, service).flatMap((slot) => {
     const task = { service: id, specVersion, slot }
+    // A slot is one replica. A parked slot has been scaled away, but keeps its data on its last node.
     const parked = service.parked?.find((each) => each.slot === slot)
     const lastNode = view.node(lastRunOf(view, id, slot)?.node ?? '') ?? view.nodeByName(parked?.nodeName ?? '')
     const isIdleJob =
@@ -115,7 +116,10 @@ export function wasEmpty(view: StoreView, { data }: StorageLocation): boolean {
   return view.volume(data?.name ?? '')?.automatic?.isEmpty === true
 }
 
-/** The default fate, unless the task cannot leave its node, or the node does not track image and anonymous volumes. */
+/**
+ * The default fate, unless the task cannot leave its node, or the node does not track image and anonymous volumes. `waits` means
+ * that the task waits for its data. `named` means that the data stays behind, and that skein says so.
+ */
 function fateOn(view: StoreView, task: SlotRef, location: StorageLocation, operation: DataOperation, node: Node): Fate {
   const fate = fateOf(location, operation)
   const isLeaving = (operation === 'drain' || operation === 'failover') && fate !== 'kept' && location.kind !== 'anonymous'

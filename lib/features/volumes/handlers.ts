@@ -118,6 +118,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
       })
       return nodes.length > 1 ? { nodes } : null
     },
+    // Lets these services start although their data was deleted or emptied while they were stopped.
     'volumes.acceptEmpty': async ({ specs }, context) => {
       const names = await changedData(deps, specs, context.namespace)
       const binds = await Promise.all(
@@ -148,6 +149,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
       if (ops.length > 0) await submit(ops, context)
       return null
     },
+    // Whether any of these volumes contains a database's files.
     'volumes.holdDatabase': async ({ names }, context) => {
       const meant = (binding: string): boolean =>
         namespaceOfData(view(), binding) === context.namespace &&
@@ -155,6 +157,8 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
       const bindings = Array.from(view().volumes(), ({ name }) => name).filter(meant)
       return (await Promise.all(bindings.map((name) => holdsDatabase(deps, name)))).includes(true)
     },
+    // A node reports whether its tasks have changed their writable copy of uploaded files. An unchanged copy that the node no
+    // longer needs is deleted.
     'files.report': async ({ ref, task: id, report }, context) => {
       const [task, node] = [view().taskById(id), view().node(ref)]
       if (task?.node !== ref || node === undefined) return null
@@ -170,6 +174,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: CommandWriter
       if (released !== undefined) await deps.engines.callAll([node], 'removeVolume', { name: released.volume }, listWithinMs)
       return null
     },
+    // A node asks whether a task may mount its data, before it creates the container.
     'volumes.admit': async (params, context) => {
       const { admission, ops } = await admitTask(deps, params)
       if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
@@ -256,7 +261,11 @@ async function isLost({ store, engines }: VolumeDeps, { name, node, services, co
   return (await engines.callAll([record], 'listVolumes', {}, listWithinMs / 2)).length === 0
 }
 
-/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
+/**
+ * The operation that binds the data to the node `ref`. With `empty`, missing data is accepted, and the next task creates it
+ * (`awaits: 'creation'`).
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION
+ */
 async function bindingFor(
   { store, engines }: VolumeDeps,
   name: string,

@@ -67,6 +67,7 @@ export class VolumeHolds {
     if (holds.length > 0) await this.#sendHolds(this.#nodes().filter((node) => namesOn(holds, node).length > 0))
   }
 
+  /** Whether any node may still hold a volume. */
   #isBusy(): boolean {
     return [...this.#sent.values()].some(({ againAtMs }) => Number.isFinite(againAtMs))
   }
@@ -99,6 +100,10 @@ export class VolumeHolds {
   }
 }
 
+/**
+ * The volumes of all replicas of a stopped service, including those that skein created for its image's VOLUMEs and anonymous
+ * mounts. Host directories are left out.
+ */
 function holdsFor(view: StoreView, service: Service): readonly VolumeHold[] {
   const { id, specVersion } = service
   const spec = service.stopped && view.spec(id, specVersion)

@@ -51,6 +51,8 @@ export function volumesManager(deps: FeatureDeps & { readonly bulk: BulkTranspor
       finders: [...volumeProblems.finders, writers.find.bind(writers)],
       endings: { ...volumeProblems.endings, writers: writers.end.bind(writers) },
     },
+    // Functions that other parts of the manager call: to record the nodes of new services' volumes, to protect a stopped
+    // service's volumes from pruning, to predict what a drain does to data, and to explain a task that waits for data.
     offers: {
       bindingsFor: (specs: readonly ServiceSpec[], namespace: string) =>
         bindingsFor(

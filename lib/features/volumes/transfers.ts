@@ -41,6 +41,7 @@ export function transfersOver(calls: ClientCalls): VolumeTransfers {
     async cancel(name, o) {
       const endMs = calls.clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY)
       let transfer = await call('volumes.cancel', { name }, o)
+      // A cancelled restore first puts the earlier data back. Wait for that, unless it reports a reason for a delay.
       while (transfer.leg === 'revert' && transfer.reason === '' && calls.clock.now() < endMs)
         transfer = await poll(calls, transfer, o)
       return transfer

@@ -36,6 +36,10 @@ export function archivesOver(
   { call, caller }: ClientCalls,
   wait: Wait,
 ): Pick<VolumeTransfers, 'export' | 'exportFile' | 'import'> {
+  /**
+   * Streams the archive. Unless the caller names a snapshot (`copy`) or asks for `live` data, a temporary snapshot is taken first
+   * if tasks use the volume. `have` holds the digests of the pieces that the caller already has.
+   */
   async function* exported(name: string, have: Uint8Array, o: ExportCall = {}): AsyncGenerator<MirrorChange> {
     rejectUnknownOptions('volumes.export', o, ['copy', 'live', 'onProgress', 'onBytes', 'onWarning'], sharedOptions)
     const { live = false, signal } = o

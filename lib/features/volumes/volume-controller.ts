@@ -51,12 +51,15 @@ async function markData(engines: NodeEngines, node: string, { view, signal, subm
   const usedIn = (state: string) =>
     new Set(tasks.flatMap((task) => (task.observed === state ? boundVolumesOfTask(view, task) : [])))
   const [starting, running] = [usedIn('starting'), usedIn('running')]
+  // The data should exist if it was used before, or if a task is starting with it. `awaits: 'creation'` means that a fresh start
+  // was accepted.
   const due = unmarked.filter(({ name, hasData, awaits }) => (hasData && awaits !== 'creation') || starting.has(name))
   if (due.length === 0) return true
   const sources = due.map(({ name }) => sourceOf(name))
   const inspections = await engines.call(node, 'inspectData', { sources }, lookUpMs, signal)
   const ops = due.flatMap(({ name }, index): Op[] => {
     const inspection = inspections[index]
+    // A path that a running task mounts, but that the peer cannot see, gets the placeholder `unseenMark`.
     const mark = inspection?.state === 'present' ? inspection.mark : isPath(name) && running.has(name) ? unseenMark : undefined
     const isOpen = view.volume(name)?.mark === undefined
     return mark !== undefined && isOpen ? [{ op: 'volume.mark', name, node, mark }] : []

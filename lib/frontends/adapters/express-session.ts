@@ -36,6 +36,7 @@ class SkeinSessionStore extends expressSession.Store {
   readonly #sessions: StoredSessions
   /** What each session object held when it was loaded or last saved. A session without an entry is new. */
   readonly #known = new WeakMap<object, SessionRecord>()
+  /** Delays HTTP responses until their session's write has finished, so that the browser's next request sees it. */
   readonly #responses = new HeldResponses()
 
   constructor(sessions: StoredSessions) {
@@ -105,6 +106,7 @@ class SkeinSessionStore extends expressSession.Store {
    * cluster.
    */
   async #renew(incoming: SessionRecord, known: SessionRecord | undefined): Promise<void> {
+    // `nextRecord` returns undefined if only the expiry has moved, by less than a tenth of the lifetime.
     if (known !== undefined && nextRecord(known, { ...incoming, data: known.data }) === undefined) return
     await this.#sessions.save(incoming.id, (stored) => stored && { ...incoming, data: stored.data })
   }

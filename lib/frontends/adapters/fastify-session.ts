@@ -54,6 +54,7 @@ export function sessionStore(cluster: Pick<Cluster, 'kv'>, options: SessionStore
         const incoming = sessions.recordOf(id, session)
         const isRenewal =
           generationOf(incoming) === generation && (session as { isModified?(): boolean }).isModified?.() === false
+        // The callback gets the stored session, and returns what to save. Undefined refuses the save.
         const isSaved = await sessions.save(id, (stored) => {
           if (stored === undefined || generationOf(stored) !== generation) return undefined
           return isRenewal ? { ...incoming, data: stored.data } : incoming

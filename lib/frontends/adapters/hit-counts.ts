@@ -99,6 +99,7 @@ export class HitCounts {
     while (counts.length < size && sum < this.#limit) {
       const [before, by] = [sum, Math.min(size - counts.length, this.#limit - sum)]
       sum = await this.#keys.kv.increment(key, by, { ...remaining(), ttlMs: this.#windowMs })
+      // If the sum equals the increment, the count started from zero, as in a new window.
       if (sum === by && before > 0) endMs = systemClock.wallMs() + this.#windowMs
       if (sum === by) this.#rejected.delete(key)
       for (let count = sum - by + 1; count <= sum; count++) counts.push(Math.max(1, count))
@@ -109,7 +110,7 @@ export class HitCounts {
     return { counts, endMs }
   }
 
-  /** Returns how many requests were remembered before. */
+  /** Adds to the in-memory count of a client's rejected requests in this window, and returns the count before that. */
   #remember(key: string, count: number, endMs: number): number {
     if (count === 0) return 0
     for (const [oldest, rejected] of this.#rejected) {

@@ -12,7 +12,10 @@ export interface CommonAdapterOptions {
   readonly deadlineMs?: number | undefined
 }
 
-/** @param uses The member of the client that the adapter calls. */
+/**
+ * @param uses The member of the client that the adapter calls.
+ * @param more The adapter's own options, besides `prefix` and `deadlineMs`.
+ */
 export function checkArguments(
   call: string,
   cluster: unknown,

@@ -46,6 +46,7 @@ export class StoredSessions {
         const stored = liveRecord(key, entry)
         const revised = revise(stored)
         if (revised === undefined) return false
+        // Undefined if no write is needed, because only the expiry has moved, by less than a tenth of the lifetime.
         const next = stored === undefined ? revised : nextRecord(stored, revised)
         if (next === undefined) return true
         const ttlMs = Math.min(Math.ceil(next.endMs - Date.now()), ttlMsMax)

@@ -75,7 +75,10 @@ export interface CliDeps {
   /** While the host shuts down, the time after which this process is killed. Otherwise undefined. */
   shutdownTimeoutMs?(): Promise<number | undefined>
   createPeer(options: PeerOptions): Promise<PeerHandle>
-  /** Whether the control file can be kept on a memory file system. If not, a peer with a passphrase writes no control file. */
+  /**
+   * Whether a memory file system is available for the control file, which holds the credential for local CLI commands. If not, a
+   * peer with a passphrase writes no control file.
+   */
   hasMemory(): Promise<boolean>
   /** Resolves with the exit code. */
   runDemo(options: DemoFlags): Promise<number>

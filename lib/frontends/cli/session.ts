@@ -136,6 +136,7 @@ export class CliSession implements AsyncDisposable {
 
   async #connect(o: { readonly discover?: boolean }): Promise<Cluster & AsyncDisposable> {
     const context = chosenContext(this.deps, this.options)
+    // `isImplied`: the context comes from `skein context use`, so the user may have meant the peer in this directory.
     if (context?.isImplied && existsSync(join(dataDir(this.deps, {}), controlFile)))
       this.output.print(`(using context ${context.name}; pass --dir .skein to use the peer in this directory)`)
     const { url, dir } = context === undefined ? await controlUrl(this.deps, this.options) : { url: context.connect }

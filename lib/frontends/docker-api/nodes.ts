@@ -57,6 +57,7 @@ export function nodeRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
     const availability = oneOf('Availability', Availability, ['active', 'pause', 'drain'])
     checkLabels(Labels)
     const { id } = await find(ref, call)
+    // Updates of one node run one at a time, so that two requests with the same version cannot both pass the check.
     await updates.take(id, async () => {
       const node = await cluster.nodes.get(id, call)
       if (node.version !== version) throw outOfSequence()

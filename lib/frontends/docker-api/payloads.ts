@@ -80,6 +80,7 @@ function routesOf(
     const { Name: name = '', Labels: labels = {}, Data: data = new Uint8Array(), Driver, Templating } = await body(payloadSpec)
     if (Driver?.Name) throw unsupported(`the secret driver ${Driver.Name}`, 'store the value itself with `skein secret create`')
     const isTemplate = Boolean(Templating?.Name)
+    // skein has no field for `Templating`. It is stored in the object's free-form `note`, from which `sentIn` reads it back.
     const { id } = await payloads.create({ name, labels, data, ...noteFor(isTemplate ? { Templating } : {}) }, call)
     const warning = `${kind} ${name}: skein fills in no template, so tasks get the data as it was sent`
     // Docker's command prints no warning of this response.
@@ -93,6 +94,8 @@ function routesOf(
     const version = query.version(kind)
     const first = await payloads.get(ref, call)
     const { id, name } = first
+    // Data cannot be updated, so any that is sent must match this object or a later version of it, such as `NAME-2` from
+    // `skein stack deploy`. `added` has the label that names such a later version, and is undefined if nothing matches.
     const added = Data?.length ? await labelsForData(cluster, kind, first, Data, call) : {}
     if (Name !== name || added === undefined) throw rpcError('InvalidArgument', 'only updates to Labels are allowed')
     await updates.take(id, async () => {

@@ -19,8 +19,11 @@ export interface DockerApiDeps {
   readonly logger: Logger
   /** Aborts when the server stops. */
   readonly stopping: AbortSignal
+  /** Lets concurrent requests share one identical read of the cluster. */
   readonly reads: SharedReads
+  /** The IP addresses to report for tasks and services. */
   readonly addresses: TaskAddressLookup
+  /** What the server's credential may read. */
   rights(): Promise<CallerPermissions>
 }
 

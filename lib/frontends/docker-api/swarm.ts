@@ -46,6 +46,7 @@ export function swarmRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
 
   /** A token is a whole join string, for `skein up --join`. */
   async function joinToken(role: NodeRole, call: Call): Promise<string> {
+    // An access key that is limited to one namespace gets no token.
     if ((await rights()).isConfined) return ''
     return await cluster.invite(role, call).catch((error: unknown) => {
       // A worker's directory or join string, or a manager that has no quorum.

@@ -22,6 +22,7 @@ const cacheMs = 5_000
 export function trustOf({ cluster, clock, rights, reads }: DockerApiDeps): () => Promise<SwarmTlsInfo> {
   let cached: { readonly trust: SwarmTlsInfo; readonly untilMs: number } | undefined
   const read = async (): Promise<SwarmTlsInfo> => {
+    // An access key that is limited to one namespace skips this cluster-wide call.
     const authority = (await rights()).isConfined
       ? undefined
       : await cluster.ca.show({ certificates: true }).catch((error: unknown) => {
@@ -36,6 +37,7 @@ export function trustOf({ cluster, clock, rights, reads }: DockerApiDeps): () =>
 
 function trustIn(authority: CertificateAuthority | undefined): SwarmTlsInfo {
   const [newest = {}, older = {}] = (authority?.roots ?? []).map(({ certificate }) => (certificate ? tlsInfoOf(certificate) : {}))
+  // During a root rotation, these nodes still have a certificate from the older root.
   const waiting = new Set(authority?.waitingFor)
   return {
     ofCluster: newest,

@@ -30,7 +30,9 @@ export interface ExportedService {
   /** Its name in Kubernetes. */
   readonly name: string
   readonly spec: ServiceSpec
+  /** The spec with its defaults filled in. */
   readonly resolved: ResolvedServiceSpec
+  /** What the export must preserve or report: the data behind each mount, and the access rules of each route. */
   readonly promises: SpecPromises
   /** Whether it runs to completion: it is a job, or a command that is never restarted and serves nothing. */
   readonly isJob: boolean
@@ -78,6 +80,7 @@ export class ExportDraft {
     }
   }
 
+  /** Adds a manifest. `head.of` names the service whose labels it gets, and `head.comment` is printed above it in the YAML. */
   add(
     kind: KubeKind,
     head: { name: string; of?: string; annotations?: StringMap | undefined; comment?: string | undefined },
@@ -88,6 +91,10 @@ export class ExportDraft {
     this.manifests.push({ object: { apiVersion: apiVersions[kind], kind, metadata, ...body }, comment })
   }
 
+  /**
+   * Records a note about the setting at `path` in the spec, or with '' about the whole service. Returns undefined, so that it can
+   * be the fallback of an expression.
+   */
   note({ spec }: Pick<ExportedService, 'spec'>, path: string, why: string): undefined {
     this.#notes.set(`${spec.name} ${path} ${why}`, { service: spec.name, path, why })
   }

@@ -66,6 +66,10 @@ function rejectSecrets({ input }: ExportDraft, { spec }: ExportedService): void 
   throw new SkeinError('ERR_SKEIN_INVALID_STACK', message, { file: input.stack })
 }
 
+/**
+ * Selects the services that run containers, and gives each its Kubernetes name and its spec with defaults. `draft.note` records a
+ * message for the user, and returns undefined.
+ */
 function appsOf(draft: ExportDraft): readonly ExportedService[] {
   const { stack, services, exposed } = draft.input
   const specs = services.filter(

@@ -57,6 +57,7 @@ function addVersioned(draft: ExportDraft, app: ExportedService, spec: object, an
   return name
 }
 
+/** Exports the command that skein runs once before each new version of `owner`, such as a migration, as a Job of its own. */
 export function addPreDeploy(parts: ExportParts, owner: ExportedService): void {
   const { draft } = parts
   const { preDeploy } = owner.spec

@@ -1,4 +1,8 @@
-/** Labels become annotations, because Kubernetes restricts the values of its labels. */
+/**
+ * Converts a service's or container's labels to annotations for a Kubernetes export, because Kubernetes restricts the values of
+ * its labels. The user gets a note about Traefik's labels and invalid keys, which are left out.
+ * @param at The labels' path in the spec, for those notes.
+ */
 
 import { builtContainerLabel } from '../../model/spec/built-container.js'
 import { isPrivateLabel } from '../../model/tenants/hidden.js'

@@ -1,6 +1,9 @@
 /**
  * Makes the volumes of an exported pod writable for a non-root user, with `fsGroup` and init containers. Docker gives a new
- * volume the owner of the image's directory, whereas Kubernetes gives it to root. A claim is a PersistentVolumeClaim.
+ * volume the owner of the image's directory, whereas Kubernetes gives it to root.
+ *
+ * A `DataFolder` is a mounted folder that starts empty, in a claim (a PersistentVolumeClaim) or a hostPath. Its `users` are the
+ * services that mount the volume, and its `writers` those that write to this folder.
  */
 
 import { posix } from 'node:path'

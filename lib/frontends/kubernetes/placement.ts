@@ -1,4 +1,8 @@
-/** Exports a service's placement rules as Kubernetes affinities and topology spread constraints. */
+/**
+ * Exports a service's placement rules as Kubernetes affinities and topology spread constraints. `with` and `apartFrom` name the
+ * services with which it must, or must not, share a node. For a rule that cannot be exported, `draft.note` records a message for
+ * the user, and returns undefined.
+ */
 
 import { type ConstraintAttribute, parseConstraints, parseSpread } from '../../model/spec/constraints.js'
 import { isLabelKey, isLabelValue, unlessEmpty } from '../../runtime/drivers/kubernetes/pod-names.js'

@@ -52,11 +52,13 @@ export function podTemplateOf(parts: ExportParts, app: ExportedService, restartP
     volumes.map((volume) => volume.name),
   )
   const allVolumes = [...volumes, ...mounted.volumes]
+  // Pods that share a ReadWriteOnce claim get a common label, by which an affinity keeps them on one node.
   const group = storage.groupOf(owner)
   const claimGroupLabels = group === undefined ? undefined : { ...draft.labels(), 'claim-group': group }
   const checksum = payloads.checksum(
     allVolumes.flatMap(({ configMap }) => (configMap as { name: string } | undefined)?.name ?? []),
   )
+  // `mounted.guards` are variables that keep the pod from starting if an earlier export put its data in another claim.
   const container = {
     name,
     image: images.get(image) ?? image,

@@ -1,4 +1,4 @@
-/** Translates health and ready checks to probes. */
+/** Exports a service's health and readiness checks as Kubernetes startup, liveness and readiness probes. */
 
 import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/spec/health.js'
 import { escapeDollars, toKubernetesSeconds } from '../../runtime/drivers/kubernetes/pod-names.js'
@@ -16,6 +16,7 @@ export function probesOf(draft: ExportDraft, app: ExportedService): object {
   const times = healthTimes(health)
   const periodSeconds = toKubernetesSeconds(times.startIntervalMs)
   const steady = { ...action, ...timesOf(times) }
+  // A report-only check must not restart the container, so it can only become a readiness probe.
   if (health.reportOnly) return { readinessProbe: readinessProbe ?? (app.isJob ? undefined : steady) }
   return {
     startupProbe: {

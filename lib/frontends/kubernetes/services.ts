@@ -26,6 +26,7 @@ const headlessMessage =
 
 export class ServiceExporter {
   readonly #draft: ExportDraft
+  /** By host name, how the stack's variables, commands and files refer to it, as in `db:5432`. */
   readonly #mentioned: ReadonlyMap<string, HostMention>
   readonly #awaited: ReadonlySet<string>
   readonly #aliases = new Map<ExportedService, readonly string[]>()
@@ -136,6 +137,7 @@ export class ServiceExporter {
     return app.resolved.routes === undefined || this.#awaited.has(app.spec.name) || this.#mentionsOf(app).length > 0
   }
 
+  /** The ports that clients inside the stack use, from `expose` and from mentioned addresses. Empty if they are not known. */
   #innerPorts(app: ExportedService): readonly ServicePort[] {
     const exposed = (this.#draft.input.exposed?.get(app.spec.name) ?? []).map(exposedPorts)
     if (exposed.some((ports) => ports.length === 0)) return []

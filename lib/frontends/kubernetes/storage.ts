@@ -43,6 +43,7 @@ export interface DataFolder {
 interface Store {
   readonly source: string
   readonly users: Set<ExportedService>
+  /** The mount is marked `x-skein-shared`, so its tasks may run on any node, and its claim must be ReadWriteMany. */
   isShared: boolean
   /** All replicas of a service see the same data. */
   readonly isCommon: boolean
@@ -69,6 +70,7 @@ export class StorageExporter {
   constructor(draft: ExportDraft, apps: readonly ExportedService[], payloads: PayloadExporter) {
     this.#draft = draft
     this.#payloads = payloads
+    // A mount's `promise` summarises it: which data it shows, whether that is written, and whether it is tied to one node.
     const uses = apps.flatMap((app) =>
       (app.resolved.task.mounts ?? []).map((mount, at) => ({ app, mount, promise: app.promises.mounts[at] })),
     )

@@ -53,6 +53,7 @@ export interface AddOptions extends InstallOptions {
   readonly restore?: RestoreServersOptions | undefined
 }
 
+/** One server: its SSH shell, the facts found on it (`info`), and its planned changes (`work`). */
 type Job = InspectedServer & { readonly work: ServerWork }
 type Prepared = Awaited<ReturnType<typeof prepareInstall>>
 
@@ -137,6 +138,11 @@ async function repairFirewalls(
   return { plan, isApplied, warnings: [] }
 }
 
+/**
+ * Plans the changes, has them confirmed and applies them.
+ * @param run Its `founding` is the backup from which a restore bootstraps the cluster. Its `failures` are the context's servers
+ * that could not be inspected.
+ */
 async function addTo(
   cluster: ServerPlanInput['cluster'],
   distinct: readonly InspectedServer[],
@@ -157,6 +163,7 @@ async function addTo(
   const absent = [...failures.values()]
   if (works.some(({ start }) => start === 'restart')) throwIfAny(absent) // they would keep the old settings
   throwIfAny(problems)
+  /** Servers that still need firewall rules are checked later, once they have them. */
   throwIfAny(await checkConnectivity(jobs, ({ rules }) => rules.length === 0))
   const use = `${o.context === undefined ? 'adopt' : 'join'} the cluster ${cluster?.id}`
   const plan = {
@@ -193,6 +200,7 @@ async function findCluster(
     throw Object.assign(error, { message: error.message + (managers.length === 0 ? hint : '') })
   })
   const [{ cluster: id }, { items, stale }] = await Promise.all([client.clusterStatus(), client.nodes.list()])
+  // Requesting a join string tests both that the key may add nodes and that the cluster has a leader.
   try {
     await client.invite('worker', { deadlineMs: 10_000 })
   } catch (error) {
@@ -233,6 +241,10 @@ async function checkConnectivity(jobs: readonly Job[], isDue: (work: ServerWork)
   return (await Promise.all(jobs.map(dial))).flat()
 }
 
+/**
+ * Applies the plan in order: firewall rules, software, bootstrap or start of stopped peers, restarts one at a time, joins, and
+ * promotions.
+ */
 async function applyPlan(
   jobs: readonly Job[],
   targets: readonly string[],

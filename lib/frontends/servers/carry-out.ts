@@ -1,6 +1,8 @@
 /**
  * Applies one server's part of a `skein server add` or `install` plan: installs the software, writes the systemd unit and
  * settings, and starts the peer. The start mode `found` bootstraps a new cluster.
+ *
+ * Each installed version has its own folder. `work.folder` is the one to run, and `info.current` the one in use.
  */
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
@@ -92,6 +94,7 @@ export async function installSoftware(
     await installDocker(server)
   }
   await installPackages(server, work.routing.packages)
+  // Copy a skein that npm installed into a version folder, so that an upgrade can switch back to it.
   if (work.adoptAs !== undefined) await adoptNpmInstall(server, work.adoptAs)
   if (skeinIn(work.folder) === build.skein.name) await uploadRelease(server, build, work)
   if (work.needsAcme && build.acme !== undefined) await uploadAcme(server, build.acme)
@@ -111,11 +114,12 @@ export async function configureServer(
 ): Promise<void> {
   const { shell, info } = server
   const { start, folder, files } = work
+  // The data directory of a removed node is first moved to `asideAs`.
   if (work.isNew || info.unit === undefined) await prepareDirectory(server, work.asideAs)
   await enableWireGuard(server, work.routing)
   const firstStart = { [serverPaths.firstStart]: changeEnv('', { SKEIN_JOIN: first.join ?? null }) }
-  // Both files are written before the unit, so that an interruption neither loses the pending restart nor bootstraps a cluster by
-  // accident.
+  // `dueRestart` marks a pending restart. `firstStart` holds the join string, and lets the unit start on an empty directory. Both
+  // are written before the unit, so that an interruption neither loses the restart nor bootstraps a cluster by accident.
   if (start === 'restart') await writeFiles(shell, { [serverPaths.dueRestart]: '' })
   if (start === 'join') await writeFiles(shell, firstStart)
   if (folder !== info.current || Object.keys(files).length > 0) await switchTo(server, folder, files)

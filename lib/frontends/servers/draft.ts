@@ -1,6 +1,9 @@
 /**
  * The first stage of planning `skein server add` and `install`. For each inspected server it computes a draft: the desired name,
  * address, flags and version, the files that differ, and how to start the peer. Pure.
+ *
+ * In a server's `info`, `identity` is the node stored in its data directory, and `current` the version folder in use. `unit` is
+ * its systemd unit: `isOwn` if skein wrote it, and with `manual` if it runs a skein that npm installed.
  */
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'

@@ -13,6 +13,10 @@ interface Members {
   readonly others: readonly KnownNode[]
 }
 
+/**
+ * The missing rules that open the server's web ports to everyone, and its cluster port to the other nodes. `info.ufw` lists the
+ * present rules, and is undefined unless ufw is active.
+ */
 export function peerRules(own: ServerDraft, members: Members): string[] {
   const { ufw } = own.info
   return ufw === undefined ? [] : missingRules(ufw, own.webPorts, own.address?.port ?? 0, sourcesOf(own, members))
@@ -31,6 +35,7 @@ export function hostsOf({ info, address, flags }: Host): string[] {
   return [...(isCurrent ? [address.host] : []), ...info.addresses]
 }
 
+/** The other nodes' IP addresses, in the address family of this server. */
 function sourcesOf(own: Host, { servers, others }: Members): string[] {
   const all = new Set([...servers.flatMap(hostsOf), ...others.flatMap(({ address }) => parseHostPort(address)?.host ?? [])])
   const family = own.address?.host.includes(':') ? /:/ : /^[\d.]+$/

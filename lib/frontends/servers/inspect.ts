@@ -53,7 +53,9 @@ export interface ServerInfo {
   readonly acme: string | undefined
   /** By path, the files that skein writes. A missing file is empty. */
   readonly files: Readonly<Record<string, string>>
+  /** The peer still runs with older settings than its files have. */
   readonly isRestartDue: boolean
+  /** The peer's data directory. */
   readonly dir: string
   readonly unit: SystemdUnit | undefined
   /** Set once a peer has begun to join or bootstrap a cluster here. `cluster` is empty until it has joined. */

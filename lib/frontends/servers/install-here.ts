@@ -67,6 +67,7 @@ async function installOnThisHost(o: InstallServerOptions): Promise<ServerChange>
   await installSoftware(server, work, build, o)
   await configureServer(server, work, join === undefined ? {} : { join: join.trim() })
   const ports = `${work.address?.port} (TCP and UDP) from the other servers, and ${work.webPorts.filter(Boolean).join(' and ')} from anywhere`
+  // `bootFile` is set if this run has set up WireGuard, whose port must then be open too.
   const udpPort = work.routing.bootFile && wireGuardPort(work.flags, work.address?.port)
   const closed = [
     ...(isMember ? [] : [ports]),

@@ -16,9 +16,11 @@ import { serverError } from './ssh.js'
 import { expandUnitArgs, serverPaths } from './unit.js'
 
 export interface ServerWork extends ServerDraft {
+  /** The ufw rules to add. */
   readonly rules: readonly string[]
   /** Addresses that skein's ufw rules admit, but that no server has any more. */
   readonly staleSources: readonly string[]
+  /** The WireGuard setup for routed networks, on which each container's address works on every node. */
   readonly routing: RoutingWork
   readonly isPromoted: boolean
 }
@@ -95,6 +97,10 @@ function toPromote(drafts: readonly ServerDraft[], nodes: readonly KnownNode[]):
   return managers > 0 && managers + workers.length >= 3 ? workers.slice(0, Math.max(0, 3 - managers)) : []
 }
 
+/**
+ * Describes one server's changes. `folder` names the version to run, and `info.current` the one in use. `adoptAs` is the version
+ * folder into which an installation by npm is copied.
+ */
 function* stepsOf(work: ServerWork): Generator<string> {
   const { info, folder, start, name, address, adoptAs } = work
   const { unit } = info

@@ -63,6 +63,7 @@ export async function checkDrain(client: Client, { target, node }: LeavingServer
   for (const plan of plans) {
     const [name, { unplaced, steps }] = [qualifiedName(plan, plan.name), plan]
     result.services.push(name)
+    // What the drain does to each of the service's volumes. A `database` lies in an image's own VOLUME, and moves with the drain.
     const data = plan.data ?? []
     const hasDatabase = data.some(({ kind }) => kind === 'database')
     result.hasDatabase ||= hasDatabase

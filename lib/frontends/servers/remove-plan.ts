@@ -29,6 +29,7 @@ export interface ServerRemoval {
   readonly cluster: string | undefined
   readonly staying: readonly Node[]
   readonly volumes: readonly Pick<Volume, 'name' | 'namespace' | 'node' | 'isUnchanged' | 'binding' | 'copies'>[]
+  /** The cluster's volume snapshots. */
   readonly copies: readonly Pick<SpareCopy, 'nodeName' | 'volumes'>[]
   readonly purge: boolean
   readonly force: boolean
@@ -79,12 +80,14 @@ function boundDataBlockers({ target, node }: LeavingServer, { volumes, staying, 
       return `no server is left for it; add --force, which keeps the data unless you add --purge, or delete it with ${command('rm', name)}`
     return `move it first: ${command('move', name, '--to', to?.name ?? 'NODE')}`
   }
-  // A database in an image's VOLUME moves with the drain, and blocks no removal.
+  // `binding` is set only for a volume that skein has bound by itself, such as a database in an image's VOLUME. That moves with
+  // the drain, and blocks no removal.
   return boundTo(node, volumes)
     .filter(({ binding }) => binding === undefined)
     .map((each) => serverError(target, 'data', `${each.name} has its data there; ${hintOf(each)}`))
 }
 
+/** The volumes whose data is on the node, except copies of uploaded files that no task has changed. */
 function boundTo(node: Node | undefined, volumes: ServerRemoval['volumes']): ServerRemoval['volumes'] {
   return volumes.filter((volume) => node !== undefined && volume.node === node.id && !volume.isUnchanged)
 }

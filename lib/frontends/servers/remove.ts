@@ -1,6 +1,9 @@
 /**
  * `skein server rm`, which runs on the user's machine. It checks that the cluster can spare the servers, drains and removes their
  * nodes, and uninstalls skein over SSH.
+ *
+ * The context is the cluster's saved credential and SSH targets (`user@host`). A record pairs a target with its cluster node, and
+ * with the facts found on the server (`info`), which are undefined if it does not respond.
  */
 import { parseHostPort } from '../../base/host-port.js'
 import { notifyListener } from '../../base/user-code.js'
@@ -65,6 +68,7 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const unstored = named.filter((target) => !stored.includes(target))
   await using further = await openServers(unstored, o)
   const servers = [...known.servers, ...further.servers]
+  // Lock the servers against other `skein server` commands.
   await claimServers(servers)
   const serverOf = (target: string) => servers.find(({ info }) => info.target === target)
   const recordsFor = (targets: readonly string[], nodes: readonly Node[]) => recordsOf({ ...context, targets }, servers, nodes)
@@ -99,6 +103,7 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   if (!(await isConfirmed(o, plan, 'removal'))) return { plan, isApplied: false, warnings: [] }
   if (client !== undefined && staying.length > 0) await leaveCluster(client, removal, serverOf, o)
 
+  // An empty `connect` tells `onContext` that no cluster is left.
   const connect = client && context && staying.length > 0 ? withManagers(context.connect, (await client.nodes.list()).items) : ''
   for (const leaver of leavers) {
     await cleanUp(leaver, serverOf(leaver.target), stayers, purge)
@@ -160,6 +165,7 @@ async function leaveCluster(
     for (const leaver of removal.leavers) throwIfAny((await checkDrain(client, leaver, removal)).blockers)
     // All tasks move before any node is removed, so that a failure leaves every server in the cluster.
     for (const leaver of removal.leavers) await moveTasks(client, leaver, removal, o)
+    // Promote workers to replace the leaving managers.
     for (const { id, name } of successorsOf(removal)) await changeRole(client, name, id, 'promote', o)
     // A dead manager leaves first, because it counts against the quorum.
     const isDown = ({ node }: LeavingServer) => Number(node?.state === 'down')
@@ -184,6 +190,7 @@ async function moveTasks(client: Client, leaver: LeavingServer, removal: ServerR
   if (blockers.length > 0) throw blockers[0]
   const list = async () => (await client.namespace(allNamespaces).services.list()).items
   const before = await list()
+  // A database in an image's own VOLUME must move with its task.
   const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal, ...(hasDatabase && { moveVolumes: true }) })
   for (const task of drain?.stopped ?? [])
     notifyListener('onProgress', o.onProgress, `${target}: ${task} was stopped before a replacement ran`)

@@ -63,6 +63,7 @@ export async function connectThroughSsh({ connect, targets, signal, ...ssh }: Tu
 }
 
 class SshTransport implements Transport {
+  /** Placeholder addresses for the client. Dialling the nth tries the nth SSH target first. */
   readonly entries: readonly string[]
   readonly #targets: readonly string[]
   /** Where a server may find a manager: its own peer, and then the addresses of the key. */

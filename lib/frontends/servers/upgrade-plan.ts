@@ -37,8 +37,10 @@ const restartChecks: readonly Finding['check'][] = ['quorum', 'nodes', 'addresse
  * `dials` replace it.
  */
 export function restartBlockers({ next, nodes, status: { quorum, stale }, findings, dials }: UpgradeCheckInput): string[] {
+  // With fewer than three voters, restarting one always pauses writes, and the plan has said so. That is accepted if all are up.
   const isPauseAgreed = quorum.voters < 3 && quorum.reachable === quorum.voters && !stale
   const isBystander = (name: string) => name !== next.name && nodes.some((node) => node.name === name && node.role === 'worker')
+  // Whether a `doctor` finding blocks the restart. The state `stop` means unsafe, and `unknown` that the check was incomplete.
   const counts = ({ check, state, unknown, reasons }: Finding): boolean => {
     // A slow log endangers only an election between several voters.
     if (!restartChecks.includes(check) || (check === 'log' && (!isVoter(next) || quorum.voters === 1))) return false
@@ -52,6 +54,7 @@ export function restartBlockers({ next, nodes, status: { quorum, stale }, findin
   const staying = nodes
     .filter((node) => node.id !== next.id && isVoter(node) && node.state === 'ready' && !isStalled(node.load))
     .map(({ id }) => id)
+  // The pairs of remaining voters with no working connection. Despite them, enough voters must be able to form a quorum.
   const pairs = Object.values(evaluatePairs(staying, dials)).flat()
   const cut = pairs.map((pair) => pair.map(nameOf).join(' and ')).join(', ')
   const hint = overloadRemedy(nodes.filter(({ id }) => pairs.flat().includes(id))) ?? "open the peers' port there"

@@ -1,7 +1,10 @@
 /**
  * `skein server upgrade`, which runs on the user's machine. Over SSH, it switches one server at a time to this version of skein,
- * with its Node and systemd unit. Meanwhile a label on the managers holds the cluster's feature level down, so that a server that
- * fails can be switched back.
+ * with its Node and systemd unit. Each version has its own folder on the server, and a switch restarts the peer from another
+ * folder.
+ *
+ * The cluster's feature level is the set of features that all managers support. Once it rises, older versions cannot run. So
+ * during the upgrade a label on the managers (a "hold") keeps it down, and a server that fails can be switched back.
  */
 import { randomBytes } from 'node:crypto'
 import { mkdir } from 'node:fs/promises'
@@ -113,7 +116,8 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
   const distinct = [...new Map(opened.servers.map((server) => [server.info.machine, server])).values()]
   await claimServers(distinct)
   const servers = await Promise.all(distinct.map(async (server) => ({ ...server, running: await runningOn(server) })))
-  // The cluster may have no quorum until an interrupted switch is undone.
+  // The cluster may have no quorum until an interrupted switch is undone. `previous` is the earlier folder of a server whose
+  // switch has been neither confirmed nor undone.
   const begun = servers.filter(({ running }) => running.previous !== undefined)
   const broken = begun.find(({ running }) => running.pid === undefined)
   if (broken !== undefined) return await undoSwitch(broken, o)
@@ -160,6 +164,7 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
     })
     throwIfAny((await Promise.allSettled(uploads)).flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : [])))
     notifyListener('onProgress', o.onProgress, `every server has skein ${skein}`)
+    // Set a hold on each manager that has none. Its value marks it as the upgrade's, so that `finish` leaves the user's alone.
     for (const node of nodes.filter((each) => each.role === 'manager' && holderOf(each) === undefined))
       await client.nodes.label(node.id, { [holdLabel]: ownHold(level) })
     notifyListener('onProgress', o.onProgress, `feature level ${level} is held`)
@@ -297,7 +302,7 @@ async function checkUpgradeGate(client: Client, { node }: Job, jobs: readonly Jo
 
 /**
  * Waits until the unit's current process has registered and, for a voter, votes again. Then checks that it stays up for
- * `trialMs`.
+ * `stableAfterMs`.
  */
 async function awaitReturn(client: Client, job: Job, o: UpgradeOptions): Promise<void> {
   const { pid } = await runningOn(job)

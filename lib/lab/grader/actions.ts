@@ -63,5 +63,5 @@ export type LivenessTrial =
 
 export type GraderAction<Kind = GraderStep | LivenessTrial> = Kind & { readonly id: number }
 
-/** The distance between the ids of a scenario's actions. The steps of a trial take the ids between. */
+/** The distance between the ids of a scenario's actions. The steps of a `LivenessTrial` take the ids between. */
 export const idSpacing = 10_000_000

@@ -2,6 +2,10 @@
  * Part of the grader for students' Raft implementations. From messages and applied commands alone, it checks the commit rule and
  * State Machine Safety. Submitted commands are numbered from 1, and 0 is a no-op. Section numbers refer to the Raft paper unless
  * noted.
+ *
+ * The `ProtocolChecker` supplies what the messages reveal. `leaders.of(term)` is that term's leader, whose `base` is where its
+ * log ended when it was elected. `of(id).leaderTerm` is the term of a server's latest leader, and `conducts` has one record for
+ * each server. `violations.brokeRule` records a mistake, and `violations.end` also aborts the run.
  */
 import type { LeaderRecord } from './leaders.js'
 import type { ProtocolChecker } from './protocol-checker.js'
@@ -57,10 +61,12 @@ export class CommitChecker {
     this.#taken.get(id)?.delete(rpc)
   }
 
+  /** Records that the server may legitimately restore a snapshot through `index`. */
   mayRestore(id: number, index: number): void {
     this.#staleOffers.set(`${id} ${index}`, undefined)
   }
 
+  /** Checks the leaderCommit of a request that server `id` sends. */
   requested(id: number, to: number, { term, leaderCommit, lastIndex }: StudentRpc): void {
     const least = this.#leastCommitted.get(id) ?? 0
     // A leader may tell a follower no more than the follower has, or gets with this request.
@@ -136,6 +142,7 @@ export class CommitChecker {
     return `Its leader's requests have verified its log only up to index ${verified}. Commit no further than prevLogIndex + entries.length of a request that you accept`
   }
 
+  /** Checks that some leader was entitled to commit `index`. `own` is the server's leadership, if it commits as the leader. */
   #checkRule(id: number, own: LeaderRecord | undefined, index: number): void {
     const checker = this.#checker
     // The server may have learned of the commit under an earlier leader, and show it only now.

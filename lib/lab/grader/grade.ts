@@ -23,6 +23,7 @@ export async function* grade(path: string, requests: readonly StageRequest[], si
   let unloadable: StageResult | undefined
   for (const request of requests) {
     const result = unloadable ?? (await runJob({ ...request, path }, signal))
+    // A failure without a seed happened before any run, so the later stages reuse it.
     if (result.failure?.seed === null) unloadable = result
     yield { ...result, stage: request.stage }
   }

@@ -59,6 +59,7 @@ export class ProtocolChecker {
   readonly #violations: RunViolations
   readonly #hasLogs: boolean
 
+  /** With the `depth` of `terms`, which the election stage uses, log entries are not checked. */
   constructor(size: number, depth: 'terms' | 'logs', violations: RunViolations) {
     this.majority = Math.floor(size / 2) + 1
     this.#violations = violations
@@ -96,6 +97,10 @@ export class ProtocolChecker {
     server.restarts++
   }
 
+  /**
+   * Checks a request that server `id` sends. `mayBeLate` means that it may have been prepared before the last request arrived, so
+   * it need not reflect the server's latest promises.
+   */
   requested(id: number, rpc: StudentRpc, entries: readonly StudentEntry[], timing: { readonly mayBeLate: boolean }): void {
     if (rpc.kind === 'other') return
     const server = this.of(id)
@@ -119,6 +124,7 @@ export class ProtocolChecker {
     return { term: server.term, tip: this.#promisedTip(server) }
   }
 
+  /** Checks that server `id` may refuse this request. `term` is the term in its reply. */
   rejected(id: number, from: number, rpc: StudentRpc, arrival: RequestArrival, term: number): void {
     const server = this.of(id)
     if (term < arrival.term) {
@@ -141,6 +147,7 @@ export class ProtocolChecker {
     }
   }
 
+  /** Checks that server `id` may grant this vote or acknowledge these entries, and records the promise. */
   accepted(id: number, from: number, rpc: StudentRpc, arrival: RequestArrival, reply: RpcFields): void {
     const server = this.of(id)
     if (rpc.term < arrival.term) {

@@ -79,6 +79,10 @@ export class ReactionChecker {
     return cause === 'a timer' && this.#clock.nowMs - this.#requestSeenMs <= replyWaitMs
   }
 
+  /**
+   * Checks a request that the server sends. `cause` is the part of the student's code that is running. The kind `other` covers
+   * pre-votes and RPCs that the paper does not have.
+   */
   sent(to: number, method: string, rpc: StudentRpc, cause: StudentActivity): void {
     const { preVoteMethod, timeoutMs } = this.#behavior
     const isCandidacy = rpc.kind === 'requestVote' && rpc.term > this.#candidateTerm

@@ -121,6 +121,10 @@ export class GraderSimulation {
     )
   }
 
+  /**
+   * The message that a step delivers. With `entriesOf`, it carries an earlier request's entries, unless the student's leader caps
+   * leaderCommit, which its followers may then rely on.
+   */
   #messageOf({ message, entriesOf }: Extract<GraderStep, { kind: 'deliver' }>): GraderMessage | undefined {
     const request = this.find(message)
     if (entriesOf === undefined) return request
@@ -287,6 +291,10 @@ export class GraderSimulation {
     }
   }
 
+  /**
+   * Wraps a function through which the student's code affects the simulation. If the step is to crash the server at this `kind`
+   * of effect, the server dies after the first one, and its later effects are ignored.
+   */
   #effect<Args extends unknown[]>(id: number, instance: ServerInstance, kind: CrashPoint, run: (...args: Args) => void) {
     return (...args: Args): void => {
       if (this.violations.ending !== undefined) throw runEnded

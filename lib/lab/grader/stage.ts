@@ -57,6 +57,8 @@ export function runStage(subject: StudentRaft, request: StageRequest, onFailure?
   let behavior = measureBehavior(subject, seeds.from)
   const play = (seed: number, story?: StoryWriter): Run => {
     const run = playSeed(subject, stage, seed, behavior, story)
+    // A step with `entriesOf` delivers a request that the grader has shortened. That is unfair to a Raft whose leader caps
+    // leaderCommit, so if such a run fails, find out whether this one does, and play the seed again.
     if (behavior.capsLeaderCommit !== undefined || clarity(run) === 0 || !run.sim.steps.some((step) => 'entriesOf' in step))
       return run
     // This takes as long as many seeds, so it waits until a result depends on it.
@@ -188,10 +190,12 @@ function violationOf({ violations: { mistake, ending } }: GraderSimulation): Rul
   ) as RuleViolation
 }
 
+/** Shrinks a failed run to a shorter schedule that fails in the same way, and replays that to write the story. */
 function explain(stage: GraderStage, { sim, scenario, actions }: Run): StageResult {
   const violation = violationOf(sim)
   const endsAt = violation === sim.violations.mistake ? 'mistake' : 'damage'
   const cause = endsAt === 'damage' ? sim.violations.mistake : undefined
+  // These failures are shrunk as the scenario's actions, which include whole liveness tests. Others are shrunk step by step.
   const isTrial = violation.property === 'liveness' || violation.property === 'election-timeout' || violation.property === 'flood'
   let cost = 0
   const replay = (schedule: readonly GraderAction[], more?: Partial<SimulationOptions>) => {

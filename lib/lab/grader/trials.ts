@@ -127,6 +127,7 @@ class FaultFreeRun {
     this.#arm(id)
   }
 
+  /** Changes and returns the number of requests in flight from the message's sender to its receiver. */
   #count({ from, to }: GraderMessage, change: number): number {
     const count = (this.#inFlight.get(from * 8 + to) ?? 0) + change
     this.#inFlight.set(from * 8 + to, count)
@@ -140,7 +141,10 @@ class FaultFreeRun {
     this.#queue.after(dueMs - this.#queue.now, id)
   }
 
-  /** Returns true once the servers have done all that the trial asks. */
+  /**
+   * Submits a command when one is due, and returns true once the test has passed. In the election stage (the depth `terms`), that
+   * needs a stable leader whose term all have reached. In later stages, all must apply a new command.
+   */
   #serveClient(): boolean {
     const { checker, commits, options } = this.#sim
     const { now } = this.#queue

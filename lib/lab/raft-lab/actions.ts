@@ -2,6 +2,10 @@
  * Applies each user action in the Raft lab (an interactive teaching page) to the simulated cluster, and logs it as an annotation.
  * An impossible action only logs the reason. A "line" is the network connection between two servers, and a "flight" is a message
  * in transit.
+ *
+ * `cluster.drive` gives a server's Raft core one input, and returns false if the core refuses it. `settings.off` lists the rules
+ * of Raft that the user has disabled. An annotation may cite a section of the Raft paper or thesis. Its `breach` names a rule
+ * that is being violated, and `isKey` makes the presenting mode pause there.
  */
 import { randomBelow } from '../../base/random.js'
 import type { LabCluster } from './cluster.js'

@@ -71,7 +71,10 @@ export class LabClient {
     for (const request of this.waitingAt(server)) this.fail(request, request.write ? 'outcome unknown' : 'no answer')
   }
 
-  /** Ends the requests that a server's decision has settled. */
+  /**
+   * Completes or fails the requests that wait at a server, given its state before and after one Raft input. `reads` are those
+   * whose read index has been confirmed. Yields explanations for the student, each with its section of the Raft paper.
+   */
   *observe(was: ServerView, now: ServerView, reads: readonly ConfirmedRead[]): Generator<Explanation> {
     const before = this.#lastApplied.get(now.id) ?? []
     this.#lastApplied.set(now.id, now.applied)

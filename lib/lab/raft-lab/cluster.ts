@@ -127,6 +127,10 @@ export class LabCluster {
     else this.drive(server, (node) => node.step(message), message)
   }
 
+  /**
+   * Records each newly violated safety property with its likely cause: an annotation whose `breach` names a disabled rule of
+   * Raft, or an erased disk.
+   */
   #recordViolations(): void {
     if (this.violations.length === this.safety.broken.size) return
     for (const [property, how] of [...this.safety.broken].slice(this.violations.length)) {

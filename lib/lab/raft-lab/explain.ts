@@ -24,6 +24,7 @@ export interface CoreDecision {
   readonly now: ServerView
   readonly received: Message | undefined
   readonly reply: Message | undefined
+  /** The rules of Raft that the student has switched off. */
   readonly off: readonly RaftRule[]
 }
 

@@ -62,6 +62,7 @@ function narratedMoment({ moments }: LessonRun, nowMs: number): KeyMoment | unde
   return moment && { atMs: moment[0], caption: moment[1] }
 }
 
+/** Builds a caption from the latest annotations that are marked as key, or that report a decision which Raft forbids (`breach`). */
 function annotatedMoment(annotations: readonly Annotation[]): KeyMoment | undefined {
   const isKey = (annotation: Annotation) => annotation.isKey === true || annotation.breach !== undefined
   const atMs = annotations.findLast(isKey)?.atMs

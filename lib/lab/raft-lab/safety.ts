@@ -31,6 +31,7 @@ export class SafetyChecker {
   readonly #committedInTerm: number[] = []
   #applied: readonly LogCell[] = []
 
+  /** Compares one server's state before and after an event, and records any newly committed entries. */
   observe(was: ServerView, now: ServerView): void {
     if (now.role === 'leader') this.#checkLeader(was, now)
     if (now.log !== was.log) this.#checkMatching(now, commonLength(was.log, now.log))
@@ -53,6 +54,7 @@ export class SafetyChecker {
     if (was.role === 'leader' && retained < was.log.length)
       this.report('Leader Append-Only', `S${id} removed its entry ${retained + 1}.`)
     const matching = commonLength(this.#committed, log)
+    // The first committed entry that this leader lacks is a violation only if it was committed in an earlier term.
     if (term > (this.#committedInTerm[matching] ?? Infinity))
       this.report(
         'Leader Completeness',

@@ -10,7 +10,10 @@ interface Page {
   readonly policy: string
 }
 
-/** The lab's page. A course goes in as a block of data, which a browser does not run. */
+/**
+ * Reads the lab's HTML page and its Content-Security-Policy. A course (a set of lessons) is embedded as a JSON block, which the
+ * browser does not execute.
+ */
 export async function readLabPage(course?: Course): Promise<Page> {
   const { html, policy } = await readPage('raft-lab')
   if (course === undefined) return { html, policy }

@@ -1,4 +1,8 @@
-/** One simulated server in the Raft lab, an interactive teaching page. */
+/**
+ * One simulated server in the Raft lab, an interactive teaching page. As in etcd's Raft, the core (`RawNode`) does no I/O. It
+ * asks for disk writes with `MsgStorageAppend`, and for entries to be applied with `MsgStorageApply`. Each of these carries the
+ * `responses` to deliver once that work is done.
+ */
 import type { Random } from '../../base/random.js'
 import {
   type ConfState,
@@ -117,6 +121,7 @@ export class LabServer {
       // One entry in each message, so that a class can follow or drop a single entry.
       maxSizePerMsg: 1,
     })
+    // Patch the core for each Raft rule that the student has switched off.
     for (const rule of off) raftRules[rule].override(this.node.raft)
     const { log } = this.node.raft
     this.#applied = cellsOf(this.disk.snapshot())

@@ -2,14 +2,15 @@ import { performLabAction } from './actions.js'
 import { LabCluster } from './cluster.js'
 import { actionsMax, type LabAction, type LabLink, runMaxMs, type ScriptVerb, stepMs } from './link.js'
 
-/** A step ends after this time even if nothing happened, as when all servers are down. */
+/** `stepForward` stops after this time even if nothing happened, as when all servers are down. */
 const quietMaxMs = 1000
 /** Ends a run that floods the network. Nine servers that replicate 500 writes for two minutes send a third of this. */
 const messagesMax = 100_000
 
 /**
- * Plays a Raft lab script, a list of timed actions, on a simulated cluster. The Raft core cannot undo, so going back replays the
- * run from its start.
+ * Plays a script, a list of timed actions, on the simulated cluster of the Raft lab (an interactive teaching page). A `LabLink`
+ * is the content of a shareable URL: the cluster's settings, the script and the time to show. The Raft core cannot undo, so going
+ * back replays the run from its start.
  */
 export class Timeline {
   cluster: LabCluster
@@ -51,6 +52,7 @@ export class Timeline {
     }
   }
 
+  /** Advances to the next event. */
   stepForward(): void {
     const { eventTimes, nowMs } = this.cluster
     const count = eventTimes.length

@@ -1,7 +1,8 @@
 /**
  * The invariants of the deterministic Raft simulator, and their checker. As in etcd's Raft, a `Ready` is the batch of state,
- * entries and messages that a node asks its caller to persist and send. A "half" is one of the two voter sets of a joint
- * configuration. Messages write an entry as `term/index`.
+ * entries and messages that a node asks its caller to persist and send. A `NodeView` is the checker's own record of one node,
+ * built from its Readys, and `disk.covers(index, term)` says whether that entry is durable on the node. A "half" is one of the
+ * two voter sets of a joint configuration. Messages write an entry as `term/index`.
  */
 import { compareBytes } from '../../base/bytes.js'
 import type { Message } from '../../raft/core/messages.js'
@@ -91,6 +92,7 @@ export class InvariantChecker {
   readonly #committedInTerm: number[] = []
   readonly #hashes: number[] = []
   readonly #configs: { readonly index: number; readonly config: ConfState; readonly text: string }[] = []
+  /** For each read request, the highest committed index at the time of the request. */
   readonly #reads = new Map<number, number>()
   #lastCommitted = BOOT_INDEX
 
@@ -241,7 +243,10 @@ export class InvariantChecker {
     this.readServed(view, request, index)
   }
 
-  /** Checks one follower as its leader sees it. */
+  /**
+   * Checks a leader's record of one follower. `match` is the highest index known to be replicated there, and `next` is the next
+   * index to send.
+   */
   progress(view: NodeView, follower: RaftId, match: number, next: number): void {
     if (view.matchesTerm !== view.term) {
       view.matches.clear()
@@ -399,6 +404,7 @@ export class InvariantChecker {
   }
 }
 
+/** Packs an index or a node id, and a term, into one map key. */
 function keyOf(index: number, term: number): number {
   return index * 65_536 + term
 }

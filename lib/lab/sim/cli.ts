@@ -50,6 +50,7 @@ function runMany({ seeds, from, run }: SimArguments, print: CliOutput['print']):
     events += verdict.step
     if (verdict.outcome === 'held') continue
     print(describe(verdict))
+    // Search for a shorter run that fails too, which is easier to debug.
     const { seed: shortSeed, step, without } = shrink(verdict, run)
     const eventsOption = run.eventsMax === EVENTS_DEFAULT ? '' : ` --events ${run.eventsMax}`
     const withoutOption = without.length === 0 ? '' : ` --without ${without.join(',')}`

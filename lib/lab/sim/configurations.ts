@@ -19,6 +19,7 @@ function hasMajority(voters: readonly RaftId[], agrees: (node: RaftId) => boolea
 /** True if every quorum of one configuration intersects every quorum of the other. */
 export function quorumsIntersect(one: ConfState, other: ConfState): boolean {
   const nodes = [...new Set([...votersOf(one), ...votersOf(other)])]
+  // Try every split of the nodes into two sides, as a bit mask. A quorum on each side means two disjoint quorums.
   for (let side = 0; side < 1 << nodes.length; side++) {
     const isOnSide = (node: RaftId): boolean => (side & (1 << nodes.indexOf(node))) !== 0
     if (hasQuorum(one, isOnSide) && hasQuorum(other, (node) => !isOnSide(node))) return false

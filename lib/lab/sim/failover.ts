@@ -123,6 +123,7 @@ function pauseFollowerRepeatedly(sim: RaftSim, leader: SimNode, random: Random, 
     nextSleep = sim.now + 2 * span
     sleeper.pause(sim.now + span, 'process')
     if (random() >= hastyTimersRate) return
+    // Just before it resumes, give the node all its missed ticks, so that it times out before it reads the queued heartbeats.
     sim.after(span - 0.001, { type: 'wake', node: sleeper.id, incarnation: sleeper.incarnation, ticks: Math.floor(span / TICK) })
   })
 }

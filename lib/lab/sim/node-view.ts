@@ -11,6 +11,7 @@ export class NodeView {
   readonly disk: SimDisk
   readonly log = new LogView()
   isUp = false
+  /** The node found its log damaged, and never runs again. */
   isRetired = false
   term = 0
   commit = 0
@@ -18,7 +19,7 @@ export class NodeView {
   role: RaftState = 'StateFollower'
   /** The term in which this node was last seen to lead. */
   ledTerm = 0
-  /** Highest match seen per follower, within `matchesTerm`. */
+  /** As leader of `matchesTerm`: the highest index seen to be replicated on each follower. */
   readonly matches = new Map<RaftId, number>()
   matchesTerm = 0
 

@@ -29,6 +29,7 @@ export function nextRepair(
   const isMember = new Set(membersOf(config))
   const lost = nodes.find(({ id, isRetired }) => isRetired && isMember.has(id))
   if (lost === undefined) return undefined
+  // Leave a joint configuration (old and new voters) first. An empty change does that, unless Raft leaves it automatically.
   if (isJoint(config)) return config.autoLeave ? undefined : { transition: 'auto', changes: [] }
   const removal = { type: 'r', nodeId: lost.id } as const
   if (config.learners.includes(lost.id)) return { transition: 'auto', changes: [removal] }

@@ -102,6 +102,7 @@ export class RaftSim implements SimContext, SimGroup {
     this.plan = adjust === undefined ? plan : adjust(plan)
     this.hooks = hooks
     this.trace = trace && ((line) => notifyListener('trace', trace, line))
+    // Each number selects an independent random stream of the same seed.
     this.network = new SimNetwork(this.plan.network, randomStreamFor(seed, 1))
     this.#random = randomStreamFor(seed, 2)
     this.#externalRandom = randomStreamFor(seed, 9)
@@ -138,6 +139,7 @@ export class RaftSim implements SimContext, SimGroup {
     const calm = withoutFaults(this.plan)
     this.network.heal() // an outside leader that reaches only part of the core could block progress forever
     this.network.calmBetween(core, calm.network)
+    // Bring far-off events forward, so that delays from phase one do not use up the deadline.
     this.#queue.hasten(20 * TICK)
     this.#breakRest(core, random)
     this.plan = { ...calm, network: this.plan.network }
@@ -179,7 +181,7 @@ export class RaftSim implements SimContext, SimGroup {
     if (carried === undefined || !this.network.send(sender, carried, this.now, carry)) this.#lost(sender, message)
   }
 
-  /** Notifies each reachable node of the death, with probability `refusalRate`. */
+  /** Reports a node's death to each reachable node as a refused connection, with probability `refusalRate`. */
   died(id: RaftId): void {
     const { refusalRate } = this.plan
     if (refusalRate === 0) return
@@ -273,6 +275,7 @@ export class RaftSim implements SimContext, SimGroup {
       if (!this.#isCalm || this.#healedQuorum?.has(node.id)) this.#restart(node)
       return
     }
+    // `incarnation` counts the node's starts. Drop events that were scheduled before its last start.
     if (!node.isUp || node.incarnation !== event.incarnation) return
     if (event.type === 'wake') {
       node.wake(event.ticks)
@@ -293,9 +296,11 @@ export class RaftSim implements SimContext, SimGroup {
         node.flush()
         return
       case 'impatient':
+        // Injected bug: the node responds without waiting for its disk.
         node.impatient(event.responses)
         return
       case 'turn':
+        // It is this node's turn to campaign, after its leader was reported dead.
         node.turn()
         return
       case 'lease-read':

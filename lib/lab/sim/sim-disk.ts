@@ -7,7 +7,10 @@ import type { Message } from '../../raft/core/messages.js'
 import type { Entry, HardState, Snapshot } from '../../raft/core/state.js'
 import type { DiskPlan } from './sim-plan.js'
 
-/** One record for the log. `mark` is a snapshot that the node itself took, `snapshot` one that the leader sent. */
+/**
+ * One record for the Raft log. `hardState` is the term, vote and commit index. `mark` is a snapshot that the node itself took,
+ * and `snapshot` is one that the leader sent.
+ */
 export interface DiskWrite {
   readonly hardState?: HardState | undefined
   readonly snapshot?: Snapshot | undefined
@@ -132,7 +135,7 @@ export class SimDisk {
     this.rewrite(found)
   }
 
-  /** Replaces the durable state with the result of `found`. */
+  /** Replaces the durable state with the result of `found`, which lets a test alter what the node finds at its restart. */
   rewrite(found: (start: MemoryStorageStart) => MemoryStorageStart): void {
     const snapshot = this.#storage.snapshot()
     const first = snapshot.index + 1

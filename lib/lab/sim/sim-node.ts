@@ -48,6 +48,7 @@ const RESTART_PAUSE = 50
 export class SimNode {
   readonly id: RaftId
   readonly disk: SimDisk
+  /** The invariant checker's record of this node. */
   readonly view: NodeView
   /** The node's events are deferred until this time. */
   pausedUntil = 0
@@ -55,6 +56,7 @@ export class SimNode {
   readonly #random: Random
   #incarnation = 0
   #core: SimCore | undefined
+  /** Decides in which order the followers campaign after their leader is reported dead. */
   #succession: Succession | undefined
   #app: App
   #applyQueue: Message[] = []
@@ -166,7 +168,10 @@ export class SimNode {
     if (what === 'machine') this.#clock.suspend(this.#sim.now, until)
   }
 
-  /** Reads under the lease, or through ReadIndex if there is no lease. */
+  /**
+   * Reads under the leader's lease, the period in which no other leader can be elected. Without a lease, falls back to ReadIndex,
+   * which confirms the leadership with a quorum.
+   */
   readByLease(request: number): void {
     const core = this.#core
     if (core === undefined) return
@@ -318,6 +323,7 @@ export class SimNode {
     for (let count = 0; core.hasReady(); count++) {
       assert(count < READIES_MAX, 'a core comes to rest')
       const ready = core.ready()
+      // A positive `votePromise` enables leases. A lease is timed from when the heartbeats were sent.
       if (this.#sim.plan.core.votePromise > 0) core.heartbeatsLeave(this.#clock.at(this.#sim.now))
       this.#sim.checks.ready(this.view, ready, this.#app.config)
       if (this.#crashesOnNextReady) {
@@ -369,6 +375,7 @@ export class SimNode {
 
   /** Simulates power loss at a random point in `#handleReadySync`. */
   #crashInside(ready: Ready): void {
+    // 0: before the write. 1: during the write. 2: while sending the messages. 3: after sending them.
     const crashPoint = randomBelow(this.#random, 4)
     this.#sim.trace?.(`      ${this.id} dies inside a Ready, place ${crashPoint}`)
     if (crashPoint === 1) this.disk.tear([recordOf(ready)])

@@ -1,4 +1,7 @@
-/** The options of a simulation. Unknown hooks are refused, because a run without its planted bug would prove nothing. */
+/**
+ * The options of the deterministic Raft simulator. Hooks inject bugs, to prove that the simulator's checks catch them. Unknown
+ * hooks are rejected, because a run without its bug would prove nothing.
+ */
 import { SkeinError } from '../../base/errors.js'
 import { type CheckName, claims } from './checks.js'
 import type { SimHooks } from './sim-context.js'

@@ -56,6 +56,7 @@ export interface SimPlan {
     readonly heartbeatTick: number
     readonly preVote: boolean
     readonly checkQuorum: boolean
+    /** How long a follower refuses to vote after hearing from its leader, which lease reads rely on. 0 disables leases. */
     readonly votePromise: number
     readonly asyncStorageWrites: boolean
     readonly stepDownOnRemoval: boolean
@@ -90,7 +91,9 @@ export interface SimPlan {
   readonly troublePause: number
   /** The relative frequency of each client or operator request. */
   readonly work: Readonly<Record<Work, number>>
+  /** The relative frequency of each fault. */
   readonly trouble: Readonly<Record<Trouble, number>>
+  /** How many entries before a snapshot are kept when the log is compacted. */
   readonly trailingEntries: number
 }
 
@@ -173,6 +176,7 @@ export function withoutFaults(plan: SimPlan): SimPlan {
 export function planFor(seed: number, eventsMax: number, without: ReadonlySet<Ingredient>): SimPlan {
   const random = randomStreamFor(seed, 0)
   const one = <T>(items: readonly [T, ...T[]]): T => pick(random, items) as T
+  // Returns `value` with probability `chance`, unless the ingredient is disabled. Otherwise returns `otherwise`.
   const some = (ingredient: Ingredient, chance: number, value: number, otherwise = 0): number =>
     random() < chance && !without.has(ingredient) ? value : otherwise
   const weight = (ingredient: Ingredient, value: number): number => (without.has(ingredient) ? 0 : value)

@@ -1,6 +1,8 @@
 /**
  * The random workload of the Raft simulator: client and operator requests (`work`) and injected faults (`trouble`). It also
- * replaces retired nodes, whose logs are corrupt and which never run again.
+ * replaces retired nodes, whose logs are corrupt and which never run again. `node.drive` gives one input to a node's Raft core
+ * and processes the output. In a lease read, the leader responds without asking a quorum, because its followers have promised not
+ * to vote for a while (`votePromise`).
  */
 import { pick, type Random, randomBelow } from '../../base/random.js'
 import type { ConfChange, ConfChangeSingle, ConfState, RaftId } from '../../raft/core/state.js'
@@ -29,7 +31,7 @@ export interface SimGroup {
   after(delay: number, event: SimEvent): void
 }
 
-/** Time units that a path stays clogged, at most: several elections. */
+/** The longest time for which messages from one node to another are held back ("clogged"): several elections. */
 const CLOG_SPAN = 500
 /** Maximum pause in time units. With leases, the pause must be long enough for the followers' vote promises to expire. */
 const PAUSE = 300
@@ -162,6 +164,7 @@ export class Workload {
     node.pause(now + span, isMachine ? 'machine' : 'process')
     // This read is handled on resume, before any message from other nodes.
     if (plan.work['lease-read'] > 0) this.#readByLease(node)
+    // Sometimes the node processes all its missed ticks on resuming, before it reads any message.
     if (plan.hastyTimersRate === 0 || this.#random() >= plan.hastyTimersRate) return
     const ticks = Math.floor(span / TICK)
     this.#group.after(span - JUST_BEFORE, { type: 'wake', node: node.id, incarnation: node.incarnation, ticks })
@@ -182,6 +185,7 @@ export class Workload {
 
   #crash(node: SimNode): void {
     if (!node.isUp) return
+    // Crashes the node at once or, with synchronous storage, partway through its next batch of writes and messages.
     node.doom()
     const downtimeMax = this.#random() < 0.5 ? 5 : 400
     this.#group.after(1 + this.#random() * downtimeMax, { type: 'restart', node: node.id })
@@ -213,6 +217,7 @@ export class Workload {
   }
 
   #nextChange(config: ConfState): ConfChange | undefined {
+    // A joint configuration has both old and new voters. An empty change leaves it, unless Raft does so automatically.
     if (isJoint(config) && this.#random() < 0.9) return config.autoLeave ? undefined : { transition: 'auto', changes: [] }
     const count = this.#random() < 0.7 ? 1 : 2 + randomBelow(this.#random, 2)
     const changes: ConfChangeSingle[] = []

@@ -299,6 +299,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
   })
 }
 
+/** Checks that the optional features which the driver lists in `abilities` match what it really supports. */
 async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: PrepareUnit, driver: RuntimeDriver): Promise<void> {
   const { commands, mount } = suite
   const can = (ability: DriverAbility): boolean => driver.abilities?.includes(ability) === true

@@ -18,10 +18,12 @@ import {
   trustOf,
 } from '../../protocol/security/index.js'
 
-/** A certificate authority for tests. It issues certificates for any identity and any time. */
+/** A certificate authority for tests. It issues the certificates with which peers authenticate, for any identity and any time. */
 export class TestAuthority {
   readonly cluster: string
+  /** The cluster's key for encrypting stored secrets. */
   readonly dataKey: Uint8Array
+  /** The cluster's security record, which includes its root certificates. */
   access: Access
   readonly #keys: KeyPair
 
@@ -46,11 +48,12 @@ export class TestAuthority {
     return { cluster: this.cluster, dataKey: this.dataKey, nowMs }
   }
 
+  /** What a member verifies other peers against: the cluster's root certificates. */
   get trust(): Extract<Trust, { type: 'roots' }> {
     return trustOf(this.cluster, this.access)
   }
 
-  /** The root's digest, as a join token carries it. */
+  /** What a joining peer verifies the cluster against: the root certificate's digest, as its join token carries it. */
   get pin(): Trust {
     return { type: 'pin', digest: digestOf(issuingRoot(this.access).certificate) }
   }

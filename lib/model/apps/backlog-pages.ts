@@ -1,7 +1,7 @@
 /**
- * A backlog is a buffer of recent messages in the leader's memory. When leadership is handed over, the backlogs are sent to the
- * successor in pages. The newest messages of all backlogs go first, so an interrupted transfer lacks only the oldest, which
- * subscribers are least likely to need.
+ * A backlog is a buffer of recent, consecutively numbered messages in the leader's memory, from which subscribers catch up. When
+ * leadership is handed over, the backlogs are sent to the successor in pages. The newest messages of all backlogs go first, so an
+ * interrupted transfer lacks only the oldest, which subscribers are least likely to need.
  */
 import { batchBytes, batchMessagesMax } from './topic.js'
 import { type BacklogItem, MessageBacklog } from './topic-backlog.js'

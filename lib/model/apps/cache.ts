@@ -1,6 +1,6 @@
 /**
- * The limits and wire messages of the cache, which the leader keeps in memory. `cacheLevel` is the cluster feature level that it
- * needs. See docs/guides/cache.md.
+ * The limits and wire messages of the key-value cache for apps, which the leader keeps in memory. `cacheLevel` is the feature
+ * level that it needs: the version of the feature set that all managers support. See docs/guides/cache.md.
  */
 
 export const cacheLevel = 8

@@ -2,9 +2,9 @@ import { settledMs } from '../tasks/task.js'
 import type { DutyRecord } from './lease.js'
 
 /**
- * Counts the failed runs of a duty (a singleton, cron job or leader callback) since its last success. `runs` is newest first.
- * Singletons and leader callbacks run indefinitely, so a run of theirs that lasts a minute and has not failed counts as a
- * success.
+ * Counts the failed runs of a duty since its last success. A duty is app code that runs in one process at a time: a cron job (the
+ * kind `schedule`), a singleton or a leader callback. The last two run indefinitely, so a run of theirs that lasts a minute
+ * (`settledMs`) and has not failed counts as a success. `runs` is newest first.
  */
 export function failedRuns({ kind, runs }: Pick<DutyRecord, 'kind' | 'runs'>, wallMs: number): number {
   const worked = runs.findIndex(

@@ -4,7 +4,10 @@
  */
 import { isName, type JobPolicy } from './queue.js'
 
-/** The feature level that job schedules, progress, logs and events need. */
+/**
+ * The feature level (the version of the feature set that all managers support) that job schedules, progress, logs and events
+ * need.
+ */
 export const jobSchedulesLevel = 8
 
 /** The maximum number of schedules in one namespace. */
@@ -23,7 +26,7 @@ export const delayReasons = ['full', 'timezone'] as const
 
 /** All times are on the leader's wall clock. */
 export interface JobScheduleRecord {
-  /** `keyIn(namespace, name)`. */
+  /** The queue's table key, made of its namespace and name. */
   readonly queue: string
   readonly id: string
   /**
@@ -32,7 +35,7 @@ export interface JobScheduleRecord {
    */
   readonly version: number
   readonly timing: ScheduleTiming
-  /** These four go into each job, as in `JobRecord`. */
+  /** This payload and the next three fields are copied into each job that the schedule adds. */
   readonly data: string
   readonly priority: number
   readonly group: string

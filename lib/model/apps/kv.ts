@@ -16,7 +16,7 @@ export interface KeyValue extends InNamespace {
   readonly version: number
   /** In the leader's time. */
   readonly expiresAtMs?: number
-  /** The key is deleted when this lease ends. */
+  /** The id of the lease that the writing process keeps renewing. The key is deleted when that lease ends. */
   readonly lease?: string
 }
 

@@ -1,7 +1,9 @@
 /**
- * The replicated records behind distributed locks and duties. A duty is a singleton, a cron job or an `onLeader` callback. A
- * process opens a lease, and queues for a name with a claim, which its ticket identifies. A granted claim gets a `fence`: a
- * fencing token that increases with each grant. "Level" means the cluster's feature level. See docs/concepts/internals/leases.md.
+ * The replicated records behind distributed locks and duties. A duty is app code that runs in one process at a time: a singleton,
+ * a cron job (`schedule`) or an `onLeader` callback. A process opens a lease, and queues for a name with a claim, which its
+ * ticket identifies. A granted claim gets a `fence`: a fencing token that increases with each grant. Queue workers hold their
+ * jobs under the same leases. "Level" means the feature level, the version of the feature set that all managers support. See
+ * docs/concepts/internals/leases.md.
  */
 
 import { dayMs } from '../../base/clock.js'
@@ -18,7 +20,10 @@ export interface LeaseRecord extends InNamespace {
   /** Where the leader could connect to the process when the lease opened, or '' if it could not. */
   readonly address: string
   readonly ttlMs: number
-  /** `Counters.fenceBase` when the lease opened. A lease from before a recovery cannot be renewed. */
+  /**
+   * The cluster's base for fencing tokens when the lease opened. A recovery of the cluster changes the base, so an earlier lease
+   * cannot be renewed.
+   */
   readonly fenceBase: number
   /** The id of the task in which the process works on a queue. Needs level 6. */
   readonly task?: string
@@ -34,7 +39,7 @@ export interface LeaseRecord extends InNamespace {
 /** The feature level that announced stops, job reservations and promotion need. */
 export const handBackLevel = 8
 
-/** How long the jobs of an expired lease wait for their holder. */
+/** How long the queue jobs of an expired lease stay reserved for their holder, before other workers may take them. */
 export const reserveMs = {
   /** A manager that still accepts connections is probably blocked by a handler. The job would block the next manager too. */
   blocked: 60_000,
@@ -53,6 +58,7 @@ export type ClaimKind = (typeof claimKinds)[number]
 /** The name that all `onLeader` work shares. */
 export const leaderDuty = '(leader)'
 
+/** A cron job's schedule, and what to do about scheduled times that were missed. */
 export interface Timetable {
   readonly expression: string
   readonly timezone: string
@@ -153,7 +159,7 @@ export function namespaceOfKey(key: string): string | undefined {
   return key.startsWith('\x01') ? key.slice(1, key.indexOf('\x01', 1)) : undefined
 }
 
-/** The key of a queue, and of a duty's record. */
+/** The table key of the claims that wait for one name, and of a duty's record. */
 export function nameKey({ namespace, name }: InNamespace & { readonly name: string }): string {
   return keyIn(namespace, name)
 }

@@ -1,6 +1,7 @@
 /**
- * The replicated records and limits of an app's state machines. Each is stored as a checkpoint (a snapshot of its state) and a
- * tail (the commands since then). The cluster stores only bytes; `features/machines` runs the app's code on them.
+ * The replicated records and limits of an app's state machines: objects that every manager keeps identical by applying the same
+ * commands. Each is stored as a checkpoint (a snapshot of its state) and a tail (the commands since then). The cluster stores
+ * only bytes; `features/machines` runs the app's code on them.
  */
 import { defaultNamespace, type InNamespace } from '../tenants/namespace.js'
 
@@ -43,7 +44,7 @@ export interface MachineRecord extends InNamespace {
   readonly digest?: MachineDigest
 }
 
-/** The feature level that digests and code versions need. */
+/** The feature level (the version of the feature set that all managers support) that digests and code versions need. */
 export const digestLevel = 5
 
 /** A digest of the outcome of the commands after `from` up to `to`, computed by the manager that acknowledged them. */

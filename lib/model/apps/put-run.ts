@@ -1,6 +1,7 @@
 /**
  * Batching of key-value puts. A client numbers the request ids of its puts, as `PREFIX~NUMBER`. Puts with consecutive ids that
- * arrive together form a "run", which is encoded, proposed to Raft and recorded for deduplication as one item.
+ * arrive together form a "run", which is encoded, proposed to Raft and recorded for deduplication as one item. Runs are used once
+ * all managers support the feature level `putRunsLevel`.
  */
 
 export const putRunsLevel = 8

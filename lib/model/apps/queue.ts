@@ -1,6 +1,7 @@
 /**
- * The replicated records and limits of job queues. A worker takes a job under its lease, and the job's hold records that. The
- * hold's `turn` is the id of the request that took the job. See docs/concepts/internals/leases.md.
+ * The replicated records and limits of job queues. A worker has a lease, which expires unless it keeps renewing it. While the
+ * worker runs a job, the job's `hold` names that lease. The hold's `turn` is the id of the request that took the job. A feature
+ * level is the version of the feature set that all managers support. See docs/concepts/internals/leases.md.
  */
 
 import { dayMs } from '../../base/clock.js'
@@ -97,7 +98,7 @@ export interface JobHold {
 
 /** Every field is always present, so that a million records share one shape. */
 export interface JobRecord {
-  /** `keyIn(namespace, name)`. */
+  /** The queue's table key, made of its namespace and name. */
   readonly queue: string
   readonly id: string
   /** The order of adding within the queue. */
@@ -105,7 +106,7 @@ export interface JobRecord {
   /** Encoded bytes as Latin-1 text. A typed array would cost 200 bytes more. */
   readonly data: string
   readonly priority: number
-  /** '' for none. */
+  /** Jobs of the same group run one after another. '' for none. */
   readonly group: string
   readonly policy: JobPolicy
   readonly addedAtMs: number

@@ -1,6 +1,7 @@
 /**
- * Decides from a cron job's history which of its scheduled times may still start. The times that have already started are stored
- * as a few ranges, or spans.
+ * Decides from a cron job's history (its `DutyRecord`) which of its scheduled times may still start. The times that have already
+ * started are stored as a few ranges, or spans. `runs` is newest first, and a run's `forMs` is the time for which it was
+ * scheduled.
  */
 import type { DutyRecord, ScheduledRange } from './lease.js'
 
@@ -19,11 +20,15 @@ export function withSpan(spans: readonly ScheduledRange[], added: ScheduledRange
   return sorted
 }
 
-/** The time of the last run, if that run was lost and the schedule repeats lost runs. */
+/**
+ * The scheduled time to run again, if the last run was lost (its process went away before finishing) and the job has
+ * `missed: 'run-once'`.
+ */
 export function timeToRepeat({ runs, timetable }: DutyRecord): number | undefined {
   const [last] = runs
   if (timetable?.missed !== 'run-once' || last?.outcome !== 'lost') return undefined
   const starts = runs.filter(({ forMs }) => forMs === last.forMs)
+  // Runs that a deliberate stop cut short do not count against the limit.
   const crashes = starts.filter(({ isInterrupted }) => !isInterrupted)
   return crashes.length < startsMax && !starts.some(({ outcome }) => outcome === 'ok') ? last.forMs : undefined
 }

@@ -24,7 +24,10 @@ export const topicsMax = 1_000
 /** The limits on the leader's recent messages, on a sender's unsent messages and on a subscription's unread messages. */
 export const backlogMax = { messages: 10_000, bytes: 16 * 1024 * 1024 } as const
 
-/** The limit on the leader's recent messages of all tenants together. Beyond twice as much, the largest backlogs shrink. */
+/**
+ * The limit on the leader's recent messages of all namespaces other than `default` together. Beyond twice as much, the largest
+ * backlogs shrink.
+ */
 export const tenantsBacklogBytesMax = 64 * 1024 * 1024
 
 /** The leader answers a waiting poll after this time at the latest. */
@@ -35,7 +38,7 @@ export const handoverLevel = 9
 
 /** A leader numbers the messages of a namespace from 1, unless it continues its predecessor's after a handover. */
 export interface TopicPosition {
-  /** The term in which the numbering began. */
+  /** The Raft term in which the numbering began. */
   readonly term: number
   readonly index: number
 }

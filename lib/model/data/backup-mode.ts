@@ -25,7 +25,10 @@ export interface MountBackup {
 
 export const backupModes = ['pause', 'live', 'skip', 'command'] as const
 export const defaultCommandTimeoutMs = 3_600_000
-/** A backup is finished only with its last volume, so a namespace's command that hangs must not run for its whole timeout. */
+/**
+ * How long the backup command of a service outside the `default` namespace may go without output. A backup finishes only with its
+ * last volume, so a command that hangs must not run for its whole timeout.
+ */
 export const tenantSilenceMs = 3_600_000
 
 /** What a service's spec says about a mount or an image's VOLUME. Undefined means the default, which is `pause`. */

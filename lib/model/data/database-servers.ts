@@ -7,12 +7,16 @@ import { readImage } from './image.js'
 const serverPrograms = /^(?:postgres|mysqld|mariadbd|mongod|(?:redis|valkey)-server)$/
 const serverImages = /^(?:postgres(?:ql)?|mysql|mariadb|mongo(?:db)?|redis(?:-stack(?:-server)?)?|valkey)$/
 
+/** The image's `[registry, repository]`. */
 export function repositoryOf({ task }: ServiceSpec): readonly (string | undefined)[] {
   const { registry, repository } = readImage(task.image ?? '') ?? {}
   return [registry, repository]
 }
 
-/** A command that begins with a flag goes to the image's own program. */
+/**
+ * True if the service runs a database server. With no command, or one that begins with a flag, the image's own program runs, so
+ * the image's name decides.
+ */
 export function isKnownServer(spec: ServiceSpec): boolean {
   const [first = '-', , script = ''] = [...(spec.task.container?.entrypoint ?? []), ...(spec.task.command ?? [])]
   if (first.startsWith('-')) return serverImages.test(posix.basename(repositoryOf(spec)[1] ?? ''))

@@ -11,8 +11,8 @@ import type { DataFate, DataOperation } from './fates.js'
 const linesMax = 10
 
 /**
- * Asks the cluster for the preview. Returns no lines if that fails, as it does below feature level 8, so that the command itself
- * can proceed.
+ * Asks the cluster for the preview. Returns no lines if that fails, as it does with older managers (below feature level 8), so
+ * that the command itself can proceed.
  */
 export async function dataLinesOf<Options>(
   volumes: { plan(operation: DataOperation, o: Options): Promise<readonly DataFate[]> },

@@ -82,6 +82,7 @@ const boundDataFates: Row = {
   backup: 'kept',
 }
 
+/** For an image's VOLUME at which nothing is mounted. It does not keep the task on its node. */
 const imageVolumeFates: Row = {
   ...boundDataFates,
   'start-first': 'retired',
@@ -109,22 +110,34 @@ const sharedStorageFates: Row = { ...always('kept'), remount: 'named', snapshot:
 
 const fates: Readonly<Record<PlaceKind, Row>> = {
   volume: boundDataFates,
+  /** A writable host path that skein creates. */
   directory: { ...boundDataFates, purge: 'kept' },
   image: imageVolumeFates,
+  /** An image's VOLUME of a single replica, which holds a database. */
   database: { ...imageVolumeFates, 'start-first': 'kept', remount: 'waits', drain: 'waits', failover: 'waits' },
+  /** An image's VOLUME inside a named volume or a created path. */
   inner: { ...boundDataFates, 'start-first': 'retired', remove: 'retired' },
   anonymous: { ...always('retired'), purge: 'erased', snapshot: 'named', backup: 'named' },
+  /** An anonymous volume of a stack that runs with Docker Compose's semantics. */
   'compose-anonymous': { ...imageVolumeFates, update: 'retired', remount: 'retired', drain: 'retired', failover: 'retired' },
   host: nodeLocalFates,
   'read-only-host': { ...always('kept'), snapshot: 'named', backup: 'named' },
+  /** A read-only bind mount from a Compose project's directory. */
   project: { ...boundDataFates, remount: 'kept', purge: 'kept', snapshot: 'named' },
+  /** Read-only files that the client has uploaded. */
   upload: { ...always('kept'), remove: 'erased', purge: 'erased' },
+  /** A mount of a global service, or a volume whose name depends on the node or the task. */
   'per-node': { ...nodeLocalFates, purge: 'erased' },
+  /** A mount for which the user has declared that any node's data will do. */
   shared: sharedStorageFates,
   network: sharedStorageFates,
+  /** The folder of a task that runs as a plain process. */
   process: { ...always('named'), restart: 'kept' },
+  /** A socket, a device or the clock of the host. */
   system: always('kept'),
+  /** A tmpfs, or a read-only anonymous volume. */
   scratch: always('erased'),
+  /** The VOLUME paths of an image that no responding node knows. */
   unknown: always('named'),
 }
 

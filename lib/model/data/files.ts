@@ -34,7 +34,7 @@ export type FilesReport =
   | { readonly type: 'kept'; readonly source: string; readonly paths: readonly string[]; readonly count: number }
   /** A process wrote these paths into the folder of an earlier version. They remain below `dir`. */
   | { readonly type: 'left'; readonly dir: string; readonly paths: readonly string[]; readonly count: number }
-  /** The result of a check of the copy. The node reports it for each new task, and when it changes. */
+  /** Whether tasks have changed the copy (`isData`). The node reports it for each new task, and when it changes. */
   | { readonly type: 'checked'; readonly copy: string; readonly isData: boolean }
   /** The last task that used the copy on this node has ended, and no task has changed it. */
   | { readonly type: 'unchanged'; readonly copy: string }
@@ -47,6 +47,7 @@ export function isDigest(text: string): boolean {
   return blobDigestForm.test(text)
 }
 
+/** True if the client has yet to upload the mount's files. */
 export function isUnsent({ digest, copy }: FilesMount): boolean {
   return digest === undefined && copy === undefined
 }
@@ -63,7 +64,10 @@ const copiesRoot = '/skein-files/'
 /** Segments of a path, none of them a dot segment. */
 export const copyForm = /^(?=.{1,900}$)(?!(?:.*\/)?\.\.?(?:\/|$))[-\w.%]+(?:\/[-\w.%]+)*$/
 
-/** @param path Relative, with slashes. */
+/**
+ * Names a copy `OWNER/PATH`, with unsafe characters escaped.
+ * @param path Relative, with slashes.
+ */
 export function copyNameOf(owner: string, path: string): string {
   const escaped = (text: string): string => [...Buffer.from(text)].map((byte) => `%${byte.toString(16)}`).join('')
   const segments = path.split('/').filter((segment) => segment !== '' && segment !== '.')
@@ -81,7 +85,7 @@ export function isCopyPath(path: string): boolean {
   return path.startsWith(copiesRoot)
 }
 
-/** The engine's volume that holds a copy, or a read-only version. */
+/** The name of the Docker volume that holds a copy, or a read-only version. It begins with the prefix of the owner's namespace. */
 export function filesVolumeOf(owner: Scoped, path: string): string {
   const slug = path.slice(copiesRoot.length).replace(/\W+/g, '_').slice(0, 48)
   return `${scopeOf(owner)}skein-files-${slug}-${createHash('sha256').update(path).digest('hex').slice(0, 32)}`

@@ -1,4 +1,8 @@
-/** The cluster's record of which off-site backups hold which volumes. Pure. */
+/**
+ * The cluster's record of which off-site backups hold which volumes. In each entry, `run` is the backup's name, `target`
+ * identifies where it is stored, and `saved` lists its volumes by the checksums of their names. A feature level is the version of
+ * the feature set that all managers support. Pure.
+ */
 
 import { crc32 } from 'node:zlib'
 import type { StackRef } from '../stacks/stack-node.js'
@@ -28,7 +32,7 @@ export function newestHolders(known: readonly KnownBackup[], checksums: readonly
   return checksums.flatMap((checksum) => known.find(({ saved }) => saved.includes(checksum)) ?? [])
 }
 
-/** Newest first. Below feature level 7, only the last complete backup is recorded. */
+/** Newest first. Below feature level 7 there is no list, and only the last complete backup (`good`) is recorded. */
 export function knownBackups({ known, good, saved = [] }: BackupHistory): readonly KnownBackup[] {
   return known ?? (good?.run ? [{ run: good.run, target: good.target, atMs: good.atMs, saved }] : [])
 }

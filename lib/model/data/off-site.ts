@@ -1,6 +1,7 @@
 /**
  * The schedule and history of off-site backups, and the calculation of when the next one is due. A "run" is one backup, and the
- * target is where backups are stored. Times are on the wall clock.
+ * target is where backups are stored. Volumes are identified by the names of their bindings, the records of which node has their
+ * data. Times are on the wall clock.
  */
 import { nextCronMs } from '../apps/cron.js'
 
@@ -66,7 +67,7 @@ export interface BackupHistory {
   readonly good?: { readonly run: string; readonly target: string; readonly atMs: number; readonly sizeBytes: number }
   /** The checksums of the bindings' names in the last complete run. */
   readonly saved?: readonly number[]
-  /** From level 7. Read it through `knownBackups`. */
+  /** The finished backups, newest first. Recorded from feature level 7 on, so read it through `knownBackups`. */
   readonly known?: readonly KnownBackup[]
   /** The scheduled run that has begun and not ended. Empty if there is none. */
   readonly running?: string
@@ -109,8 +110,8 @@ export function s3From(env: Readonly<Record<string, string | undefined>>, input:
 }
 
 /**
- * When the next backup begins. Times that were missed without a leader cause one catch-up backup. Infinity while the schedule is
- * paused.
+ * When the next backup begins: 0 for at once, and Infinity while the schedule is paused. Times that were missed without a leader
+ * cause one catch-up backup.
  */
 export function nextRunMs(schedule: ScheduleRecord, { running, ended }: BackupHistory, wallMs: number): number {
   // A record from the future was written under a wrong clock. One run replaces it.

@@ -1,6 +1,8 @@
 /**
- * Messages that tell a user what an operation does to a task's data (its "fate"), and how to recover the data. A retired volume
- * is one that no task uses any more, and that is kept for a limited time.
+ * Messages that tell a user what an operation, such as a drain, does to a task's data (its "fate"), and how to recover the data.
+ * A `StorageLocation` is one path in the task, with the kind of storage behind it. Its `data` is set if the cluster records which
+ * node has it. The fate `named` means that the data is left behind and the user is told. A retired volume is one that no task
+ * uses any more, and that is kept for a limited time.
  */
 
 import type { ResolvedServiceSpec } from '../spec/service.js'
@@ -8,7 +10,7 @@ import { type Fate, fateOf } from './fates.js'
 import { type PlaceKind, type StorageLocation, storageLocationsOf } from './storage-locations.js'
 import { bindCommand } from './volume.js'
 
-/** These kinds of storage hold nothing that a user would miss. */
+/** Sockets and devices, temporary storage and read-only uploads hold nothing that a user would miss. */
 const unreported: readonly PlaceKind[] = ['system', 'scratch', 'upload']
 
 export function isReported({ kind }: StorageLocation): boolean {
@@ -67,6 +69,7 @@ export function imageWarning(
     const advice = 'mount a named volume there to keep its data'
     return paths.length === 0 ? undefined : `the image's VOLUME ${paths.slice(0, 5).join(', ')} ${fate}; ${advice}`
   }
+  // `image` is a VOLUME at which nothing is mounted. `inner` is such a VOLUME inside another mount's path.
   const loose = isHeld
     ? undefined
     : warningFor('image', 'does not follow the task through a failover, unless it holds a single database')
@@ -84,6 +87,7 @@ export function remountWarnings(
 ): readonly string[] {
   const next = storageLocationsOf(to, declared)
   return storageLocationsOf(from, declared).flatMap((was) => {
+    // Warn only about writable data that stays behind unused, and not about volumes that are retired.
     const isWritten = was.mount?.readOnly !== true && isReported(was) && fateOf(was, 'remount') !== 'retired'
     if (!isWritten || was.kind === 'process' || next.some(({ source }) => source === was.source)) return []
     const now = next.find(({ target }) => target === was.target)

@@ -1,4 +1,7 @@
-/** Lists a Compose-mode service's read-only bind mounts whose source is inside the Compose project directory. */
+/**
+ * Lists a service's read-only bind mounts whose source is inside its Compose project directory: the storage kind `project`. Only
+ * services in Compose mode, which follows Docker Compose's semantics instead of Swarm's, have any.
+ */
 
 import { posix } from 'node:path'
 import type { ResolvedServiceSpec } from '../spec/service.js'

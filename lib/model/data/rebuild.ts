@@ -1,6 +1,6 @@
 /**
  * Records for disaster recovery, in which a new cluster is bootstrapped from an off-site backup. A binding records which node has
- * a volume's data. It is marked as lost until that data has been restored.
+ * a volume's data. Until that data has been restored, the binding is marked as lost by the suffix `lostEnding` on its node name.
  */
 
 import { lostEnding } from '../legacy-text/markers.js'

@@ -1,4 +1,7 @@
-/** The snapshots and backups from which a volume can be restored, and advice for when taking them pauses tasks for too long. */
+/**
+ * The snapshots and backups from which a volume can be restored. By default, tasks are paused while their volume is copied, so
+ * there is also advice for when that takes too long.
+ */
 
 /** A snapshot or an off-site backup that holds a volume's data. */
 export interface RestorePoint {

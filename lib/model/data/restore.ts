@@ -1,7 +1,8 @@
 /**
  * Helpers for restoring a volume over existing data. Such a restore has steps called legs: `fetch` brings the snapshot to the
  * node, `save` takes an undo snapshot of the current data, and `write` overwrites that data. After a failure or cancellation,
- * `revert` writes the undo snapshot back.
+ * `revert` writes the undo snapshot back. A `Transfer` is the restore's replicated record. Legs need all managers to support the
+ * feature level `safeguardsLevel`.
  */
 
 import { ageText, type RestoreLeg, type RestoreSafeguards, type Transfer } from './transfer.js'
@@ -27,11 +28,15 @@ export function legIdsOf({ id, leg }: Transfer): readonly string[] {
   return leg === undefined ? [id] : Object.values(suffixes).map((suffix) => id + suffix)
 }
 
+/**
+ * Skips the legs that do not apply. `isStaged` means that the snapshot is fetched first, and `saved` lists the volumes that get
+ * an undo snapshot.
+ */
 export function firstLegOf({ isStaged, saved }: RestoreSafeguards): RestoreLeg {
   return isStaged ? 'fetch' : saved.length > 0 ? 'save' : 'write'
 }
 
-/** True while the volume is partly overwritten. */
+/** True while the volume is partly overwritten. `syncing` is the phase in which data is copied with the tasks stopped. */
 export function isMidway({ phase, leg }: Transfer): boolean {
   return phase === 'syncing' && (leg === 'write' || leg === 'revert')
 }

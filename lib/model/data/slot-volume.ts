@@ -66,7 +66,7 @@ export interface SlotVolumeName {
   readonly path: string
   /** The name in the engine. */
   readonly volume: string
-  /** The service's name, after the scope of its namespace. */
+  /** The service's name, with its namespace's prefix. */
   readonly scopedService: string
   /** 0 for a global service, which has a volume on each node. */
   readonly slot: number

@@ -1,6 +1,7 @@
 /**
  * Lists and classifies the storage that a task uses: its mounts, its image's VOLUME paths, and a process's folder. The kind
- * determines what happens to the data in an update, drain or removal. A binding records which node has the data.
+ * determines what happens to the data in an update, drain or removal. A binding records which node has the data, and keeps the
+ * task on that node. A `shared` mount has none, because the user has declared that any node's data will do.
  */
 
 import { posix } from 'node:path'
@@ -53,7 +54,8 @@ export interface StorageLocation {
 const unknownTarget = '/…'
 
 /**
- * The mounts in their order, and then the image's VOLUME paths and a process's folder.
+ * The mounts in their order, and then the image's VOLUME paths and a process's folder. The last argument is the service id and
+ * replica number for templates in mount sources. Its default is a placeholder, for callers that have only a spec.
  * @param declared The image's VOLUME paths, or `unknown`.
  */
 export function storageLocationsOf(
@@ -65,12 +67,14 @@ export function storageLocationsOf(
   const imagePaths = declared === 'unknown' ? [] : imagePathsOf(declared, mounts)
   const mounted = mounts.flatMap((mount): StorageLocation[] => {
     const target = posix.resolve('/', mount.target)
+    // Undefined unless this mount is data on one node's disk that the replica must follow.
     const [data] = dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, service, slot)
     // A plain anonymous volume at a VOLUME path is that VOLUME.
     if (imagePaths.includes(target)) return []
     return [{ kind: kindOf(spec, mount, data), target, source: describeMountSource(mount), mount, ...(data && { data }) }]
   })
   const ofImage = imagePaths.map((target): StorageLocation => {
+    // A VOLUME is `inner` if it lies inside a mount that keeps the task on its node.
     const around = mounted.find(({ mount }) => mount === mountAround(target, mounts))
     return { kind: around?.data?.binds ? 'inner' : 'image', target, source: `the image's VOLUME ${target}` }
   })
@@ -84,6 +88,7 @@ function kindOf(spec: ResolvedServiceSpec, mount: Mount, data: SlotData | undefi
   if (mount.type === 'tmpfs') return 'scratch'
   if (mount.type === 'volume') return kindOfVolume(spec, mount, data)
   if (mount.type === 'bind') return kindOfPath(spec, mount, data)
+  // The remaining type, `files`, mounts files that the client has uploaded.
   if (mount.readOnly === true) return 'upload'
   if (mount.shared === true) return 'shared'
   return spec.mode.isGlobal ? 'per-node' : 'volume'
@@ -103,11 +108,13 @@ function kindOfPath(spec: ResolvedServiceSpec, mount: BindMount, data: SlotData 
   if (isSystemPath(mount.source)) return 'system'
   if (mount.shared === true) return 'shared'
   if (mount.readOnly === true) {
+    // A stack that runs with Docker Compose's semantics records its project directory in a label.
     const project = modeOfService(spec) === 'compose' ? spec.labels[modeLabels.dir] : undefined
     // A path that depends on the task cannot be copied ahead of it.
     const isInProject = project !== undefined && isWithin(posix.resolve(mount.source), project) && !hasTemplate(mount.source)
     return isInProject ? 'project' : 'read-only-host'
   }
+  // A writable path that skein creates has a binding. Other host paths do not.
   if (data?.binds) return 'directory'
   return spec.mode.isGlobal ? 'per-node' : 'host'
 }

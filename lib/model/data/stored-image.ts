@@ -10,7 +10,10 @@ import { dockerHub, type LocalImage, parseImage } from './image.js'
 export const imageConfigBytesMax = 4 * 1024 * 1024
 /** More than an engine can mount. */
 const layersMax = 200
-/** Cannot collide with a namespace, whose name never contains `_`. */
+/**
+ * Takes the place of the namespace in the Docker names of stored images. It cannot collide with a namespace, whose name never
+ * contains `_`.
+ */
 const storedOwner = 'stored_image'
 /** Maps Node.js architecture names to OCI names, where they differ. */
 const architectures: Readonly<Record<string, string>> = { x64: 'amd64', ia32: '386', ppc64: 'ppc64le' }
@@ -26,7 +29,10 @@ export function tagName(image: string): string {
   return `${registry === dockerHub ? repository.replace(/^library\//, '') : `${registry}/${repository}`}:${tag}`
 }
 
-/** The name under which an engine holds a stored image for one namespace. It never moves to another image. */
+/**
+ * The name under which Docker holds a stored image for one namespace. It is derived from the digest (`stored`), so it never moves
+ * to another image. `scopedImage` puts it under a registry host that ends in `.invalid`, with the owner in its path.
+ */
 export function engineNameOf(
   { namespace, namespaceId = '' }: Scoped,
   { name, stored }: Pick<LocalImage, 'name' | 'stored'>,

@@ -1,7 +1,9 @@
 /**
  * The replicated records of transfers, which move, snapshot (`copy`) or restore volumes and directories, and of the data copies
  * that they leave on nodes. A transfer copies in repeated passes while the tasks run, and ends with a last pass. A binding
- * records which node has a volume's data; a move switches it to the target node. "Level" means the cluster's feature level.
+ * records which node has a volume's data; a move switches it to the target node. `before` is a service's pre-snapshot command. A
+ * retired volume is one that no task uses any more, and that is kept for a limited time. "Level" means the feature level, the
+ * version of the feature set that all managers support.
  */
 
 import type { InNamespace } from '../tenants/namespace.js'
@@ -98,7 +100,7 @@ export interface Transfer extends TransferPlan, InNamespace, SnapshotCosts {
   readonly interruptions: number
   readonly copiedBytes: number
   readonly totalBytes: number
-  /** Why it waits or has failed, in the form of `legacy-text/transfer`. */
+  /** Why it waits or has failed, as text that `legacy-text/transfer` formats. */
   readonly reason: string
   /** Paths that the tasks can see but that the last pass did not copy. */
   readonly omissions?: readonly string[]

@@ -22,7 +22,11 @@ export const clusterLabel = 'skein.cluster'
 
 /** The replicated record of where the data of a volume or a path is. */
 export interface VolumeBinding {
-  /** A volume's name in the engine, `PATH@SERVICE.SLOT`, or a `slotBindingName`. In a namespace, the scope precedes the volume's or the service's name. */
+  /**
+   * A Docker volume's name, `PATH@SERVICE.SLOT` for a host path, or a name under `/skein-image` for a volume that skein creates
+   * for one slot (an image's VOLUME, or an anonymous volume). In a namespace, the scope precedes the volume's or the service's
+   * name.
+   */
   readonly name: string
   /** The node's id. Undefined for an existing volume that turned out to be network storage. */
   readonly node: string | undefined
@@ -33,8 +37,10 @@ export interface VolumeBinding {
   /** Distinguishes the volume from a later one of the same name. Absent until the node has been asked. */
   readonly mark?: string
   /**
-   * `writers`: skein found the volume, and foreign containers may still write it. `creation`: a fresh start was accepted.
-   * `restore`: a restore has overwritten a part of the data.
+   * What the data is waiting for.
+   * - `writers`: skein found the volume, and containers of other tools may still write it.
+   * - `creation`: a start with empty data was accepted.
+   * - `restore`: a restore has overwritten a part of the data.
    */
   readonly awaits?: 'writers' | 'creation' | 'restore'
   /** An operator has accepted that containers of other tools write the data too. Needs level 8. */
@@ -90,9 +96,11 @@ export function dataOf(spec: ResolvedServiceSpec, service: string, slot: number)
   const isOneOff = spec.mode.job !== undefined && (oneOffLabel in spec.labels || preDeployLabels.service in spec.labels)
   return (withServiceValues(spec).mounts ?? []).flatMap((mount): readonly SlotData[] => {
     if (mount.type === 'tmpfs' || mount.source === undefined || mount.shared === true) return none
+    // Uploaded files count only if there is a writable copy of them. The copy has a virtual path.
     if (mount.type === 'files' && mount.copy === undefined) return none
     const source = mount.type === 'files' ? copyPathOf(mount.copy ?? '') : fillForSlot(mount.source, spec, service, slot)
     const isWritten = mount.readOnly !== true
+    // A remaining template depends on the node or the task, so there is no single volume to follow.
     if (hasTemplate(source)) return none
     if (mount.type === 'volume') return isOnNodeDisk(mount) ? [{ name: source, source, isWritten, binds: true }] : none
     if (mount.type === 'bind' && mount.createSource !== true) return none

@@ -1,4 +1,7 @@
-/** Validates node names, labels and descriptions that come from peers and operators. */
+/**
+ * Validates node names, labels and descriptions that come from peers and operators. A description is what a node reports about
+ * its host, its skein release and its drivers, which run tasks as containers, processes or functions.
+ */
 
 import { labelsSchema, nameSchema } from '../spec/spec-values.js'
 import { checkSchema, flag, integerInRange, listOf, mapOf, oneOf, openObject, optional, plainData, text } from '../validate.js'

@@ -20,7 +20,7 @@ export interface DialResult {
 }
 
 export interface DialReport {
-  /** The voters that respond. */
+  /** The managers with a Raft vote that respond. */
   readonly answering: readonly string[]
   /** The dials between managers, and those from and to each node with a failed dial. */
   readonly dials: readonly DialResult[]

@@ -1,7 +1,13 @@
-/** What a runtime driver can do, and what a task needs of it. No other file outside `drivers/` knows a driver by its name. Pure. */
+/**
+ * What a driver can do, and what a task needs of it. A driver runs a node's tasks as containers, processes or functions. No other
+ * file outside `drivers/` knows a driver by its name. Pure.
+ */
 
 const engineAbilities = ['images', 'mounts', 'networks', 'limits', 'exec', 'stats', 'recover'] as const
-/** The names with which a driver declares what it can do. docs/guides/write-a-driver.md explains each. */
+/**
+ * The names with which a driver declares what it can do. `recover` means that it finds its running tasks again after its peer
+ * restarts, and `remote` that it runs them in another system, such as Kubernetes. See docs/guides/write-a-driver.md.
+ */
 export const driverAbilities = [...engineAbilities, 'remote'] as const
 /** Something that a spec may need of a driver. The scheduler places tasks by it. */
 export type DriverAbility = (typeof driverAbilities)[number]
@@ -106,7 +112,8 @@ export function unmetNeeds(task: Needs, can: Abilities): readonly { readonly pat
     if (task.namespace !== undefined) lacks('driver', 'runs only tasks of the namespace default')
     if (!isContainer(task)) lacks('image', 'needs an image')
     if (isContainer(task) && task.localImage?.name === task.image) lacks('image', 'runs only images from a registry')
-    // A node that is cut off from its managers may be cut off from the other system too.
+    // `selfFenceAfterMs` stops a task when its node loses contact with the managers. Such a node may be cut off from the other
+    // system too.
     if (task.selfFenceAfterMs !== undefined) lacks('selfFenceAfterMs', 'cannot promise to stop a task in time')
   }
   // Drivers that declare nothing have only ever seen the mounts of containers.

@@ -1,6 +1,7 @@
 /**
  * Decides from a node's description whether its drivers can run a task. A driver runs tasks as containers, processes or
- * functions. It declares its abilities, such as `images` or `mounts`, and reports its health.
+ * functions. It declares its abilities, such as `images` or `mounts`. In its status, `trouble` is an error that blocks new tasks,
+ * and `namesObstacle` says why containers cannot resolve service names.
  */
 
 import { runsPlatform } from '../data/stored-image.js'
@@ -32,7 +33,10 @@ export function declarationsIn(nodes: Iterable<Described>): Declarations {
   return Object.fromEntries(abilityNames)
 }
 
-/** What a driver can do, if nodes offer it and all of them declare it `remote`. */
+/**
+ * What a driver can do, if nodes offer it and all of them declare it `remote`: it runs tasks in another system, such as
+ * Kubernetes.
+ */
 export function remoteAbilitiesIn(nodes: Iterable<Described>, driver: string): Abilities | undefined {
   const offering = [...nodes].filter(({ description }) => description?.drivers.includes(driver))
   if (offering.length === 0 || !offering.every((node) => abilitiesOn(node, driver).remote)) return undefined
@@ -59,6 +63,7 @@ export function driverBlocker({ description }: Described, task: ResolvedServiceS
   const status = description?.driverStatus?.[driver]
   if (container?.privileged === true && status?.allowsPrivileged === false)
     return 'privileged containers are not allowed; start the peer with --allow-privileged'
+  // Check the platform of an image that the cluster stores, unless the spec names a platform explicitly.
   const builtFor = container?.platform === undefined ? task.localImage?.platform : undefined
   if (builtFor !== undefined && !runsPlatform({ description }, builtFor))
     return `wrong platform: the image is built for ${builtFor}`

@@ -1,6 +1,6 @@
 /**
- * Tracks a split brain. A manager probes the addresses in its join string, and may find a second cluster there, or a clone of
- * itself.
+ * Tracks a split brain. A manager probes the addresses that it was given for joining, and may find a second cluster there, or a
+ * clone of itself.
  */
 
 export interface DuplicatePeer {

@@ -5,7 +5,7 @@ import type { HostReason } from '../reasons/host.js'
 
 /** Something on a host that keeps containers from working. */
 export interface HostProblem {
-  /** The check that failed. */
+  /** The check that failed: the peer's permissions, the host's firewall, or the resolution of service names in containers. */
   readonly check: 'rights' | 'firewall' | 'names'
   /** What is wrong, for a person to read. */
   readonly text: string

@@ -1,6 +1,6 @@
 /**
- * Reads why a node is in its state, as a structured reason. Stored records have only text, which is parsed. A manager's response
- * may include the reason code.
+ * Reads why a node is in its state, as a structured reason. A stored node record has only text (`message`), which is parsed. A
+ * manager's API response has the text in `why`, and may include the structured `reason`.
  */
 import { parseNodeText } from '../legacy-text/nodes.js'
 import { describeNodeReason, type NodeReason, readNodeReason } from '../reasons/node.js'

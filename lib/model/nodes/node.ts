@@ -45,7 +45,11 @@ export interface DriverStatus {
   readonly allowsPrivileged?: boolean
   /** Why this node's containers find only each other by name. Known from the first container on. */
   readonly namesObstacle?: string
-  /** Only a cluster that reuses containers has any, so all its managers know the field. @internal */
+  /**
+   * Containers that were kept for reuse, but that their replicas no longer use. Only a cluster that reuses containers has any, so
+   * all its managers know the field.
+   * @internal
+   */
   readonly setAside?: readonly SetAsideContainer[]
 }
 

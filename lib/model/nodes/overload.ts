@@ -1,6 +1,6 @@
 /**
- * Evaluates a node's event loop lag, for `doctor`, the problem list and the metrics. A peer times its disk and its network on that
- * event loop, so while it lags, slow syncs and timeouts say nothing about either. Pure.
+ * Evaluates a node's event loop lag, for `skein doctor`, the built-in alerts and the metrics. A peer times its disk and its
+ * network on that event loop, so while it lags, slow syncs and timeouts say nothing about either. Pure.
  */
 
 import { formatRoundedDuration, hostThresholds, listOf } from './host-measures.js'
@@ -23,7 +23,7 @@ interface LoadedNode {
   readonly load?: LoadSignals | undefined
 }
 
-/** True if the lag exceeds its limit, or explains a slow log. */
+/** True if the lag reaches its limit, or is enough to explain a Raft log sync (`syncMs`) that has reached the warning threshold. */
 export function isLagging({ sustainedLagMs = 0, syncMs = 0 }: LoadSignals = {}): boolean {
   return sustainedLagMs >= lagLimitMs || (syncMs >= hostThresholds.syncMs.watch && ticksPerSync * sustainedLagMs >= syncMs)
 }

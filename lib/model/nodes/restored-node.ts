@@ -1,6 +1,7 @@
 /**
- * A restore keeps the labels and availability of the old cluster's nodes in placeholder records, until nodes join under those
- * names. A placeholder looks like an ephemeral worker that is down, so every release lets a new node of the same name replace it.
+ * A cluster that is restored from a backup keeps the labels and availability of the old nodes in placeholder records, until nodes
+ * join under those names. A placeholder looks like an ephemeral worker (one without a data directory) that is down, so every
+ * release lets a new node of the same name replace it.
  */
 
 import type { ServiceSpec } from '../spec/service.js'
@@ -31,6 +32,7 @@ interface Placed extends Pick<ServiceSpec, 'placement'> {
  * restore, so the constraint is rewritten to use the node's name.
  */
 export function withBuilderByName<Spec extends Placed>(spec: Spec): Spec {
+  // `ids` maps node names to image ids. If it has a single entry, that node built the image.
   const [builder, ...others] = Object.keys(spec.task.localImage?.ids ?? {})
   if (builder === undefined || others.length > 0 || spec.placement?.constraints === undefined) return spec
   const constraints = spec.placement.constraints.map((each) =>

@@ -1,14 +1,14 @@
 /**
- * In Compose mode, a slot (one replica of a service) reuses its container from task to task. A container that the slot has
- * stopped using is "set aside", and its node reports it.
+ * In Compose mode, which follows Docker Compose's semantics, a slot (one replica of a service) reuses its container from task to
+ * task. A container that the slot has stopped using is "set aside", and its node reports it.
  */
 
 /**
  * Why a slot no longer uses a container.
- * - `missing`: it was removed from the engine.
- * - `failing`: see `Retention.failuresMax`.
+ * - `missing`: it was removed from Docker.
+ * - `failing`: it has failed too often (`Retention.failuresMax`).
  * - `changed`: the slot has other volumes or devices now.
- * - `unknown`: the leader neither lists it nor knows of its removal.
+ * - `unknown`: the leader neither lists it among the containers to keep, nor knows of its removal.
  */
 export const setAsideReasons = ['missing', 'failing', 'changed', 'unknown'] as const
 

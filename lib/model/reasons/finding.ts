@@ -111,6 +111,7 @@ export function describeFindingReason(reason: FindingReason): string {
     case 'mixed-releases':
       return reason.releases.map(({ version, nodes }) => `${version} on ${listOf(nodes)}`).join(', ')
     case 'level-held':
+      // An operator keeps the cluster on an older feature set, so that a downgrade stays possible.
       return `feature level ${reason.level} is held`
     case 'host-problem':
       return `on ${listOf(reason.nodes)}, ${reason.text}`

@@ -1,11 +1,13 @@
 /**
- * Decodes a task's reason. Log entries are read with this too, and all managers must store the same result. So a leader may write a
- * new code or field only at a new feature level.
+ * Decodes the structured reason why a task is in its state. Raft log entries are read with this too, and all managers must store
+ * the same result. So a leader may write a new code or field only at a new feature level, which takes effect once all managers
+ * support it.
  */
 import { isSkeinError } from '../../base/errors.js'
 import { array, integer, number, object, oneOf, optional, type Reader, string } from '../../base/wire/decode.js'
 import { detailedTaskCodes, plainTaskCodes, type TaskReason } from './task.js'
 
+/** `before` is set if the task exited before it first passed its health check or its ready check. */
 const plain = { code: string, before: optional(oneOf('healthy', 'ready')) }
 const detailed = { ...plain, detail: string }
 

@@ -1,4 +1,7 @@
-/** Reason codes for the states of rollouts, schedules and rebalances that code needs to test for. */
+/**
+ * Reason codes for the service states that code needs to test for: those of rollouts, of job schedules, and of rebalances, which
+ * move tasks to spread them over the nodes.
+ */
 
 export type ServiceReason =
   /** The service has no desired tasks, so its rollout cannot finish. */
@@ -12,7 +15,7 @@ const texts = {
   'already-rebalancing': 'a rebalance is under way',
 } as const
 
-/** A suspension is shown only by its event, which keeps the stored text. */
+/** The message for a reason. `schedule-suspended` has none, because it appears only in an event, which stores its own text. */
 export function describeServiceReason({ code }: Exclude<ServiceReason, { code: 'schedule-suspended' }>): string {
   return texts[code]
 }

@@ -35,7 +35,7 @@ const waitCodes: readonly TransferReason['code'][] = [
   'grace-period',
 ]
 
-/** True if the planner holds the transfer back. It clears such a reason when the wait is over. */
+/** True if the leader is deliberately holding the transfer back. It clears such a reason when the wait is over. */
 export function isPlannedWait(reason: TransferReason | undefined): boolean {
   return reason !== undefined && waitCodes.includes(reason.code)
 }

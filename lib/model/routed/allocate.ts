@@ -1,10 +1,10 @@
 /**
  * IP address management for routed networks, in which one subnet spans all nodes. Each node owns blocks of the subnet and its
- * tasks get addresses from them. Every manager runs this code while it applies the log, so a change to its results needs a new
- * feature level.
+ * tasks get addresses from them. Every manager runs this code while it applies the Raft log, so its results may change only with
+ * a new feature level that all managers support.
  *
- * The upper half of the subnet holds each node's virtual addresses, and the lower half is divided into blocks. Block 0 is never
- * routed: on each node it holds the gateway, and the containers that skein did not start.
+ * The upper half of the subnet holds each node's virtual addresses, to which service names resolve. The lower half is divided
+ * into blocks. Block 0 is never routed: on each node it holds the gateway, and the containers that skein did not start.
  */
 import { hashText, mixBits } from '../../base/hash.js'
 import type { Subnet } from '../traffic/subnet.js'
@@ -77,8 +77,8 @@ export function isInUse({ releasedAt }: AddressLease): boolean {
 }
 
 /**
- * A slot gets its last address on this node if that is free, because clustered servers remember each other's addresses. Otherwise it
- * gets the address that has been unused longest. Undefined if the node can get no address.
+ * A slot (one replica of a service) gets its last address on this node if that is free, because clustered servers remember each
+ * other's addresses. Otherwise it gets the address that has been unused longest. Undefined if the node can get no address.
  */
 export function allocateAddress(
   space: AddressSpace,

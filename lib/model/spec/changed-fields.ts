@@ -11,6 +11,7 @@ export function changedFields(from: unknown, to: unknown, path = ''): readonly F
     return keys.flatMap((key) => changedFields(before.get(key), after.get(key), path === '' ? key : `${path}.${key}`))
   }
   const type = from === undefined ? 'added' : to === undefined ? 'removed' : 'changed'
+  // Report that a note or an environment variable has changed, but not its values.
   if (path === 'note' || /^(?:task|preDeploy)\.env\./.test(path)) return [{ path, type }]
   return [{ path, type, ...(from !== undefined && { from }), ...(to !== undefined && { to }) }]
 }

@@ -39,6 +39,7 @@ export function planEnsure(
 ): EnsurePlan {
   const [shape, replicas] = [shapeOf(inputSpec), declaredReplicas(inputSpec)]
   const digest = `${shape}/${replicas ?? ''}`
+  // `ensured` holds the remembered digests, and the replica count of the last ensured spec.
   const known = service?.ensured?.digests ?? []
   if (known.includes(digest)) return { type: 'leave' }
   const [current, past] = [service === undefined ? [] : shapesOf(service.spec), earlier.flatMap(shapesOf)]
@@ -51,6 +52,7 @@ export function planEnsure(
   const running = declaredReplicas(service.spec)
   // Without an earlier `ensure`, any change of the service may have been manual scaling.
   const isScaled = service.ensured === undefined ? earlier.length > 0 : running !== service.ensured.replicas
+  // Keep a replica count that someone has set manually.
   const count = isScaled && replicas !== undefined ? (running ?? replicas) : replicas
   if (isCurrent && count === running) return { type: 'remember', ensured }
   // If only the count changes, keep the stored spec with its pinned image.

@@ -1,6 +1,6 @@
 /**
- * Checks that a spec must pass before it is proposed. They never run during apply: older logs hold specs that fail these checks,
- * and replaying those logs must give the same tables. Pure.
+ * Checks that a new service spec must pass before it is written to the Raft log. They never run when the log is applied: older
+ * logs hold specs that fail these checks, and replaying those logs must give the same state. Pure.
  */
 
 import { isDeepStrictEqual } from 'node:util'

@@ -13,7 +13,11 @@ type Named = Pick<ServiceSpec, 'name' | 'task'>
 
 const exportHint = 'use another driver, or move the whole stack with `skein stack export --kubernetes`'
 
-/** @param others The services of the same namespace. The list may include the spec itself. */
+/**
+ * Lists each unsupported field with the reason.
+ * @param can The driver's abilities.
+ * @param others The services of the same namespace. The list may include the spec itself.
+ */
 export function remoteDriverViolations(
   spec: Named,
   can: Abilities,

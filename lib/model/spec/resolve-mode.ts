@@ -1,4 +1,6 @@
-/** Validates the mode of a service and fills in its defaults. */
+/**
+ * Validates the mode of a service (replicated, global or job) and fills in its defaults, which come from the `specFields` table.
+ */
 
 import { cronFault, defaultTimezone, timezoneFault } from '../apps/cron.js'
 import { invalidSpecError } from '../validate.js'

@@ -1,4 +1,7 @@
-/** Validates a user's service spec and fills in its defaults. */
+/**
+ * Validates a user's service spec and "resolves" it: fills in its defaults, and looks up the ids of its secrets, configs and
+ * networks. The `specFields` table has each field's schema and default. A payload is a secret or a config.
+ */
 
 import type { FileAccess, PayloadKind, PayloadRef } from '../data/payload.js'
 import { abilitiesOf, driverOf, isContainer } from '../nodes/driver-abilities.js'
@@ -30,8 +33,8 @@ import { fileName, filePath, labelsSchema, nameSchema, proxyLabelsSchema } from 
 
 const specSchema = schemaOf(specFields)
 /**
- * The top-level fields that are copied into the resolved spec: `drainMs`, which proxies read from it, and those that
- * `spec-change` compares.
+ * The top-level fields that are copied into the resolved spec: `drainMs`, which proxies read from it, and those whose change
+ * replaces the tasks or starts a new spec version, because resolved specs are compared to decide that.
  */
 const copiedFields = new Set(
   Object.entries(specFields).flatMap(([name, { change }]) =>
@@ -140,6 +143,7 @@ function resolveTask(task: TaskTemplate, idOf: IdFinder): ResolvedServiceSpec['t
   return {
     ...rest,
     driver: driverOf(task),
+    // `localImage` pins an image that no registry serves. Drop the pin if it was made for another image.
     ...(localImage && localImage.name === task.image && { localImage }),
     ...(mounts.length > 0 && { mounts }),
     ...(isContainer(task) && task.stopSignal === undefined && { usesImageStopSignal: true }),

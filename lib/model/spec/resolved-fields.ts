@@ -1,6 +1,8 @@
 /**
- * Metadata for each field of a resolved task, which is the form that workers receive: the feature level that the field needs, and
- * whether changing it replaces the task. It differs from `spec-fields` only where resolving renames or adds a field.
+ * Metadata for each field of a resolved task, the form with defaults that workers receive. `level` is the feature level (the
+ * version of skein's feature set) that a worker must support to obey the field. `change: 'replace'` means that changing the field
+ * replaces the task, and `fields` describes nested objects. The rows are those of the user's spec (`specFields`), except where
+ * resolving renames or adds a field.
  */
 
 import type { ResolvedServiceSpec } from './service.js'

@@ -1,6 +1,7 @@
 /**
  * The types of a service: the spec that users write, the resolved spec with defaults from `resolveServiceSpec`, and the record
- * that managers replicate. "Level" means the cluster's feature level.
+ * that managers replicate. A slot is one replica, such as `web.2`, which outlasts its tasks. "Needs level N" means that a field
+ * is written only once all managers support feature level N.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -364,7 +365,10 @@ export interface Service extends InNamespace {
   readonly keepsFailingContainers?: true
 }
 
-/** What `services.ensure` remembers. See `model/spec/ensure`. */
+/**
+ * The digests of a service's past specs. `services.ensure` skips these specs, so that an old instance of an app cannot undo a
+ * newer one's update.
+ */
 export interface EnsureRecord {
   /** Oldest first. */
   readonly digests: readonly string[]

@@ -1,6 +1,7 @@
 /**
- * Decides whether a spec change replaces tasks or starts a new spec version. Each field declares its effect as `change` in the
- * `spec-fields` table, and the comparisons here ignore the fields without that effect.
+ * Decides whether a change to a service spec replaces tasks or starts a new spec version. Each field has a row in the
+ * `specFields` table, whose `change` is its effect: `replace` replaces the tasks, and `version` only starts a new version. The
+ * comparisons here ignore fields without the effect in question.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -20,6 +21,7 @@ export const haveSameProgram = comparisonOfSpecs(['replace'])
 export const haveSameVersion = comparisonOfSpecs(['replace', 'version'])
 
 function comparisonOfSpecs(changes: readonly TaskChange[]): (a: ResolvedServiceSpec, b: ResolvedServiceSpec) => boolean {
+  // Wrap the table in a row for the whole spec. Its `level` plays no part in a comparison.
   return comparisonOf({ level: 1, change: 'replace', fields: rows }, changes)
 }
 

@@ -1,6 +1,7 @@
 /**
  * Types and helpers for the `spec-fields` table. The table has one row for each field of a service spec, with its schema,
- * default, feature level and effect on running tasks. The types make a missing row a compile error.
+ * default, effect on running tasks, and feature level: the version of skein's feature set that introduced it. The types make a
+ * missing row a compile error.
  */
 import type { TenantRule } from '../tenants/tenant.js'
 import { object, optional, type Schema } from '../validate.js'

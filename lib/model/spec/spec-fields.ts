@@ -1,8 +1,12 @@
 /**
- * A table with one row for each field of a service spec, the equivalent of the options of `docker service create`. Validation,
- * defaults, the feature level (cluster version) that a field needs, what a tenant may set and whether a change replaces tasks
- * all come from these rows, so that they cannot disagree. `spec-field` explains the columns, and `service` documents the fields.
- * The rows of `spec.task` are in `task-fields`, and rules that involve several fields in `resolve-service`.
+ * A table with one row for each field of a service spec, like the options of `docker service create`. Validation, defaults and
+ * these rules all come from the rows, so that they cannot disagree:
+ * - `level`: the feature level (the version of skein's feature set) that all managers must support for the field.
+ * - `change`: a new value can `replace` the tasks, `keep` them, or start a new spec `version` and keep the tasks that still fit
+ * the placement. With `ports`, tasks are replaced only if the ports that they listen on change.
+ * - `tenant`: true if namespaces other than `default` may set the field, or a rule that decides by the value.
+ * - `fields`: the rows of a nested object. A `schema` function wraps that object's schema.
+ * `service` documents the fields, `task-fields` has the rows of `spec.task`, and `resolve-service` the cross-field rules.
  */
 import { defaultTimezone } from '../apps/cron.js'
 import { backupModes, defaultCommandTimeoutMs, type MountBackup } from '../data/backup-mode.js'

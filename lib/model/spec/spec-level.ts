@@ -1,6 +1,7 @@
 /**
- * Computes the lowest feature level that supports every field of a spec, so that older managers and workers never get a field
- * that they do not understand. The levels come from the `spec-fields` table. An unlisted field counts as this release's level.
+ * Computes the lowest feature level (the version of skein's feature set) that supports every field of a spec, so that older
+ * managers and workers never get a field that they do not understand. The levels come from the `spec-fields` table. An unlisted
+ * field counts as this release's level.
  */
 
 import { posix } from 'node:path'
@@ -24,7 +25,7 @@ export function newestFieldOf(spec: ServiceSpec): NewestField {
   const newest = newestIn(spec, specFields)
   // Older managers refuse a longer delay.
   if ((spec.restart?.delayMs ?? 0) > dayMs) return { path: 'a restart delay above 24 hours', level: Math.max(newest.level, 9) }
-  // Older managers bind no volume for a backup mode.
+  // Older managers do not track an image's VOLUME or an anonymous volume for backups.
   if (Array.isArray(spec.backupModes) && spec.backupModes.some((setting) => isOfSlotVolume(spec, setting)))
     return { path: 'a backup mode without a named volume', level: Math.max(newest.level, slotVolumesLevel) }
   if (newest.level > 5) return newest
@@ -47,6 +48,7 @@ export function levelOfTaskFields(resolved: ResolvedServiceSpec['task']): number
   return newestIn(resolved, resolvedTaskFields).level
 }
 
+/** True if the setting backs up a volume that skein creates for each replica: an image's VOLUME, or an anonymous volume. */
 function isOfSlotVolume({ task }: ServiceSpec, { target, mode }: MountBackup): boolean {
   const mount = task.mounts?.find((each) => posix.resolve(each.target) === posix.resolve(target))
   return mode !== 'skip' && (mount === undefined || (mount.type === 'volume' && mount.source === undefined))

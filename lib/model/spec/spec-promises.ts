@@ -49,6 +49,7 @@ export function isCommon(mount: Mount): boolean {
 }
 
 function promiseOfMount(spec: ResolvedServiceSpec, mount: Mount): MountPromise {
+  // Look at this mount alone, for replica 1. `data` is set if it is node-local data that the replica must follow.
   const [data] = dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, spec.name, 1)
   return {
     target: mount.target.replace(/(?<=.)\/+$/, ''),

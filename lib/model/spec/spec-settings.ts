@@ -1,7 +1,7 @@
 /**
- * Splits the unversioned parts of a service spec, such as routes, ports and labels, into settings that can change independently,
- * and finds those that differ between two specs. Managers record the settings' paths while applying the log, so changing their
- * format needs a new feature level.
+ * Finds the settings that differ between two service specs. A setting is a part of the spec that can change on its own without
+ * starting a new spec version, such as one route, port or label. Managers record the settings' paths while applying the Raft log,
+ * so their format may change only with a new feature level that all managers support.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { routeKey } from '../traffic/http-route.js'
@@ -13,8 +13,9 @@ import type { ServiceSpec } from './service.js'
 export type SettingPath = readonly string[]
 export type SettingItem = Readonly<Record<string, unknown>>
 
-/** These fields belong to a version. So do `update.canary`, and `placement` except `rebalance`. */
+/** These fields belong to a spec version, so they are not settings. Nor are `update.canary`, and `placement` except `rebalance`. */
 const versionFields = ['name', 'note', 'task', 'restart']
+/** Each item or key of these fields is a setting of its own. */
 const dividedFields = ['routes', 'ports', 'dependsOn', 'labels', 'update', 'rollback', 'placement', 'backup', 'preDeploy']
 
 export function fieldOf(spec: ServiceSpec, field: string): unknown {

@@ -93,5 +93,8 @@ const signalNames =
   'HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS'
 export const signal = text(new RegExp(`^SIG(?:${signalNames.replaceAll(' ', '|')})$`), 'a signal name such as SIGTERM or SIGINT')
 
-/** The minimum is five heartbeats. That is longer than an election plus a registration, so a leader change stops no task. */
+/**
+ * The time without a manager after which a node stops a task. The minimum is five heartbeats. That is longer than an election
+ * plus a registration, so a leader change stops no task.
+ */
 export const selfFence = integerInRange(5_000, 3_600_000, 'milliseconds without a manager; leave it out for a task that runs on')

@@ -1,7 +1,10 @@
 /**
- * The part of the `spec-fields` table that describes `spec.task`: what one container or process runs with, much like the options
- * of `docker run`. A running task cannot change these settings, so changing any of them replaces the service's tasks.
- * `spec-field` explains the columns.
+ * A table with one row for each field of `spec.task`: what one container or process runs with, like the options of `docker run`.
+ * - `level`: the feature level (the version of skein's feature set) that managers and workers must support for the field.
+ * - `change`: always `replace`, because a running task cannot change these settings.
+ * - `tenant`: whether namespaces other than `default` may set the field. True allows it, a string names the permission that the
+ * namespace needs, and an entry of `rules` decides by the value.
+ * - `fields`: the rows of a nested object. A `schema` function wraps that object's schema.
  */
 import { blobDigestForm, expectedBlobDigest } from '../data/blob.js'
 import { copyForm } from '../data/files.js'

@@ -75,6 +75,10 @@ export function startFirstText(service: string): string {
   return `${newContainerText(service, 'the two overlap')}; to keep the container, set \`order: stop-first\` in \`deploy.update_config\``
 }
 
+/**
+ * One-off and scheduled jobs always get a new container. So do tasks whose settings contain their own id or name, tasks that must
+ * stop when their node loses contact (`selfFenceAfterMs`), and tasks with an attached caller.
+ */
 function isReusable({ labels, mode, task }: ResolvedServiceSpec): boolean {
   if (!isContainer(task) || labels[reuseLabel] === 'false') return false
   if (oneOffLabel in labels || preDeployLabels.service in labels || mode.schedule !== undefined) return false

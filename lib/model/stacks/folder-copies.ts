@@ -1,4 +1,9 @@
-/** Where the cluster keeps the data of a project folder that tasks do not mount directly, and how a user gets it back. Pure. */
+/**
+ * Where the cluster keeps the data of a stack file's relative bind mount, such as `./data`, when tasks cannot mount that folder
+ * directly, and how a user gets it back. There are three places: a named volume, a directory under `/var/lib/skein-data`, or a
+ * writable copy of uploaded files, which has a virtual path (`copyPathOf`). A binding is the name under which the cluster tracks
+ * the data. Pure.
+ */
 
 import { posix } from 'node:path'
 import { copyNameOf, copyPathOf, isCopyPath } from '../data/files.js'
@@ -15,7 +20,10 @@ export function durablePathOf(stack: string, path: string, namespace?: string): 
   return posix.join('/var/lib/skein-data', namespace === undefined ? stack : `${namespace}.${stack}`, ...segments)
 }
 
-/** The folder, such as `./data`, whose data a volume or a bound path holds. Undefined for any other volume. */
+/**
+ * The reverse lookup: the folder, such as `./data`, whose data is at `source` in one of the three places. Undefined for any other
+ * source.
+ */
 export function folderOfCopy(stack: string, source: string, namespace?: string): string | undefined {
   const below = (root: string) => (`${source}/`.startsWith(`${root}/`) ? source.slice(root.length + 1) : undefined)
   const prefix = dataVolumeOf(stack, '')

@@ -2,6 +2,10 @@
  * Orders the steps of a release (one deploy of a stack) so that services are updated only after their migrations have succeeded.
  * A migration is a service that another awaits with `service_completed_successfully`. The start gate is the separate check that
  * delays a version's tasks until their dependencies are satisfied.
+ *
+ * A service's `action` is `write` (it gets a new spec), `keep`, `retry` (its unchanged spec is written again, which restarts it
+ * if it has failed), `prune` (it is removed) or `leave` (it is ignored). `found` is the service before the release, if it
+ * existed.
  */
 
 import { isScheduled } from '../spec/migration.js'
@@ -33,6 +37,7 @@ export class MigrationOrder {
   ordered(writes: ReadonlyMap<string, readonly ReleaseAction[]>, later: readonly string[]): readonly ReleaseAction[] {
     const [actions, awaited] = [[] as ReleaseAction[], new Set<string>()]
     const pending = (name: string) => [...this.#blockersOf(name)].filter((each) => !awaited.has(each))
+    // Each round writes the services that nothing blocks any more, and then waits for the next migrations.
     for (let left = [...writes.keys(), ...later]; ; ) {
       const due = left.filter((name) => pending(name).length === 0)
       actions.push(...due.flatMap((name) => writes.get(name) ?? []))
@@ -46,6 +51,7 @@ export class MigrationOrder {
     }
   }
 
+  /** The step that waits for the migrations `names` while the services `held` stay unchanged, with a note for the user. */
   #wait(names: readonly string[], held: readonly string[]): readonly ReleaseAction[] {
     const required = [...this.#services.values()].flatMap(({ spec }) => this.#awaitedBy(spec).filter((each) => each.required))
     const optional = names.filter((name) => !required.some(({ service }) => service === name))

@@ -1,4 +1,3 @@
-/** A message about a location in a stack file. */
 import type { Route } from '../traffic/http-route.js'
 
 /** A message about one location in a stack file. */

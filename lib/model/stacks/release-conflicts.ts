@@ -1,6 +1,7 @@
 /**
  * Checks a release (one deploy of a stack) before it changes anything: for ports and routes that other services use, volumes that
- * other stacks mount, and another release in progress.
+ * other stacks mount, and another release in progress. A service's "claims" are its HTTP `routes`, its `published` ports, and the
+ * ports that its tasks bind on their node (`bound`).
  */
 
 import { SkeinError } from '../../base/errors.js'
@@ -20,12 +21,14 @@ interface Existing {
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE if two services would have one route or port after the release */
 export function rejectTakenAddresses(planner: ReleasePlanner, stack: string, existing: readonly Existing[]): void {
+  // The services that the release neither writes (`specs`) nor removes (`pruned`) keep their addresses.
   const staying = existing.filter(
     ({ spec: { name }, ports }) => ports && !planner.specs.has(name) && !planner.pruned.includes(name),
   )
   const earlier: Existing[] = []
   for (const [name, spec] of planner.specs) {
     if ((spec.ports ?? spec.routes) === undefined) continue
+    // The service's claims after the release.
     const wanted = planner.wanted(name)
     for (const other of [...staying.filter((each) => mayConflict(wanted, each)), ...earlier]) {
       const holder = other.spec.name

@@ -1,9 +1,10 @@
 /**
  * Orders the steps of a release, which is one deploy of a stack. It does no I/O: the leader executes the steps, or the client
- * below feature level 7. An address (an HTTP route or a published port) moves to another service only once that service works. A
- * volume's next user starts only after the previous one has stopped; this is a "takeover". Nothing is pruned before all services
- * work, which a `prove` step waits for.
- * A service's "claims" are the routes, ports and volumes that it uses. A "guard" is an access rule on a route.
+ * does with older managers (below feature level 7). An address (an HTTP route or a published port) moves to another service only
+ * once that service works. A volume's next user starts only after the previous one has stopped; this is a "takeover". Nothing is
+ * pruned before all services work, which a `prove` step waits for.
+ * A service's "claims" are the routes, ports and volumes that it uses. `claimsConflict` means that two services want the same
+ * address, and `cannotRunTogether` that their tasks need the same volume or host port. A "guard" is an access rule on a route.
  */
 
 import { awaitsCompletion } from '../spec/migration.js'
@@ -63,7 +64,16 @@ interface Handover {
 }
 
 export class ReleasePlanner {
+  /**
+   * The planner's input. Each service's `action` is `write` (a new spec), `keep`, `retry` (write the unchanged spec again, which
+   * restarts a failed service), `prune` or `leave` (ignore it). `sharesAddresses` is true if the managers let an owner and its
+   * successor declare the same address. `inherited` lists the unfinished takeovers of a superseded release.
+   */
   readonly intent: ReleaseIntent
+  /**
+   * The services that stop before their `successors` start. `undo` is the spec that starts one again. `untried` lists the
+   * successors from earlier releases that have never worked.
+   */
   readonly takeovers: readonly ServiceTakeover[]
   /** The final specs, by name. */
   readonly specs = new Map<string, ServiceSpec>()
@@ -258,7 +268,8 @@ export class ReleasePlanner {
 
   /**
    * Plans the handover below feature level 7, where only one service may declare an address. Successors first get a temporary
-   * spec without the contested addresses.
+   * spec without the contested addresses, whose holders `awaits` lists. A `switch` step then writes the final spec and takes the
+   * addresses. A `yield` step makes a holder give them up.
    */
   #withInterimSpecs({ early, late, lenders, blockers }: AddressHolders, writes: readonly ReleaseAction[]): Handover {
     const running = blockers.filter((name) => !this.#isStopped(name))
@@ -318,6 +329,7 @@ export class ReleasePlanner {
 
   #addressHolders(): AddressHolders {
     const givers = this.#givers
+    // Without their route, a broader route would serve its path with no access rules.
     const guarding = givers.filter((name) => {
       const [found, spec] = [this.found.get(name), this.specs.get(name)]
       return found && spec && handoverExposesRoute(found.spec, spec, this.wantedBesides(name))
@@ -358,6 +370,11 @@ export class ReleasePlanner {
     return this.#isStopped(name) && this.found.get(name)?.spec.mode === 'global'
   }
 
+  /**
+   * Decides whether the service must stop before others start. A changed service must if it passes on a volume, cannot be updated
+   * first, would stop for its update anyway and has no pre-deploy command. A pruned service must if others need its volume or
+   * host port.
+   */
   #takeoverOf({ name, action, spec, found }: IntendedService): ServiceTakeover | undefined {
     if (spec && found) {
       const { successors, isEntangled } = this.#volumeMoveOf(spec)
@@ -386,6 +403,10 @@ export class ReleasePlanner {
     )
   }
 
+  /**
+   * True if the service already used that volume or port before the release, unless an earlier deploy has stopped it ("set it
+   * aside").
+   */
   #alreadyShares(claimed: ServiceClaims, name: string): boolean {
     const found = this.found.get(name)
     return found !== undefined && !isSetAside(found.spec) && cannotRunTogether(claimed, this.initialClaims(name))
@@ -482,6 +503,7 @@ export class ReleasePlanner {
         .filter((step) => step.type === 'write')
         .find((step) => step.name === each)
     const staysStopped = (reason: string) => noteIf(!written.has(name), `${name} stays stopped, because ${reason}`)
+    // A verdict is the `prove` step's result for one service. Without an error, that service works.
     const verdictOn = (each: string) => verdicts.find((verdict) => verdict.name === each)
     if (successors.some((each) => verdictOn(each) && !verdictOn(each)?.error && !writeOf(each)?.awaits))
       return staysStopped(`${successors.join(', ')} has taken its place`)

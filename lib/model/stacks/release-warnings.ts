@@ -3,7 +3,10 @@
 import type { Note } from './note.js'
 import { type Release, warningBytesMax } from './release.js'
 
-/** The first warnings that fit into a release's record. Those about the cluster come first, because only the record has them. */
+/**
+ * The first warnings that fit into a release's record. Those about the cluster (with `about`) come before those about lines of
+ * the stack file, because only the record has them.
+ */
 export function storedWarnings(all: readonly Note[]): { readonly warnings: readonly Note[]; readonly omitted: number } {
   let leftBytes = warningBytesMax
   const warnings = [...all.filter(({ about }) => about !== undefined), ...all.filter(({ about }) => about === undefined)]
@@ -31,5 +34,6 @@ export function warningsOf({ warnings = [], warningsOmitted = 0, run }: Release)
   })
   const rest = warningsOmitted === 0 ? [] : [{ about: 'rollout', why: `${warningsOmitted} more warnings were not stored` }]
   const added = [...ofSteps, ...rest].filter(({ why }) => !warnings.some((each) => each.why === why))
+  // These warnings concern no line of a file, so they get a placeholder location.
   return [...warnings, ...added.map((each) => ({ path: '', line: 1, ...each }))]
 }

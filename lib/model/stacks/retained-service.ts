@@ -33,6 +33,10 @@ export interface RetainedService extends InNamespace {
 
 export const builderPrefix = 'node.id == '
 
+/**
+ * Extracts the exact image from a spec. `localImage` marks an image that no registry serves. Unless the cluster has `stored` it,
+ * it exists only in the nodes' Docker engines.
+ */
 export function pinOf({ task: { image, localImage }, placement }: ServiceSpec): ImagePin | undefined {
   if (image === undefined) return undefined
   const isOnBuilder = localImage !== undefined && localImage.stored === undefined

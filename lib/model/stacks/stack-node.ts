@@ -1,6 +1,6 @@
 /**
- * A stack in Compose mode runs on one node, through a generated placement constraint. Its record says which node that is now, and
- * tracks the files of the project directory that its services mount there.
+ * A stack in Compose mode follows Docker Compose's defaults, and runs on one node through a generated placement constraint. Its
+ * record says which node that is now, and tracks the files of the project directory that its services mount there.
  */
 
 import type { InNamespace } from '../tenants/namespace.js'

@@ -1,6 +1,7 @@
 /**
- * Computes the service spec that each step of a release (one deploy of a stack) writes. While a route or published port moves
- * between services, a step may write a temporary spec with or without it.
+ * Computes the service spec that each step of a release (one deploy of a stack) writes. While an address (a route or a published
+ * port) moves between services, a step may write a temporary spec with or without it. A service's "claims" are its `routes`, its
+ * `published` ports, the ports that its tasks bind on their nodes (`bound`), and its volumes.
  */
 
 import type { HealthCheck } from '../spec/health.js'
@@ -31,6 +32,7 @@ export function specOfStep(
   current: Pick<FoundService, 'spec' | 'ports'> | undefined,
 ): ServiceSpec | undefined {
   const { name } = step
+  // The current spec without the addresses that other services want, or undefined if it has none of them.
   const yielded = (keepsRoutes: boolean): ServiceSpec | undefined => {
     const wanted = planner.wantedBesides(name).map((claims) => (keepsRoutes ? { ...claims, routes: [] } : claims))
     const claimed = current && claimsOf(current.spec, current.ports)
@@ -39,6 +41,8 @@ export function specOfStep(
   const final = planner.specs.get(name)
   switch (step.type) {
     case 'write': {
+      // With `lends`, the service keeps the routes that others will take later. With `awaits`, it leaves out the addresses that
+      // the listed services still hold.
       const spec = final && step.lends ? withOutgoingRoutes(final, planner.routesYieldedBy(name)) : final
       if (spec === undefined || step.awaits === undefined) return spec
       return specBeforeHandover(spec, [
@@ -47,23 +51,31 @@ export function specOfStep(
       ])
     }
     case 'switch':
+      // The service now takes its addresses from their holders.
       return final
     case 'yield':
       return yielded(step.keepsRoutes)
     case 'withdraw':
+      // Drop addresses that an unfinished handover has left in the spec.
       return current && withoutAddresses(current, step.addresses)
     case 'stop':
+      // Scale to zero, so that a successor can use the volume or host port. If the managers do not let two services declare one
+      // address (`sharesAddresses`), give up the wanted addresses too.
       return current && setAside(planner.intent.sharesAddresses ? current.spec : (yielded(false) ?? current.spec))
     case 'retry':
       return current?.spec
     case 'restart':
+      // The release has failed, so start the stopped service with its earlier spec.
       return planner.takeovers.find((each) => each.name === name)?.undo
     default:
       return undefined
   }
 }
 
-/** Unlike `withoutClaimed`, this publishes no port in place of a route, because the namespace may have none. */
+/**
+ * Removes these addresses from the spec. If only routes go, this avoids `withoutClaimed`, which would publish their port instead:
+ * the namespace may have no ports to publish.
+ */
 function withoutAddresses({ spec, ports }: Pick<FoundService, 'spec' | 'ports'>, addresses: readonly string[]): ServiceSpec {
   const published = claimsOf(spec, ports).published.filter((claim) => addresses.includes(formatClaim(claim)))
   if (published.length > 0) return withoutClaimed(spec, [{ routes: addresses, published, bound: [], volumes: [] }])

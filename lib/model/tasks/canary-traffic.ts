@@ -1,6 +1,6 @@
 /**
- * Decides from its error rate whether a canary has failed or may be promoted. With few requests, a binomial test keeps chance
- * errors from failing a good version.
+ * Decides from its error rate whether a canary (a new version that gets a share of the requests) has failed or may be promoted.
+ * With few requests, a binomial test keeps chance errors from failing a good version.
  */
 import type { RequestCount, VersionCounts } from './canary.js'
 

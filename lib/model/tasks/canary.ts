@@ -32,6 +32,7 @@ export interface CanaryRecord {
 /** From this feature level on, the stage `watching` may have a `reason`. */
 export const absentCanaryLevel = 8
 
+/** A canary that is neither promoted nor aborted yet: its state, together with its settings and their defaults. */
 export type OpenCanary = CanaryRecord & CanaryPolicy & Required<Omit<CanaryPolicy, 'percent'>>
 
 interface WithCanary {
@@ -42,6 +43,7 @@ interface WithCanary {
     readonly phaseAtMs: number
     readonly canary?: CanaryRecord
   }
+  /** The latest outage: a time at which a node could not observe a task of the version. */
   readonly unobserved?: { readonly atMs: number }
 }
 

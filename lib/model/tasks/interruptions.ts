@@ -28,6 +28,7 @@ export async function interruptionWarnings(
     if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
     return []
   })
+  // `leastRunning` is the fewest replicas that run at any moment of the planned update.
   return plans
     .filter(({ leastRunning, steps }) => leastRunning === 0 && steps.some(({ order }) => order === 'stop-first'))
     .map(

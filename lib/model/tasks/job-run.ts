@@ -1,4 +1,7 @@
-/** The replicated history of a job's runs. It needs feature level 5 and never contains `undefined`. */
+/**
+ * The replicated history of the runs of a job, a service whose tasks run to completion. It is recorded once all managers support
+ * feature level 5, and never contains `undefined`.
+ */
 
 /** `timed-out`: the run reached `mode.deadlineMs`. `stopped`: another run took its place. */
 export const runStates = ['running', 'succeeded', 'failed', 'timed-out', 'stopped'] as const
@@ -28,7 +31,10 @@ export interface SkippedRuns {
   readonly why: string
 }
 
-/** From this feature level, a cancelled migration does not run until it is deployed or restarted. */
+/**
+ * From this feature level, a cancelled migration (a service whose completion others wait for) does not run until it is deployed
+ * or restarted.
+ */
 export const cancelledRunLevel = 9
 
 /** The record of the cancellation, if the service's current version is a cancelled migration. */

@@ -18,8 +18,8 @@ export const containerWaitMs = 5_000
 export const peerRestartWaitMs = 60_000
 
 /**
- * Whether a task in this state keeps running without its peer. A self-fencing task, which must stop when its node loses contact,
- * never does.
+ * Whether a task in this state keeps running without its peer. Its driver must be able to find it again (`recover`). A
+ * self-fencing task, which must stop when its node loses contact, never does.
  */
 export function outlivesPeer(template: Template, state: TaskState, { recover }: Abilities): boolean {
   const isRetained = recover && isContainer(template) && template.selfFenceAfterMs === undefined
@@ -33,8 +33,10 @@ export function outlivesPeer(template: Template, state: TaskState, { recover }: 
 export function awaitedUntilMs(task: Task, template: Template, node: Node | undefined): number | undefined {
   if (task.desired !== 'running' || !outlivesPeer(template, task.observed, abilitiesOn(node, driverOf(template))))
     return undefined
+  // An ephemeral peer has no data directory, so it cannot return as the same node.
   if (node?.state !== 'down' || node.availability === 'drain' || node.isEphemeral === true) return undefined
   if (hasNodeReason(node, 'stopped-keeping-tasks')) return node.stateAtMs + peerRestartWaitMs
+  // This death was recorded at least `lateDeathMs` after it happened, so that part of the wait has passed.
   if (hasNodeReason(node, 'died-earlier')) return node.stateAtMs + containerWaitMs - lateDeathMs
   return hasNodeReason(node, 'died') ? node.stateAtMs + containerWaitMs : undefined
 }

@@ -1,4 +1,7 @@
-/** A rebalance moves running tasks until their service is spread evenly again. It needs level 5. */
+/**
+ * A rebalance moves running tasks until their service is spread evenly over the nodes again. All managers must support feature
+ * level 5.
+ */
 
 import { serviceReasonOf } from '../legacy-text/service.js'
 import type { RebalanceReason } from '../reasons/service.js'

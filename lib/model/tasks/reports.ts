@@ -18,9 +18,12 @@ export interface ObservationGap {
 export type ObservationGaps = ReadonlyMap<string, ObservationGap>
 
 export interface NodeReports {
-  /** The leader time up to which the failures of the node's tasks are in the tables. */
+  /** The time, on the leader's clock, up to which any failure of the node's tasks has reached the cluster state. */
   reportedUntilMs(node: string): number
-  /** Asks for a report right after `atMs`, and for another plan once it has come. It never affects the current plan. */
+  /**
+   * Asks the node for a report right after `atMs`, and makes the leader plan again once it has come. It never affects the current
+   * plan.
+   */
   requestReport(node: string, atMs: number): void
   gapsOn(node: string): ObservationGaps
   /** Up to this time a new leader assumes the reports, instead of waiting for them. */
@@ -44,7 +47,10 @@ export const instantReports: NodeReports = {
   gapsOn: () => noGaps,
 }
 
-/** True until the task's node has reported on the whole period. Call it before the period ends too, so that the report is prompt. */
+/**
+ * True until the task's node has reported on the whole period. As a side effect, it requests that report. Call it before the
+ * period ends too, so that the report is prompt.
+ */
 export function awaitsReport(reports: NodeReports, task: ReportedTask, fromMs: number, periodMs: number): boolean {
   if (task.node === undefined || periodMs === 0) return false
   const endMs = periodEndMs(gapOf(reports, task), fromMs, periodMs)

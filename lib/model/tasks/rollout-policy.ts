@@ -1,4 +1,7 @@
-/** How a service changes from one version to the next, and how many of its tasks must keep running meanwhile. */
+/**
+ * How a service changes from one version to the next, and how many of its tasks must keep running meanwhile. A slot is one
+ * replica, such as `web.2`, whose task a rollout replaces.
+ */
 
 import type { ServiceMode } from '../spec/mode.js'
 import type { CanaryPolicy } from './canary.js'

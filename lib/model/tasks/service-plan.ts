@@ -1,4 +1,7 @@
-/** What a change to a service would do, if every task starts and the cluster stays as it is. */
+/**
+ * The preview of what a change to a service would do, if every task starts and the cluster stays as it is. A slot is one replica,
+ * such as `web.2`, which outlasts its tasks.
+ */
 
 import type { DataFate } from '../data/fates.js'
 import type { ServiceSpec } from '../spec/service.js'

@@ -18,11 +18,15 @@ export function isPeriodic({ mode, restart: { when = 'any', delayMs = 0 } = {}, 
   return delayMs >= periodLeastMs && when === 'any' && mode?.job === undefined && !ports?.length && !routes?.length
 }
 
+/** True if the service is never restarted, and does not look like a server: it has no ports, routes or health command. */
 export function runsOnce(spec: ServiceSpec): boolean {
   return spec.restart?.when === 'none' && spec.mode?.job === undefined && !isServer(spec)
 }
 
-/** The slot's newest task that ended by itself, if it exited with 0. Tasks that were stopped or lost do not count. */
+/**
+ * Among the tasks of one replica (`slot`), the newest that ended by itself, if it exited with 0. Tasks that were stopped or lost
+ * do not count.
+ */
 export function lastSuccessIn<T extends Attempt>(slot: readonly T[]): T | undefined {
   const [last] = slot.filter(endedByOwnFault).sort((a, b) => b.generation - a.generation)
   return last?.observed === 'complete' ? last : undefined
@@ -31,5 +35,6 @@ export function lastSuccessIn<T extends Attempt>(slot: readonly T[]): T | undefi
 /** True if the task behaves like a server: it still runs, or ran until it was told to stop. */
 export function keptRunning(task: Task): boolean {
   if (task.observed !== 'shutdown') return task.observed === 'running'
+  // A task that was stopped during its restart delay, or otherwise before its start, never ran.
   return (task.startAfterMs ?? 0) <= task.observedAtMs && !hasReason(task, 'never-started')
 }

@@ -16,6 +16,7 @@ export interface TaskStatus {
 /** A task's record, a worker's report, or a task as the API returns it. */
 export type TaskWithReason = TaskStatus | { readonly why: string; readonly reason?: TaskReason }
 
+/** The feature level that all managers must support before structured reasons are stored. */
 export const reasonLevel = 7
 
 /** The longest message that the cluster stores. */

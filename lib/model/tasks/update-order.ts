@@ -1,6 +1,6 @@
 /**
- * Chooses between start-first and stop-first for a service's updates. A self-fencing task must never run twice, so it always
- * stops first.
+ * Chooses between start-first and stop-first for a service's updates. `selfFenceAfterMs` marks a task that must never run twice,
+ * so such a task always stops first.
  */
 
 import type { ResolvedServiceSpec, ServiceSpec } from '../spec/service.js'
@@ -11,7 +11,10 @@ export function updateOrderOf({ update }: ServiceSpec, { task }: ResolvedService
   return task.selfFenceAfterMs === undefined ? (update?.order ?? defaultOrder(task)) : 'stop-first'
 }
 
-/** Two tasks of a slot may overlap only if they cannot collide. A task without `ports` may listen on a port of its own choice. */
+/**
+ * The old and the new task of a replica may overlap only if they cannot collide. A task without `ports` may listen on a port of
+ * its own choice.
+ */
 export function defaultOrder(task: ResolvedServiceSpec['task']): UpdateOrder {
   return (task.ports ?? []).length > 0 && !holdsVolumeOrHostPort(task) ? 'start-first' : 'stop-first'
 }

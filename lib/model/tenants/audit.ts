@@ -1,4 +1,7 @@
-/** An entry of the audit trail. It holds names only, never a value that a caller sent. */
+/**
+ * The records and limits of the audit trail, which lists who made which API call. An entry holds names only, never a value that a
+ * caller sent. The trail is kept once all managers support the feature level `auditLevel`.
+ */
 import type { InNamespace } from './namespace.js'
 
 export const auditLevel = 5

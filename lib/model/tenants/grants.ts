@@ -15,7 +15,7 @@ export function coversHost(granted: readonly string[], host: string): boolean {
   return granted.includes(host) || granted.includes(wildcardOf(host))
 }
 
-/** Returns a search for a host of the list that shares a name with the given host. */
+/** Returns a function that finds an entry of `hosts` that overlaps a given host, meaning that some name matches both. */
 export function hostOverlap(hosts: readonly string[]): (host: string) => string | undefined {
   const exact = new Set(hosts)
   const byWildcard = new Map(hosts.map((host) => [wildcardOf(host), host]))

@@ -151,6 +151,7 @@ export function grantViolations(
   }
   const ranges = portRanges(ports)
   for (const [index, port] of (spec.ports ?? []).entries()) {
+    // The published port, and the ports that the task itself binds on its node. 0 stands for none, or for any free port.
     const taken = [port.published ?? 0, ...claimsOfTask({ ...spec.task, ports: [port] }).map((claim) => claim.port)]
     const outside = taken.find((each) => each !== 0 && !coversPort(ranges, each))
     const path = indexes?.[index] === undefined ? 'ports' : `ports[${indexes[index]}]`

@@ -8,7 +8,7 @@ export type TaskResources = Pick<ResolvedTask, 'reserve' | 'limit'>
 
 const mebibyte = 1024 * 1024
 
-/** The values of one resource. Each may be unset. */
+/** The reservation and the limit of one resource, such as memory. Each may be unset. */
 type Amounts = readonly [reserve: number | undefined, limit: number | undefined]
 
 /**
@@ -38,7 +38,11 @@ export function resourcesIn({ quota = {}, defaults = {} }: NamespaceSettings, { 
   }
 }
 
-/** A default yields to the task's own values, so that the limit is never below the reservation. */
+/**
+ * Each amount is the task's own, or else the namespace's default, or else the fallback (`last`) if a quota covers that amount.
+ * With a quota only on reservations, that quota becomes the limit. A default yields to the task's own values, so that the limit
+ * is never below the reservation.
+ */
 function withDefaultAmounts(own: Amounts, defaults: Amounts, quota: Amounts, last: readonly [number, number]): Amounts {
   const usualReserve = defaults[0] ?? (quota[0] === undefined ? undefined : last[0])
   const usualLimit = defaults[1] ?? (quota[1] === undefined ? quota[0] : last[1])

@@ -9,6 +9,7 @@ import type { SettingGroup, TenantPermission } from './tenant.js'
 
 type Texts = Readonly<Record<string, string>>
 
+/** Builds a rule that permits values which match `form`, and requires `group` for any other. */
 const only =
   (form: RegExp, group: SettingGroup) =>
   (value: string | readonly string[]): TenantPermission =>

@@ -36,15 +36,15 @@ export interface CatalogService extends InNamespace {
   /** Set if the service may scale to zero: how long a client waits for a task to start. */
   readonly wakeTimeoutMs?: number
   readonly isAsleep?: true
-  /** The service's namespace has `blockMetadata`. Releases before 0.8.0 ignore it. */
+  /** The service's namespace keeps its containers from reaching a cloud's metadata service. Releases before 0.8.0 ignore it. */
   readonly blocksMetadata?: true
   /** The service is stopped, so clients do not wait for a task. */
   readonly isStopped?: true
-  /** Set while a canary holds the service's rollout back. */
+  /** Set while canaries, the first tasks of a new version, are being tried on a share of the requests. */
   readonly canary?: {
     /** Absent if canaries are chosen like any other task. */
     readonly percent?: number
-    /** Proxies count the requests of each period apart. */
+    /** Identifies the period over which proxies count requests. A further deploy, a resume or an outage begins a new one. */
     readonly period: string
     /** The canaries have had their time to start, so a refused connection counts against them. */
     readonly isWatched: boolean

@@ -40,7 +40,10 @@ export function claimsOf(spec: ServiceSpec, ports?: readonly ResolvedPort[]): Se
   }
 }
 
-/** True if the store would refuse one of two services with these claims. */
+/**
+ * True if two services with these claims would have the same route, or a published port of one would collide with a port of the
+ * other.
+ */
 export function claimsConflict(a: ServiceClaims, b: ServiceClaims): boolean {
   if (a.routes.some((route) => b.routes.includes(route))) return true
   return overlap(a.published, [...b.published, ...b.bound]) || overlap(a.bound, b.published)
@@ -145,6 +148,8 @@ const awaitedRoutesLabel = 'skein.awaited-routes'
 export function specBeforeHandover(spec: ServiceSpec, holders: readonly ServiceClaims[]): ServiceSpec {
   const awaited = routesWanted(spec, holders)
   const own = spec.routes?.filter((route) => !awaited.includes(route))
+  // Until a guarded route arrives, a placeholder route keeps this service's broader routes from serving variants of its path,
+  // such as `/ADMIN`, without the guards.
   const standIns = awaited
     .filter((route) => exposesGuardedRoute([route], own))
     .map((route) => guardPlaceholderRoute(route, spec.name))

@@ -1,6 +1,8 @@
 /**
- * Combines the access rules of routes whose requests reach the same tasks for a time. While tasks of an earlier version still
- * serve, that version's rules are "held", so that its protected pages stay protected.
+ * Combines the access rules of HTTP routes whose requests reach the same tasks for a time. While tasks of an earlier version
+ * still serve, that version's rules are "held", so that its protected pages stay protected. A route is "guarded" if it has an IP
+ * allow or deny list, or authentication. `RouteIndex.find` gives the route that would serve a request: the most specific host,
+ * and then the longest path.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { hostPatterns, type ResolvedRoute, RouteIndex, routeKey } from './http-route.js'
@@ -13,6 +15,7 @@ export function withHeldRules(routes: readonly ResolvedRoute[], earlier: readonl
   const old = [...earlier, ...possiblyRenamedRoutes(routes, earlier)]
   const [present, before] = [new RouteIndex(routes), new RouteIndex(old)]
   const hosts = [...new Set(routes.map(({ host }) => host))]
+  // Each host and path that was guarded, including the present hosts that an old wildcard covered.
   const locations = old
     .filter(isGuarded)
     .flatMap(({ host, path }) =>
@@ -27,6 +30,7 @@ export function withHeldRules(routes: readonly ResolvedRoute[], earlier: readonl
     const rules = isSameLocation ? { ...rulesOf(was), ...rulesOf(now) } : { ...rulesOf(now), ...rulesOf(was) }
     if (isDeepStrictEqual(rules, rulesOf(now))) continue
     const { tls: _tls, ...settings } = isSameLocation ? now : was
+    // If the old route asked for credentials and redirected to HTTPS, keep the redirect and its certificate.
     const staysSecure = hasLogin(was) && before.redirects(host, was)
     const tls =
       (now.host === host && now.tls) || (staysSecure && before.ofHost(host).find((each) => each.host === host && each.tls)?.tls)

@@ -1,4 +1,4 @@
-/** Finds the published ports that serve an app without the access rules of its routes. Pure. */
+/** Finds the published ports that serve an app without the access rules (IP lists or authentication) of its HTTP routes. Pure. */
 import { resolveServiceSpec } from '../spec/resolve-service.js'
 import type { ServiceSpec } from '../spec/service.js'
 import { isLoopback } from './address-ranges.js'

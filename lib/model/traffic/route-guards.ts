@@ -49,6 +49,7 @@ export function droppedGuardWarnings(was: ServiceSpec, now: ServiceSpec): readon
   )
 }
 
+/** The secret's name without the numeric suffix that a later version of it gets. */
 function firstSecretOf({ basicAuth }: Route): string | undefined {
   return basicAuth?.secret.replace(/(?:-\d+)+$/, '')
 }
@@ -114,6 +115,7 @@ function byKey({ routes }: ServiceSpec): Map<string, Route> {
   return new Map(routes?.map((route) => [routeKey(route), route]))
 }
 
+/** If every earlier route had a guard: the keys of the unguarded routes whose requests no earlier route served. */
 function newOpenRoutes(was: readonly Route[] = [], now: readonly Route[] = []): readonly string[] {
   if (was.length === 0 || !was.every(isGuarded)) return []
   const findBefore = routeFinder(was)
@@ -124,6 +126,7 @@ function narrowed({ stripPath: _stripPath, ...wider }: Route, { host, path }: Ro
   return { ...wider, ...(host && { host }), ...(path && { path }) }
 }
 
+/** For each host and path that is served both before and after, the guards that are removed or changed. */
 function guardChanges(was: readonly Route[] = [], now: readonly Route[] = []): readonly GuardChange[] {
   if (!was.some(isRestricted)) return []
   const [findBefore, findAfter] = [routeFinder(was), routeFinder(now)]

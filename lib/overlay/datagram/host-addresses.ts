@@ -30,7 +30,8 @@ export class HostAddresses {
   readonly #entries = new Map<string, Entry>()
   #pendingLookups = 0
   /**
-   * Recent source addresses in two generations: since `#generationStartMs`, and in the period of at least `positiveTtlMs` before.
+   * The addresses that have recently sent a packet. The first set collects them from `#generationStartMs` on. After
+   * `positiveTtlMs` it replaces the second set, so old addresses expire without a timer.
    */
   #recentSources: [now: Set<string>, before: Set<string>] = [new Set(), new Set()]
   #generationStartMs = 0

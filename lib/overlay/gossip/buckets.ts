@@ -14,6 +14,10 @@ export interface Hash64 {
   readonly low: number
 }
 
+/**
+ * How much of an owner's history a node has. `epoch` rises when the owner restarts, `max` is the highest row version received,
+ * and deletions up to version `gc` have been purged.
+ */
 interface OwnerProgress {
   readonly epoch: number
   readonly gc: number

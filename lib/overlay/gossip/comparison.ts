@@ -23,7 +23,9 @@ export const responseBytes = 256 * 1024
 
 export interface ComparisonDeps {
   readonly scope: string
+  /** The local rows, in one keyspace for each owner. */
   readonly ownerTable: OwnerTable
+  /** This node's role (`part`), and whose rows it may exchange with whom. */
   readonly rights: GossipPermissions
   readonly random: Random
 }
@@ -71,11 +73,16 @@ export class DigestComparison {
     return [this.#digest(from, { of: 'buckets', buckets: chosen }, 'wants-answer')]
   }
 
+  /**
+   * `range` says which owners the digest covers: all, those listed, or those of some buckets. A digest marked `is-answer` gets
+   * only rows in reply, and no request.
+   */
   onDigest(from: string, { range, answer, owners }: Digest): readonly GossipMessage[] {
     const { ownerTable, rights } = this.#deps
     const theirs = new Map(owners.map((summary) => [summary.owner, summary]))
     const rows = this.#rowsFor(from, range, theirs)
     if (answer === 'is-answer') return rows
+    // The owners for which the sender has newer rows than ours (`standOf`), and may pass them to us.
     const behind = [...theirs.values()]
       .filter((summary) => rights.mayHear(from, summary) && isAhead(summary, ownerTable.standOf(summary.owner)))
       .map(({ owner }) => owner)
@@ -104,6 +111,10 @@ export class DigestComparison {
     return mine.filter((owner) => owner !== ownerTable.own.owner && !theirs.has(owner)).slice(0, ownersPerDigest)
   }
 
+  /**
+   * The messages with the rows that `to` lacks. A delta holds one owner's rows up to version `delta.to`. If the reply reaches its
+   * size limit, `more` tells the receiver which range to request again.
+   */
   #rowsFor(to: string, range: DigestRange, theirs: ReadonlyMap<string, KeyspaceSummary>): readonly GossipMessage[] {
     const { scope, ownerTable, rights, random } = this.#deps
     const deltas: Delta[] = []
@@ -158,6 +169,10 @@ export class DigestComparison {
   }
 }
 
+/**
+ * In a summary, `epoch` rises when the owner restarts, `max` is the highest row version received, and deletions up to version
+ * `gc` have been purged.
+ */
 function isAhead(theirs: KeyspaceSummary, mine: KeyspaceSummary): boolean {
   if (theirs.epoch !== mine.epoch) return theirs.epoch > mine.epoch
   return theirs.max > mine.max || (theirs.gc > mine.gc && theirs.max >= mine.max)

@@ -3,8 +3,10 @@
  * it. Updates are pushed promptly, and periodic comparisons (anti-entropy) repair lost pushes. There is no I/O here: time and
  * randomness are parameters.
  *
- * A holder stores and relays all rows, a reader stores all but sends only its own, and an author stores only its own. A node's
- * partners are the holders that it gossips with. A higher epoch of an owner replaces all its earlier rows.
+ * A node's role is its `part`. A holder stores and relays all rows, a reader stores all but sends only its own, and an author
+ * stores only its own. A node's partners are the holders that it gossips with. One owner's rows form a keyspace, whose highest
+ * version is `max`; a delta holds the rows of a range of versions. An owner's epoch rises when it restarts, and a higher epoch
+ * replaces all its earlier rows.
  */
 import { assert } from '../../base/assert.js'
 import { dayMs } from '../../base/clock.js'
@@ -306,12 +308,15 @@ export class GossipScope {
 
   setOwnerState(owner: string, ownerState: OwnerState, nowMs: number): void {
     if (owner === this.#self) return
+    // Accept its updates again, and show its rows.
     if (ownerState === 'alive') {
       this.#ownerTable.readmit(owner)
       this.#ownerTable.reveal(owner)
     }
+    // Lift the ban.
     if (ownerState === 'unlisted') this.#ownerTable.pardon(owner)
     if (ownerState === 'failed') this.#ownerTable.hide(owner, nowMs)
+    // Backdate the hiding, so that the rows are dropped after `refutationGraceMs`.
     if (ownerState === 'left') this.#ownerTable.hide(owner, nowMs - this.#timing.hideMs + refutationGraceMs)
     if (ownerState === 'removed') this.#drop(owner, bannedEpoch)
   }
@@ -427,6 +432,7 @@ export class GossipScope {
       if (hot.restsLeft-- > 0) continue
       this.#pendingPushes.delete(owner)
       const keyspace = this.#ownerTable.get(owner)
+      // A copy that is still catching up must not be passed on.
       if (keyspace?.isComplete !== true) continue
       const { epoch, max } = keyspace.summary
       const { from, pushed } = hot.epoch === epoch ? hot : { from: 0, pushed: 0 }
@@ -496,6 +502,8 @@ export class GossipScope {
       this.#ownerTable.readmit(delta.owner)
       const keyspace = this.#ownerTable.get(delta.owner) ?? this.#ownerTable.open(delta.owner, emptySummary.epoch)
       const before = keyspace.summary
+      // The result is `news` (it had new rows), `known` (nothing new), `old` (rejected as outdated) or `gap` (earlier rows are
+      // missing here).
       const applied = keyspace.apply(delta)
       if (applied !== 'old') accepted.push(delta.owner)
       if (keyspace.sizeBytes > ownerMaxBytes || keyspace.size > ownerMaxRows) {

@@ -1,7 +1,7 @@
 /**
  * Replicates small tables between peers by gossip, without the leader. A scope is a separately replicated set of tables, and each
  * row has one owner, the node that writes it. Holders store and relay all rows, and readers receive them from holders. Periodic
- * comparisons (anti-entropy) repair lost messages.
+ * comparisons (anti-entropy) repair lost messages. Messages travel over links, the established connections between peers.
  */
 import { assert } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
@@ -58,6 +58,7 @@ export interface ScopeOptions {
 }
 
 interface Scope {
+  /** The scope's rows and protocol state. It does no I/O, and returns the messages to send. */
   readonly space: GossipScope
   readonly tables: Map<string, GossipTable<never>>
 }
@@ -334,6 +335,7 @@ export class Gossip implements AsyncDisposable {
         this.#sentBytes += bytes.length
       } else {
         this.#unsent++
+        // Schedule a comparison with that node, to repair the loss.
         space.greet(to)
       }
     }

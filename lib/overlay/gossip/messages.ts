@@ -1,6 +1,8 @@
 /**
- * The gossip protocol's messages and their encoding. A digest lists the versions that the sender has from each owner (the node
- * that writes a row), and a delta carries an owner's newer rows. Decoding treats all input as untrusted.
+ * The gossip protocol's messages and their encoding. Each message concerns one scope, a separately replicated set of rows. A
+ * digest summarises what the sender has from each owner (the node that writes a row): its `epoch`, which rises at a restart, the
+ * highest row version `max`, and the version `gc` up to which deletions were purged. A delta carries an owner's rows with
+ * versions in (from, to]. Decoding treats all input as untrusted.
  */
 import {
   array,

@@ -1,7 +1,10 @@
 /**
- * Holds a node's gossip rows for one scope, by owner (the node that wrote them). An owner can be hidden, which keeps its rows but
- * does not show them, or dropped, which deletes its rows and refuses new ones up to an epoch. An owner's epoch rises when it
- * restarts.
+ * Holds a node's gossip rows for one scope (a separately replicated set of rows), in one keyspace for each owner, the node that
+ * wrote them. An owner can be hidden, which keeps its rows but does not show them, or dropped, which deletes its rows and refuses
+ * new ones up to an epoch. An owner's epoch rises when it restarts.
+ *
+ * Nodes compare their state by digests, which list a summary of each owner's epoch and versions. A digest's range is all owners,
+ * the listed ones, or those whose ids hash into certain buckets.
  */
 import { bucketCount, bucketHashes, bucketOf, fingerprintOf } from './buckets.js'
 import { emptySummary, Keyspace, type KeyspaceSummary, type RowChange } from './keyspace.js'

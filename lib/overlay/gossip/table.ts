@@ -26,6 +26,7 @@ export interface TableChange<T> {
 }
 
 export interface TableDeps {
+  /** The scope that stores the rows: a set of tables that is replicated among the nodes that have joined it. */
   readonly space: GossipScope
   nowMs(): number
   /** Called after a local write, to notify peers and watchers. */

@@ -1,6 +1,8 @@
 /**
  * Repairs differences between the member tables of two peers in the SWIM failure detector. A rumour is a membership update that
- * spreads by gossip, and may be lost. A brief is a member's record reduced to its id, state and version numbers.
+ * spreads by gossip, and may be lost. A digest is a hash of the whole table, and members are divided into buckets by the hash of
+ * their id. A brief is a member's record reduced to its id, state and versions: the epoch (raised by a restart), the incarnation
+ * (raised to refute a suspicion) and the version of its profile (address and metadata). A link is a TCP connection to a peer.
  */
 import type { NodeId } from '../../base/ids.js'
 import { pick } from '../../base/random.js'
@@ -132,6 +134,7 @@ export class AntiEntropy {
     this.#requested.set(to, { atMs: nowMs, owed })
     const [oldest] = this.#requested.keys()
     if (this.#requested.size > requestsMax && oldest !== undefined) this.#requested.delete(oldest)
+    // Aim at about four members for each bucket.
     const count = Math.min(bucketCount, 2 ** Math.ceil(Math.log2(Math.max(1, table.positionCount / 4))))
     this.#local.send(to, { type: 'sync', buckets: foldBuckets(table.buckets, count) }, { lane: this.#lane(to), records: [self] })
   }
@@ -170,6 +173,7 @@ export class AntiEntropy {
       known++
       const brief = briefOf(remote)
       const ourVersion = storedVersion(record)
+      // Records of members that are dead on one side and alive on the other may be left to a probe.
       if (isNewer(brief, brief.profileVersion, record, ourVersion) && !this.#resolvesByProbe(brief, record)) wanted.push(brief.id)
       if (isNewer(record, ourVersion, brief, brief.profileVersion) && !this.#resolvesByProbe(record, brief)) offered.push(record)
     }
@@ -194,7 +198,10 @@ export class AntiEntropy {
     return request === undefined || this.#local.nowMs - request.atMs > owedMs ? 0 : request.owed
   }
 
-  /** While a partition heals, a dead-or-alive conflict is settled by probing the member concerned. */
+  /**
+   * While a partition heals, a dead-or-alive conflict is settled by probing the member concerned. Requests that probe and returns
+   * true if so.
+   */
   #resolvesByProbe(death: MemberSummary, other: MemberSummary): boolean {
     return death.state === 'dead' && other.state === 'alive' && death.epoch === other.epoch && this.#resolveDeathConflict(death)
   }

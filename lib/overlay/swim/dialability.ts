@@ -32,6 +32,7 @@ export class Dialability {
     if (member === undefined || address === undefined) return
     if (this.#acceptedAt.get(id) === address || this.#tried.get(id) === address) return
     this.#tried.set(id, address)
+    // Opens a test connection. `accepted` is called if it succeeds.
     this.#local.triage(member)
   }
 

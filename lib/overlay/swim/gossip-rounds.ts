@@ -18,12 +18,16 @@ interface Gossiper {
   readonly options: ResolvedSwimOptions
   readonly table: MemberTable
   readonly rumours: Rumours
+  /** Announces new members directly. Its `reachAll` is true while the group is small enough for that. */
   readonly introductions: JoinAnnouncer
   readonly timers: Timers
   readonly nowMs: number
   after(delayMs: number, callback: () => void): Timer
+  /** True if a packet can be sent to the member without a relay. */
   reaches(member: MemberRecord): boolean
+  /** Up to `count` random, reachable members that satisfy `passes`. */
   someone(count: number, passes: (member: MemberRecord) => boolean): MemberRecord[]
+  /** Queued rumours are added to the packet automatically. */
   send(to: NodeId, message: SwimMessage): void
 }
 
@@ -59,6 +63,7 @@ export class GossipRounds {
     this.#next = this.#local.after(batchDelayMs, () => this.#round())
   }
 
+  /** Whether to bring the pending round forward. That may use up one of the rate-limited early rounds. */
   #mayHurry({ dueMs }: Timer): boolean {
     const { nowMs, rumours, options } = this.#local
     // The pending round was scheduled at the calm pace.
@@ -80,8 +85,8 @@ export class GossipRounds {
   }
 
   /**
-   * Picks a round's recipients. Random choice misses one member in twenty per round, so a new rumour also goes to the ring
-   * successor. Without packet loss the first wave then reaches every member.
+   * Picks a round's recipients. Random choice misses one member in twenty per round, so a new rumour also goes to our successor
+   * on the ring of members sorted by id. Without packet loss the first wave then reaches every member.
    */
   #recipients(): MemberRecord[] {
     const { table, id, options } = this.#local

@@ -9,6 +9,7 @@ interface Introducer {
   readonly table: MemberTable
   readonly timers: Timers
   readonly nowMs: number
+  /** Up to `count` random, reachable members that satisfy `passes`. */
   someone(count: number, passes: (member: MemberRecord) => boolean): MemberRecord[]
   sendAll(to: NodeId, message: SwimMessage, records: readonly MemberRecord[]): number
 }

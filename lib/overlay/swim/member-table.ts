@@ -32,6 +32,7 @@ export class Roster {
   readonly shelves: Uint32Array
   readonly buckets: Uint32Array
   readonly digest: number
+  /** The number of members that are alive or suspect. */
   readonly hereCount: number
   readonly deadCount: number
   /** Members that are dead or have left. */

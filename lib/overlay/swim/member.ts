@@ -24,6 +24,7 @@ export interface MemberProfile {
   readonly version: number
   /** `host:port` for both UDP and TCP, or '' for a member that only makes outgoing connections. */
   readonly address: string
+  /** Whether the member can be reached by UDP and TCP, or by TCP only. */
   readonly lanes: SupportedLanes
   /** Up to 512 bytes of metadata for higher layers, which SWIM does not interpret. */
   readonly meta: Uint8Array

@@ -1,13 +1,18 @@
 /**
  * The messages that the SWIM failure detectors of peers exchange, and the effects that the I/O-free core asks its runner to
- * perform. A rumour is a member record that is piggybacked on a packet. A brief is a record's `MemberSummary`.
+ * perform. A rumour is a member record that is piggybacked on a packet. A brief is a record's `MemberSummary`. A member's epoch
+ * rises when it restarts, and its incarnation when it refutes a report of its failure. To compare their member tables, peers
+ * divide them into buckets by id, and hash each bucket.
  */
 import type { NodeId } from '../../base/ids.js'
 import type { Coordinate } from './coordinate.js'
 import type { FailureEvidence, MemberRecord } from './member.js'
 import type { SupportedLanes } from './options.js'
 
-/** How a packet travels. Datagrams may be lost or reordered. A link is reliable and ordered while it lasts. */
+/**
+ * How a packet travels. UDP datagrams may be lost or reordered. A link, the TCP connection between two peers, is reliable and
+ * ordered while it lasts.
+ */
 export type SwimLane = 'datagram' | 'link'
 
 /** One message with its sender and recipient. Rumours fill the remaining space. */

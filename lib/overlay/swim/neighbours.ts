@@ -31,7 +31,7 @@ export class Neighbours {
   #arrivedMs = 0
   /** When the change that is not announced yet was first seen. */
   #unsettledMs: number | undefined
-  /** The number of successors to announce at present. */
+  /** The number of successors to announce at present. The option `observers` is the full number. */
   #count: number
 
   constructor(local: SwimState) {

@@ -24,7 +24,10 @@ export interface SwimOptions {
   readonly suspicionBeta?: number
   /** K: independent confirmations after which a suspicion is at its shortest. Default 3. */
   readonly confirmations?: number
-  /** Ring predecessors that hold a link to a member and check at once when it is accused. Default 5. */
+  /**
+   * How many of the members before a member, on the ring sorted by id, hold a link to it and probe it at once when it is
+   * suspected. Default 5.
+   */
   readonly observers?: number
   /** Rumours go to `gossipFanout` members each interval, while there are any. Default 200. */
   readonly gossipIntervalMs?: number

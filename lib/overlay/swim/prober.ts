@@ -1,7 +1,11 @@
 /**
  * The probing part of the SWIM failure detector. A relay is a member that pings the target on our behalf. Triage is a test TCP
- * connection, which tells a dead process (refused) from a paused one (accepted). The prober also detects when UDP is blocked, and
- * switches to links, the peers' TCP connections.
+ * connection, which tells a dead process (refused) from a paused one (accepted); a suspect that seems paused is "degraded". The
+ * prober also detects when UDP is blocked. It then changes our lanes from `both` to `stream`, and uses only links, the peers' TCP
+ * connections.
+ *
+ * `awareness` is a score that rises when our own probes seem unreliable, and lengthens all timeouts. The ring is the list of
+ * members sorted by id. A coordinate is a Vivaldi position, from which round trips are estimated.
  */
 import type { NodeId } from '../../base/ids.js'
 import { pick, shuffle } from '../../base/random.js'
@@ -428,6 +432,7 @@ export class Prober {
     const member = this.#local.table.get(id)
     if (!this.#local.takesDatagrams(member)) return
     this.#unresponsive.add(id)
+    // Count the members that could answer a datagram, up to `unansweredMax`. If that many did not, the fault may be ours.
     const capable = this.#local.someone(
       unansweredMax,
       (other) => isAliveOrSuspect(other) && this.#local.takesDatagrams(other),

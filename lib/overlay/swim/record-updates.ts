@@ -1,7 +1,8 @@
 /**
  * Merges incoming member records into the SWIM failure detector's table. Records are ordered by epoch, which rises when a process
  * restarts, and then by incarnation, which a member raises to refute a report of its failure. A profile holds a member's address
- * and metadata. A rumour is a record that is spread by gossip.
+ * and metadata. An accusation is one member's report that another has failed. A degraded member is a suspect whose host still
+ * accepts connections. A rumour is a record that is spread by gossip, either urgently (`pressing`) or at a low rate (`calm`).
  */
 import type { NodeId } from '../../base/ids.js'
 import { TokenBucket } from '../../base/token-bucket.js'
@@ -93,6 +94,7 @@ export class RecordUpdater {
     const current = this.#local.table.get(record.id)
     if (current === undefined) {
       if (this.#local.table.size >= membersMax) return false
+      // A member that joined through us is announced to the others directly, and so needs no rumour.
       const isIntroducedByUs = this.#local.introductions.take(record, from)
       return this.#accept(record, origin === 'history' || isIntroducedByUs ? 'history' : 'news')
     }
@@ -108,7 +110,9 @@ export class RecordUpdater {
     if (death.epoch > current.epoch)
       return this.#accept(reviseMember(death, { profile: death.profile ?? current.profile }), 'news')
     const accusations = this.suspicions.together(current.state === 'suspect' ? current.accusations : [], death.accusations)
+    // Undefined unless enough credible members have accused it.
     const proof = this.suspicions.proofOf(accusations)
+    // A death in a sync reply may be old. Probe the member instead, unless the report has proof and no partition is healing.
     if (origin !== 'news' && current.state === 'alive' && !(proof !== undefined && this.#hasNoRecentPartition)) {
       this.#investigate(death)
       return false
@@ -180,7 +184,10 @@ export class RecordUpdater {
     return true
   }
 
-  /** Stores a newer record and emits its events. Spreads the record unless its origin is `history`. */
+  /**
+   * Stores a newer record and emits its events. Spreads the record unless its origin is `history`. A `conclusion` is our own
+   * decision that a suspect is dead, which the other members reach too.
+   */
   #accept(update: MemberRecord, origin: 'news' | 'history' | 'conclusion'): boolean {
     // Recipients already share an alive record. Each member builds its own accusation lists, so those records need interning.
     const record = update.state === 'alive' ? update : this.#local.share(update)
@@ -203,6 +210,7 @@ export class RecordUpdater {
     if (!isAliveOrSuspect(next)) this.#goneSince.set(next.id, Math.trunc(this.#local.nowMs))
     else if (current !== undefined && !isAliveOrSuspect(current)) this.#goneSince.delete(next.id)
     if (next.state === 'suspect') this.suspicions.update(next)
+    // Test whether the address in the new profile accepts connections.
     if (next.profile !== undefined && next.profile !== known) this.suspicions.dialability.check(next.id)
     if (current !== undefined && isAliveOrSuspect(next)) this.neighbours.moved(current, next)
     this.#announce(current, next)
@@ -211,6 +219,7 @@ export class RecordUpdater {
 
   #announce(current: MemberRecord | undefined, next: MemberRecord): void {
     const wasHere = current !== undefined && isAliveOrSuspect(current)
+    // Update the set of ring neighbours to which we keep connections.
     if (current === undefined && isAliveOrSuspect(next)) this.neighbours.arrived()
     else if (wasHere !== isAliveOrSuspect(next)) this.neighbours.announce()
     const isRestart = current !== undefined && current.epoch !== next.epoch
@@ -245,6 +254,7 @@ export class RecordUpdater {
     if (this.#isLeaving || record.epoch < self.epoch || isOld) return false
     // Being declared dead is direct evidence of a partition.
     if (record.state === 'dead') this.#recordPartition()
+    // Being accused suggests that we are slow, so worsen our own health score, which lengthens our timeouts.
     if (record.state !== 'alive') this.#local.awareness.add(1)
     const incarnation = Math.max(record.incarnation, record.profileVersion, self.incarnation) + 1
     // A forged record can exhaust the incarnation numbers. A new epoch resets them.

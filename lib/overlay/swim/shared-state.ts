@@ -32,6 +32,7 @@ export interface SwimStateConfig {
   readonly self: MemberRecord
   readonly options: ResolvedSwimOptions
   readonly random: Random
+  /** The members known at the start. */
   readonly roster: Roster
   readonly share: RecordInterner
 }
@@ -42,12 +43,15 @@ export class SwimState {
   readonly options: ResolvedSwimOptions
   readonly random: Random
   readonly table: MemberTable
+  /** Interns a record, so that many members in one process can share equal records. */
   readonly share: RecordInterner
+  /** Our own health score, which lengthens timeouts while our probes seem unreliable. */
   readonly awareness = new Awareness()
   readonly rumours: Rumours
   readonly timers = new Timers()
   /** Peers to which a link is up. */
   readonly links = new Set<NodeId>()
+  /** Announces the members that join through this node. */
   readonly introductions: JoinAnnouncer
   nowMs = 0
   /** The running count of urgent rumours: changes and new accusations about known members. */

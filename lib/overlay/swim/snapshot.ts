@@ -12,10 +12,13 @@ export interface MemberSnapshot {
 
 export interface SavedMember {
   readonly id: NodeId
+  /** Rises when the member restarts. */
   readonly epoch: number
+  /** Rises when the member refutes a report of its failure, or changes its address or metadata. */
   readonly incarnation: number
   readonly state: Exclude<MemberState, 'suspect'>
   readonly address: string
+  /** `both` for UDP and TCP, or `stream` for TCP only. */
   readonly lanes: SupportedLanes
   readonly meta: Uint8Array
   readonly profileVersion: number
@@ -83,7 +86,7 @@ export function readSnapshot(value: unknown): MemberSnapshot {
   return read(snapshot, value, 'members')
 }
 
-/** Builds the initial roster from a snapshot. */
+/** Builds the initial member list from a snapshot. */
 export function rosterOf({ members }: MemberSnapshot): Roster {
   return new Roster(
     members.map(({ id, epoch, incarnation, state, address, lanes, meta, profileVersion }) => {

@@ -58,7 +58,9 @@ export class Suspicions {
   readonly #rechecks = new Map<NodeId, Timer>()
   /** When each unresponsive member's host last accepted a connection. Carries over to the next suspicion. */
   readonly #degraded = new Map<NodeId, number>()
+  /** Tracks false accusations, so that unreliable accusers are ignored. */
   readonly credibility = new Credibility()
+  /** Tracks which members have accepted our connections. Only for those does a refusal suggest a dead process. */
   readonly dialability: Dialability
 
   constructor(local: SwimState, callbacks: SuspicionCallbacks) {
@@ -122,6 +124,7 @@ export class Suspicions {
       if (saw === 'refused' && by === this.#local.id) this.dialability.refuted(current.id)
       // An accuser that saw a paused or starting process was not wrong.
       if (saw !== 'silent') continue
+      // The accusation was false. Ours worsens our own health score, and another's counts against that accuser.
       if (by === this.#local.id) this.#local.awareness.add(1)
       else this.credibility.refuted(by, current.id, this.#local.nowMs)
     }
@@ -135,7 +138,7 @@ export class Suspicions {
     this.#scheduleDecision(id, suspicion)
   }
 
-  /** `mergeAccusations` with this member's view of credibility. */
+  /** Merges two lists of accusations. If there are too many, those of the accusers that we find credible are kept. */
   together(current: readonly Accusation[], more: readonly Accusation[]): readonly Accusation[] {
     return mergeAccusations(current, more, this.#isCredible)
   }

@@ -1,7 +1,8 @@
 /**
  * The failure detector that runs in every peer. Members probe each other and spread the results as rumours (gossiped member
  * records). A member's epoch rises when it restarts, and its incarnation when it refutes a report of its failure. Its profile
- * holds its address and metadata. A seed is the peer through which a new member joins.
+ * holds its address and metadata. A seed is the peer through which a new member joins. A sync compares two members' tables and
+ * exchanges the differences. Packets travel on one of two lanes: UDP datagrams, or links (TCP connections).
  */
 import { assert, unreachable } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
@@ -199,6 +200,7 @@ export class SwimCore {
       if (this.#gone.length > 0) this.#local.after(this.#local.options.tombstoneMs, () => this.#updater.forget(this.#gone))
       this.#updater.neighbours.announce()
       if (this.#isKnown) return
+      // A first join is gossiped at a low rate, and a restart urgently.
       this.#local.spread(this.#local.self, this.#isNew ? 'calm' : 'pressing')
       this.#contactMembers()
     })
@@ -223,6 +225,7 @@ export class SwimCore {
       if (to !== this.#local.id || from === this.#local.id || this.#updater.removed.has(from)) return
       this.#hasReceivedPacket = true
       this.#updater.recordContact(from, packet.epoch)
+      // `share` is a sync reply. The records of a large one count as `history`, and are not gossiped further.
       const origin = message.type === 'share' ? (records.length > spreadRecordsMax ? 'history' : 'answer') : 'news'
       let changes = 0
       const updatesBefore = this.#local.updateCount
@@ -247,6 +250,7 @@ export class SwimCore {
       if (saw === 'linked') {
         links.add(peer)
         if (dialledAt !== undefined) dialability.accepted(peer, dialledAt)
+        // Test whether the peer accepts connections. Only then can a later refusal show that it has died.
         dialability.check(peer)
         if (current === undefined && dialledAt === undefined) introductions.came(peer)
         // An unknown peer is either our seed or a member that joins through us.

@@ -25,6 +25,7 @@ export interface SwimLinks {
   /** False when there is no link, or it is congested. */
   send(node: string, channel: 'swim', message: Uint8Array): boolean
   onMessage(channel: 'swim', listener: (from: { readonly node: string }, message: Uint8Array) => void): void
+  /** Keeps a link to the node open on behalf of `user`, until `release`. */
   keep(node: string, address: string, user: string): void
   release(node: string, user: string): void
   observe(observer: (event: LinkEvent) => void): () => void
@@ -48,6 +49,7 @@ export interface SwimRunnerOptions {
   readonly links: SwimLinks
   /** If absent, all packets use links and only neighbours are probed. */
   readonly datagrams?: SwimDatagrams | undefined
+  /** Opens a test TCP connection, which tells a dead process (refused) from a paused one (accepted). */
   readonly triage: TcpTriage
   readonly clock: Clock
   readonly random: Random

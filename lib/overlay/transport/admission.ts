@@ -27,6 +27,7 @@ const exemptRoles: ReadonlySet<LinkRole> = new Set(['manager', 'operator', 'newc
 
 /** Decides whether an authenticated peer gets a link. There must be capacity, and no other process may hold its node id. */
 export class LinkAdmission {
+  /** Records the node ids that two processes have claimed. */
   readonly rivals = new NodeIdConflicts()
   readonly #deps: AdmissionDeps
   readonly #quotas: LinkQuotas
@@ -78,10 +79,13 @@ export class LinkAdmission {
     const before = this.#deps.link(node)
     // A link made with a key from before the promotion must not lock the manager out.
     if (role === 'manager' && before?.identity.role !== 'manager') return undefined
+    // `instance` is the random id of the process at the other end of the existing link.
     if (before === undefined || before.instance === process) return undefined
+    // If only the linked worker was started under a name other than its node's, it is probably a clone, and gives way.
     if (before.identity.role === 'worker' && role === 'worker' && yieldsTo(before.instance, process)) return undefined
     const nowMs = this.#deps.clock.now()
     this.rivals.claimed(node, remote, before, nowMs)
+    // Probe the old link. The new process is refused until that probe has timed out.
     return this.#duplicates.check(node, process, before, nowMs)
   }
 }

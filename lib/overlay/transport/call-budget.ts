@@ -1,6 +1,10 @@
 /**
  * Limits the RPC calls in flight on one connection between peers, in one direction. Calls are grouped by kind into lanes. Each
  * lane has its own count, so that none can starve another.
+ * - `upkeep`: workers' sessions with the leader, certificates and lease renewals.
+ * - `grants`: the long-lived streams of leases.
+ * - `claims`: requests for locks, singletons and cron jobs, and their release.
+ * - `status`: the probe by which a caller chooses its manager.
  */
 import type { CallLane } from '../../protocol/contract/call.js'
 import type { LinkRole } from '../../protocol/security/index.js'

@@ -6,7 +6,10 @@ import type { Link } from './link.js'
 const atOnceMax = 16
 const pauseMs = 100
 
-/** Closes the links of clients whose certificates are no longer valid. Works in batches, as a manager may have thousands. */
+/**
+ * Closes the connections (links) of clients whose certificates are no longer valid. Works in batches, as a manager may have
+ * thousands.
+ */
 export class ClientVerifier {
   readonly #clock: Clock
   /** A FIFO queue. A link that is queued again keeps its position. */

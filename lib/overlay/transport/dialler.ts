@@ -1,6 +1,6 @@
 /**
- * Opens the outgoing connections of a `LinkPool`. One deadline covers connecting and the handshake, and a connection is
- * destroyed if its attempt times out or is aborted, so that an unresponsive node leaks no sockets.
+ * Opens outgoing links, the authenticated connections to other peers. One deadline covers connecting and the handshake, and a
+ * connection is destroyed if its attempt times out or is aborted, so that an unresponsive node leaks no sockets.
  */
 import { abortable } from '../../base/async/abort.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'

@@ -1,7 +1,8 @@
 import { SkeinError } from '../../base/errors.js'
 
-/** The part of a link needed to check that the remote process is alive. */
+/** The part of a link (a connection to another peer) that is needed to check that the remote process is alive. */
 export interface ProbedLink {
+  /** A random id that the remote process chose at its start. */
   readonly instance: string
   /** The last probe answered, or 0. Other traffic proves nothing, because it may have been in flight when the peer died. */
   readonly ackedProbe: number

@@ -40,6 +40,7 @@ export class LinkPool implements AsyncDisposable {
   readonly #host: LinkHost
   readonly #options: ResolvedLinkOptions
   readonly #keepAliveTimers: SharedIntervals
+  /** A random id of this process, by which peers tell a restart from a second connection. */
   readonly instance: string
   readonly #links = new Map<string, Link>()
   /** Every link that has not ended yet, in whatever state. */
@@ -56,6 +57,7 @@ export class LinkPool implements AsyncDisposable {
   readonly #clients: ClientVerifier
   readonly #dialler: Dialler
   readonly #bulk: BulkLinks
+  /** Probes links that seem stuck in TCP's retransmission backoff, and replaces them. */
   readonly #stuck: StuckLinks
   readonly #listeners = new Map<MessageChannel, MessageListener>()
   readonly #ended = deferred<unknown>()
@@ -134,7 +136,10 @@ export class LinkPool implements AsyncDisposable {
     return this.#ended.promise
   }
 
-  /** See `LinkOptions.isRenamed`. */
+  /**
+   * True if this worker was started under a name other than its node's. It then gives its node id up to a process that has that
+   * name.
+   */
   get isRenamed(): boolean {
     return this.#options.isRenamed
   }
@@ -431,6 +436,7 @@ export class LinkPool implements AsyncDisposable {
   #hasRoleChanged(presented: Uint8Array | undefined): boolean {
     const own = this.#host.credentials.certificate
     if (presented === undefined || own === undefined || Buffer.compare(presented, own.der) === 0) return false
+    // A certificate holds the role in its organisational unit.
     return readCertificate(presented).subject.unit !== own.subject.unit
   }
 
@@ -440,7 +446,7 @@ export class LinkPool implements AsyncDisposable {
     if (role === 'newcomer') this.#evictFor(link)
     // The node was promoted, so its worker links use an outdated key.
     if (role === 'manager') this.dismiss(new Set([node]), 'it is a manager', 'worker')
-    // The peer can present its renewed certificate only on a new link.
+    // The peer's certificate has a retired root or a former role. It can present the renewed one only on a new link.
     if (mustRenew(link.identity)) this.#closeUnused(link, 'renewed since, or to be renewed first')
     // Clients and newcomers have no node id to index by. A bulk link belongs to the caller that dialled it.
     if (node === '' || link.purpose === 'bulk' || mustRenew(link.identity)) return link

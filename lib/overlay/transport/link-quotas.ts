@@ -50,7 +50,10 @@ export class LinkQuotas {
   }
 }
 
-/** Nodes are counted by id and access keys by namespace, because a node and a tenant can get many new keys. */
+/**
+ * Nodes are counted by id, and clients with a namespace's access key by that namespace, because both can get many new keys. Other
+ * clients are counted by their key.
+ */
 function holderOf({ node, key, namespace }: Identity): string {
   return namespace === undefined ? node || key : `namespace ${namespace}`
 }

@@ -300,7 +300,10 @@ export class Link implements RpcLink {
     }
   }
 
-  /** Rejects new calls of an operator whose certificate is no longer valid. The link stays up briefly for replies in flight. */
+  /**
+   * Rejects new calls of an operator (a client with administrative rights) whose certificate is no longer valid. It is verified
+   * again only if the trusted roots have changed. The link stays up briefly for replies in flight.
+   */
   #outdatedRejection(): SkeinError | undefined {
     const { trust } = this.#deps.host.credentials.state
     if (this.identity.role !== 'operator' || trust === this.#verifiedBy) return undefined
@@ -486,6 +489,8 @@ function numbered(type: number, number: number): Uint8Array {
 function localEndOf({ host, options, instance, connection, side, purpose, meant }: LinkDeps): LocalEnd {
   const { credentials } = host
   const { certificate, serverName } = connection
+  // A client with an access key trusts its own pinned certificate instead of the cluster's root. Its TLS server name selects the
+  // chain that it needs.
   const anchored = side === 'acceptor' && serverName !== undefined ? credentials.keyDesk?.chainFor(serverName) : undefined
   return {
     node: host.node,

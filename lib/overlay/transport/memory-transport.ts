@@ -23,7 +23,10 @@ interface PendingDial {
   readonly connect: () => void
 }
 
-/** The connection details that a real TLS handshake would provide. */
+/**
+ * The connection details that a real TLS handshake would provide: the other end's certificate, our own (`shown`), a secret that
+ * only the two ends share (`binding`), and the requested server name.
+ */
 type TlsInfo = Pick<Connection, 'certificate' | 'shown' | 'binding' | 'serverName'>
 
 /**
@@ -119,6 +122,8 @@ export class MemoryNetwork {
           this.#dials.delete(pending)
           signal.removeEventListener('abort', abort)
           const listener = this.#listeners.get(address)
+          // As with TLS, the listener accepts only a server name of its own cluster. A manager that is starting or stopping
+          // (`lacksRecords`) cannot recognise all of those, so it just closes the connection.
           if (listener === undefined) reject(connectionRefused(address))
           else if (listener.credentials.knows(credentials.serverName))
             resolve(this.#connect(from, to, address, credentials, listener))

@@ -2,6 +2,10 @@ import { parseHostPort } from '../../base/host-port.js'
 import type { NodeIdConflict } from '../../model/nodes/duplicates.js'
 import type { ProbedLink } from './duplicate-ids.js'
 
+/**
+ * The existing connection of a node. `probe()` asks its process for a sign of life and returns a rising number. `ackedProbe` is
+ * the last number that was answered.
+ */
 type Holder = ProbedLink & { readonly remote: string }
 
 interface Claim {

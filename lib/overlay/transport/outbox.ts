@@ -175,6 +175,7 @@ export class LinkOutbox {
 
   /** Writes queued frames while the connection's buffer has space. Called whenever that buffer drains. */
   pump(): void {
+    // Before a large transfer, send a mark that measures the base round-trip time, if one is due.
     if (this.#ordered.bytes > orderedFrameBytes) {
       const probe = this.#window.begins(this.#nowMs())
       if (probe !== undefined) this.#sendMark(probe)

@@ -1,6 +1,7 @@
 /**
  * What a `LinkPool` reports about its links, the authenticated connections to other nodes. Other components use the events to
- * notice a failed node without waiting for a timeout.
+ * notice a failed node without waiting for a timeout. `evidence` says how a connection ended or failed, such as `refused`,
+ * `reset` or `silent` (a timeout).
  */
 import type { SkeinError } from '../../base/errors.js'
 import type { Identity } from '../../protocol/security/index.js'

@@ -26,7 +26,8 @@ export function errorToWire(error: unknown, method = ''): WireError {
 export function errorFromWire(code: string, message: string, detail: unknown, method: string): SkeinError {
   const text = message.slice(0, messageMaxChars)
   if (!codeForm.test(code)) return new SkeinError('ERR_SKEIN_REMOTE', text, { method })
-  // The caller adds the hint, because the older release that sends this error does not.
+  // An older release does not know the method, and adds no hint. Add one here: the method's feature level identifies the first
+  // release that has it.
   const level = code === 'ERR_SKEIN_UNKNOWN_METHOD' && !hasUpgradeAdvice(text) ? linkMethods.get(method)?.level : undefined
   if (level !== undefined)
     return new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', `${text}, which needs ${firstReleaseOf(level)}; ${upgradeAdvice}`, {

@@ -1,7 +1,8 @@
 /**
  * Bidirectional RPC over one link (an authenticated connection between peers), with deadlines, cancellation, and flow-controlled
  * streams and uploads. A stream's `inlet` is its reading end and its `outlet` its writing end. Calls are grouped by kind into
- * lanes, each with its own concurrency limit.
+ * lanes, each with its own concurrency limit; an app's ordinary calls use `other`. Control methods are those behind the public
+ * API. The "values" of a message are its decoded MessagePack items, whose number is limited to bound time and memory.
  */
 import { SkeinBug, unreachable } from '../../base/assert.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
@@ -82,7 +83,10 @@ export interface RpcDeps {
   /** Returns an error if this call must not be sent to the other end: see `authorizeOutgoing`. */
   authorizeOutgoing(method: string): SkeinError | undefined
   readonly clock: Clock
-  /** Must copy the message at once. @throws {SkeinError} ERR_SKEIN_BUSY (only for `bounded`), ERR_SKEIN_TOO_LARGE */
+  /**
+   * Must copy the message at once. `bounded` is refused if the send queue is full, and `always` ignores that limit.
+   * @throws {SkeinError} ERR_SKEIN_BUSY (only for `bounded`), ERR_SKEIN_TOO_LARGE
+   */
   send(message: Uint8Array, bound: 'bounded' | 'always', channel: CallChannel): void
   /** Whether the link has capacity now, or is down. */
   hasCapacity(): boolean
@@ -353,6 +357,7 @@ export class Rpc {
     if (mode !== 'call') outgoing.result.promise.catch(() => undefined)
     this.#outgoing.set(id, outgoing)
     this.#outgoingBudget.take(lane)
+    // Streams of volume data get a larger flow-control window.
     if (mode === 'stream' && linkMethods.get(method)?.isBulk) outgoing.inlet?.widen()
     return outgoing
   }

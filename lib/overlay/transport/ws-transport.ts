@@ -186,12 +186,14 @@ class WsListener implements Listener {
       raw.destroy()
       return
     }
+    // `strangersContext` has no certificate, so the handshake fails unless the client sends a server name of our cluster.
     const tls = new TLSSocket(raw, {
       isServer: true,
       secureContext: strangersContext,
       SNICallback: (name, respond) => {
         if (this.#credentials.knows(name)) respond(null, this.#credentials.context())
-        // An error closes the socket without the alert that means "another cluster".
+        // A manager that is starting or stopping cannot recognise the server names of access keys. An error closes the socket
+        // without the alert that means "another cluster".
         else if (this.#credentials.lacksRecords()) respond(new Error('this manager is not ready'))
         else respond(null, strangersContext)
       },

@@ -1,6 +1,6 @@
 /**
- * When several managers bootstrap a cluster together, each waits for a DNS name in its join string to resolve before it chooses
- * its advertised address. The result shows which of its networks it shares with the others.
+ * When several managers bootstrap a cluster together, each waits for a DNS name in its join string (`skein://TOKEN@host:port`) to
+ * resolve before it chooses its advertised address. The result shows which of its networks it shares with the others.
  */
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
@@ -10,10 +10,12 @@ import { type InterfaceAddress, isWildcardAddress } from '../../overlay/transpor
 import { hasSeveralNetworks } from './choose-address.js'
 
 export interface AwaitNamesDeps {
+  /** Resolves the hosts of the join string to addresses. */
   readonly seeds: SeedResolver
   /** Where the peer listens; '' if it only makes outgoing connections. */
   readonly bound: string
   readonly advertise: string | undefined
+  /** The number of managers that bootstrap the cluster together. */
   readonly expect: number | undefined
   readonly interfaces: readonly InterfaceAddress[]
   readonly clock: Clock

@@ -44,7 +44,10 @@ const checkIntervalMs = 2_000
 /** Maximum number of managers whose routes are looked up. */
 const routesMax = 8
 
-/** Polls until `signal` aborts. Does nothing if the peer's address is fixed. */
+/**
+ * Polls until `signal` aborts. Does nothing if the peer's address is fixed. A change counts only when two polls in a row see it,
+ * and the address changes at most once in 30 s.
+ */
 export function followAddress(deps: AddressDeps): void {
   const { bound, advertise, advertised, clock, logger, signal } = deps
   if (bound === '' || advertise !== undefined || !isWildcardAddress(bound) || signal.aborted) return
@@ -73,6 +76,10 @@ export function followAddress(deps: AddressDeps): void {
   signal.addEventListener('abort', cancel, { once: true })
 }
 
+/**
+ * The address that this peer should advertise now; undefined if the host has no usable one. The original address is preferred,
+ * and then the current one, while the host has them.
+ */
 async function findNow(
   { node, bound, advertised: first, awaited, interfaces, managers, sourceTo }: AddressDeps,
   advertised: string,
@@ -84,6 +91,7 @@ async function findNow(
   const choice = findAddress(original, advertised, bound, addresses, others)
   const sourcesTo = (hosts: readonly string[]) => Promise.all(hosts.slice(0, routesMax).map(sourceTo))
   if (choice.state === 'nowhere') return undefined
+  // The host has neither of those addresses, so use the one from which it routes to the managers.
   if (choice.state === 'asks-routes') {
     const routed = chooseByRoute(await sourcesTo(choice.to), bound, addresses)
     return routed.state === 'found' ? routed.address : undefined
@@ -91,7 +99,8 @@ async function findNow(
   const hosts = hostsOf(others)
   const hasChoice = addresses.filter(({ internal, isEngineBridge }) => !internal && !isEngineBridge).length > 1
   if (!hasChoice || hosts[0] === undefined) return choice.address
-  // Usually one look-up settles it.
+  // With several addresses, the chosen one may be the source of no route to a manager. An address with a non-default route to one
+  // then replaces it. Usually the first look-up rules that out.
   if ((await sourceTo(hosts[0])) === parseAddress(choice.address).host) return choice.address
   return preferRoutedAddress(choice.address, await sourcesTo(hosts), await sourcesTo(defaultRouteTargets), addresses)
 }

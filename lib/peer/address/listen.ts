@@ -38,6 +38,7 @@ export const listenNone = 'none'
  * @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION (a manager that listens nowhere)
  */
 export async function openPool(listen: string, role: NodeRole, host: LinkHost, inputOptions: LinkOptions): Promise<LinkPool> {
+  // The stream of trust updates (root CAs and removed nodes) never ends, so it must not keep an idle link open.
   const options = { lastingCalls: new Set([trustCall]), ...inputOptions }
   if (listen !== listenNone)
     return await LinkPool.listen(host, { ...options, listen }).catch((error: Error) => {

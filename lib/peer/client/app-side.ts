@@ -17,12 +17,26 @@ import { type ApiDeps, apiOver, NamespaceApis } from './namespace-apis.js'
 
 /** How a peer notifies the coordinators of all namespaces about leadership, a lost manager and its own shutdown. */
 export interface LeaseHolders {
+  /** True if the app has registered an `onLeader` callback. */
   readonly hasLeaderWork: boolean
+  /**
+   * Reports the Raft term in which this peer leads, or undefined if it does not lead. This starts or stops the `onLeader`
+   * callbacks.
+   */
   leadsIn(term: number | undefined): void
+  /** Reports a lost connection to a manager. */
   managerLost(): void
   /** The app's functions that a stop waits for. Absent if they run in another thread. */
   readonly handlers?: readonly HandlerGroup[]
+  /**
+   * Starts no more queue jobs or cron runs, and aborts those that still run after `withinMs`.
+   * @param runsMs A further limit for cron runs.
+   */
   finishWork(withinMs: number, runsMs?: number): void
+  /**
+   * Lets jobs and cron runs finish, aborts the remaining work, and ends the leases.
+   * @param quorumGone Aborts when too few managers remain to respond, which cuts the wait short.
+   */
   stop(quorumGone?: AbortSignal): Promise<void>
 }
 
@@ -36,6 +50,7 @@ export class AppSide implements LeaseHolders {
   readonly #coordinator: Coordinator
   readonly #namespaces: NamespaceApis
   readonly #calls: CallQueue
+  /** API objects add themselves here while they have something left to send, so that `finishCalls` waits for them. */
   readonly #busy = new Set<object>()
   readonly #clock: Clock
 
@@ -96,6 +111,7 @@ export class AppSide implements LeaseHolders {
   }
 
   async stop(quorumGone?: AbortSignal): Promise<void> {
+    // Each coordinator is given the others, because work in one namespace may hold a lock of another.
     const together = [this.#coordinator, ...this.#namespaces.coordinators()]
     await Promise.all([this.#coordinator.stop(quorumGone, together), this.#namespaces.stop(quorumGone, together)])
   }

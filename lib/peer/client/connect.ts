@@ -20,7 +20,10 @@ export interface ClientOptions {
   readonly discover?: boolean | undefined
   /** Receives the client's log messages. Default: warnings go to stderr. */
   readonly logger?: Logger | undefined
-  /** Asked for the current URL before each new link, as for a control file. If it rejects, the last URL stays. */
+  /**
+   * Asked for the current URL before each new connection, for a URL that changes, such as the one in a peer's `control.json`. If
+   * it rejects, the last URL stays.
+   */
   readonly reread?: (() => Promise<string>) | undefined
 }
 

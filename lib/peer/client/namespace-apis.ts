@@ -1,6 +1,6 @@
 /**
- * Builds and caches the public API objects that `cluster.namespace(name)` returns. Each has its own coordinator, which holds the
- * namespace's leases until the peer or client stops.
+ * Builds and caches the public API objects that `cluster.namespace(name)` returns. Each has its own coordinator, which runs the
+ * app's locks, singletons and cron jobs in that namespace, and renews their leases until the peer or client stops.
  */
 
 import type { Logger } from '../../base/logger.js'
@@ -20,7 +20,7 @@ import type { ControlCaller } from '../../protocol/contract/control.js'
 
 export interface ApiDeps extends HolderDeps {
   readonly logger: Logger
-  /** Undefined for a client. */
+  /** The replicated state machines that the app runs on this peer. Undefined for a client. */
   readonly machines?: OwnMachines
   readonly rejectsMachines?: boolean
 }
@@ -57,6 +57,7 @@ export function namespaceOfApi(api: Cluster): string | undefined {
   return names.get(api)
 }
 
+/** Scopes all calls to `namespace`, including those over `detour`, the second route to the leader through another manager. */
 export function depsIn(namespace: string, deps: ApiDeps): ApiDeps {
   const detour = () => {
     const other = deps.detour?.()
@@ -90,7 +91,11 @@ export class NamespaceApis {
     return [...this.#cache.values()].flatMap((ref) => ref.deref()?.coordinator ?? [])
   }
 
-  /** As `Coordinator.stop`. */
+  /**
+   * Ends the work and the leases of every namespace.
+   * @param quorumGone Aborts when too few managers remain to respond.
+   * @param together All coordinators that stop now. Their work may hold each other's locks.
+   */
   async stop(quorumGone?: AbortSignal, together?: readonly Coordinator[]): Promise<void> {
     this.#isStopped = true
     await Promise.all(this.coordinators().map((coordinator) => coordinator.stop(quorumGone, together)))

@@ -40,7 +40,10 @@ export class Announcements {
     for (const { id } of members.members()) this.#read(id)
   }
 
-  /** See `Peer.announce`. */
+  /**
+   * Publishes addresses such as `{ http: '10.0.0.5:8080' }` as an endpoint of the service `name`, until the result is disposed.
+   * Replaces this peer's earlier announcement of that name.
+   */
   announce(name: string, input: Addresses): Disposable {
     if (!v.is(nameSchema, name))
       throw invalidOption('name', 'announce: expected a name of 1 to 63 letters, digits, dots, dashes or underscores', name)

@@ -58,9 +58,13 @@ const forgetMs = 60_000
 /** How long a worker may still gossip its deletions after its last task on a network has ended. */
 const lingerMs = 5_000
 
-/** Gossip epochs reserved for each start of a process. */
+/** Gossip epochs reserved for each start of a process. An owner's rows of a higher epoch replace those of a lower one. */
 const epochsPerStart = 2 ** 16
 
+/**
+ * Membership: the failure detector's view of the nodes. `presentStart` numbers the current process start of a node, and is
+ * undefined if the node is gone or unknown.
+ */
 type Members = Pick<PeerMembership, 'member' | 'presentStart' | 'observe' | 'members'>
 
 /**
@@ -76,7 +80,7 @@ export class NetworkGossip implements EndpointSink {
   /** By network id. */
   readonly #joined = new Map<string, JoinedNetwork>()
   readonly #observers = new Set<(row: EndpointRowRef | undefined) => void>()
-  /** The states of owners that failed, left or were removed. */
+  /** The states of owners that failed, left or were removed. Gossip does not show their rows. */
   readonly #ownerStates = new Map<string, OwnerState>()
   readonly #removed = new Set<string>()
   /** Ids of the networks that this node's tasks use. */
@@ -196,11 +200,13 @@ export class NetworkGossip implements EndpointSink {
     }
   }
 
+  /** Called for the first local task on a network. */
   attach(network: NetworkRef): void {
     this.#own.add(network.id)
     this.#join(network, this.#role === 'manager' ? 'holder' : 'reader')
   }
 
+  /** Called after the last local task on a network has ended. */
   detach(network: NetworkRef): void {
     this.#own.delete(network.id)
     if (this.#role === 'manager') {
@@ -282,8 +288,8 @@ export class NetworkGossip implements EndpointSink {
   }
 
   /**
-   * Call about once a second. The leader retracts the rows of a node found outside their network twice in a row. Such rows are
-   * retracted at once if all managers forgot them and only readers still hold them.
+   * Call about once a second. The leader retracts (deletes on all nodes) the rows of a node found outside their network twice in
+   * a row. Such rows are retracted at once if all managers forgot them and only readers still hold them.
    */
   check(): void {
     const { gossip, node } = this.#o
@@ -298,6 +304,7 @@ export class NetworkGossip implements EndpointSink {
           if (this.#strays.has(stray)) gossip.retract(scope, owner)
           else strays.add(stray)
         }
+        // A claim is a reader's report that it has rows of an owner that this manager lacks.
         for (const [owner, epoch] of gossip.takeClaims(scope)) {
           if (owner === node || authority.attachments.has(ref.id, owner)) continue
           // Store no retraction for a node that is not in the tables.
@@ -386,6 +393,10 @@ export class NetworkGossip implements EndpointSink {
     this.#notify()
   }
 
+  /**
+   * Tells gossip whom to contact. Partners are the connected managers, with which this node replicates the scope. Readers are the
+   * network's connected workers, to which a manager pushes updates.
+   */
   #updatePartners(network: NetworkRef): void {
     const { gossip, pool, node } = this.#o
     const managers = new Set(this.#o.managers())

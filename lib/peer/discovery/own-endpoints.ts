@@ -68,6 +68,7 @@ export class OwnEndpoints implements TaskStateListener {
     for (const [id, row] of [...this.#rows]) this.#publish(id, { ...row, host: hostOf(address) })
   }
 
+  /** Forgets a task that this node no longer has, and deletes its rows. */
   gone(id: string): void {
     this.#ended.delete(id)
     this.#end(id)

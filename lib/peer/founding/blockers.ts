@@ -46,7 +46,7 @@ export class FoundingBlockers {
     this.#unresponsive.set(address, namesAddress ? messageOf(error) : `${address}: ${messageOf(error)}`)
   }
 
-  /** Records the host names that currently do not resolve. */
+  /** Records the host names that currently do not resolve. `said` is the address as the join string gives it. */
   unresolved(names: readonly { readonly said: string; readonly why: string }[]): void {
     this.#unresolved = names.map(({ said, why }) => `${said}: ${why}`)
   }

@@ -94,10 +94,15 @@ export class Bootstrap {
   /** Current and past addresses of participants. */
   readonly #addresses = new Set<string>()
   readonly #pending = new Set<string>()
+  /**
+   * What each address turned out to be: a 'founder' that also waits, a 'member' of an existing cluster, a 'foreign' peer that
+   * does not know the token, or no usable response.
+   */
   readonly #probes = new JoinProbes()
   /** The probes in progress, by address. */
   readonly #probing = new Map<string, Promise<void>>()
   #isOver = false
+  /** Collects the reasons why the bootstrap has not finished, for log lines and errors. */
   readonly #blockers: FoundingBlockers
   readonly #end: Deferred<PaxosDecision<Uint8Array>> = deferred<PaxosDecision<Uint8Array>>()
   #saving: Promise<void> = Promise.resolve()
@@ -134,6 +139,7 @@ export class Bootstrap {
     return this.#probes.skipped
   }
 
+  /** False while some address may still turn out to belong to an existing cluster. */
   get #mayBootstrap(): boolean {
     return !this.#isOver && this.#probes.mayBootstrap(this.#deps.clock.now())
   }
@@ -217,13 +223,17 @@ export class Bootstrap {
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name })
   }
 
-  /** Gives up on a conflict that only different options can resolve. */
+  /** Gives up once at least half of the participants have had a different `expect` for a while. */
   #endIfHopeless(): void {
     const nowMs = this.#deps.clock.now()
     const error = this.#blockers.hopeless(this.#core.present(nowMs), nowMs)
     if (error !== undefined) this.#end.reject(error)
   }
 
+  /**
+   * Resolves the join string again, and returns its addresses plus those learned from other founders. Host names that have not
+   * resolved cannot be probed, but still delay the bootstrap.
+   */
   async #addressesToProbe(): Promise<readonly string[]> {
     const found = await this.#deps.seeds.list()
     this.#blockers.named(found, this.#deps.self.address)
@@ -319,6 +329,10 @@ export class Bootstrap {
     this.#applyEffects(effects).catch((error: unknown) => this.#end.reject(error))
   }
 
+  /**
+   * Executes a Paxos step: saves `memory`, then sends `request`, builds a value to propose if `make` asks for one, and ends with
+   * `outcome`.
+   */
   async #applyEffects({ memory, request, make, outcome }: PaxosEffects<Uint8Array>): Promise<void> {
     await this.#save(memory)
     for (const who of request?.to ?? []) {

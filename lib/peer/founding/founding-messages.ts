@@ -34,7 +34,9 @@ export interface FirstMember extends Omit<FounderInfo, 'publicKey'> {
 /** The initial state of a cluster. Any founder that has it can write the first records. */
 export interface InitialClusterState {
   readonly cluster: string
+  /** Encrypts the managers' Raft log and tables. */
   readonly dataKey: Uint8Array
+  /** The cluster's root CAs and join tokens. */
   readonly access: Access
   readonly members: readonly FirstMember[]
 }
@@ -42,6 +44,7 @@ export interface InitialClusterState {
 export interface MeetRequest {
   /** The founding token's secret. It is sent only to peers certified by the token's root. */
   readonly secret: string
+  /** The number of founders that the sender waits for. */
   readonly expect: number
   readonly from: FounderInfo
   /** Addresses of the participants that the sender knows. */

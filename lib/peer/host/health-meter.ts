@@ -11,7 +11,7 @@ export interface HealthMeterDeps {
   diskFreeBytes(): Promise<number | undefined>
   /** Sync durations of the Raft log since it was opened; undefined on a worker. */
   syncSeconds(): Summary | undefined
-  /** See `DiskWatch`. */
+  /** How long the oldest unfinished write to the data directory has waited. A long wait counts as a stalled disk. */
   writeAgeMs(): number
   /** Whether datagrams get through; undefined if they are disabled. */
   datagrams(): boolean | undefined
@@ -50,6 +50,7 @@ export class HealthMeter {
     this.#wasStalled = isStalled({ writeAgeMs })
     this.#meterSyncs(Math.max(lag.latestMs, lag.sustainedMs))
     const { totalMs, diskMs } = this.#sync ?? {}
+    // While the event loop lags, the lag in the same report explains a long sync time. Otherwise report only the disk's share.
     const syncMs = isLagging({ sustainedLagMs: lag.sustainedMs, syncMs: totalMs }) ? totalMs : diskMs
     const [diskFreeBytes, passes, ends] = [this.#diskFreeBytes, datagrams(), certificate()?.notAfterMs]
     return {
@@ -86,6 +87,7 @@ export class HealthMeter {
     const count = (now?.count ?? 0) - (before?.count ?? 0)
     if (now === undefined || count === 0) return
     const meanMs = (1_000 * (now.sum - (before?.sum ?? 0))) / count
+    // A sync waits for the event loop up to `ticksPerSync` times. Subtract those waits to get the disk's share.
     const ownMs = isLagging({ sustainedLagMs: lagMs, syncMs: meanMs }) ? Math.max(1, meanMs - ticksPerSync * lagMs) : meanMs
     const { totalMs = meanMs, diskMs = ownMs } = this.#sync ?? {}
     this.#sync = { totalMs: totalMs + smoothingWeight * (meanMs - totalMs), diskMs: diskMs + smoothingWeight * (ownMs - diskMs) }

@@ -90,6 +90,10 @@ export class LoadMeter {
   }
 }
 
+/**
+ * A report is due after `loadPeriodMs`, and at once when reservations or health warnings change (`isReplaced`: skein's files were
+ * replaced since the start). A change of load alone waits for `pauseMs`.
+ */
 function isReportDue(published: LoadRow, now: LoadRow, sinceMs: number): boolean {
   if (sinceMs >= loadPeriodMs || reservationsDiffer(published, now) || !isDeepStrictEqual(published.closedPorts, now.closedPorts))
     return true

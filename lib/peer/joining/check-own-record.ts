@@ -13,6 +13,7 @@ export interface OwnRecordDeps {
   /** Aborts when the wait for a leader is over. */
   readonly signal: AbortSignal
   readonly pool: Pick<LinkPool, 'links'>
+  /** Sends an API call to the given manager. */
   readonly forward: ManagerOptions['forward']
   /** Called if the leader knows this node although this manager sees no leader. Its role or raft id may have changed. */
   known(): void

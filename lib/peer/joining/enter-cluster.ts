@@ -60,6 +60,8 @@ export class ClusterJoin {
   async enter(deps: ClusterJoinDeps): Promise<StoredIdentity> {
     const { identity, own } = deps
     const end = await this.#runBootstrap(deps)
+    // 'decided' means that the founders agreed on an initial state, `beginning`. If that state does not list this peer, or the
+    // cluster already existed, join like any other node.
     if (end?.type !== 'decided') return await join(deps, end?.addresses ?? [])
     const { cluster, dataKey, access, members } = end.beginning
     const mine = members.find(({ id }) => id === identity.node)
@@ -77,6 +79,7 @@ export class ClusterJoin {
     const { invitation, expect, identity, own, clock, random, logger, signal, startupWatch, availability, labels, isEphemeral } =
       deps
     const { token, addresses } = invitation
+    // Only a bootstrap token has a seed, from which all founders derive the same root CA.
     const { seed } = token
     if (seed === undefined || expect === undefined) return undefined
     const { node: id, name, address } = identity
@@ -98,6 +101,7 @@ export class ClusterJoin {
     })
     this.#bootstrap = bootstrap
     own.credentials.replace(bootstrapCredentials(founding, id, own.keys, clock.wallMs()))
+    // Runs Paxos with the other founders until they agree, or find an existing cluster.
     const ended = bootstrap.hold()
     try {
       await startupWatch.waitFor(
@@ -147,6 +151,7 @@ export function foundingRecordsOf(
   return { access, members }
 }
 
+/** The agreed initial state, if any. `meeting` is the Paxos state that is saved with the keys. */
 function savedInitialState({ meeting }: OwnKeys): InitialClusterState | undefined {
   return meeting && readDecided(meeting)
 }

@@ -22,9 +22,11 @@ import { knowsTokenRoot } from './startup-plan.js'
 export interface JoinWatchDeps {
   readonly dir: string | undefined
   readonly token: JoinToken
+  /** Resolves the addresses in the join string. */
   readonly seeds: SeedResolver
   readonly credentials: Credentials
   readonly pool: LinkPool
+  /** Receives the findings of each round of probes. */
   readonly duplicates: DuplicatePeers
   readonly transport: Transport | undefined
   readonly clock: Clock
@@ -41,8 +43,10 @@ const warnEveryMs = 300_000
 /** Warns for as long as the directory's cluster does not know the join token. Never rejects. */
 export async function warnOfIgnoredJoin({ dir, token, credentials, clock, logger, signal, self }: JoinWatchDeps): Promise<void> {
   const { cluster, standalone } = self()
+  // A bootstrap token has a seed, which determines the id of the cluster that it creates.
   if (token.seed !== undefined && foundingRoot(token.seed).cluster === cluster) return
-  // The token may come from a root rotation that this peer is about to learn of.
+  // The token may come from a rotation of the root CA that this peer is about to learn of. That is ruled out for a `standalone`
+  // directory, which has only ever run alone.
   if (token.seed === undefined && standalone !== true) await pause(clock, probeEveryMs, signal)
   while (!signal.aborted && !knowsTokenRoot(credentials.state, token)) {
     const message = `join is ignored: dir ${dir} belongs to cluster ${cluster}, which does not know this join string. To join the other cluster, stop this peer and empty the directory. To keep this cluster, remove join or replace it with the output of skein invite`
@@ -62,6 +66,7 @@ export async function watchForDuplicates(deps: JoinWatchDeps, onProbed: () => vo
     const addresses = store === undefined ? [] : await unlinkedAddresses(deps, store)
     const found = (await Promise.all(addresses.map((address) => probe(deps, address)))).flatMap((each) => each ?? [])
     if (signal.aborted) return
+    // The second argument is this cluster's age in milliseconds.
     duplicates.update(found, (store?.time.peek() ?? 0) - (store?.view().cluster?.createdAtMs ?? 0))
     if (found.length > 0) logger.error({ duplicates: found }, Object.values(describeDuplicates(found)).join('; '))
     onProbed()
@@ -86,6 +91,7 @@ async function probe(deps: JoinWatchDeps, address: string): Promise<DuplicatePee
   const { node, cluster } = deps.self()
   try {
     const { identity, instance } = await identify(deps, address, deps.credentials.state.trust)
+    // `instance` differs between processes, so this peer does not mistake itself for a clone.
     const isClone = identity.node === node && identity.role === 'manager' && instance !== deps.pool.instance
     return isClone ? { address, kind: 'clone' } : undefined
   } catch (error) {

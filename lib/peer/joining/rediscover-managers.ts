@@ -17,7 +17,7 @@ export interface ManagerRediscoveryDeps {
   readonly node: string
   /** This peer's own address. */
   address?(): string
-  /** Undefined without a join string. */
+  /** Resolves the addresses in the join string. Undefined without a join string. */
   readonly seeds: SeedResolver | undefined
   readonly pool: LinkPool
   readonly clock: Clock

@@ -24,7 +24,7 @@ import type { StoredIdentity } from '../directory/state-dir.js'
 
 /** The identity and keys that a peer starts with. */
 export interface StartupPlan {
-  /** The caller adds the epoch. */
+  /** The caller adds the epoch, a number that increases with every start. */
   readonly identity: Omit<StoredIdentity, 'epoch'>
   readonly keys: StoredKeys
   /** Set if the peer still has to join. */
@@ -144,6 +144,10 @@ async function planBootstrap(
   }
 }
 
+/**
+ * Keys without a certificate, which trust only the token's root.
+ * @param meeting The saved Paxos state of an unfinished bootstrap with other peers.
+ */
 function keysForJoining(keys: StoredKeys['keys'], token: JoinToken, meeting: StoredKeys['meeting']): StoredKeys {
   return { keys, certificate: undefined, trust: trustOfToken(token), dataKey: undefined, founding: undefined, meeting }
 }

@@ -18,6 +18,7 @@ export interface VerifyClusterOptions {
   readonly cluster: string
   /** The join token, whose root the directory does not know. */
   readonly token: JoinToken
+  /** Resolves the addresses in the join string. */
   readonly seeds: Pick<SeedResolver, 'list'>
   readonly transport: Transport | undefined
   readonly clock: Clock
@@ -66,6 +67,7 @@ export async function checkSameCluster({
 
 interface Restart extends Pick<VerifyClusterOptions, 'dir' | 'token'> {
   readonly stored: Pick<StoredIdentity, 'cluster' | 'standalone'>
+  /** The `expect` option: the number of peers that bootstrap a cluster together. Their token has a `seed`. */
   readonly expect: number | undefined
 }
 

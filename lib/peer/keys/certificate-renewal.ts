@@ -38,7 +38,10 @@ const rotationSpreadMs = 5_000
 /** The longest pause between attempts while the certificate gives no access. */
 const lockedOutRetryMs = 10_000
 
-/** Renews this peer's certificate before it expires, and promptly after a root rotation. Existing links stay up. */
+/**
+ * Renews this peer's certificate before it expires, and promptly after a rotation of the cluster's root CA. Existing connections
+ * stay up.
+ */
 export class CertificateRenewer {
   readonly #deps: CertificateRenewerDeps
   /** A random number, drawn once for each certificate, that varies the time of its renewal. */
@@ -114,6 +117,10 @@ export class CertificateRenewer {
     })
   }
 
+  /**
+   * The key pair for the next certificate. A routine renewal keeps the current key until that is due for replacement. A requested
+   * renewal or a root rotation gets a new key, unless the peer is locked out.
+   */
   async #nextKeys(): Promise<KeyPair> {
     const { credentials, clock, isLockedOut, mayBeCopy } = this.#deps
     const [{ certificate }, { own }] = [credentials, credentials.state]

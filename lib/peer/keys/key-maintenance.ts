@@ -150,6 +150,7 @@ export class KeyMaintenance {
     if (!own.learn(update)) return
     for (const node of update.removed) if (!before.has(node)) pool.forget(node)
     pool.dismiss(own.removed, 'removed')
+    // Checks the certificates of connected clients against the new trust data.
     this.#verifyClientsSoon()
     this.#deps.removed(update.removed)
     this.#applyRoleChanges(update)
@@ -166,7 +167,10 @@ export class KeyMaintenance {
     this.#cancelClientCheck = clock.after(closeGraceMs, () => pool.verifyClients())
   }
 
-  /** Renews the certificate if this node's role changed. Closes the manager links of demoted nodes after a grace period. */
+  /**
+   * Renews the certificate if this node's role changed. Closes the manager links of demoted nodes after a grace period. `called`
+   * lists the promoted nodes.
+   */
   #applyRoleChanges({ demoted, called }: TrustUpdate): void {
     const { own, pool, clock, logger, self } = this.#deps
     const { node, address } = self()
@@ -198,7 +202,8 @@ export class KeyMaintenance {
     if (stored === undefined || presented === undefined) return false
     const validity = readCertificate(stored)
     if (isInTime(validity, nowMs)) {
-      // The clock may have been corrected. Present an unsaved certificate only if the current one is invalid anyway.
+      // The clock may have been corrected, so present (`show`) the stored certificate again. If it is not yet on disk
+      // (`isHeldBack`), do so only if the current one is invalid anyway.
       if (!own.isHeldBack || !isInTime(presented, nowMs)) own.show(stored)
       return false
     }
@@ -215,6 +220,10 @@ export class KeyMaintenance {
     return true
   }
 
+  /**
+   * Whether the next renewal must authenticate with the join token, because the key was rejected or a worker's certificate has
+   * expired.
+   */
   #needsToken(): boolean {
     const { own, clock, self, renewWithToken } = this.#deps
     const endsMs = own.credentials.certificate?.notAfterMs ?? Number.POSITIVE_INFINITY
@@ -236,6 +245,10 @@ export class KeyMaintenance {
     })
   }
 
+  /**
+   * Asks the leader, which may be this peer, to certify `keys`. The request proves possession of the private key by signing
+   * `binding`, a value that ties the proof to one connection.
+   */
   async #callLeader(keys: KeyPair): Promise<RenewResponse> {
     const { own, pool, clock, random, signal } = this.#deps
     const { node: id } = this.#deps.self()

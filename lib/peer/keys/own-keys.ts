@@ -54,6 +54,7 @@ export class OwnKeys {
     return this.#presentPending !== undefined
   }
 
+  /** The key that encrypts a manager's Raft log and tables. */
   get dataKey(): Uint8Array | undefined {
     return this.#stored.dataKey
   }
@@ -104,7 +105,10 @@ export class OwnKeys {
     return new SkeinError('ERR_SKEIN_REMOVED', message, { node })
   }
 
-  /** Applies a trust update. Returns true if its version is newer than the known one. */
+  /**
+   * Applies a trust update: the managers' versioned list of root CAs and of removed and demoted nodes. Returns true if its
+   * version is newer than the known one.
+   */
   learn({ trust, removed, demoted, keyring, version }: TrustUpdate): boolean {
     if (trust.cluster !== this.credentials.cluster || version < this.#trustVersion) return false
     // Take the keyring even from a known version: managers withhold it until the node has renewed its certificate.

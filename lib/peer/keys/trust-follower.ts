@@ -18,7 +18,7 @@ export const trustCall = 'join.trust'
 /** Delay before reopening a stream that has ended or failed. */
 const retryMs = 1_000
 
-/** Receives the trusted roots and the removed nodes from every linked manager. */
+/** Receives the cluster's trusted root CAs and its removed nodes from every connected manager. */
 export class TrustFollower {
   readonly #deps: TrustFollowerDeps
   readonly #stopping = new AbortController()

@@ -41,6 +41,7 @@ import { hostCpuTimes, hostFreeMemory, thisHost } from '../host/system-info.js'
 export interface PeerGossipOptions {
   readonly node: string
   readonly role: NodeRole
+  /** Increases with every start of this peer, so that its new rows replace those of earlier runs. */
   readonly epoch: number
   /** host:port that this peer advertises. */
   readonly address: string
@@ -110,6 +111,7 @@ export class PeerGossip implements AsyncDisposable {
       rows: this.#gossip.table(managersScope, usageTable, readUsageRow),
       meters: this.#gossip.table(managersScope, meterTable, readMeterRow),
     }
+    // Each node has one load row, with the key ''.
     this.#load.observe(({ owner, key }) => {
       if (key !== '') return
       const row = this.#load.get(owner, '')
@@ -169,7 +171,10 @@ export class PeerGossip implements AsyncDisposable {
     }
   }
 
-  /** Starts publishing this node's load and health. */
+  /**
+   * Starts publishing this node's load and health. Nothing is published after a disk error, so that the report of that error
+   * stays the last one.
+   */
   meterLoad(agent: Pick<Agent, 'reserved'>, health: LoadMeterDeps['health']): void {
     const { cpus, memoryBytes } = thisHost()
     const meter = new LoadMeter({
@@ -311,6 +316,7 @@ export class PeerGossip implements AsyncDisposable {
   }
 }
 
+/** A 'holder' stores and relays the rows of all nodes. An 'author' only sends its own. */
 function partOf(role: NodeRole): 'holder' | 'author' {
   return role === 'manager' ? 'holder' : 'author'
 }

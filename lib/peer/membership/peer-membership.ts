@@ -14,11 +14,13 @@ import { StateTimes } from './state-times.js'
 
 export interface PeerMembershipOptions {
   readonly node: string
+  /** Increases with every start of this peer. */
   readonly epoch: number
   readonly address: string
   readonly pool: LinkPool
   /** If undefined, all messages go over links. */
   readonly datagrams?: SwimDatagrams | undefined
+  /** Tests with a plain TCP connection whether an address accepts connections. */
   readonly triage: TcpTriage
   readonly clock: Clock
   readonly random: Random
@@ -70,6 +72,7 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
   start(): void {
     this.#undo.push(
       this.#runner.watch(({ type, member: { id } }) => {
+        // Called for its side effect: it records when the member entered its state.
         this.member(id)
         this.#file?.onEvent(type)
       }),
@@ -80,7 +83,7 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
 
   /**
    * The failure detector's evidence about a node, from which the leader decides whether it is down. Undefined for an unknown
-   * node.
+   * node. An accusation is one peer's report that it could not reach the node.
    */
   member(node: string): MemberLiveness | undefined {
     const { core } = this.#runner

@@ -3,8 +3,9 @@ import type { TcpTriage } from '../../overlay/swim/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 
 /**
- * Tries a TCP connection to each other manager. True if at least half of all managers actively refuse it, so that the rest cannot
- * form a majority. Timeouts do not count. See `deathGraceMs`.
+ * Tries a TCP connection (`triage`) to each other manager. True if at least half of all managers actively refuse it, so that the
+ * rest cannot form a majority. Timeouts do not count. Lease holders use this to find out quickly that they are cut off: see
+ * `deathGraceMs`.
  */
 export async function isRefusedByManagers(
   self: string,

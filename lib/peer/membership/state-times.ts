@@ -1,7 +1,10 @@
 /** The map is not swept below this size. */
 const sweepMin = 64
 
-/** Records when each member entered its current state. Unknown members are swept out whenever the map has doubled. */
+/**
+ * Records when each peer known to the failure detector (a member) entered its current state, such as alive or suspect. Unknown
+ * members are swept out whenever the map has doubled.
+ */
 export class StateTimes<State> {
   readonly #isKnown: (id: string) => boolean
   readonly #since = new Map<string, { readonly state: State; readonly atMs: number }>()

@@ -85,7 +85,9 @@ async function stopPeer(
   // Ignore an unreachable engine here. `bringDown` reports it when it removes the leftover containers.
   const containers = engine === undefined ? [] : await listLeftoverContainers(node, engine, path).catch(() => [])
   const proxies = await persistentProxiesOf(path)
+  // Only the count is needed here, so disconnect and leave the proxies running.
   proxies.leave()
+  // The marker tells the peer that this signal comes from `skein down`, so that it leaves no containers running.
   await withDownMarker(dir, pid, async () => {
     if ((await lockHolderPid(dir)) === pid) process.kill(pid, 'SIGTERM')
     while ((await lockHolderPid(dir)) === pid) await sleep(100, undefined, { signal })

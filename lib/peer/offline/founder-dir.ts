@@ -107,6 +107,7 @@ async function writeFiles(
     })
     const tables = tablesOf()
     await writeFirstLog(tables, { dir: dir.raft, raftId: node.raftId, sealing: { cluster, dataKey } })
+    // Record in the database how far the log has been applied.
     const marker = await AppliedIndexMarker.open(storage, systemClock)
     marker.reached(tables.version)
     await marker.close()

@@ -10,6 +10,7 @@ export const restoreMarkerFile = 'restored-run.json'
 export interface RunRequest {
   readonly url: string
   readonly run?: string | undefined
+  /** True for a test restore (`--rehearse`), which keeps services paused. */
   readonly isRehearsal: boolean
   readonly skipCompletedJobs?: boolean | undefined
 }

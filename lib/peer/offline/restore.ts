@@ -124,6 +124,7 @@ interface BootstrapOptions {
   readonly dir: string
   readonly name: string
   keyOf(salt: Uint8Array): Promise<Uint8Array>
+  /** Set for an off-site backup. */
   readonly run?: BackupRunInfo
   readonly skipCompletedJobs?: boolean | undefined
 }
@@ -150,9 +151,12 @@ export async function bootstrapFromBackup(
     const line = start.subarray(0, headBytes)
     const head = readHead(line, file)
     const founder = await planFounder({ dir, name, nowMs: systemClock.wallMs(), random: systemRandom })
+    // `found` queues the blob parts that are decrypted but not yet written. `copies` names all blob files seen so far.
     const [tables, found, copies] = [new RestoredTables(head, founder), [] as CopyPart[], new Set<string>()]
     const reader = new BackupReader(await keyOf(Buffer.from(head.salt, 'base64')), line, file, (part) => found.push(part))
     let full: Tables | undefined
+    // Decrypts one chunk into table rows and blob parts. Undefined means the end of the input, which verifies the backup and
+    // completes the tables.
     const take = (chunk: Uint8Array | undefined): void => {
       for (const row of chunk === undefined ? [] : reader.push(chunk)) tables.take(row)
       for (const part of found) copies.add(part.file)

@@ -45,6 +45,8 @@ export function auditRejections(manager: () => FullManager | undefined) {
 
 function callHandler(method: UnaryMethod, { gate, manager }: ControlHandlerDeps): RpcHandler {
   const traits = traitsOf(method)
+  // A brief write goes to Raft at once, so on the leader it needs no abort signal. `token` is set if the response is a join
+  // token, and is 'replaced' if the call changed that token.
   const { isBrief, token } = traits.effect === 'write' ? traits : {}
   return async (value, context) => {
     const { identity, link } = context

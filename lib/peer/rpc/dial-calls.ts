@@ -40,6 +40,7 @@ export async function handleDial(peer: Dialler, request: DialRequest): Promise<u
     if (link === undefined) throw noLinkTo(node)
     return await link.call('agent.dial', request, { deadlineMs: dialResponseMs })
   }
+  // A node that cannot be dialled opens the tunnels for its proxy's traffic itself.
   if (own !== undefined) peer.ingress?.openTunnels(own.isDiallable ? undefined : { except: new Set(own.except) })
   if (dials !== undefined) peer.manager?.survey.adopt(dials)
   return await Promise.all(targets.map(({ id, address }) => tryAddress(pool, id, address)))

@@ -20,6 +20,8 @@ const requestSchema = v.object({ method: v.string(), params: v.looseObject({}) }
 /** Handles `agent.engine`. Only managers may call it, and they have validated the parameters. */
 export async function callEngine(drivers: readonly RuntimeDriver[], request: unknown, signal: AbortSignal): Promise<unknown> {
   const { method, params } = readParameters(requestSchema, request)
+  // `store` is a driver's interface to its engine's images and volumes. Its methods are spread over several optional groups,
+  // which are searched in order.
   const store = drivers.find(({ store }) => store !== undefined)?.store
   if ((method === 'findSlotVolumes' || method === 'holdVolumes') && store?.slots === undefined) return null
   const calls =
@@ -38,6 +40,7 @@ export async function callEngine(drivers: readonly RuntimeDriver[], request: unk
 /** Long enough for an election, so that a leader change does not reject a task. */
 const credentialsWithinMs = 30_000
 
+/** The callbacks with which a driver transfers volume data between nodes. */
 export function dataHost(caller: ControlCaller, ref: string, bulk: BulkTransport): DataHost {
   return {
     offer: (served) => bulk.offer(served),
@@ -48,6 +51,10 @@ export function dataHost(caller: ControlCaller, ref: string, bulk: BulkTransport
   }
 }
 
+/**
+ * The callbacks with which a driver gets registry credentials, asks whether a task may start with its volumes on this node
+ * (`admit`), and reports pull progress. `tenant` is a namespace.
+ */
 export function engineStoreHost(caller: ControlCaller, cluster: string, ref: string, nodeName: () => string): EngineStoreHost {
   return {
     cluster,

@@ -23,6 +23,7 @@ import type { Agent } from '../../runtime/agent/index.js'
 interface OwnLogsDeps {
   readonly clock: Clock
   readonly relay: ControlCaller
+  /** Picks a manager and connects to it. */
   readonly choice: LinkSelector
   readonly stopping: AbortSignal
   agent(): Agent | undefined
@@ -84,6 +85,8 @@ async function* logs(deps: OwnLogsDeps, request: LogRequest, signal?: AbortSigna
  */
 async function* followLog(reading: ReadContext, request: LogRequest, head: StreamHead | undefined): AsyncGenerator<LogLine> {
   const { clock, relay, signal } = reading
+  // The position remembers which lines were delivered: `isNew` records a line and rejects repeats, and `request` begins a new
+  // read that resumes after them.
   const position = new LogPosition(request)
   while (!signal.aborted) {
     const resumed = position.request()
@@ -147,8 +150,8 @@ async function read({ clock, agent, self, scope, signal }: ReadContext, request:
 }
 
 /**
- * Finds the requested service or task among this node's tasks. The API gate has already restricted `namespace` to the caller's
- * permissions; the worker's own permissions apply too.
+ * Finds the requested service or task among this node's tasks. A task is named by its id, or as `service.N` for all tasks of
+ * replica N. The API gate has already restricted `namespace` to the caller's permissions; the worker's own permissions apply too.
  */
 function scopeOf({ agent, self }: OwnLogsDeps, request: LogRequest, namespace: string | undefined): LogScope | undefined {
   const tasks = agent()?.loggedTasks() ?? []

@@ -78,6 +78,8 @@ export function installHandlers(handlers: Map<string, RpcHandler>, deps: PeerHan
   handlers.set('join.credential', async (value, { identity, binding }) =>
     manager().desk.credential(identity, readCredentialRequest(value), binding),
   )
+  // Streams the cluster's root CAs and removed nodes. A node that must first renew its certificate is a 'stranger', and gets no
+  // datagram keys.
   handlers.set('join.trust', (_value, { identity, signal }) =>
     manager().desk.trustUpdates(mustRenew(identity) ? 'stranger' : 'member', signal),
   )

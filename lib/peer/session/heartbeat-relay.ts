@@ -23,6 +23,7 @@ interface Beat {
   readonly node: string
   readonly session: string
   readonly heardMs: number
+  /** The worker's report of how reliably it has been able to observe its tasks. */
   readonly observation: ObservationReport | undefined
   readonly response: Deferred<RelayedResponse>
 }

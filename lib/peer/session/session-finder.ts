@@ -291,6 +291,9 @@ export class SessionFinder {
     this.#planStandby()
   }
 
+  /**
+   * Returns a signal that aborts when the route ends: its link goes down, a leader change makes it outdated, or `signal` aborts.
+   */
   #closedWith(way: SessionRoute, signal: AbortSignal): AbortSignal {
     const { closed } = way
     const undo: (() => void)[] = []

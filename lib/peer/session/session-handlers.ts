@@ -77,6 +77,7 @@ const helloSchema = v.object({
   }),
 })
 const beatSchema = v.object({ session: short, observation: observationSchema })
+/** With `takesPieces`, the worker accepts a large task assignment split over several messages. */
 const listenSchema = v.object({ session: short, takesPieces: v.exactOptional(v.boolean()) })
 const leaveSchema = v.object({ session: short, tasks: v.exactOptional(v.literal('keep')) })
 const reportsSchema = v.object({ session: short, reports: v.pipe(v.array(report), v.maxLength(10_000)) })

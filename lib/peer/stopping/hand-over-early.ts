@@ -19,6 +19,7 @@ const pollIntervalMs = 10
 
 /**
  * Never rejects.
+ * @param agent Runs this node's tasks. Its session is its registration with the leader.
  * @param quorumGone Aborts when too few managers remain to respond.
  * @param resigned The agent's session when this leader resigned. Leadership may have moved since.
  */

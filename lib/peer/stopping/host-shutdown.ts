@@ -36,13 +36,17 @@ export function moveBudgetMs(stopTimeoutMs: number, stopGraceMs: number): number
   return Math.max(stopTimeoutMs / 4, stopTimeoutMs - stopGraceMs - lastConnectionsMs - closingMs)
 }
 
-/** Resolves when the node should stop its remaining tasks, or with `unsupported` below feature level 7. Never rejects. */
+/**
+ * Resolves when the node should stop its remaining tasks, or with `unsupported` if the cluster's managers do not yet support this
+ * (below feature level 7). Never rejects.
+ */
 export async function drainForShutdown(deps: ShutdownDeps, stopTimeoutMs: number): Promise<'done' | 'unsupported'> {
   const { node, caller, clock, random, logger, quorumGone } = deps
   const beganMs = clock.now()
   try {
     while (!quorumGone.aborted) {
       const head = { requestId: makeId(random), deadlineMs: callMs, signal: quorumGone, by: node }
+      // Each call announces the shutdown, and returns the number of tasks that have still to move or finish.
       const { moving, stopGraceMs } = await caller.call('nodes.shutdown', { ref: node }, head)
       if (moving === 0) break
       if (clock.now() - beganMs >= moveBudgetMs(stopTimeoutMs, stopGraceMs)) {

@@ -52,7 +52,7 @@ function isInQuorum({ self, voters }: StopQuorumView): boolean {
 /** Returns at once if no other process is busy. Never rejects. */
 export async function keepQuorum(deps: QuorumDeps): Promise<void> {
   const { manager, clock, untilMs } = deps
-  // Processes cannot announce a stop in a cluster whose feature level is too low.
+  // Processes can announce a stop only once all managers run a release that supports it.
   if (!hasHandBack(manager.store.view())) return
   const recordedByMs = clock.now() + recordedWithinMs
   while (clock.now() < untilMs) {
@@ -79,6 +79,7 @@ function viewOf({ manager, clock, beganMs, leavesForGood, isPresent }: QuorumDep
   }
 }
 
+/** Each process runs its jobs under a lease, whose `stopping` lists the work that it has announced it is stopping. */
 function busyIn(view: StoreView): StopQuorumView['busy'] {
   return [...view.leases.all()].flatMap(({ id, node, stopping = [] }) => {
     const work = unfinishedWork(view, id)

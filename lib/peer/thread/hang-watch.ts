@@ -22,6 +22,7 @@ export function watchHangs({ clock, hangMs, ping, ticks, changed }: HangDeps): v
   let [unanswered, seen] = [0, ticks()]
   clock.every(everyMs, () => {
     const count = ticks()
+    // The app's event loop has run, so restart the count. Once a hang has been reported, only the ping's response ends it.
     if (count !== seen && unanswered <= ticksMax) unanswered = Math.min(unanswered, 1)
     seen = count
     if (unanswered > 0 && unanswered % ticksMax === 0) changed('hangs')

@@ -1,7 +1,7 @@
 /**
- * The worker thread's side of `thread: true`, for a peer or a client. It runs the app's calls and streams, and renews the leases
- * behind its locks and duties even while the app's event loop is blocked. If the app stays blocked for `hangMs`, it gives the
- * leases up.
+ * The worker thread's side of the option `thread: true`, which runs a peer or client off the app's event loop. It runs the app's
+ * calls and streams, and renews the leases behind its locks, singletons and cron jobs even while the app's event loop is blocked.
+ * If the app stays blocked for `hangMs`, it gives the leases up.
  */
 import { setMaxListeners } from 'node:events'
 import { writeSync } from 'node:fs'
@@ -32,6 +32,10 @@ export class ThreadHost {
   /** Undefined unless the app hangs. */
   hangReason: string | undefined
   readonly #data: ThreadData
+  /**
+   * Writes heartbeats while any lease is open. The leader ends the leases of a dead process after `deathGraceMs`, so the app must
+   * notice a dead thread sooner.
+   */
   readonly #beats = new SharedIntervals(systemClock, deathGraceMs / 5)
   /** Never aborts: the reports of ended leases stop with the thread. */
   readonly #stopping = new AbortController().signal
@@ -57,6 +61,7 @@ export class ThreadHost {
       this.urgent({ type: 'died', cause: packError(cause ?? `exit code ${code}`) })
       this.count('responses')
     })
+    // The `questions` port carries the app's synchronous calls.
     ports.questions.on('message', ([method, argument]: [string, unknown]) => this.#respond(method, argument))
     this.channel.serve({ ping: () => this.#beat(), now: () => systemClock.now(), flush: async () => await this.outbox.sent })
     watchHangs({
@@ -113,6 +118,10 @@ export class ThreadHost {
     this.count('responses')
   }
 
+  /**
+   * Opens a lease and keeps renewing it. Its renewals, grants and end go to the app under `to`, the number that the app gave the
+   * lease.
+   */
   async #openLease(deps: ApiDeps, { id: to, terms, namespace }: FirstArgument<ThreadCalls['openLease']>) {
     const lease = await openLease(namespace === undefined ? deps : depsIn(namespace, deps), terms, this.#stopping)
     const endBeats = this.#beats.add(() => this.#beat())

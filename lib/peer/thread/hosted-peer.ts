@@ -23,6 +23,7 @@ const forwarded = { leader: 0, role: 0, member: 0 } satisfies Record<Exclude<key
 const hungLeadMs = 5_000
 
 export class HostedPeer implements RemoteApp, LeaseHolders {
+  /** Whether the app has an `onLeader` callback. Known only after `stop`. */
   hasLeaderWork = false
   readonly #host: ThreadHost
   #state: PeerState | undefined
@@ -58,6 +59,7 @@ export class HostedPeer implements RemoteApp, LeaseHolders {
     return this.#host.hangReason
   }
 
+  /** Tells the app the Raft term in which this peer leads, or undefined if it does not lead. */
   leadsIn(term: number | undefined): void {
     this.#term = term
     this.#host.urgent({ type: 'leads', term })
@@ -103,6 +105,10 @@ export class HostedPeer implements RemoteApp, LeaseHolders {
     })
   }
 
+  /**
+   * Serves `peer.endpoints` and `peer.announce`. The app caches the endpoints and the catalog (the routes and reachable tasks),
+   * so each change increments a counter in shared memory.
+   */
   #serveEndpoints(peer: Peer, state: PeerState): void {
     const [host, { endpoints, networks }, { names }] = [this.#host, state.theGossip(), requireStarted(state.ingress, 'ingress')]
     const { catalog, silentNodes, openGateway, openAddress, countRequests } = names.clientsDeps

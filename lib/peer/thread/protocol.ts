@@ -38,8 +38,8 @@ export interface ThreadData {
 
 /**
  * Indexes into `ThreadData.cells`, which is shared memory. `beatMs` is the time of the thread's last heartbeat, truncated to 32
- * bits. The others count responses to synchronous calls, changes of the catalog and the endpoints, and timer ticks of the app's
- * event loop.
+ * bits. The others count responses to synchronous calls, changes of the catalog (the routes and reachable tasks) and of the
+ * endpoints, and timer ticks of the app's event loop.
  */
 export const sharedCells = { responses: 0, beatMs: 1, catalog: 2, endpoints: 3, turns: 4 } as const
 
@@ -124,6 +124,6 @@ export interface AppCalls {
   item(item: readonly [stream: number, value: unknown]): Promise<void> | undefined
   run(name: AppFunction): Promise<string | undefined>
   finishWork(limits: { readonly withinMs: number; readonly runsMs: number | undefined }): void
-  /** Resolves with whether the app has leader work. */
+  /** Ends the app's locks, singletons, cron jobs and queue workers. Resolves with whether the app has an `onLeader` callback. */
   stopHolders(nothing: undefined, quorumGone?: AbortSignal): Promise<boolean>
 }

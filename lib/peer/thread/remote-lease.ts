@@ -1,6 +1,7 @@
 /**
  * The app's view of a lease that skein's worker thread renews (`thread: true`). A lease is the time-limited claim under which a
- * process holds locks and duties. Both threads read the same monotonic clock, so the app can check the expiry itself.
+ * process holds locks and runs singletons and cron jobs. Both threads read the same monotonic clock, so the app can check the
+ * expiry (`renewal.untilMs`) itself.
  */
 import { whenAborted } from '../../base/async/abort.js'
 import { messageOf } from '../../base/errors.js'
@@ -57,7 +58,10 @@ export class RemoteLease implements LeaseRenewal {
     this.#watchExpiry()
   }
 
-  /** Also works while the app blocks its event loop, because `catchUp` reads the thread's messages synchronously. */
+  /**
+   * Checks the lease, and ends it if it has expired or the thread does not respond. Also works while the app blocks its event
+   * loop, because `catchUp` reads the thread's messages synchronously.
+   */
   isLive(): boolean {
     this.#thread.catchUp()
     if (this.signal.aborted) return false
@@ -69,6 +73,7 @@ export class RemoteLease implements LeaseRenewal {
     return !this.signal.aborted
   }
 
+  /** Has the thread read a stream under this lease, and passes each item to `take`. */
   readonly follow: LeaseRenewal['follow'] = async (method, params, signal, take) => {
     const [{ channel, receivers }, id] = [this.#thread, this.#thread.nextId()]
     receivers.set(id, (message) => message.type === 'item' && take(message.item as never))

@@ -14,7 +14,10 @@ import { readParameters } from '../rpc/read-parameters.js'
 
 type Context = Parameters<RpcHandler>[1]
 
-/** Wraps the control handlers until `opened` aborts. Then each unanswered call runs again, under the same request id. */
+/**
+ * Wraps the control handlers until `opened` aborts, which means that the local manager has opened. Then each unanswered call runs
+ * again, under the same request id.
+ */
 export function repeatEarlyCalls(handlers: Map<string, RpcHandler>, opened: AbortSignal): void {
   setMaxListeners(0, opened)
   const wrap = (method: string, early: (run: Run, context: Context, value: unknown) => ReturnType<RpcHandler>): void => {

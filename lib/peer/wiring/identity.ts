@@ -36,6 +36,7 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   // The app's callbacks may be slow, so a stop aborts them: afterwards another peer may own the directory.
   const secret = await resolvePassphraseOption(passphrase, signal)
   const keys = await store?.read(secret)
+  // A passphrase was given for keys that are not yet encrypted.
   if (secret !== undefined && store?.seals === false) await store.setPassphrase(secret)
   if (secret !== undefined && dir !== undefined) await removeOnDiskControlFile({ path: dir })
   const joinString = await resolveJoinOption(join, stored !== undefined, signal)
@@ -63,6 +64,7 @@ function warnOfLoneBootstrap({ dir, labels, logger }: PeerState['options']): voi
   logger.warn({}, dir === undefined ? `${alone}. Without dir, a restart also loses all keys and jobs` : alone)
 }
 
+/** Fails the start if the peers at a doubtful join string's addresses belong to another cluster. */
 export async function verifyCluster(peer: PeerState): Promise<void> {
   const [token, seeds] = [peer.plan?.doubtful, peer.seeds]
   if (token === undefined || seeds === undefined) return
@@ -95,6 +97,10 @@ export async function enterCluster(peer: PeerState): Promise<void> {
   })
 }
 
+/**
+ * Starts the background checks for a join string of another cluster, and for duplicates: a second cluster or a clone of this
+ * manager at the join addresses.
+ */
 export async function startJoinWatch(peer: PeerState): Promise<void> {
   const { token, seeds, duplicates, clock, options } = peer
   if (token === undefined || seeds === undefined) return
@@ -120,6 +126,7 @@ export async function startJoinWatch(peer: PeerState): Promise<void> {
   if (peer.plan?.doubtful !== undefined && peer.known().standalone === true) await probed
 }
 
+/** Starts the check that finds the managers again after all of them have changed their addresses. */
 export function startRediscovery(peer: PeerState): void {
   const [seeds, pool, clock] = [peer.seeds, peer.thePool(), peer.clock]
   const [manager, managers] = [() => peer.manager, () => peer.managerAddresses()]
@@ -168,6 +175,7 @@ async function renewExpired(peer: PeerState, token: JoinToken, keys: KeyPair): P
   }
 }
 
+/** Starts following the cluster's root CAs and removed nodes, and sets up certificate renewal. */
 export function startKeyMaintenance(peer: PeerState, choice: ManagerSelector): void {
   const { token, dir } = peer
   const work = new KeyMaintenance({

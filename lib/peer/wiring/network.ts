@@ -1,4 +1,7 @@
-/** Start-up steps that connect a peer to the others: links, address, gossip, membership and ingress. */
+/**
+ * Start-up steps that connect a peer to the others. They open its links (authenticated connections to other peers), choose its
+ * advertised address, and start gossip, membership (the failure detector) and the ingress (the node's proxy).
+ */
 
 import { join, resolve } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
@@ -53,6 +56,7 @@ export async function startLinks(peer: PeerState, gate: ApiGate): Promise<void> 
     meet: (question) => peer.clusterJoin.handleRequest(question, peer.ownKeys()),
     localLogs: (task, request, signal) => localLogs(peer, task, request, signal),
   })
+  // A restarting manager accepts calls before it has loaded its tables. Those still unanswered by then run again locally.
   if (peer.stored?.role === 'manager') repeatEarlyCalls(peer.handlers, peer.rolesBegun.signal)
   const last = (await founderAddress(peer)) ?? peer.stored?.address
   throwIfStopping(peer.stopping.signal)
@@ -117,6 +121,8 @@ export async function chooseAddress(peer: PeerState): Promise<void> {
     clock,
     stopping: { signal },
   } = peer
+  // A token with a `seed` is a bootstrap token. The routes to the join string's hosts (`seeds`) decide the address, so give their
+  // names time to resolve.
   if (seeds !== undefined && peer.plan?.invitation?.token.seed !== undefined) {
     await awaitNames({ ...peer.options, seeds, bound: peer.thePool().address, interfaces: hostAddresses(), clock, signal })
     throwIfStopping(signal)

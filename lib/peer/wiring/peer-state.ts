@@ -49,14 +49,21 @@ export class PeerState {
   /** Aborts once the start has opened the manager, if this peer is one. */
   readonly rolesBegun = new AbortController()
   readonly identity: OwnIdentity
+  /** The app's own replicated state machines. */
   readonly machines: OwnMachines
   readonly handlers = new Map<string, RpcHandler>()
+  /** Transfers large data between nodes. */
   readonly bulk: PeerBulk
   readonly clusterJoin = new ClusterJoin()
+  /** Second clusters, and clones of this manager, that were found at the join addresses. */
   readonly duplicates = new DuplicatePeers()
   startupWatch: StartupWatch | undefined
   /** The identity found in the directory; undefined at the first start. */
   stored: StoredIdentity | undefined
+  /**
+   * `invitation` is the join string of a peer that has yet to join. `doubtful` is a join token whose root CA the directory does
+   * not know.
+   */
   plan: Pick<StartupPlan, 'invitation' | 'doubtful'> | undefined
   token: JoinToken | undefined
   /** Resolves the addresses in the join string. */
@@ -68,13 +75,16 @@ export class PeerState {
   blobStore: BlobStore | undefined
   keys: OwnKeys | undefined
   keyWork: KeyMaintenance | undefined
+  /** The connections to other peers. */
   pool: LinkPool | undefined
   roles: RoleChange | undefined
   ingress: Ingress | undefined
   routed: RoutedNetworks | undefined
+  /** Runs this node's tasks. */
   agent: Agent | undefined
   meter: NodeMeter | undefined
   gossip: PeerGossip | undefined
+  /** Connects the agent to the leader. */
   finder: SessionFinder | undefined
   datagrams: DatagramLane | undefined
   membership: PeerMembership | undefined

@@ -33,6 +33,10 @@ import { type PeerState, requireStarted } from './peer-state.js'
 import { fetchPeerReport } from './report.js'
 import { startMeter, usageSources } from './usage.js'
 
+/**
+ * Opens the manager if that is the stored role, and prepares for later promotions and demotions.
+ * @param holders Runs the app's `onLeader` callbacks, and so is told when this peer leads.
+ */
 export async function startRoles(peer: PeerState, holders: LeaseHolders, events: AppEvents): Promise<void> {
   const [gossip, membership] = [peer.theGossip(), requireStarted(peer.membership, 'membership')]
   const [pool, own, startupWatch] = [peer.thePool(), peer.ownKeys(), peer.startupWatch as StartupWatch]
@@ -119,6 +123,7 @@ export async function startControlFileEarly(peer: PeerState): Promise<void> {
   if (peer.manager?.store.view().cluster !== undefined) await peer.keyWork?.startControlFile()
 }
 
+/** Starts the agent and the node's load reports. Resolves once the leader has registered this node. */
 export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (error: unknown) => Promise<void>): Promise<void> {
   const [pool, gossip] = [peer.thePool(), peer.theGossip()]
   const finder = new SessionFinder({
@@ -133,6 +138,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   const registered = deferred()
   const blobs = taskBlobs({ bulk: peer.bulk, clock: peer.clock }, caller, peer.id, peer.theBlobStore())
   const scratchDir = (): Promise<string> => peer.theBlobStore().scratchDir()
+  // Give each driver that stores images and volumes its callbacks into the cluster.
   for (const { store } of peer.options.drivers)
     store?.connect({
       ...engineStoreHost(caller, peer.known().cluster, peer.id, () => peer.known().name),

@@ -15,6 +15,7 @@ const usualPeerPort = 7470
 const reportWithinMs = 5_000
 
 export async function startRoutedNetworks(peer: PeerState, caller: ControlCaller): Promise<void> {
+  // Only a driver with a container engine can list the local networks. Without one, this node has no routed networks.
   const survey = peer.options.drivers.find(({ store }) => store !== undefined)?.store?.calls?.surveyNetworks
   if (survey === undefined) return
   const routed = new RoutedNetworks({
@@ -31,8 +32,8 @@ export async function startRoutedNetworks(peer: PeerState, caller: ControlCaller
   peer.routed = routed
   peer.thePool().observe((event) => {
     if (event.type !== 'missed' || !isSkeinError(event.error, 'ERR_SKEIN_ALREADY_EXISTS')) return
-    // If a clone of this node reached a manager first, that manager rejects the original too. So only a process without a session
-    // counts as the duplicate.
+    // A manager has refused this node's connection as a duplicate. If a clone of this node reached a manager first, that manager
+    // rejects the original too. So only a process that is not registered with the leader counts as the duplicate.
     if (event.error.detail.name === peer.id && peer.agent?.session === undefined) routed.rejectedAsDuplicate()
   })
   await routed.start()

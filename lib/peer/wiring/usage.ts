@@ -9,7 +9,10 @@ import { NodeMeter } from '../../runtime/agent/usage/node-meter.js'
 import { type OwnUsage, usageCaller } from '../rpc/usage-calls.js'
 import { type PeerState, requireStarted } from './peer-state.js'
 
-/** Measures until the peer stops. */
+/**
+ * Measures until the peer stops. A gauge is a service's own metric. While any service has one, the meter visits all tasks, not
+ * only those whose driver measures usage.
+ */
 export function startMeter(peer: PeerState, agent: Agent): void {
   const { catalog, traffic } = requireStarted(peer.ingress, 'ingress')
   const meter = new NodeMeter({

@@ -2,6 +2,9 @@
  * Decides which role may call which RPC method over a link, an authenticated connection to a peer. The rules come from the
  * methods' declarations, and an undeclared method is denied. Control methods are those behind the public API; the others are
  * internal calls between peers.
+ *
+ * `manager` and `worker` are peers. `operator` and `app` are clients with a manager's or a worker's credentials, and `key` is a
+ * client with an access key. A role's scope lets it call a method for `any` node, or only for its `own`.
  */
 import { SkeinError } from '../../base/errors.js'
 import { type KeyHolder, labelOfKey } from '../../model/tenants/access-key.js'
@@ -23,12 +26,19 @@ export function isControl(method: string): boolean {
   return method.startsWith(controlPrefix)
 }
 
-/** The access rules of every method, by its name on the wire. Only a control method has a feature `level`. */
+/**
+ * The access rules of every method, by its name on the wire. Only a control method has a `level`: the feature level (cluster-wide
+ * API version) that introduced it.
+ */
 export const linkMethods: ReadonlyMap<string, LinkMethod & { readonly level?: number }> = new Map([
   ...Object.entries(peerMethods),
   ...methodNames.map((method) => [wireNameOf(method), linkRulesOf(method)] as const),
 ])
 
+/**
+ * The link admits every access key, unless the method is closed to keys (`keyRole: 'none'`). `authorizeKey` checks the key's role
+ * later.
+ */
 function linkRulesOf(method: AnyMethod): LinkMethod & { readonly level: number } {
   const { access, keyRole, lane, level, isBulk } = traitsOf(method)
   return {

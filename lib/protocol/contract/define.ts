@@ -21,14 +21,19 @@ interface Signature<Schema, Result> {
 }
 
 interface Common<Params> {
-  /** The roles that may call the method: see `accessPresets`. Some choices need a parameter, and do not compile without it. */
+  /**
+   * Who may call the method without an access key. Some choices need a parameter, and do not compile without it.
+   * - `operators`: managers, and clients with a manager's credentials.
+   * - `ownNode`: operators, and a worker for its own node, which `ref` names. `agents`: the same, but no clients.
+   * - `restricted`: everybody, but the method does less for a caller with a worker's credentials.
+   */
   readonly access:
     | 'everybody'
     | 'operators'
     | 'managers'
     | (Params extends { readonly ref: string } ? 'ownNode' | 'agents' : never)
     | ('restrictedTo' extends keyof Params ? 'restricted' : never)
-  /** The least role that an access key needs: see `keyRights`. */
+  /** The least role that an access key needs. `none` admits no key. See `keyRights`. */
   readonly keyRole: NeededRole
   /**
    * What the audit trail records. Default: `changes` for a write, except those of apps and agents, and otherwise `refusals`.
@@ -40,8 +45,8 @@ interface Common<Params> {
   /** The parameter that names the namespace whose audit trail gets the entry. Default: the namespace of the call. */
   readonly auditedIn?: keyof Params & string
   /**
-   * The feature level of the first release that implements the method. The operations that it writes have feature levels of their
-   * own.
+   * The feature level (cluster-wide API version) of the first release that implements the method. The operations that it writes
+   * have feature levels of their own.
    */
   readonly level: number
   /**

@@ -15,7 +15,10 @@ import { traitsOf, type UnaryMethod } from './control.js'
 import type { Principal } from './principal.js'
 import { count, shortText } from './schemas.js'
 
-/** A manager that forwards a call describes the original caller in these fields. They are not trusted from any other sender. */
+/**
+ * A manager that forwards a call describes the original caller in these fields. They are not trusted from any other sender. `by`
+ * is the node that the caller acts as, `who` its name in events, `from` its host, and `key` its access key.
+ */
 const forwardedCallerFields = {
   role: v.optional(v.picklist([...certifiedRoles, 'key'])),
   by: v.optional(v.pipe(v.string(), v.maxLength(64))),
@@ -33,6 +36,10 @@ export const callEnvelopeSchema = v.object({
   /** If true, the receiver must execute or refuse the call. A call is forwarded at most once. */
   forwarded: v.boolean(),
   namespace,
+  /**
+   * Marks a write that belongs to a stack's deploy or removal. `place` orders concurrent deploys, so that an earlier one cannot
+   * overwrite a later one.
+   */
   deploy: v.optional(
     v.union([
       v.object({
@@ -132,6 +139,7 @@ export function principalOf(
   return role === 'worker' ? { role, node, name: node, from } : { role, name: `${role} at ${from}`, from }
 }
 
+/** Calls that keep a lease or a registration alive ('upkeep') use the session channel, where large writes cannot delay them. */
 export function channelOf(method: UnaryMethod): 'session' | 'rpc' {
   return traitsOf(method).lane === 'upkeep' ? 'session' : 'rpc'
 }

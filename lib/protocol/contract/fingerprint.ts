@@ -1,7 +1,10 @@
 /** Distinguishes a retry from a different request with the same request id. Pure. */
 import { type MethodParams, traitsOf, type UnaryMethod } from './control.js'
 
-/** A hash of a write's method and declared target, as `CommandHead.fingerprints` has it. Empty for a read. */
+/**
+ * A hash of a write's method and target: the parameters that its declaration lists as naming what it acts on. The hash is stored
+ * with the request id. Empty for a read.
+ */
 export function fingerprintsOf<M extends UnaryMethod>(method: M, params: MethodParams<M>): readonly number[] {
   const traits = traitsOf(method)
   if (traits.effect !== 'write') return []

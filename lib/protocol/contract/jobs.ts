@@ -34,7 +34,7 @@ export interface JobRunOptions extends Call, JobStreams {
 
 /** How the task of `stacks.run` differs from those of its service. */
 export interface StackRunSettings {
-  /** Whose defaults the file gets, as in a deploy. */
+  /** Whether the file gets Swarm's or Compose's defaults, as in a deploy. */
   readonly mode?: StackMode | undefined
   /** With false, does not start the services that this one depends on. Default true. */
   readonly dependencies?: boolean | undefined

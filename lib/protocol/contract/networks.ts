@@ -118,7 +118,7 @@ export interface Endpoint {
   readonly service: string
   /** The service's name. */
   readonly serviceName: string
-  /** The number of the task's slot. */
+  /** The task's replica number, such as 2 in `web.2`. */
   readonly slot: number
   /** Node id. */
   readonly node: string
@@ -201,7 +201,16 @@ const report = v.strictObject({
   confirmed: count,
 })
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise.
+ * - `access`: who may call without an access key. 'operators' have a manager's credentials, and 'agents' are nodes.
+ * - `keyRole`: the least role that an access key needs. 'none' admits no key.
+ * - `level`: the feature level (cluster-wide API version) that introduced the method.
+ * - `target`: the parameters that a retry with the same request id must repeat.
+ * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
+ * - `isList`: the leader serves one such read per event loop turn. `audit: 'refusals'`: only denied calls are audited.
+ * @internal
+ */
 export const networkMethods = {
   'networks.create': defineMethod({
     params: v.strictObject({

@@ -18,10 +18,13 @@ export function readParams<M extends AnyMethod>(method: M, params: unknown, call
   const { params: schema, hidden } = traitsOf(method)
   rejectTooMany(call, params)
   const known = 'entries' in schema ? (schema.entries as object) : {}
+  // A sender ends a field's name with `?` if older releases may ignore it. Strip that mark from known fields, and drop unknown
+  // marked ones.
   const result = v.safeParse(schema, withoutMarks(params ?? {}, known))
   if (result.success) return result.output as MethodParams<M>
   const [issue] = result.issues
   const option = v.getDotPath(issue) ?? 'parameters'
+  // The value of the `hidden` parameter, such as a password, must not appear in the error.
   const detail = option === hidden ? { option } : { option, got: issue.received }
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${call}: ${option}: ${issue.message}`, detail)
 }

@@ -36,8 +36,14 @@ export interface StackRecall {
 }
 
 const stack = shortText
+/**
+ * The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. `level` is the feature
+ * level (cluster-wide API version) that introduced a method.
+ */
 const deployers = { access: 'operators', keyRole: 'deployer', level: 7 } as const
+/** `target` lists the parameters that a retry with the same request id must repeat. */
 const write = { ...deployers, result: returns<null>(), effect: 'write', target: ['stack'] } as const
+/** A service's state as the client saw it. */
 const seen = v.strictObject({ id: shortText, version: count, specVersion: count, isRolling: v.boolean() })
 
 const note = v.strictObject({
@@ -48,10 +54,15 @@ const note = v.strictObject({
   about: v.exactOptional(shortText),
 })
 
-/** @internal */
+/**
+ * With `audit: 'refusals'`, only denied calls are audited. A read with `stale: 'marked'` works without a quorum, flagged as
+ * stale.
+ * @internal
+ */
 export const releaseRunMethods = {
   /** Makes a stack known before its first build, so that it can be removed meanwhile. */
   'releases.announce': defineMethod({ ...write, params: v.strictObject({ stack, place: count }), audit: 'refusals' }),
+  /** Stores service specs with the release `id`, ahead of `releases.submit`. */
   'releases.stage': defineMethod({
     ...write,
     params: v.strictObject({ stack, id: shortText, specs: v.array(spec) }),

@@ -88,7 +88,16 @@ const stack = shortText
 /** No deploy comes near this. It bounds what a caller can store with a release. */
 const scaledMax = 10_000
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise.
+ * - `access`: who may call without an access key. 'operators' have a manager's credentials.
+ * - `keyRole`: the least role that an access key needs.
+ * - `level`: the feature level (cluster-wide API version) that introduced the method.
+ * - `target`: the parameters that a retry with the same request id must repeat.
+ * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
+ * - `isList`: the leader serves one such read per event loop turn. `audit: 'refusals'`: only denied calls are audited.
+ * @internal
+ */
 export const releaseMethods = {
   'stacks.history': defineMethod({
     params: v.strictObject({ stack }),
@@ -127,7 +136,10 @@ export const releaseMethods = {
     keyRole: 'deployer',
     level: 6,
   }),
-  /** Waits while another deploy of the stack writes. Refused if one has written after `since`. Null below level 5. */
+  /**
+   * Opens a release, and returns its id and number. Waits while another deploy of the stack writes. Refused if one has written
+   * after the store version `since`. Null below level 5.
+   */
   'releases.begin': defineMethod({
     params: v.strictObject({
       stack,
@@ -135,9 +147,9 @@ export const releaseMethods = {
       place: v.optional(count),
       scaled: v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax)),
       rollbackTo: v.optional(count),
-      /** From level 7: see `Release.request`. */
+      /** From level 7: identifies the call of a rollback, so that its retry finds this release. */
       request: v.optional(shortText),
-      /** From level 8: see `Release.selection`. */
+      /** From level 8: the services of a partial deploy. */
       selection: v.optional(v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax))),
       /** The files have a service outside the selection that is not deployed. */
       lacksServices: v.optional(v.boolean()),
@@ -151,6 +163,9 @@ export const releaseMethods = {
     keyRole: 'deployer',
     level: 5,
   }),
+  /**
+   * Records a release's outcome and stage: 'writing' (other deploys wait), 'partial' (more is still to be written) or 'written'.
+   */
   'releases.report': defineMethod({
     params: v.strictObject({
       stack,

@@ -19,7 +19,10 @@ export interface ServiceVersion {
   readonly specVersion: number
   /** True for the version that the service has now. */
   readonly isCurrent: boolean
-  /** Absent for the current version. `unproven`: the version was replaced before it had passed its trial in all slots. */
+  /**
+   * Absent for the current version. `unproven`: the version was replaced before it had run for `update.monitorMs` in every
+   * replica.
+   */
   readonly verdict?: 'good' | 'failed' | 'unproven'
   /** When another version took its place. */
   readonly replacedAt?: Date
@@ -60,7 +63,10 @@ export interface ServiceRollouts {
    * @throws ERR_SKEIN_PRECONDITION if the rollout has ended
    */
   pauseRollout(ref: ServiceRef, o?: Call): Promise<Service>
-  /** Continues a paused rollout, and tries its failed slots again. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
+  /**
+   * Continues a paused rollout, and tries its failed replicas again.
+   * @throws ERR_SKEIN_PRECONDITION if the rollout has ended
+   */
   resumeRollout(ref: ServiceRef, o?: WaitingCall): Promise<Service>
   /**
    * Lets a canary's version replace the other tasks. Promoting twice changes nothing.
@@ -101,7 +107,15 @@ export interface ServiceRollouts {
   apply(plan: Pick<ServicePlan, 'spec' | 'version'>, o?: WaitingCall): Promise<Service>
 }
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise. `ref` is a name, an id or an id prefix.
+ * - `access`: who may call without an access key. 'operators' have a manager's credentials.
+ * - `keyRole`: the least role that an access key needs.
+ * - `level`: the feature level (cluster-wide API version) that introduced the method.
+ * - `target`: the parameters that a retry with the same request id must repeat.
+ * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
+ * @internal
+ */
 export const rolloutMethods = {
   'rollouts.rollback': defineMethod({
     params: v.strictObject({ ref, to: v.optional(count) }),
@@ -161,6 +175,7 @@ export const rolloutMethods = {
     keyRole: 'clusterAdmin',
     level: 5,
   }),
+  /** `missing` says whether secrets, configs and networks that do not exist fail the plan, or are assumed to exist. */
   'rollouts.plan': defineMethod({
     params: v.strictObject({
       specs: v.array(spec),

@@ -1,4 +1,7 @@
-/** The public types and RPC declarations of `cluster.services`. `define.ts` explains the fields of a declaration. */
+/**
+ * The public types and RPC declarations of `cluster.services`. A slot is one replica of a service, such as `web.2`, and a task is
+ * one attempt to run it.
+ */
 
 import * as v from 'valibot'
 import type { ServiceRef } from '../../model/service-ref.js'
@@ -223,7 +226,16 @@ export interface Services extends ServiceRollouts {
   endpoints(ref: ServiceRef, o?: Call): Promise<List<Endpoint>>
 }
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise. `ref` is a name, an id or an id prefix.
+ * - `access`: who may call without an access key. 'operators' have a manager's credentials, and 'agents' are nodes.
+ * - `keyRole`: the least role that an access key needs. 'none' admits no key.
+ * - `level`: the feature level (cluster-wide API version) that introduced the method.
+ * - `target`: the values that a retry with the same request id must repeat.
+ * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
+ * - `isList`: the leader serves one such read per event loop turn. `audit: 'refusals'`: only denied calls are audited.
+ * @internal
+ */
 export const serviceMethods = {
   'services.create': defineMethod({
     params: v.strictObject({ spec }),
@@ -233,7 +245,10 @@ export const serviceMethods = {
     keyRole: 'deployer',
     level: 1,
   }),
-  /** With a worker's key, succeeds only if nothing has to change. */
+  /**
+   * A caller with a worker's credentials is 'restricted': the server sets `restrictedTo`, and the call succeeds only if nothing
+   * has to change.
+   */
   'services.ensure': defineMethod({
     params: v.strictObject({ spec, restrictedTo }),
     result: returns<Service>(),

@@ -17,7 +17,10 @@ export interface StackHostSurvey {
   readonly networks: readonly string[]
   /** Those of the requested volumes and paths that exist. */
   readonly present: readonly string[]
-  /** Set for the node of a stack in Compose mode, from level 8: the project files that it has lacked since it got the stack. */
+  /**
+   * Set for the one node that runs a stack in Compose mode, from feature level 8: the project files that it has lacked since it
+   * got the stack.
+   */
   readonly awaited?: readonly string[]
   /**
    * The stack's services that last ran here. `hasImageData`: the service has data in a VOLUME of its image, whose node the
@@ -28,7 +31,12 @@ export interface StackHostSurvey {
 
 const names = v.pipe(v.array(v.pipe(v.string(), v.nonEmpty(), v.maxLength(4_096))), v.maxLength(4_096))
 
-/** @internal */
+/**
+ * `machine` identifies the caller's host, and `sources` are the volumes and paths to look for. The caller needs a manager's
+ * credentials (`access`), or an access key with at least the role `deployer`. `level` is the feature level (cluster-wide API
+ * version) that introduced the method.
+ * @internal
+ */
 export const surveyMethods = {
   'stacks.survey': defineMethod({
     params: v.strictObject({ stack: shortText, machine: shortText, networks: names, sources: names }),

@@ -1,4 +1,8 @@
-/** Stacks: the services, networks, secrets and configs of a Compose file, deployed as one. See docs/guides/deploy-from-code.md. */
+/**
+ * Stacks: the services, networks, secrets and configs of a Compose file, deployed as one. A release is the stack as one deploy or
+ * rollback left it. A stack's mode gives it Swarm's or Docker Compose's defaults, and in Compose mode it runs on a single node.
+ * See docs/guides/deploy-from-code.md.
+ */
 
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Stack as LoadedStack } from '../../model/stacks/loaded-stack.js'

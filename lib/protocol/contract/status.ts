@@ -55,7 +55,11 @@ export interface Status {
   readonly level?: number
 }
 
-/** @internal */
+/**
+ * Open to every peer, client and access key. Clients choose their manager by this call, so it has its own limit on calls in
+ * flight (`lane`). `level` is the feature level that introduced it.
+ * @internal
+ */
 export const statusMethods = {
   status: defineMethod({
     result: returns<Status>(),

@@ -1,6 +1,6 @@
 /**
  * The public types of `waitFor` and `services.wait`, which wait for several goals at once. A goal is a state to reach, such as a
- * service that runs its current spec or a node that is drained.
+ * service that runs its current spec or a node that is drained. A slot is one replica of a service.
  */
 import type { Call } from './call.js'
 import type { Service } from './service-state.js'

@@ -1,6 +1,6 @@
 /**
  * The public types of `cluster.watch`, which streams changes to objects, and of `cluster.follow`, which reports progress towards
- * a goal, such as a service running its current spec. `define.ts` explains the fields of the RPC declaration.
+ * a goal, such as a service running its current spec. A slot is one replica of a service, and a task is one attempt to run it.
  */
 
 import * as v from 'valibot'
@@ -204,7 +204,11 @@ function versionCursor<Params extends { readonly since?: Version }>(params: Para
   }
 }
 
-/** @internal */
+/**
+ * Any manager serves a watch from its own state (`servedBy`), to any peer or client (`access`) and any access key (`keyRole`).
+ * `level` is the feature level (cluster-wide API version) that introduced the method.
+ * @internal
+ */
 export const watchMethods = {
   watch: defineMethod({
     params: v.strictObject({

@@ -8,8 +8,8 @@ import type { TokenRole } from './identity.js'
 import type { Trust } from './trust.js'
 
 /**
- * A parsed join token: `SKN-1-<digest of the root>-<m|w><secret><checksum>`. The digest pins the cluster's root. The holder sends
- * the secret only to a peer certified by that root.
+ * A parsed join token: `SKN-1-<digest of the root>-<m|w><secret><checksum>`. The digest pins the cluster's root CA certificate.
+ * The holder sends the secret only to a peer certified by that root.
  */
 export interface JoinToken {
   /** What the bearer may join as. */

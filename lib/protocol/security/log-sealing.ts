@@ -10,7 +10,7 @@
 import { SkeinError } from '../../base/errors.js'
 import { isSealed, RecordSealer, type RecordSealing, sealMark } from './record-sealer.js'
 
-/** The first feature level at which every manager can decrypt a batch. */
+/** The first feature level (cluster-wide protocol version) at which every manager can decrypt a batch. */
 export const sealedBatchLevel = 6
 
 const continuation = Buffer.alloc(1, sealMark)
@@ -42,7 +42,10 @@ export class LogSealing {
     return commands.map((_, at) => (at === 0 ? this.#sealAs(commands, joined(commands)) : continuation))
   }
 
-  /** Call this in the order of the log. @throws {SkeinError} ERR_SKEIN_CORRUPT */
+  /**
+   * Returns the decrypted command of one entry. Call this in the order of the log.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT
+   */
   open(data: Uint8Array, index: number, term = 0): Uint8Array {
     if (!isContinuation(data)) this.#last = { index, term, rest: this.#commandsIn(data, index).toReversed() }
     else if (this.isMidBatch(index - 1) && term === this.#last.term) this.#last.index = index

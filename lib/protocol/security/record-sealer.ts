@@ -30,6 +30,7 @@ export const sealedExtraBytes = headBytes + tagBytes
 /** Binds records to a cluster. Records from another cluster or with another purpose fail to open. */
 export interface RecordSealing {
   readonly cluster: string
+  /** The cluster's master key for data at rest, which only managers have. */
   readonly dataKey: Uint8Array
 }
 

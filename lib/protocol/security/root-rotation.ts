@@ -1,5 +1,6 @@
 /**
- * Plans the next step of a root rotation from the access record and the nodes' certificates. Pure.
+ * Plans the next step in rotating the cluster's root CA, from the access record (which lists the roots) and the nodes'
+ * certificates. Pure.
  *
  * The old root cross-signs the new root, which can therefore issue at once. Both roots are trusted until every live node has
  * renewed. Then the old root is retired. A node that was offline can use its old certificate only to renew, and only with the key

@@ -1,4 +1,10 @@
-/** Verifies certificate chains and identifies the other end of a link. Pure, apart from signature checks. */
+/**
+ * Verifies certificate chains and identifies the other end of a link, a TLS connection between peers or from a client. Pure,
+ * apart from signature checks.
+ *
+ * A root CA is retired once a rotation has replaced it. Its certificates then give the role 'returning', which may only renew. A
+ * 'newcomer' has no certificate yet, and an 'operator' is a client that may change the cluster.
+ */
 
 import { hourMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
@@ -35,7 +41,10 @@ export const noRecords: KeyRecords = () => false
 
 /** A manager's lookups for clients that connect with an access key. Other peers do not accept such clients. */
 export interface AccessKeyLookup {
-  /** The certificates that lead from the roots to the anchor with this TLS server name. Undefined for any other name. */
+  /**
+   * The certificates that lead from the roots to the CA that access keys pin, if `serverName` is that CA's TLS server name.
+   * Undefined for any other name.
+   */
   chainFor(serverName: string): readonly Uint8Array[] | undefined
   namespaceOf(fingerprint: string): string | undefined
 }
@@ -146,6 +155,7 @@ function findAnchor(trust: Trust, leaf: ParsedCertificate, chain: readonly Uint8
   return walk(leaf, sent, trust.roots, 'trusted') ?? walk(leaf, [], trust.retired, 'retired')
 }
 
+/** Searches breadth first for a chain from the certificate `from`, through the intermediates in `between`, to one of `anchors`. */
 function walk(
   from: ParsedCertificate,
   between: readonly Uint8Array[],

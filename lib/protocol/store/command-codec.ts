@@ -64,7 +64,8 @@ function commandOf(value: unknown): StoreCommand {
 
 /**
  * An unconditional put is the most frequent command, and its field names would cost more to decode than the rest. So it is stored
- * as an array. Only commands of level 7 and above have fingerprints, which keeps this form from older managers.
+ * as an array. Only commands from feature level 7 on have fingerprints (hashes that tell a retry from a reused request id), which
+ * keeps this form from older managers.
  */
 function packPut({ requestId, fingerprints, atMs, wallMs, by, who, audit, ops }: StoreCommand): unknown[] | undefined {
   const op = ops[0]

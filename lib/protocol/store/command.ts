@@ -15,8 +15,8 @@ type Tables = typeof tables
 export type Op = { [Name in keyof Tables]: OpsOf<Tables[Name]> }[keyof Tables]
 
 /**
- * The content of a raft log entry: a list of operations that is applied atomically.
- * Operations refer to tasks by handle and to slots by range, which keeps entries small.
+ * The content of a Raft log entry: a list of operations that is applied atomically. Operations refer to tasks by a numeric handle
+ * and to replicas by ranges, which keeps entries small.
  */
 export interface StoreCommand extends CommandHead {
   readonly ops: readonly Op[]

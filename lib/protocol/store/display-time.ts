@@ -8,7 +8,10 @@ import type { StoreView } from './view.js'
 /** The smallest difference worth recording. People do not notice less, and the clocks of two leaders often differ by this much. */
 export const displayAheadMs = 1_000
 
-/** Returns `{ wallMs }` if `atMs` is noticeably ahead of it, from feature level 8. Otherwise returns no field. */
+/**
+ * Returns `{ wallMs }` if `atMs` is noticeably ahead of it, and all managers know that field (feature level 8). Otherwise returns
+ * no field.
+ */
 export function displayTime(
   view: StoreView,
   { atMs, wallMs = atMs }: { readonly atMs: number; readonly wallMs?: number | undefined },

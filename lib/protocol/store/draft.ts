@@ -84,6 +84,7 @@ export class StoreDraft {
     for (const was of this.#was.splice(rows).reverse()) this.tables.write(was)
   }
 
+  /** Whether to save the row's previous value, which is normally so only at its first write. Also marks the row as written. */
   #mustKeep({ kind, key }: StoreRow): boolean {
     if (rowKinds[kind].keepsEveryWrite) return true
     const keys = this.#touched.get(kind) ?? new Set()

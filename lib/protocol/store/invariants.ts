@@ -85,6 +85,9 @@ function* violations(tables: Tables): Generator<string | undefined> {
   if (byService !== tables.taskCount()) yield `${tables.taskCount()} tasks, but ${byService} listed by service`
 }
 
+/**
+ * An app's replicated state machine owns 'piece' and 'page' rows. Each row that a machine refers to must exist, and no other may.
+ */
 function* stateMachineViolations({ machines }: Tables): Generator<string> {
   let unused = machines.count('machine') + machines.count('piece') + machines.count('page')
   for (const { kind, key, record } of machines.rows()) {
@@ -94,6 +97,7 @@ function* stateMachineViolations({ machines }: Tables): Generator<string> {
   if (unused > 0) yield `${unused} pieces or pages belong to no machine`
 }
 
+/** A task's handle is its numeric key, its slot is its replica number, and its generation counts the attempts in that slot. */
 function* taskViolations(tables: Tables, task: Task): Generator<string> {
   const id = taskId(task)
   if (tables.task(task.handle) !== task) yield `task ${id}: its handle ${task.handle} does not lead to it`
@@ -101,7 +105,7 @@ function* taskViolations(tables: Tables, task: Task): Generator<string> {
   if (task.handle >= tables.counters.nextHandle) yield `task ${id}: its handle ${task.handle} is still to be given`
   if (tables.spec(task.service, task.specVersion) === undefined) yield `task ${id}: its spec is gone`
   if (task.generation > tables.lastGeneration(task.service, task.slot)) yield `task ${id}: its generation was never counted`
-  // From level 3 on, `service.retire` leaves the tasks to later commands.
+  // From feature level 3 on, removing a service (`service.retire`) leaves its tasks to later commands.
   if (tables.service(task.service) === undefined && task.desired !== 'remove' && levelOf(tables.cluster) < 3)
     yield `task ${id}: outlives its service`
   if (task.node === undefined && taskStateRank(task.observed) >= taskStateRank('assigned') && !isTerminal(task.observed))

@@ -53,7 +53,10 @@ export class LeaderTime {
     this.advanceTo(latestMs)
   }
 
-  /** The timestamps of a new command in a cluster at `level`. */
+  /**
+   * The timestamps of a new command. `level` is the cluster's feature level, which determines the fields that all managers
+   * understand.
+   */
   stamp(ops: readonly Op[], level: number): Pick<StoreCommand, 'atMs' | 'wallMs'> {
     const wallMs = this.#clock.wallMs()
     // From level 8, events and audit entries show the wall clock while this time is ahead of it.

@@ -18,6 +18,7 @@ import type { StoreView } from './view.js'
 const registeringMs = 5_000
 
 export function isLevelReached(view: StoreView, ops: readonly Op[]): boolean {
+  // `releaseLevel` is the highest level that this release knows, so a cluster at that level allows every operation.
   return levelOf(view.cluster) === releaseLevel || levelRejection(view.cluster, view.nodes(), ops) === undefined
 }
 

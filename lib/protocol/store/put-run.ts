@@ -13,6 +13,7 @@ import type { Tables } from './tables.js'
 
 /** Unconditional puts in the namespace `default`. Their request ids are numbered consecutively, from `number`. */
 export interface PutRun extends NumberedId, Pick<CommandHead, 'atMs' | 'by'> {
+  /** For each put, a hash that tells a retry from another request with the same id. */
   readonly fingerprints: readonly number[]
   readonly keys: readonly string[]
   readonly values: readonly Uint8Array[]

@@ -49,7 +49,10 @@ export function findConfig(view: NamespaceView, ref: string): Config {
   return exact ?? onlyOne('config', ref, startingWith(view.configs(), ref, idOf), idOf)
 }
 
-/** Services whose present spec gives this secret or config to its tasks, or puts them on this network. */
+/**
+ * Services whose present spec gives this secret or config to its tasks, or puts them on this network. A secret also counts if one
+ * of the service's routes uses it.
+ */
 export function servicesUsing(view: StoreView, kind: PayloadKind | 'network', id: string): readonly Service[] {
   return [...view.services()].filter(
     (service) =>

@@ -13,8 +13,11 @@ import { rowKinds } from './rows.js'
 
 export function recordEvents(draft: StoreDraft, command: StoreCommand): void {
   const { tables } = draft
+  // Managers below feature level 3 store no events, and all managers must store the same.
   if (levelOf(tables.cluster) < 3) return
   for (const op of command.ops) if (op.op === 'events.add') for (const fields of op.events) add(draft, command, fields)
+  // `previous` has each written row as it was before the command. A kind of row may declare a function that turns its changes
+  // into events.
   for (const was of draft.previous) {
     if (was.kind === 'namespace' && tables.namespace(was.key) === undefined) forgetEvents(draft, was.key)
     const { events } = rowKinds[was.kind]

@@ -28,6 +28,7 @@ export interface KindOfRow<Key, Item, IsWatched = boolean> {
   /** Identifies the kind on disk, and orders the kinds in a snapshot. A new kind takes the next free number. */
   readonly code: number
   readonly key: Reader<Key>
+  /** How a record is serialised in snapshots. */
   readonly form: Form<Item>
   /** `dropped`: the rows mean something only to the cluster that wrote them. */
   readonly backup: NoInfer<BackupRule<Key, Item>> | 'dropped'
@@ -42,7 +43,10 @@ export interface KindOfRow<Key, Item, IsWatched = boolean> {
    * where nothing needs exactly one change per row.
    */
   readonly keepsEveryWrite?: true
-  /** Derives events from a change. All replicas must derive the same events: other rules or messages need a new level. */
+  /**
+   * Derives events from a change. All replicas must derive the same events, so other rules or messages need a new feature level
+   * (protocol version).
+   */
   readonly events?: NoInfer<(was: Item | undefined, now: Item | undefined, emit: EmitEvent) => void>
 }
 

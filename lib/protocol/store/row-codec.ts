@@ -1,6 +1,7 @@
 /**
- * Converts rows to and from plain data. Each record is an array of its fields, which is compact and canonical. A decoded record
- * has the same keys in the same order as a record from apply, so a restored replica stays byte-equal with the others.
+ * Converts the rows of the replicated store to and from plain data, as `[code, key, record]`. The code identifies the kind of
+ * row, and that kind's `form` packs the record as an array of its fields, which is compact and canonical. A decoded record has
+ * the same keys in the same order as a record from apply, so a restored replica stays byte-equal with the others.
  */
 
 import { badMessage, integer } from '../../base/wire/decode.js'

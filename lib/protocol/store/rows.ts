@@ -9,6 +9,7 @@ import type { KindOfRow, RowsOf } from './resource.js'
 import * as resources from './resources/all-rows.js'
 
 type AnyResource = (typeof resources)[keyof typeof resources]
+/** Turns a union into an intersection. */
 type Merged<Union> = (Union extends unknown ? (each: Union) => void : never) extends (all: infer All) => void ? All : never
 
 /** The declarations of all kinds of row, by name. */
@@ -24,9 +25,11 @@ export type RowRef = Pick<StoreRow, 'kind' | 'key'>
 export interface AnyRowKind
   extends Omit<KindOfRow<StoreRow['key'], unknown>, 'isWatched' | 'watchedAs' | 'isFlat' | 'keepsEveryWrite' | 'events'> {
   readonly kind: RowKind
-  /** Undefined if the kind is not watched. */
+  /** The kind under which watchers receive its changes. Undefined if the kind is not watched. */
   readonly watchedAs: string | undefined
+  /** Only the top level of a record is frozen. */
   readonly isFlat: boolean
+  /** A command's undo log keeps every write of such a row, instead of only the first. */
   readonly keepsEveryWrite: boolean
   readonly events: KindOfRow<StoreRow['key'], unknown>['events']
 }

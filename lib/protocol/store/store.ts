@@ -61,13 +61,13 @@ export interface StoreOptions {
 export interface SubmitOptions {
   /** Reusing an id makes a retry safe. Default: a new id. */
   readonly requestId?: string
-  /** See `CommandHead.fingerprints`. */
+  /** Identify the request's method and target, so that a different request with the same id is rejected. */
   readonly fingerprints?: readonly number[] | undefined
-  /** See `CommandHead.by`. */
+  /** The requester: 'client', 'leader', or the id of a node acting for itself. */
   readonly by: string
-  /** See `CommandHead.who`. */
+  /** The requester as events name it. */
   readonly who?: string | undefined
-  /** See `CommandHead.audit`. */
+  /** Added to the audit trail if the command succeeds. */
   readonly audit?: AuditFacts | undefined
   /** Milliseconds from now, default 10,000; past it the outcome is unknown, not failed. */
   readonly deadlineMs?: number
@@ -143,6 +143,8 @@ export class Store implements AsyncDisposable {
     const tables = this.#tables
     assert(index > tables.version, 'entries are applied once and in order')
     const entry = decodeOrReject(data)
+    // An entry is a command (`ops`), a decoding error (`code`), the first entry of a run, which carries all its puts, or a
+    // `next-put` marker, which applies the run's next put.
     if (entry === 'next-put' && this.#run?.nextIndex === index) return this.#applyNextPut(this.#run, term)
     this.#closeRun()
     if (entry === 'next-put' || 'code' in entry) {
@@ -224,10 +226,12 @@ export class Store implements AsyncDisposable {
    * same `requestId` is safe)
    */
   async submit(ops: readonly Op[], options: SubmitOptions): Promise<AcceptedOutcome> {
-    // Commands must enter the log in call order, so await only when necessary.
+    // Wait until the cluster's feature level supports the operations. Commands must enter the log in call order, so await only
+    // when necessary.
     if (!isLevelReached(this.#tables, ops)) await levelReached(this, ops, this.#clock, options)
     let decided: readonly Op[] | undefined
     try {
+      // Validates service specs, fills in their defaults, and drops updates that change nothing.
       decided = resolveServiceOps(this.#tables, ops)
     } catch (error) {
       if (!(error instanceof SkeinError) || error.code === 'ERR_SKEIN_INVALID_SPEC') throw error
@@ -246,6 +250,7 @@ export class Store implements AsyncDisposable {
 
   async #submit(ops: readonly Op[], options: SubmitOptions): Promise<AcceptedOutcome> {
     const { requestId = makeId(this.#random), by, deadlineMs = 10_000, signal } = options
+    // Leave out the fields that managers at the cluster's feature level may not know.
     const level = levelOf(this.#tables.cluster)
     const { atMs, wallMs } = this.time.stamp(ops, level)
     const fingerprints = level < fingerprintsLevel || !options.fingerprints?.length ? undefined : options.fingerprints

@@ -9,6 +9,7 @@ import { kindsInOrder, type RowKind, type RowRef, rowKinds, type StoreRow, type 
 
 interface TableEntry {
   readonly table: RowTable<RowKind, StoreRow['key'], unknown, StoreRow>
+  /** The records are very many, so only their top level is frozen. */
   readonly isFlat: boolean
   writes: number
 }

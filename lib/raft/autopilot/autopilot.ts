@@ -1,3 +1,7 @@
+/**
+ * The timer loop of the Raft autopilot, which manages membership automatically. On the leader, it tracks each member's health,
+ * asks `planAutopilot` for the next membership change, such as giving a healthy learner a vote, and proposes it.
+ */
 import createDebug from 'debug'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'

@@ -1,3 +1,7 @@
+/**
+ * Tracks the health of the members of a Raft group on its leader. The autopilot uses it to decide which learners (non-voting
+ * members) to promote, and which voters are dead.
+ */
 import type { ConfState, RaftId } from '../core/index.js'
 import type { AutopilotView, MemberHealth } from './plan.js'
 
@@ -7,6 +11,7 @@ export interface LeaderObservation {
   readonly term: number
   readonly conf: ConfState
   readonly commitIndex: number
+  /** By member, the highest log index that it has acknowledged. */
   readonly progress: ReadonlyMap<RaftId, { readonly match: number }>
   /** When this process last received a message from the member; undefined if never. */
   heardAtMs(id: RaftId): number | undefined

@@ -57,6 +57,7 @@ export interface AutopilotPlan {
  */
 export function planAutopilot(view: AutopilotView, nowMs: number, options: ResolvedAutopilotOptions): AutopilotPlan {
   const { conf } = view
+  // A joint configuration: the old and the new voters still decide together.
   if (conf.votersOutgoing.length > 0 || conf.learnersNext.length > 0) {
     return { step: undefined, waiting: [{ id: undefined, why: 'a change of members is under way' }] }
   }

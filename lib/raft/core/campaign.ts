@@ -22,6 +22,7 @@ export function isTransferVote(m: Message): boolean {
 
 /** Starts an election, if this peer may. The name is etcd's, after `MsgHup`. */
 export function hup(raft: Server, kind: CampaignKind): void {
+  // `promotable`: this peer is a voter, and has no snapshot waiting to be installed.
   if (raft.state === 'StateLeader' || !raft.promotable || hasUnappliedConfChange(raft)) return
   // `isBound` means that this peer has promised the leader not to vote for a while, and the leader's lease may rely on that. Only
   // a transfer requested by that leader overrides the promise.

@@ -37,7 +37,10 @@ export function stepCandidate(raft: Server, m: Message): void {
   }
 }
 
-/** A pre-vote is granted for the next term. A grant for another term answers an earlier campaign. */
+/**
+ * A pre-vote is granted for the next term. A grant for another term answers an earlier campaign. `electionsAsInEtcd` turns this
+ * check off, for etcd's test scripts.
+ */
 function isStaleGrant(raft: Server, m: Message): boolean {
   return !m.reject && m.term !== raft.term + 1 && !raft.options.electionsAsInEtcd
 }

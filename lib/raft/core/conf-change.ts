@@ -68,6 +68,10 @@ export function isConfChange(entry: Pick<Entry, 'type'>): boolean {
 /** How a change is carried out: leave the joint configuration, change one voter at once, or enter a joint configuration. */
 export type ConfChangePlan = 'leave-joint' | 'simple' | 'enter-joint' | 'enter-joint-auto-leave'
 
+/**
+ * `v1` is etcd's older format for a single change. An `explicit` transition stays joint until an empty change is proposed. The
+ * leader leaves an `implicit` one by itself, and `auto` is joint only for several changes.
+ */
 export function planConfChange({ v1 = false, transition = 'auto', changes }: ConfChange): ConfChangePlan {
   if (v1) return 'simple'
   if (transition === 'explicit') return 'enter-joint'

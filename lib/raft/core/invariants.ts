@@ -1,3 +1,8 @@
+/**
+ * Assertions about the internal state of one Raft peer. "Unstable" entries are not durable yet, and `applying` is the last index
+ * handed to the state machine. A leader has a progress for each member: the last index that it has acknowledged (`match`), the
+ * `next` one to send, and whether it is probed, streamed to or sent a snapshot.
+ */
 import { assert } from '../../base/assert.js'
 import { checkConf } from './membership.js'
 import type { Progress } from './progress.js'

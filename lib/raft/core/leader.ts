@@ -56,6 +56,8 @@ function stepPeer(raft: Server, peer: Progress, m: Message): void {
       peer.appendPaused = false
       // The peer lags or is still being probed. An append, even an empty one, reveals where its log ends.
       if (peer.match < raft.log.lastIndex() || peer.state === 'StateProbe') sendAppend(raft, peer)
+      // The response echoes the heartbeat's number and the waiting reads in `context`. Its `index` says for how long the follower
+      // promises not to vote for another peer, which the leader's read lease relies on.
       raft.lease.promised(m.from, beatOf(m.context), m.index)
       acknowledgeReads(raft, m.from, m.context)
       return

@@ -1,3 +1,7 @@
+/**
+ * Lets a Raft leader serve linearizable reads without contacting its followers, for as long as no other leader can have been
+ * elected.
+ */
 import type { JointConfig } from './quorum.js'
 import type { RaftId } from './state.js'
 
@@ -66,6 +70,7 @@ export class Lease {
   /** True if no other leader can have been elected until now. */
   holds(self: RaftId, voters: JointConfig, now: Moment): boolean {
     if (this.#isGivenAway) return false
+    // Reuses the commit calculation as a majority test, with 1 for a valid promise and 0 for none.
     return voters.committedIndex({ ackedIndex: (id) => (id === self || this.#hasValidPromise(id, now) ? 1 : 0) }) >= 1
   }
 

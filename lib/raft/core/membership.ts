@@ -9,6 +9,10 @@ import { type InflightLimits, Progress } from './progress.js'
 import { type Acknowledged, JointConfig, type VoteResult } from './quorum.js'
 import { type ConfChange, type ConfChangeSingle, type ConfState, NONE, type RaftId } from './state.js'
 
+/**
+ * `votersOutgoing` are the old voters of a joint configuration, and `learnersNext` those of them that become learners when it
+ * ends. With `autoLeave`, the leader ends it by itself.
+ */
 export const EMPTY_CONF: ConfState = Object.freeze({
   voters: [],
   votersOutgoing: [],

@@ -1,3 +1,7 @@
+/**
+ * Defines and validates the options of the Raft core, the algorithm without I/O. The runner is the code that connects the core to
+ * a disk, a clock and a network. "Thesis" refers to Ongaro's 2014 dissertation on Raft.
+ */
 import { SkeinError } from '../../base/errors.js'
 import { type Random, seededRandom } from '../../base/random.js'
 import type { RequiredDefined } from '../../base/required-defined.js'

@@ -1,3 +1,8 @@
+/**
+ * The centre of the Raft algorithm. It does no I/O: `tick` and `step` change its state and queue messages. Names follow
+ * etcd/raft: `MsgHup` starts an election, `MsgBeat` triggers heartbeats, `MsgApp` carries entries, and `MsgStorage…Resp` reports
+ * that local writing or applying has finished. "Thesis" refers to Ongaro's 2014 dissertation.
+ */
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import { randomBelow } from '../../base/random.js'
@@ -24,6 +29,7 @@ export class Raft implements Server {
   readonly id: RaftId
   readonly options: ResolvedRaftOptions
   readonly log: RaftLog
+  /** The members, their replication progress, and the votes of the current election. */
   tracker: Tracker
 
   term = 0
@@ -247,6 +253,7 @@ export class Raft implements Server {
     this.vote = m.from
   }
 
+  /** Sent with a rejected vote, so that the candidate can learn of a committed membership change. */
   #lastCommitted(): MessageFields {
     const { committed } = this.log
     return { commit: committed, logTerm: this.log.term(committed) ?? 0 }

@@ -73,6 +73,7 @@ export class ReadQueue {
 
   /** Takes out the reads that a quorum has confirmed. */
   takeConfirmed(voters: JointConfig): readonly WaitingRead[] {
+    // The commit calculation, applied to positions, gives the highest position that a quorum has echoed.
     const upTo = voters.committedIndex(this)
     const count = this.#waiting.findIndex(({ position }) => position > upTo)
     return this.#waiting.splice(0, count < 0 ? this.#waiting.length : count)

@@ -1,3 +1,7 @@
+/**
+ * The output of the Raft core. The core does no I/O, so it hands its caller (the runner) a `Ready` with everything to persist,
+ * send and apply, as in etcd/raft.
+ */
 import type { Message } from './messages.js'
 import type { Entry, HardState, ReadState, Snapshot, SoftState } from './state.js'
 

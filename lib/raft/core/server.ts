@@ -14,22 +14,28 @@ export interface Server {
   readonly id: RaftId
   readonly options: ResolvedRaftOptions
   readonly log: RaftLog
+  /** The members, their replication progress, and the votes of the current election. */
   tracker: Tracker
 
   readonly term: number
   readonly state: RaftState
   lead: RaftId
+  /** Confirmed reads that have yet to be handed to the caller. */
   readonly readStates: ReadState[]
   electionElapsed: number
   /** Ticks since this peer last responded to a heartbeat, which renews its promise not to vote for another leader. */
   ticksSincePromise: number
+  /** The index of the last snapshot that was restored. */
   restoredIndex: number
 
   // --- leader state
   leadTransferee: RaftId
+  /** No membership change may be proposed before this index is applied. */
   pendingConfIndex: number
   uncommittedBytes: number
+  /** Reads that wait for a quorum to confirm this leader. */
   readonly reads: ReadQueue
+  /** Tracks for how long no other peer can be elected. */
   readonly lease: Lease
 
   // --- queries. `isBound`: a promise not to vote or campaign is in force. `promotable`: this peer may campaign.

@@ -1,3 +1,6 @@
+/**
+ * Builds the status reports of one Raft peer: its role, term and indexes and, on the leader, each member's replication progress.
+ */
 import type { ProgressState } from './progress.js'
 import type { Raft } from './raft.js'
 import type { ConfState, RaftId, RaftState } from './state.js'

@@ -1,3 +1,8 @@
+/**
+ * Decides when a Raft follower campaigns after its leader's process has died. A `lead` of 0 means that no leader is known.
+ * `votePromise` is the option by which followers promise not to vote for a while, so that the leader can serve reads under a
+ * lease.
+ */
 import type { RawNode } from './raw-node.js'
 import type { RaftId } from './state.js'
 

@@ -1,3 +1,4 @@
+/** Configures the Raft core, the algorithm without I/O, for the runner that connects it to a disk, a clock and a network. */
 import { type MemoryStorage, RawNode } from '../core/index.js'
 import type { ResolvedRunnerOptions } from './options.js'
 

@@ -1,3 +1,4 @@
+/** Defines the metrics of one Raft member, and collects them from the parts of its runner. */
 import {
   type BasicStatus,
   type ConfState,

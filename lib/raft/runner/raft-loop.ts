@@ -68,14 +68,20 @@ export class RaftLoop {
   readonly appender: Appender
   readonly snapshotter: Snapshotter
   readonly outbox: RaftOutbox
+  /** The followers that the last commit did not wait for. Their appends may be delayed and batched. */
   readonly #stragglers: Stragglers
   readonly incoming: IncomingSnapshots
   readonly outgoing: OutgoingSnapshots
+  /** Campaigns without waiting for a timeout when the leader's process is known to be dead. */
   readonly #succession: SuccessionTimer
+  /** Retries an undecided election before the next timeout. */
   readonly #earlyElection: EarlyElection
+  /** Hands leadership over when this peer's disk hangs. */
   readonly #stuckDisk: StuckDisk
   readonly ticker: Ticker
+  /** Sleeps through ticks while the group is idle. */
   readonly idlePace: IdlePace
+  /** Extends the election timeout for a leader that has recently stalled and recovered. */
   readonly #stallGrace: StallGrace
   readonly inbox: Inbox
   readonly proposals: Proposals
@@ -108,6 +114,7 @@ export class RaftLoop {
       { index, term, conf: confState },
       {
         command: (entry, result) => this.proposals.resolve(entry.index, entry.term, result),
+        // The core replaces a membership change that it refuses with an empty entry.
         empty: (entry) => this.proposals.reject(entry.index, confChangeRejected('in-progress', 'another change is under way')),
         conf: (entry) => this.#applyConfChange(entry),
         respond: (responses) => this.#deliver(responses),
@@ -208,6 +215,7 @@ export class RaftLoop {
     this.guard(() => {
       this.inbox.take(from, messages)
       if (!messages.some(provesLeadership) || from !== this.node.basicStatus().lead) return
+      // An idle follower has slept through the ticks since the leader's last message. Catch up on them.
       const sleptTicks = this.idlePace.onLeaderMessage()
       this.#stallGrace.onLeaderMessage(sleptTicks)
       this.#advanceTimeouts(sleptTicks)
@@ -274,6 +282,7 @@ export class RaftLoop {
     this.counts.readyBatches++
     if (ready.entries.length > 0) this.counts.readyWith(ready.entries)
     if (ready.entries.length > 0 || ready.softState !== undefined) this.idlePace.busy()
+    // Record the send time of this batch's heartbeats, from which the read lease counts.
     this.reader.leaves()
     if (ready.softState !== undefined) this.#softStateChanged(ready.softState.raftState)
     if (ready.snapshot !== undefined) this.applier.restoring(ready.snapshot.index)
@@ -298,6 +307,7 @@ export class RaftLoop {
     }
   }
 
+  /** The snapshot was taken before the receiver became a member, so it would be ignored. Take a new one, and let the core retry. */
   #replaceOutdatedSnapshot(to: RaftId): void {
     this.snapshotter.spoiled()
     this.node.reportSnapshot(to, false)

@@ -151,6 +151,7 @@ export class RaftRunner implements AsyncDisposable {
       observe: (listener) => this.observe(listener),
       over: this.ended.then((cause) => Promise.reject(raftStoppedError(cause))),
     })
+    // An idle member sleeps through ticks, so return to the normal rate first.
     this.#loop.idlePace.busy()
     this.#loop.guard(() => this.#loop.node.transferLeader(to))
     this.#loop.wake()

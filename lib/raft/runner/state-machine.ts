@@ -47,6 +47,8 @@ const applyRejected = (error: unknown): void => warnOfFailure('stateMachine.appl
 /** A promise only causes a warning, because a machine that changes its state before its first `await` works. @internal */
 export function applyTo(machine: StateMachine<AnySnapshot>, data: Uint8Array, at: EntryPosition): unknown {
   const result = machine.apply(data, at)
+  // `dismissPromise` returns whether the result is a promise, and if so sends its rejection to `applyRejected`. Warn once per
+  // machine.
   if (dismissPromise(result, applyRejected) && !asyncMachines.has(machine)) {
     asyncMachines.add(machine)
     warnProcess(

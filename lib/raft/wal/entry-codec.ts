@@ -61,6 +61,7 @@ export function packEntries(packer: Packer, entries: readonly Entry[]): void {
       packEntry(packer, entries[at++] as Entry)
       continue
     }
+    // `lasts` is false if the packer writes into a reused buffer, whose bytes must not be cached.
     if (packer.lasts) cacheRun(entries, fresh, at, packer.packedSince(start))
     packer.raw(run.bytes)
     at += run.count

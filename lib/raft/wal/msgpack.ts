@@ -21,6 +21,7 @@ export class ScratchBuffer {
   /** Returns at least `sizeBytes` uninitialised bytes, valid until the next call. */
   take(sizeBytes: number): Buffer {
     const fits = sizeBytes <= this.#bytes.length && (sizeBytes > scratchBytes || this.#bytes.length === scratchBytes)
+    // An oversized buffer is replaced too, so that one large write does not hold its memory for ever.
     if (!fits) this.#bytes = Buffer.allocUnsafeSlow(Math.max(sizeBytes, scratchBytes))
     return this.#bytes
   }

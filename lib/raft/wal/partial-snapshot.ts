@@ -12,12 +12,14 @@ export const syncEveryBytes = 4 * 1024 * 1024
 const failureAdvice = 'The snapshot that came in is dropped, and asked for again. Check the disk'
 
 export class PartialSnapshot {
+  /** The index, term, size and checksum that the sender announced. The finished file must match them. */
   readonly digest: SnapshotDigest
   readonly #path: string
   readonly #file: WalFile
   readonly #reader: SnapshotReader
   #sizeBytes = 0
   #unsyncedBytes = 0
+  /** Whether the end record, which closes a snapshot file, has been read and verified. */
   #end: 'open' | 'found' = 'open'
 
   private constructor(digest: SnapshotDigest, path: string, file: WalFile) {

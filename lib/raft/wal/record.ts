@@ -64,7 +64,10 @@ export function writeRecord(bytes: Buffer, payload: Uint8Array, previousCrc: num
   return crc
 }
 
-/** Reads records from `offset` on, and evaluates what follows the last good one. Payloads are views into `bytes`. */
+/**
+ * Reads the records of a write-ahead log file (a segment) from `offset` on, and classifies what follows the last good one.
+ * Payloads are views into `bytes`.
+ */
 export function scanRecords(bytes: Buffer, offset: number, previousCrc: number): SegmentScan {
   const records: WalRecord[] = []
   let at = offset

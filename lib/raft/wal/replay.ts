@@ -57,6 +57,7 @@ export class WalReplay {
   #append(entries: readonly Entry[]): void {
     const first = entries[0]?.index
     if (first === undefined) return
+    // New entries overwrite those from their first index on, as when a new leader replaces uncommitted entries.
     const retained = first - (this.#entries[0]?.index ?? first)
     if (retained < 0 || retained > this.#entries.length) {
       this.#entries = [...entries]
@@ -100,7 +101,10 @@ export class WalHead {
     assert(commit <= this.lastIndex, 'what is committed is in the log')
   }
 
-  /** The state that opens a new segment, so that older segments can be deleted. */
+  /**
+   * The state that opens a new segment (log file), so that older segments can be deleted. The mark is repeated as `taken`,
+   * because replaying `installed` would discard the entries written since.
+   */
   carry(): WalBatch {
     return {
       ...(this.snapshot !== undefined && { snapshot: { ...this.snapshot, kind: 'taken' } as const }),

@@ -1,4 +1,8 @@
-/** Reads a snapshot file sequentially, verifying the checksum chain before returning any data. */
+/**
+ * Reads a Raft snapshot file sequentially, and verifies all data before returning it. The file is `snapshotMagic` followed by
+ * records: the metadata, the chunks of state, and an end record with the totals. Each record's checksum continues that of the
+ * record before, so the last one covers all records.
+ */
 import { codeOf, isSkeinError, messageOf, type SkeinError } from '../../base/errors.js'
 import { decodeSnapshotMeta, type SnapshotMeta } from './batch.js'
 import type { WalFile, WalFiles } from './files.js'

@@ -69,6 +69,7 @@ interface Sealed {
  */
 export class Wal {
   readonly #options: RequiredDefined<WalOptions>
+  /** The latest term, vote, commit index, snapshot mark and entry index. `advance` checks a batch against them and updates them. */
   readonly #head: WalHead
   readonly #sealed: Sealed[]
   #segment: WalSegment
@@ -133,7 +134,7 @@ export class Wal {
     return { wal: new Wal(options, head, [...segments.slice(0, -1)], segment), contents, repaired }
   }
 
-  /** Index of the last entry, or of the snapshot when none follows it. */
+  /** Index of the last entry, or of the snapshot when no entry follows it. */
   get lastIndex(): number {
     return this.#head.lastIndex
   }
@@ -227,6 +228,7 @@ export class Wal {
       firstIndex: this.#head.lastIndex + 1,
       previousCrc: encodeRecord(seal, old.crc).crc,
     }
+    // The first record repeats the term, vote, commit index and snapshot mark, so that older segments can be deleted.
     const next = await createSegment(files, dir, header, encodeBatches([this.#head.carry()]), growBytes)
     await old.append(seal)
     this.#sealed.push({ path: old.path, maxIndex: old.maxIndex })

@@ -39,7 +39,8 @@ export async function openSession(parts: SessionParts, hello: SessionHello, sign
   const { api, clock, node, worker } = parts
   const sent = momentOf(clock)
   const opened = await responseWithin(clock, openTimeoutMs, api.open(node, hello), signal, 'session open')
-  // A majority committed the registration after it was sent, so this manager was still the leader at that time.
+  // Tasks with `selfFenceAfterMs` stop when the last contact with a leader is too old. This reply counts as contact at the time
+  // of sending (0 ms earlier): a majority committed the registration afterwards, so this manager was still the leader then.
   worker.confirmContact(sent, 0)
   return opened
 }
@@ -86,7 +87,10 @@ async function reportStates(
   return reporter.run(send, (ids) => worker.forget(ids), signal)
 }
 
-/** Applies assignments. After a gap in the sequence it reopens the stream, which starts with a complete assignment. */
+/**
+ * Applies assignments. The stream starts with a `complete` message, which lists all of this node's tasks, and continues with
+ * changes. After a gap in the sequence it is reopened.
+ */
 async function followAssignments(parts: SessionParts, { session }: SessionOpened, signal: AbortSignal): Promise<never> {
   const { api, logger, node } = parts
   for (;;) {
@@ -129,7 +133,10 @@ async function followStream(parts: SessionParts, stream: AsyncIterable<Assignmen
   }
 }
 
-/** Whether the message is the next after `last` (undefined: none yet). A complete one may come at any time. */
+/**
+ * Whether the message is the next after `last` (undefined: none yet). Each message leads from the sequence number `appliesTo` to
+ * `resultsIn`. A complete one may come at any time.
+ */
 export function isNextInSequence(last: number | undefined, message: Assignments): boolean {
   return message.type === 'complete' ? message.appliesTo === 0 : last !== undefined && message.appliesTo === last
 }

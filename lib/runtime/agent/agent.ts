@@ -59,7 +59,7 @@ export interface AgentOptions {
   readonly drivers: readonly RuntimeDriver[]
   /** The ids of the node's generic resources. */
   readonly generic?: GenericIds
-  /** See `DriverHost.dir`. */
+  /** The path in the peer's data directory that the named driver may use. Undefined if the peer has no directory. */
   readonly driverDir?: (driver: string) => string | undefined
   readonly blobs?: TaskBlobs
   /** The agent owns the storage and closes it when it stops. Keys begin with 'agent'. Undefined without a directory. */
@@ -123,6 +123,7 @@ export class Agent implements AsyncDisposable {
   readonly #reporter: StatusReporter
   readonly #registry: DriverRegistry
   readonly #db: TaskRows
+  /** Applies the leader's assignments, and starts and stops the tasks. */
   readonly #worker: AgentWorker
   readonly #probeErrors: ProbeErrors
   readonly #logs: LogCollector | undefined
@@ -241,7 +242,10 @@ export class Agent implements AsyncDisposable {
     this.#endSession?.()
   }
 
-  /** From now on, a new session does not tell the leader that the host has booted. */
+  /**
+   * Notes that the host is shutting down. A new session then says so, because any other registration tells the leader that the
+   * host is back.
+   */
   announceShutdown(): void {
     this.#isShuttingDown = true
   }
@@ -283,9 +287,11 @@ export class Agent implements AsyncDisposable {
     const { clock } = this.#options
     const tasks = drain === 'keep-containers' ? 'keep' : undefined
     this.announceStop()
+    // Detach from the containers, so that `halt` below leaves them running.
     if (tasks === 'keep') await this.#worker.releaseContainers()
     // Leave the session first, so that no new tasks arrive and replacements start elsewhere while the tasks stop.
     let left = await this.#sendLeave(quorumGone, tasks)
+    // Stop the self-fencing tasks and wait for them, whatever `drain` says.
     await this.#worker.shutFence(stoppedReason)
     // A session may have opened since the first attempt.
     left ??= await this.#sendLeave(quorumGone, tasks)

@@ -7,9 +7,13 @@ import { invokeCallback } from '../../base/user-code.js'
 import type { ExecOptions } from '../../model/tasks/task-io.js'
 import type { TaskRunner } from './task-runner.js'
 
-/** Resolves with the exit code after all output. */
+/**
+ * Relays input and output, and resolves with the task's exit code after all output. `signal` aborts when the caller disconnects.
+ */
 export async function attachToTask(runner: TaskRunner, { signal, input, onOutput }: ExecOptions): Promise<number> {
   const { attach, stopGraceMs } = runner.task.spec
+  // True from the first piece of piped input until its end. Never set for a terminal, whose input is keystrokes and not a file
+  // that could be truncated.
   let hasPartialInput = false
   /**
    * If the caller disconnects, the input stays open until the task has ended, so that the task cannot mistake truncated input for
@@ -24,8 +28,10 @@ export async function attachToTask(runner: TaskRunner, { signal, input, onOutput
     if (signal.aborted) await unit.wait()
     hasPartialInput = false
   }
+  // The task waits for this call before it starts. `relayed` resolves once all its output has been passed to `onOutput`.
   const { unit, relayed } = runner.attach({ input: input && fullInput(), onOutput })
-  // If this fails, the runner tries again when the job is removed.
+  // On a disconnect, stop the task. With partial input it gets no grace period in which to act on that input. If the stop fails,
+  // the runner tries again when the task is removed.
   whenAborted(signal, () => void invokeCallback('unit.stop', () => unit.stop(hasPartialInput ? 0 : stopGraceMs)).catch(() => {}))
   await relayed
   return (await unit.wait()).code

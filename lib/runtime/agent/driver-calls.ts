@@ -28,6 +28,7 @@ export async function callDriver<T>(
   call: () => Promise<T>,
   { clock, logger, signal }: DriverCaller,
 ): Promise<T> {
+  // Such a driver applies its own timeouts, and reports slow calls itself.
   if (driver.isSelfSupervised) return await call()
   const name = `driver ${driver.name}: ${method}`
   // When the peer stops, give the call `stopWaitMs` to finish before it is abandoned and the driver is closed.
@@ -50,7 +51,10 @@ export async function callDriver<T>(
   }
 }
 
-/** Checks the result of `recover` or `kept`. */
+/**
+ * Checks that a driver has returned a Map by task id from `recover` (the tasks that still run) or `kept` (the logs of ended
+ * tasks).
+ */
 export function requireMapByTask<T>(
   method: 'recover' | 'kept',
   result: ReadonlyMap<string, T> | undefined,

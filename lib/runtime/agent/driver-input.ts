@@ -7,6 +7,10 @@ import { filledSpec } from './templates.js'
 /** `workingDir` is where the task's own files are unpacked. */
 export type TaskPayloads = Pick<Assigned, 'secrets' | 'configs'> & { readonly workingDir?: string | undefined }
 
+/**
+ * Builds the argument of a driver's `prepare`. `isHeld` marks a task that is prepared early and must not start yet. `genericIds`
+ * are its GPUs or other counted resources. `hasSlotVolumes` means that its replica (slot) has volumes of its own.
+ */
 export function assignedOf(
   task: AssignedTask,
   node: string,

@@ -1,7 +1,10 @@
 /**
- * Runs one task's health check or readiness check on its node, one probe at a time; `health-rules` interprets the results. A
- * probe is inconclusive, and does not count as a failure, if it cannot reach the task or the task is paused. A unit is the
- * driver's handle for the task.
+ * Runs one task's health check or readiness check on its node, one probe at a time. A task is unhealthy after `retries` failures
+ * in a row, or if no probe passes in the time allowed for its start. An unready task only gets no traffic. A unit is the driver's
+ * handle for the task.
+ *
+ * A probe's result (`fault`) is undefined if it passed, a string with the reason if it failed, and an object if it was
+ * inconclusive. An inconclusive probe could not reach the task or found it paused, and does not count as a failure.
  */
 
 import { anySignal } from '../../base/async/any-signal.js'
@@ -20,8 +23,12 @@ export interface HealthWatch extends ProbeTarget {
   readonly unit: Unit
   readonly check: HealthCheck
   readonly clock: Clock
+  /** Collects the checks whose probes cannot reach their tasks, for the node's status. Setting undefined clears a check's entry. */
   readonly probeErrors?: ProbeErrors | undefined
-  /** Called after each probe, with the reason if it failed. */
+  /**
+   * A health check calls it after each conclusive probe, with the reason if that failed. A readiness check calls it only on a
+   * change, with the reason why the task is not ready, or undefined once it is.
+   */
   readonly onProbe: (fault: string | undefined) => void
   /** Called after every probe, with the reason if it was inconclusive. */
   readonly onReach?: ((kind: 'health' | 'ready', sentMs: number, reason: string | undefined) => void) | undefined
@@ -34,8 +41,8 @@ export type HealthResult =
   | { readonly state: 'ended'; readonly end: UnitEnd }
 
 /**
- * Probes until the task is unhealthy or has ended. A watch that begins at `starting` also ends at the first probe that passes.
- * With `reportOnly`, only such a watch ends as unhealthy.
+ * Probes until the task is unhealthy or has ended. A watch that begins at `starting` also ends at the first probe that passes. If
+ * the check is `reportOnly`, a watch that begins at `healthy` keeps probing an unhealthy task.
  * @throws {SkeinError} ERR_SKEIN_ABORTED
  */
 export async function watchHealth(watch: HealthWatch, from: 'starting' | 'healthy', signal: AbortSignal): Promise<HealthResult> {
@@ -89,6 +96,7 @@ export async function watchReadiness(watch: HealthWatch, reason: string | undefi
   try {
     for (let was: Readiness = { reason, failures: 0 }; ; ) {
       const fault = await probeTask(ready, timeoutMs, signal)
+      // An inconclusive probe does not change readiness. It only supplies the reason while none is known ('').
       const next: Readiness =
         typeof fault === 'object' ? { ...was, ...(was.reason === '' && fault) } : readinessAfter(was, fault, retries)
       if (next.reason !== was.reason && !signal.aborted) onProbe(next.reason)
@@ -113,6 +121,8 @@ async function probeTask(watch: HealthWatch, timeoutMs: number, signal: AbortSig
 
 async function resultOf(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined | Inconclusive> {
   const probedAtMs = watch.clock.now()
+  // The probe calls `onDelay` with whatever keeps it from the task, such as a slow engine, and with undefined once it gets
+  // through. A failure with a blocker still set is not the task's fault.
   let blocker: string | undefined
   const fault = await probeWithin({ ...watch, onDelay: (reason) => (blocker = reason) }, timeoutMs, signal)
   if (fault !== undefined && wasPaused(watch, watch.clock.now() - probedAtMs)) return { reason: 'it is paused' }

@@ -76,6 +76,7 @@ async function probeCommand(
   return `the ${kind} command exited with code ${code}${text === '' ? '' : ` (${text})`}`
 }
 
+/** Where the node reaches the task's port. `input` is a port's number or name, or undefined for the first TCP port. */
 export function addressOf(input: number | string | undefined, { unit, spec }: ProbeTarget): Address {
   const listed = spec.ports?.find(({ name, protocol }) => protocol === 'tcp' && (input === undefined || name === input))
   const port = typeof input === 'number' ? input : listed?.target

@@ -43,7 +43,7 @@ export function probeDelayMs({ state }: TaskHealth, ageMs: number, { intervalMs,
 }
 
 export interface Readiness {
-  /** Why the task gets no traffic. Undefined while it is ready. */
+  /** Why the task gets no traffic. Undefined while it is ready, and '' before the first probe has given a reason. */
   readonly reason: string | undefined
   /** Failed probes in a row. */
   readonly failures: number

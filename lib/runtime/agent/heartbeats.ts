@@ -59,8 +59,10 @@ export async function sendHeartbeats(
     )
     if (isOver || signal.aborted) return
     cancel()
+    // `ledAgoMs` is the time since a majority last confirmed the sender's leadership. Without it, the reply proves no contact.
     if (response.ledAgoMs !== undefined) worker.confirmContact(sent, response.ledAgoMs)
     isObservationRequested = response.observe !== undefined
+    // `replied` pings the drivers, so that the next heartbeat can say whether they still watch their tasks.
     if (response.observe !== undefined) worker.observer.replied(response.observe)
     cancel = sendAfter(response.heartbeatMs)
   }

@@ -14,6 +14,7 @@ export function writtenData(task: AssignedTask, node: string): readonly string[]
   if (task.spec.mounts === undefined) return []
   return (filledSpec(task, node).mounts ?? []).flatMap((mount) => {
     if (mount.type === 'tmpfs' || mount.source === undefined || mount.readOnly === true || mount.shared === true) return []
+    // A `files` mount is a writable copy of uploaded files, which is kept in a volume.
     if (mount.type === 'files') return filesVolumeOf(task.spec, copyPathOf(mount.copy ?? ''))
     return mount.type === 'bind' ? posix.resolve('/', mount.source) : mount.source
   })

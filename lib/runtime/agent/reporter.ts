@@ -45,6 +45,8 @@ export class StatusReporter {
   /** Queues a report. Returns false and drops the report if it brings neither a later state nor a change of health. */
   update(report: TaskReport): boolean {
     const last = this.#latest.get(report.id)
+    // A manager that was restored from a snapshot may reuse an id. `isOtherTask` tells the two tasks apart by their creation
+    // times.
     const isFirst = last === undefined || isOtherTask(last, report)
     if (!isFirst && !canAdvance(last.state, report.state) && !changesHealth(last, report)) return false
     this.#latest.set(report.id, report)

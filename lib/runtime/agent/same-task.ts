@@ -8,15 +8,18 @@ import { comparisonOf } from '../../model/spec/spec-change.js'
 import { isTerminal, type TaskState } from '../../model/tasks/task.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 
+/** Compares two task specs by the fields whose change makes a deploy replace the task. */
 const isSameProgram = comparisonOf({ level: 1, change: 'replace', fields: resolvedTaskFields }, ['replace'])
 
 export function isAsAssigned(present: AssignedTask, assigned: AssignedTask): boolean {
+  // The parts of the spec that the leader has filled in from labels: `env.NAME`, `mounts` or `hostname`.
   const { labelled = [] } = assigned
   return isSameProgram(comparablePart(present, labelled), comparablePart(assigned, labelled))
 }
 
 /** Whether a task can serve as the one that a restored manager has created under its id. */
 export function canContinue(present: AssignedTask, state: TaskState, isStopping: boolean, assigned: AssignedTask): boolean {
+  // For a run of a scheduled job, the time at which it was due.
   const time = present.spec.env.SKEIN_SCHEDULED_FOR
   if (time !== assigned.spec.env.SKEIN_SCHEDULED_FOR || !isAsAssigned(present, assigned)) return false
   // Only a scheduled time proves that the completed work is the work that is asked for now.

@@ -69,6 +69,7 @@ export class TaskChecks {
     const onProbe = (detail: string | undefined): void =>
       this.recordProbe(detail === undefined ? undefined : { code: 'health-check-failing', detail })
     const result = await watchHealth({ ...this.#probeOptions(unit), check, onHeldUp, onProbe }, from, signal)
+    // A `reportOnly` check shows its failures, but never ends the task.
     if (result.state === 'unhealthy' && check.reportOnly) return undefined
     if (result.state === 'unhealthy') this.failure = result.reason
     return result
@@ -97,6 +98,10 @@ export class TaskChecks {
     this.#report('healthy-again')
   }
 
+  /**
+   * Probes readiness until the signal aborts. `reason` says why the task is not ready at first: '' if that is not known yet, and
+   * undefined if it is ready.
+   */
   #probeReadiness(unit: Unit, reason: string | undefined, signal: AbortSignal, onReady?: () => void): Promise<never> {
     const { id, spec } = this.#runner.task
     const onProbe = (failure: string | undefined): void => {

@@ -110,6 +110,7 @@ export class TaskFolders {
       await file[Symbol.asyncDispose]()
     }
     if (dir !== undefined) this.#sync(at)
+    // Tell the leader about files that a process wrote into the previous version's folder, because the new folder lacks them.
     const earlier = [...this.#ready].findLast((other) => other.startsWith(`${task.service}.`))
     this.#ready.add(name)
     const written = earlier === undefined ? [] : await this.#writtenIn(earlier)

@@ -98,6 +98,10 @@ const sharedSignalCodes: ReadonlySet<number> = new Set(
   [signals.SIGTERM, signals.SIGHUP, signals.SIGINT].map((number) => 128 + number),
 )
 
+/**
+ * The outcome of a stop. `gone`: the unit has ended. `never-began`: there was no unit. `stuck`: the agent has given up on
+ * stopping it. `left`: the unit is left as it is for the next agent.
+ */
 type Stopped =
   | { readonly type: 'gone'; readonly end: TaskEnd }
   | { readonly type: 'never-began' }
@@ -124,7 +128,9 @@ export class TaskRunner {
   #drained: Promise<void> | undefined
   /** The loop must end, and leave the unit as it is. */
   #isLeaving = false
+  /** Set if the task must stop because the agent shuts down. */
   #halted: HaltReason | undefined
+  /** Set if the task must stop because it may not run without contact with the leader (self-fencing). */
   #fenced: HaltReason | undefined
   readonly #checks: TaskChecks
   #ended: Promise<void> | undefined
@@ -310,7 +316,7 @@ export class TaskRunner {
     try {
       const { task, node } = this.#options
       const driver = this.#options.driver(task.spec.driver)
-      // Below level 5 the leader places tasks without knowing the declaration.
+      // Check that the driver can do what the task needs. Below feature level 5, the leader places tasks without knowing that.
       const unmet = driver.abilities && unmetNeed(task.spec, abilitiesOf(driver.name, { [driver.name]: driver.abilities }))
       if (unmet !== undefined) return refused(unmet)
       const genericIds = task.spec.reserve.generic && (await this.#options.generic.claim(task, signal))

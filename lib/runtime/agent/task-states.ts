@@ -8,12 +8,6 @@ import { assert, unreachable } from '../../base/assert.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import { canAdvance, type DesiredState, isTerminal, type TaskState, taskStateRank } from '../../model/tasks/task.js'
 
-/**
- * The states of one task. `nextTaskAction` maps the observed and desired states to an action. `stateAfterStep` maps the action's outcome to
- * the next observed state. The agent owns every transition from `accepted` on, and states only advance.
- * Source: Docker Swarm's agent (swarmkit `exec.Do`).
- */
-
 /** What to do next. */
 export type TaskAction =
   /** Record this state. Reaching it needs no other work. */
@@ -112,6 +106,7 @@ export function endsFromOutside({ reason }: TaskEnd): boolean {
 }
 
 function observation(observed: TaskState, outcome: TaskStepResult): ObservedTaskState {
+  // A task that was evicted, which means removed from outside, ends as `shutdown` and not as `failed`.
   if ((outcome.type === 'ended' || outcome.type === 'refused') && outcome.reason?.code === 'evicted')
     return observation(observed, { ...outcome, type: 'stopped' })
   switch (outcome.type) {

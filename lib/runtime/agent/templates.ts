@@ -4,7 +4,10 @@ import { genericVariables } from '../../model/nodes/generic.js'
 import { fillTask, fillTemplates, type TemplateValues } from '../../model/tasks/task-templates.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 
-/** The task's spec, with templates such as `{{.Task.Slot}}` expanded. */
+/**
+ * The task's spec, with templates such as `{{.Task.Slot}}` expanded. Its environment also gets the spec's `payload`, and the ids
+ * of the generic resources, such as GPUs, that the task has reserved.
+ */
 export function filledSpec(task: AssignedTask, node: string): AssignedTask['spec'] {
   const { id, service, serviceName, slot, spec, genericIds } = task
   const values: TemplateValues = {

@@ -58,6 +58,7 @@ export class UnitLifecycle {
     const cancelLimit = clock.after(driverCallMs, () =>
       own.abort(new Error(`unit.start did not finish within ${driverCallMs / 1_000} s`)),
     )
+    // A driver that explains its delay through `onDelay` lifts the time limit, and causes no warning.
     let isExplained = false
     const started = invokeCallback('unit.start', () =>
       this.unit.start(own.signal, (reason) => {

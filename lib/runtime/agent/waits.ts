@@ -3,7 +3,10 @@ import { deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { noResponseError, stallTolerantTimeout } from '../../overlay/transport/lateness.js'
 
-/** @throws {SkeinError} ERR_SKEIN_ABORTED */
+/**
+ * Sleeps for `delayMs`, and rejects if the signal aborts first.
+ * @throws {SkeinError} ERR_SKEIN_ABORTED
+ */
 export async function pauseOrThrow(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
   const over = deferred()
   const cancel = clock.after(delayMs, () => over.resolve())
@@ -15,7 +18,7 @@ export async function pauseOrThrow(clock: Clock, delayMs: number, signal: AbortS
 }
 
 /**
- * Waits for a response; a stall of our own process is not held against the other end.
+ * Waits for `work` with a timeout. A stall of this process is not held against the other end. `what` names the call in errors.
  * @throws {SkeinError} ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED, or what `work` rejects with
  */
 export async function responseWithin<T>(

@@ -51,6 +51,7 @@ export interface WorkerOptions {
   readonly db: TaskRows
   readonly disk?: Pick<DiskWatch, 'isStalled'> | undefined
   readonly reporter: StatusReporter
+  /** Is notified of every change to a task on this node. */
   readonly witness?: TaskStateListener | undefined
   readonly traffic?: TaskTraffic | undefined
   readonly routes?: TaskRoutes | undefined
@@ -76,6 +77,7 @@ const removalMaxMs = 10_000
  * self-fencing tasks (see `Fence`).
  */
 export class AgentWorker {
+  /** Tracks the periods in which this node cannot tell whether a task works. Heartbeats report them to the leader. */
   readonly observer: ObservationTracker
   readonly writes: TaskWrites
   readonly #options: WorkerOptions
@@ -150,7 +152,10 @@ export class AgentWorker {
     for (const { unit } of this.#runners.values()) unit?.setDiskStalled?.(isStalled)
   }
 
-  /** Records contact with the leader. See `Fence.confirmContact`. */
+  /**
+   * Postpones the stop of self-fencing tasks: the request sent at `sent` was answered by a manager that had been confirmed as
+   * leader `ledAgoMs` earlier.
+   */
   confirmContact(sent: Moment, ledAgoMs: number): void {
     this.#fence.confirmContact(sent, ledAgoMs)
   }
@@ -231,6 +236,8 @@ export class AgentWorker {
       const runner = this.#runners.get(task.id)
       if (runner === undefined || this.#removing.has(task.id)) continue
       const { state } = runner.report
+      // `isOtherTask` means the same id with another creation time. The present task may stand in for such a task if it does the
+      // same work. Otherwise specs are compared only if the leader asks for it (`checksSpecs`).
       const differs = isOtherTask(runner.task, task)
         ? !canContinue(runner.task, state, runner.isStopping, task)
         : checksSpecs && !isTerminal(state) && !isStopWanted(task.desired) && !isAsAssigned(runner.task, task)
@@ -367,16 +374,19 @@ export class AgentWorker {
     this.#options.witness?.saw({ ...task, desired: 'shutdown' }, report)
   }
 
+  /** Gives each driver its services' `minRunning`, for a system such as Kubernetes that evicts tasks by itself. */
   #applyBudgets({ type, budgets = type === 'complete' ? [] : undefined }: Assignments): void {
     if (budgets === undefined) return
     for (const each of this.#options.drivers.all())
       each.setBudgets?.(new Map(budgets.filter(({ driver }) => driver === each.name).map((own) => [own.service, own.minRunning])))
   }
 
+  /** Tells the drivers which containers to keep for reuse after their tasks end. */
   #applyRetention({ type, retention = type === 'complete' ? { set: [], drop: [] } : undefined }: Assignments): void {
     if (retention !== undefined) for (const driver of this.#options.drivers.all()) driver.retain?.(retention, type)
   }
 
+  /** Deletes the archived logs of removed namespaces. */
   #purgeLogs({ namespaces, dropNamespaces }: Assignments): void {
     const [archive, present] = [this.#options.logs?.archive, namespaces && new Set(namespaces)]
     if (present !== undefined) void archive?.purge((id) => !present.has(id))
@@ -508,6 +518,7 @@ export class AgentWorker {
     this.#reserved.tasks += by
   }
 
+  /** A promise for the end of each stopping task that this one replaces and that writes the same data. */
   #predecessorsOf(task: AssignedTask): readonly Promise<void>[] {
     const { node } = this.#options
     if (writtenData(task, node).length === 0) return []
@@ -581,6 +592,7 @@ export class AgentWorker {
   }
 }
 
+/** Tells the unit whether its task is running and healthy, and so counts towards the service's `minRunning`. */
 function recordServing({ unit, report, isStopping }: TaskRunner): void {
   unit?.setServing?.(report.state === 'running' && !isStopping && !isFailing(report))
 }

@@ -97,6 +97,7 @@ export class Balancer {
   /** Whether the task may get new work, also on a connection that is already open. */
   isOffered(task: string): boolean {
     const entry = this.#catalog.task(task)
+    // A task that fails its probes stays in `ready` only while all of its service's ready tasks fail.
     if (entry?.isFailing && !this.#catalog.ready(entry.service).includes(entry)) return false
     return entry?.state === 'ready' && !this.#withdrawn.has(task)
   }

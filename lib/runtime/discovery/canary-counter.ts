@@ -9,8 +9,10 @@ type Counts = Pick<CanaryReport, 'period'> & Record<'canary' | 'old', Count>
 const shortTimeoutMs = 900
 
 /**
- * Counts one proxy's requests and errors separately for the canary and the old version of a service, so that the leader can
- * evaluate the canary. The totals are cumulative within the canary's `period`, so a new leader can read them too.
+ * Counts one proxy's requests and errors separately for the canary (the tasks of a new version on trial) and the old version of a
+ * service, so that the leader can evaluate the canary. The catalog is this node's copy of the leader's list of services and
+ * tasks. Its `period` identifies one evaluation, and changes for example with a new deploy. The totals are cumulative within a
+ * period, so a new leader can read them too.
  */
 export class CanaryCounter {
   readonly #catalog: Catalog
@@ -67,6 +69,7 @@ export class CanaryCounter {
   #countOf(task: string): Count | undefined {
     const entry = this.#catalog.task(task)
     const period = entry && this.#catalog.service(entry.service)?.canary?.period
+    // A task of a canary that has failed or been superseded (`abandoned`) counts for neither version.
     if (entry === undefined || period === undefined || entry.canary === 'abandoned') return undefined
     const counts = this.#counts.get(entry.service) ?? {
       period,

@@ -38,6 +38,7 @@ export function endpointsOf(
     if (task === undefined || !matchesFilter(filter, task.service, row)) continue
     const key = endpointKey(row.owner, row.task)
     const published = catalog?.service(task.service)?.ports.filter((port) => port.published !== undefined) ?? []
+    // A withheld task is a canary whose share of the traffic is 0. It is listed, but not eligible for connections.
     const endpoint = catalog?.task(row.task)?.isWithheld
       ? ({ ...merged(found.get(key), row, task, false), withheld: true } as const)
       : merged(found.get(key), row, task, isUsable(row))

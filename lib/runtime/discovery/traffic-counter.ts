@@ -6,6 +6,7 @@ interface Counts {
   errors: number
   served: number
   latencySumMs: number
+  /** A histogram of the latencies. */
   readonly buckets: Uint32Array
 }
 
@@ -72,6 +73,7 @@ export class TrafficCounter {
     const seconds = Math.max(1, nowMs - this.#before.sinceMs) / 1_000
     const report = new Map<string, TrafficSample>()
     for (const [id, { requests, errors, served, latencySumMs, buckets }] of [...this.#before.counts, ...this.#counts]) {
+      // The histogram is sent as a flat list of pairs: the index of a bucket, and its count.
       const latencies = [...buckets].flatMap((count, bucket) => (count > 0 ? [bucket, count] : []))
       const rates = {
         requestsPerSecond: requests / seconds,

@@ -14,6 +14,8 @@ export function declarationsOf(drivers: readonly RuntimeDriver[]): Declarations 
       const { name, abilities } = driver
       if (abilities === undefined) return []
       const abilityNames = abilityNamesOf(abilitiesOf(name, { [name]: driver === storing ? [...abilities, 'store'] : abilities }))
+      // What the leader takes this driver to do without a declaration. That is exact for a built-in name. For any other it is a
+      // guess (`isAssumed`), so the driver is always listed.
       const known = abilitiesOf(name)
       return !known.isAssumed && abilityNamesOf(known).join() === abilityNames.join() ? [] : [[name, abilityNames]]
     }),

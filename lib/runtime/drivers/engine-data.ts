@@ -27,15 +27,18 @@ export interface DataPlace {
   readonly overwrites?: boolean | undefined
 }
 
-/** An image's own VOLUME that a slot sees inside a location. Its data is read and written as a part of that location. */
+/**
+ * The volume for an image's VOLUME path that is mounted inside another volume or path, in the container of one slot (replica).
+ * Its data is read and written as a part of that outer location.
+ */
 export interface InnerVolume extends Scoped {
   /** `SERVICE.SLOT` */
   readonly slot: string
-  /** In the container. */
+  /** The mount point in the container. */
   readonly path: string
   /** The slot's retired volumes, which its next task does not get. */
   readonly retired?: readonly string[]
-  /** Relative to the location. */
+  /** The mount point, relative to the outer location. */
   readonly below: string
 }
 

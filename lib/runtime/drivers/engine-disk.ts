@@ -23,9 +23,10 @@ export interface DiskReport {
 /** The engine calls that measure volumes and label snapshots. Each member is a pair of parameters and result. */
 export interface DiskCalls {
   /**
-   * The latest sizes of these volumes and paths, and of all volumes of these clusters, of which the present one is the first.
-   * The node decides when it measures again.
-   * With `isAwaited`, tasks wait for a smaller size, so data is also measured after each end of a writer.
+   * The latest sizes of the volumes and paths in `sources`, and of all volumes of `clusters`, whose first id is the present
+   * cluster's. The node decides when it measures again.
+   * `isAwaited` means that tasks are waiting for a size to fall, so data is also measured whenever a container that writes it
+   * exits.
    */
   measureData: [
     { readonly sources: readonly string[]; readonly clusters: readonly string[]; readonly isAwaited: boolean },

@@ -43,7 +43,8 @@ export interface SlotCalls {
    */
   findSlotVolumes: [{ readonly slot?: string }, readonly FoundVolume[] | null]
   /**
-   * One result for each name. With `routine`, a node for which an inspection is costly may repeat an earlier response. Only `full` measures.
+   * Inspects volumes, with one result for each name. With `routine`, a node for which an inspection is costly may repeat an
+   * earlier response. `fresh` always inspects again, and `full` also measures sizes.
    */
   lookAtVolumes: [{ readonly names: readonly string[]; readonly depth: 'routine' | 'fresh' | 'full' }, readonly VolumeLook[]]
   /** Names the volumes of stopped services, which the engine must not count as unused. It replaces the last list. */

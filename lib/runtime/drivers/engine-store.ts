@@ -59,7 +59,7 @@ export interface DataInspection {
   readonly writingServices?: readonly string[]
 }
 
-/** A volume that holds an image's own VOLUME for one slot. A global service has slot 0. */
+/** A volume that holds an image's own VOLUME for one slot (a replica, such as `web.2`). A global service has slot 0. */
 export interface SlotVolume {
   /** The volume's name in the engine. */
   readonly name: string
@@ -141,7 +141,7 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
    * can join.
    */
   surveyHost: [Record<never, never>, { readonly machines: readonly string[]; readonly networks: readonly string[] }]
-  /** Describes the host for routed networks. Only the Docker driver answers it. */
+  /** Describes the host for routed networks, whose container addresses work across nodes. Only the Docker driver answers it. */
   surveyNetworks: [
     Record<never, never>,
     {

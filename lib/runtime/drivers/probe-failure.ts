@@ -17,6 +17,7 @@ export function classifyExecError(cause: unknown, address: string, { isProbe, si
   if (!isProbe || signal.aborted) return cause
   if (!unstartable.test(messageOf(cause)))
     return new SkeinError('ERR_SKEIN_UNREACHABLE', messageOf(cause), { address }, { cause })
+  /** The command has reached the container, so withdraw any report that the runtime is delaying the probe. */
   onDelay?.(undefined)
   return cause
 }

@@ -38,6 +38,7 @@ export async function* adaptLayout<Item extends { readonly entry: Entry }>(
   for (const each of buffered) yield* moved(each, '0', to)
 }
 
+/** Whether the entry shows that the archive is an export of sent files. skein writes its state files with mode 0600 and time 0. */
 function isOfSentFiles({ path, mode, modifiedUs }: Entry): boolean {
   return isAtOrBelow(path, content) || (stateFiles.includes(path) && mode === 0o600 && modifiedUs === 0)
 }

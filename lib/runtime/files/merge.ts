@@ -95,6 +95,7 @@ function mergeOf(input: MergeInput): MergePlan {
     const hasParent = directories.has(parentOf(path))
     const database = databaseOf(path)
     const isEmptied = found?.type === 'directory' && wanted?.type !== 'directory'
+    // The path stays as it is if a task has changed it, or if removing this directory could delete a task's files.
     const isData = !isSame(found, wanted) && (isChanged(path) || (isEmptied && (!isComplete || holdingData.has(path))))
     if (database !== undefined || isData || !hasParent) {
       const isDropped = wanted === undefined && !hasParent

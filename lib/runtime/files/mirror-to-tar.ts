@@ -78,6 +78,8 @@ async function* partsOf(
 }
 
 function headOf(entry: Entry, extents: readonly FileExtent[] | undefined, comment: string | undefined): Buffer {
+  // An entry's path begins with the index of its volume, which becomes `.` in the archive. `extents` are the `[offset, length]`
+  // ranges in which a sparse file has data.
   const { type, modifiedUs, sizeBytes } = entry
   const isTop = !entry.path.includes('/')
   // An archive cannot have a file as its top, so a single file gets the name that it has in an export of uploaded files.

@@ -41,6 +41,7 @@ export async function* readTar(chunks: AsyncIterable<Uint8Array> | Iterable<Uint
     for (let block = await source.readExactly(blockBytes); block.some(Boolean); block = await source.readExactly(blockBytes)) {
       checkSum(block)
       const flag = block.toString('latin1', 156, 157)
+      // `x` and `g` are pax headers, for the next entry and for all. `L` and `K` hold GNU's long path and long link target.
       const isExtension = 'xgLK'.includes(flag)
       const entry = entryOf(block, flag, isExtension ? new Map() : extended)
       const oldMap = flag === 'S' ? await oldMapOf(block, source) : undefined

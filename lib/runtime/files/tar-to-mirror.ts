@@ -26,6 +26,10 @@ const pathBytesMax = 4_000
 
 interface ImportRules {
   readonly allowsOutsideLinks: boolean
+  /**
+   * Describes the volume. With `isSent`, it holds files that a deploy uploaded, and tasks mount only one folder of it. `top` has
+   * the owner and mode of the existing data, and whether it is empty.
+   */
   readonly destination?: ImportDestination
   readonly onWarning?: ((text: string) => void) | undefined
 }
@@ -57,6 +61,7 @@ export async function* changesOfTar(
   let [totalBytes, hasFiles, attributed] = [0, false, 0]
   for await (const { entry, read } of adaptLayout(itemsOf(archive), destination)) {
     const { path, type, link } = entry
+    // An entry with a `mask` has an ACL or extended attributes, which are not imported. The warning names the first few.
     if (read.mask !== undefined && attributed++ < namedMax) withAttributes.push(path)
     hasFiles ||= isAtOrBelow(path, seenPath) && (path !== seenPath || type === 'file')
     yield* parents(parentOf(path), entry)
@@ -85,6 +90,7 @@ export async function* changesOfTar(
   }
   const warning = attributesWarning(withAttributes, attributed)
   if (warning !== undefined) onWarning?.(warning)
+  // The key identifies the listing that these changes are based on. The receiver rejects them if another import has begun since.
   yield { type: 'key', key: remote.key }
   yield* remote.end(totalBytes)
 }
@@ -138,6 +144,7 @@ function leadsOutside(path: string, links: ReadonlyMap<string, string>, top: str
   return false
 }
 
+/** Cuts a file into `[offset, bytes]` blocks of `mirrorBlockBytes`, with zeros for the holes of a sparse file. */
 async function* blocksOf({ content, sparse }: ReadEntry, sizeBytes: number): AsyncGenerator<readonly [number, Buffer]> {
   const extents = (sparse?.extents ?? [[0, sizeBytes]]).values()
   let [blockAt, at, left] = [0, 0, 0]

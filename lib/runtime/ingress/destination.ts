@@ -18,7 +18,7 @@ export interface ServiceDestination extends BalancerRequest {
   chosenPort?(): PortRef
   /** Default 'tcp'. */
   readonly carries?: TrafficKind
-  /** Prefer tasks on the dialling node, by setting it as the balancer's `near`. */
+  /** Prefer the tasks on the node that opens the connection. */
   readonly prefersLocal?: boolean
   /** Connect to this task only, by id. */
   readonly task?: string | undefined

@@ -27,9 +27,9 @@ export function lineOf(message: GatewayRequest | GatewayReply): string {
 }
 
 /**
- * Leaves the socket paused after the line.
- * @param wakeMs Further time, in which the proxy may wait for a sleeping service.
- * @throws {Error} if the line is late, too long or no JSON
+ * Reads and parses one line of JSON, and leaves the socket paused after it.
+ * @param wakeMs Further time, in which the proxy may wait for a service that is scaled to zero.
+ * @throws {Error} if the line is late, too long or not JSON
  */
 export async function readLine(socket: Socket, wakeMs = 0): Promise<unknown> {
   let bytes = Buffer.alloc(0)

@@ -58,6 +58,7 @@ export class HandleCarrier {
 
   /** The socket emits `connect` or `error`. */
   static connect(path: string): HandleCarrier {
+    // Node does not export its `Pipe` class, so a throwaway socket supplies the constructor.
     const model = new Socket().on('error', () => undefined).connect({ path: '/' })
     const carrier = new HandleCarrier(pipeLike(model))
     model.destroy()

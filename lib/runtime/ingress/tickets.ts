@@ -63,6 +63,7 @@ export class TunnelTickets {
     const isPlain = readRequest(request, 'request').trustedNetwork && trustedNetwork
     const ticket = { id: randomBytes(idBytes), ...(!isPlain && { key: randomBytes(32) }) }
     this.#issued.set(node, { ...ticket, untilMs: clock.now() + validMs })
+    // While tickets are outstanding, the peer's listener shows `#redeem` the first bytes of each new connection.
     pool.divert((first, socket) => this.#redeem(first, socket))
     return ticket
   }
@@ -72,6 +73,7 @@ export class TunnelTickets {
     if (this.#issued.size === 0) this.#deps.pool.divert(undefined)
   }
 
+  /** If `first` is the id of a valid ticket, uses the ticket up, hands the socket to the proxy and returns true. */
   #redeem(first: Buffer, socket: Socket): boolean {
     for (const [node, { untilMs, ...ticket }] of this.#issued) {
       if (untilMs < this.#deps.clock.now()) this.revoke(node)

@@ -38,6 +38,10 @@ export function publicKeyOf(privateKey: Uint8Array): string {
 export class WireGuardDevice {
   readonly #deps: RoutedDeps
   readonly #name: string
+  /**
+   * A process that outlives the peer, and removes the device after the last container has exited. It stands down if the device's
+   * alias is no longer its `owner`.
+   */
   #cleanup: CleanupProcess | undefined
   /** The script that last installed the firewall rules. */
   #firewall = ''

@@ -19,7 +19,10 @@ export interface DeviceStatus extends Pick<RoutedReport, 'publicKey' | 'port' | 
  */
 export function reportOf(plan: RoutedPlan, status: DeviceStatus, survey: HostNetworkSurvey | undefined): RoutedReport {
   const { publicKey, port, obstacle, unreachable, matchesPlan } = status
+  // `recorded` is this node's last report, as the leader has stored it.
   const { clashes = [], confirmed = 0 } = plan.recorded ?? {}
+  // A new revision means that a block was withdrawn from some node. Confirm it only once the routes match, and no container here
+  // has an address outside this node's blocks.
   const isConfirmed = matchesPlan && survey?.addresses.every((address) => ownsAddress(plan, address))
   return {
     publicKey,

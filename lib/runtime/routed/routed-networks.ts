@@ -80,6 +80,7 @@ export class RoutedNetworks implements ContainerRoutes {
     await this.#writes(async () => undefined)
   }
 
+  /** Applies a plan that was read from disk (`stored`), or has come from the leader (`current`). */
   async #follow(plan: RoutedPlan, source: 'stored' | 'current'): Promise<void> {
     if (source === 'stored') this.#plan = plan
     this.#router ??= new (await import('./router.js')).RouteReconciler(this.#deps)

@@ -31,6 +31,7 @@ const surveyEveryMs = 10_000
 export class RouteReconciler {
   readonly #deps: RoutedDeps
   readonly #device: WireGuardDevice
+  /** Tracks from WireGuard's byte counters which nodes are reachable. A node is silent after `silentMs` without a packet. */
   readonly #tunnels = new WireGuardPeers()
   readonly #endpoints = new EndpointResolver()
   readonly #stopping = new AbortController()
@@ -70,6 +71,7 @@ export class RouteReconciler {
     const sinceMs = this.#deps.clock.now()
     this.#pause.abort()
     const [host] = await Promise.all([this.#deps.survey(signal), this.#afterRound(signal)])
+    // The networks whose subnets overlap an address range that the host already uses.
     const clashes = clashesOf(this.#plan, host)
     for (const { id, name, routed } of networks) {
       const disowned = routed && !ownsAddress(this.#plan, routed.address) && `${routed.address} no longer belongs to this node`
@@ -95,6 +97,7 @@ export class RouteReconciler {
   async #connect(networks: readonly NetworkRef[], sinceMs: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps
     const subnets = networks.flatMap(({ routed }) => (routed ? subnetOf(routed.subnet) : []))
+    // `isReady` means that the node is in contact with the leader. Its `blocks` are its parts of the networks' subnets.
     const isUndecided = (peer: PlannedPeer): boolean =>
       peer.isReady &&
       peer.blocks.some((block) => subnets.some((subnet) => subnetsOverlap(subnetOf(block), subnet))) &&
@@ -179,6 +182,8 @@ export class RouteReconciler {
   async #report(plan: RoutedPlan, obstacle: string): Promise<void> {
     const { clock, survey, privateKey, preferredPort } = this.#deps
     const { signal } = this.#stopping
+    // A new revision means that addresses were withdrawn from some node. To confirm it, this node needs a fresh survey of its
+    // containers' addresses.
     const isUnconfirmed = plan.revision !== plan.recorded?.confirmed
     if (this.#survey?.plan !== plan || isUnconfirmed || clock.now() >= this.#survey.atMs + surveyEveryMs)
       this.#survey = { plan, atMs: clock.now(), host: await survey(signal).catch(() => undefined) }

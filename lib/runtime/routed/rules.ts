@@ -39,7 +39,9 @@ export function joinedNetworks(node: string, plan: RoutedPlan): readonly (Planne
 export function firewallScript(node: string, plan: RoutedPlan, saved: string): string {
   const { device, chain } = hostNamesOf(node)
   const networks = joinedNetworks(node, plan)
-  // The engine masquerades every tracked packet that leaves a bridge. Untracked packets keep their source address.
+  // The engine masquerades every tracked packet that leaves a bridge. Untracked packets keep their source address, so traffic
+  // between nodes is not tracked. Tracking stays on for this node's blocks, for block 0, which has the bridge's gateway, and for
+  // the subnet's upper half, which has the services' virtual addresses.
   const raw = networks.flatMap(({ bridge, subnet, blocks }) => {
     const range = subnetOf(subnet)
     const local = [formatSubnet(blockRange(range, 0)), ...blocks]

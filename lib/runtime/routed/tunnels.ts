@@ -55,7 +55,10 @@ interface Tunnel {
   sampledMs: number
   /** The last packet arrived after this time. */
   heardAfterMs: number
-  /** When a packet was last noticed, or the node was last not ready, and so not expected to send any. */
+  /**
+   * When a packet was last noticed, or the node was last out of contact with the leader (not `isReady`), and so not expected to
+   * send any.
+   */
   silentSinceMs: number
   restartedMs: number
 }
@@ -131,7 +134,10 @@ export class WireGuardPeers {
     return [...head, ...(hasBlocks ? [] : blocks), ...(present.endpoint === undefined ? at(planned) : [])]
   }
 
-  /** True once for each half period of silence, so that a restart can succeed before the tunnel counts as broken. */
+  /**
+   * Returns whether to restart the peer's session now, and records that restart. True once for each half of `silentMs` without a
+   * packet, so that a restart can succeed before the tunnel counts as broken.
+   */
   #takeRestart({ publicKey }: PlannedPeer): boolean {
     const tunnel = this.#tunnels.get(publicKey)
     if (tunnel === undefined || tunnel.sampledMs - Math.max(tunnel.silentSinceMs, tunnel.restartedMs) < silentMs / 2) return false

@@ -47,6 +47,7 @@ export function isRejectionOf(node: string, error: unknown): error is SkeinError
   return isSkeinError(error, 'ERR_SKEIN_REMOVED') && error.detail.node === node
 }
 
+/** True if this peer refused the connection, because the node at the other end was removed from the cluster. */
 function isOwnRejection(node: string | undefined, error: unknown): boolean {
   return node !== undefined && isSkeinError(error, 'ERR_SKEIN_REMOVED') && !isRejectionOf(node, error)
 }

@@ -99,6 +99,7 @@ export class ClientLinks implements ReachableManagers {
     return this.#stopping.signal
   }
 
+  /** Returns the current link, or dials a new one within the deadline. */
   async any(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link> {
     if (this.#current?.isUp === true) return this.#current
     const over = new AbortController()
@@ -242,6 +243,7 @@ export class ClientLinks implements ReachableManagers {
     throw isInconclusive ? (absent ?? last) : last
   }
 
+  /** True for a client with a manager's credential (role `operator`) or an access key (role `key`). */
   get #needsManager(): boolean {
     return ['operator', 'key'].includes(this.#target.credentials.role)
   }
@@ -262,6 +264,7 @@ export class ClientLinks implements ReachableManagers {
     const { role, secret } = token
     credentials.replace({ own: undefined, trust: trustOfToken(token) })
     const keys = await makeKeyPair()
+    // A `bulk` link is an extra connection, which does not replace an existing link to that peer.
     const link = await this.#pool.dial(address, { ...how, purpose: 'bulk' })
     try {
       const { own, trust } = await requestCredential(link, keys, { role, secret }, systemRandom)

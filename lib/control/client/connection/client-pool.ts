@@ -9,7 +9,10 @@ export interface ClientPoolOptions {
   readonly transport?: Transport | undefined
 }
 
-/** A link pool for a client, which is not a node and serves no requests. */
+/**
+ * A pool of links (authenticated connections to peers) for a client. A client is not a node and serves no requests, so it has no
+ * node id, and its handlers do nothing.
+ */
 export function clientPool(credentials: Credentials, { transport, ...options }: ClientPoolOptions): LinkPool {
   const host = { node: '', credentials, admit: () => undefined, handlers: new Map(), onRaftFrame: () => undefined }
   return LinkPool.client(host, { ...options, ...(transport && { transport }) })

@@ -78,6 +78,7 @@ async function retryUntilNameIsFree({ keys, root: _, request, ...options }: Join
       const named = await fetchManagerAddresses(link)
       throw noManager(link, named[cursor++ % named.length])
     }
+    // Proves that this node has the private key. `binding` ties the proof to this connection.
     const proof = provePossession(keys, { purpose: 'join', id: request.id, publicKey, binding: link.binding })
     try {
       return readJoinResponse(await link.call('join.join', { ...request, publicKey, proof }, { deadlineMs: callMs }))
@@ -101,6 +102,7 @@ async function retryUntilNameIsFree({ keys, root: _, request, ...options }: Join
   })
 }
 
+/** True if another node has the requested name. `how` says whether that node seems `alive` or is unresponsive (`silent`). */
 function isNameHeld(error: unknown, how: keyof typeof heldName): error is SkeinError<'ERR_SKEIN_PRECONDITION'> {
   return isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === heldName[how]
 }

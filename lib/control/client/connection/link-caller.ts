@@ -124,6 +124,7 @@ export class LinkCaller implements ControlCaller {
           : error
       }
       if (link !== undefined && isDisconnect(error)) lostAttemptError = error
+      // The leader cannot recognise a repeat of an `isSentOnce` method, so a retry could apply it twice.
       if (lostAttemptError !== undefined && 'isSentOnce' in traitsOf(method))
         throw unknownOutcome(method, head.requestId, lostAttemptError)
       // A manager whose stop waits for a hung disk keeps its links open.
@@ -195,6 +196,7 @@ export class LinkCaller implements ControlCaller {
     signal: AbortSignal | undefined,
     head: StreamHead = {},
   ): AsyncGenerator<MethodResult<M>> {
+    // A cursor tracks the reader's position, so that a broken stream can resume on another manager. Not every method has one.
     const cursor = traitsOf(method).cursor?.(params)
     const isResumable = cursor !== undefined
     for (let attempt = 0; ; attempt++) {
@@ -234,6 +236,7 @@ export class LinkCaller implements ControlCaller {
     signal: AbortSignal | undefined,
     cursor: Pick<StreamCursor<unknown, unknown>, 'isExact'> | undefined,
   ): AsyncGenerator<unknown> {
+    // The reader of an `isReopened` stream opens it again by itself. Any other stream without a cursor must stay on its link.
     if (cursor === undefined && !('isReopened' in traitsOf(method)))
       return yield* link.stream(wireNameOf(method), envelope, { ...(signal && { signal }) })
     const elsewhere = new AbortController()

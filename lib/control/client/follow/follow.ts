@@ -192,6 +192,7 @@ class GoalTracker {
   }
 
   onChange(change: Change): void {
+    // `mark` is the watch's keep-alive. `resync` means that changes were missed.
     if (change.type === 'mark') return
     if (change.type === 'resync' || change.kind === 'node' || this.#id === undefined) this.#pollAtMs = this.#clock.now()
     else if (this.#isOurs(change.type === 'set' ? change.object : change.was)) this.#pollAtMs = this.#clock.now()
@@ -247,6 +248,7 @@ class GoalTracker {
     const { progress } = checked
     if (failure !== undefined) return this.#fail(failure, progress)
     const nowMs = this.#clock.now()
+    // Three things count as progress: more running tasks than ever before, tasks that are still stopping, and an advancing pull.
     if (progress.running > this.#bestRunning || progress.ending !== undefined) this.#advancedMs = nowMs
     const pulls = progress.slots.flatMap((slot) => (hasReason(slot, 'pulling-image') ? [slot.why] : [])).join()
     if (pulls !== this.#pulls && pulls !== '') this.#advancedMs = nowMs
@@ -256,6 +258,7 @@ class GoalTracker {
     if (this.#stableSinceMs !== undefined) {
       const leftMs = trialLeftMs(checked, nowMs - this.#stableSinceMs, leaderMs, polled.monitorMs ?? 0)
       const excusedMs = this.#endMs - nowMs < pollIntervalMs ? reportLagMs : 0
+      // The goal is reached once the trial period has elapsed, and the nodes have confirmed that the tasks ran throughout.
       if (leftMs <= 0 && !awaitsReports(checked, polled.reports ?? instantReports, polled.monitorMs ?? 0, excusedMs)) {
         this.isOver = true
         return { goal: this.#goal, state: 'reached', progress: { ...progress, phase: 'converged' } }
@@ -314,6 +317,7 @@ class GoalTracker {
     const { items, stale, atMs, reports } = await this.#tasksOf(service)
     const policyMs = service.spec.update?.monitorMs
     const shortMs = (this.#timeoutMs ?? progressTimeoutMs) / 3
+    // Cut the default trial period to a third of a short timeout, unless the goal insists on the whole period (`awaitsProof`).
     const isShort = policyMs === undefined && shortMs < trialMs && !goal.awaitsProof
     const ownMs = this.#monitorMs ?? (isShort ? shortMs : undefined)
     this.#hasSeenRollout ||= isUnderWay(service.rollout)
@@ -328,6 +332,7 @@ class GoalTracker {
     const isHeld = awaitsPromotion(service) || items.some((task) => task.observed === 'preparing' && waitsForData(task))
     if (isUnderWay(service.rollout) && !isHeld && service.networkProblem === undefined && !stale)
       this.#advancedMs = this.#rollingAtMs = this.#clock.now()
+    // A running job, a wait for a dependency and a slow first start also postpone the default timeout.
     if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     const periodMs = ownMs ?? this.#fullMonitorMs ?? Math.min(policyMs ?? trialMs, trialMs)
     // Keep the rollout's reason if there is one.
@@ -402,7 +407,8 @@ class GoalTracker {
       ...this.#head(),
       namespace: allNamespaces,
     }))
-    // Derive `away` from the node's state. Older releases do not set it on a drained node's tasks.
+    // Derive `away` (the task's node is down, so the task is not waited for) from the node's state. Older releases do not set it
+    // on a drained node's tasks.
     const tasks = items.map((task) => ({
       ...task,
       name: qualifiedName(task, task.name),

@@ -10,7 +10,11 @@ export type ServiceChangeKind = 'deploy' | 'scale' | 'restart'
 
 export type ServiceGoal = Extract<Goal, { type: 'converged' }>
 
-/** @param service The service as the write returned it. */
+/**
+ * Waits for the written version to converge. A scale during a paused rollout or a canary accepts tasks of any version
+ * (`acceptsPause`). A restart of a scheduled job waits for the run that it starts (`awaitsRun`).
+ * @param service The service as the write returned it.
+ */
 export function goalAfter(kind: ServiceChangeKind, { id, specVersion, rollout, spec }: Service): ServiceGoal {
   return {
     type: 'converged',

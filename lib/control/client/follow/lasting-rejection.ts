@@ -4,7 +4,7 @@ import { hasReason, taskReason } from '../../../model/tasks/task-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 
-/** With one of these obstacles, another node may take the task in a moment. */
+/** An obstacle is the scheduler's reason for ruling out a node. With one of these, another node may take the task in a moment. */
 const transientObstacles: readonly PlacementObstacle[] = [
   'node-unknown',
   'node-degraded',

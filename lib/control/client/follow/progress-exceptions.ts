@@ -18,6 +18,7 @@ export function progressIgnoringUnschedulable(service: Service, tasks: readonly 
   const { rollout, desired, previous } = service
   // The caller has not asked for the slots that autoscaling adds.
   const isAutoscaled = service.spec.autoscale !== undefined
+  // True if the rollout has ended and the change added no replicas. A slot that never had a node was then skipped by the rollout.
   const wasSkipped =
     hasEnded(rollout) && previous !== undefined && (isAutoscaled || (declaredReplicas(previous) ?? desired) >= desired)
   const nodeless = slotsWhere(tasks, (ofSlot) => {
@@ -27,6 +28,7 @@ export function progressIgnoringUnschedulable(service: Service, tasks: readonly 
     if (reason.code === 'waiting-for-node') return false
     if (reason.code === 'unschedulable' && reason.obstacles.includes('node-unknown')) return false
     const placed = ofSlot.findLast(({ node }) => node !== undefined)
+    // A slot that once had a node is ignored only if that node is down (`away`) or gone, or the task was shut down.
     return placed === undefined ? wasSkipped : placed.away || placed.observed === 'shutdown' || placed.observed === 'orphaned'
   })
   return progressWithout(nodeless.size < desired ? nodeless : new Set(), service, tasks)
@@ -37,6 +39,7 @@ export function progressIgnoringUnschedulable(service: Service, tasks: readonly 
  * `isBroken` is true if there is such a slot.
  */
 export function progressInPause(service: Service, tasks: readonly Task[]): ProgressCheck & { readonly isBroken: boolean } {
+  // `first` is the first spec version of the paused rollout.
   const { specVersion: first = 0, failedTask } = service.rollout ?? {}
   const broken = slotsWhere(tasks, (ofSlot) => {
     if (ofSlot.some((task) => task.specVersion < first && task.observed === 'running' && task.desired === 'running')) return false
@@ -44,6 +47,7 @@ export function progressInPause(service: Service, tasks: readonly Task[]): Progr
     const hasFailed = (task: Task): boolean => task.id === failedTask || (task.specVersion >= first && task.observed === 'failed')
     return last !== undefined && last.specVersion >= first && service.rollout?.failed !== 0 && ofSlot.some(hasFailed)
   })
+  // Only tasks marked `current` count as up to date, so mark every task outside the broken slots.
   const accepted = tasks.map((task) => ({ ...task, current: !broken.has(task.slot) }))
   const checked = progressWithout(broken, service, accepted)
   return { ...checked, isBroken: broken.size > 0 }

@@ -1,4 +1,7 @@
-/** Decides when a job or a global service has converged, for a client that is waiting for it. */
+/**
+ * Decides when a job or a global service has converged, for a client that is waiting for it. In the result, `onTrial` lists the
+ * tasks that must still stay up for a while, and `exhausted` is a failed task that will not be restarted.
+ */
 
 import { isUnready } from '../../../model/spec/health.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -12,7 +15,7 @@ export function progressInMode(
   replicated: (service: Service, tasks: readonly Task[]) => ProgressCheck,
 ): ProgressCheck {
   const { job, desired, spec } = service
-  // A paused or down node gets the new version when it returns, so its slot is not waited for.
+  // A paused or down node gets the new version when it returns, so its task (marked `suspended`) is not waited for.
   const awaited = tasks.filter(({ suspended }) => !suspended)
   if (job === undefined) return replicated({ ...service, desired: desired - tasks.filter(runsOnPausedNode).length }, awaited)
   const { progress } = replicated(service, awaited)
@@ -31,6 +34,7 @@ export function progressInMode(
  * dependency, or starting slowly for the first time.
  */
 export function isAtWork({ job, gate, portCheck, specVersion, spec }: Service, tasks: readonly Task[]): boolean {
+  // `gate` is set while a dependency or the pre-deploy task blocks the start. Its other states are `stuck` and `failed`.
   if (gate !== undefined) return gate.state === 'waiting'
   // Unready tasks do not count, because no node stops a task that never becomes ready.
   const own = tasks.filter((task) => task.specVersion === specVersion && !task.away && !isUnready(task))

@@ -29,14 +29,19 @@ export function rolloutInterruptionOf(
 ): RolloutInterruption | undefined {
   if (rollout === undefined) return undefined
   const { phase, rollback, isDismissed } = rollout
+  // The latest version that a user deployed. An automatic rollback has a higher number of its own, which does not count.
   const requested = rollback?.isAutomatic ? rollback.from : rollout.specVersion
   if (awaited !== undefined && requested > awaited) return 'superseded'
   if (phase === 'paused') return phase
+  // A rollback is dismissed once the service has been deployed or scaled again.
   const isRelevant = awaited === undefined ? !isDismissed : awaited < rollout.specVersion
   return phase === 'rolled-back' && rollback?.isAutomatic && isRelevant ? phase : undefined
 }
 
-/** The error that ends the wait for this service, if there is one. While a rollout is under way, its policy handles failures. */
+/**
+ * The error that ends the wait for this service, if there is one. While a rollout is under way, its policy handles failures.
+ * `awaited` is the spec version that the caller wrote, and `exhausted` is a failed task that will not be restarted.
+ */
 export async function failureOf(
   caller: ControlCaller,
   service: Service,
@@ -48,8 +53,10 @@ export async function failureOf(
   if (interruption !== undefined) return await failedRolloutError(caller, service, tasks)
   const unpromoted = promotionError(service)
   if (unpromoted !== undefined) return unpromoted
+  // `gate` is the service's wait for its dependencies and its pre-deploy task.
   if (service.gate?.state === 'failed' && !isUnderWay(service.rollout) && !service.spec.mode?.schedule)
     return await failedPrerequisiteError(caller, service)
+  // `portCheck` is the leader's test that a version behind a route accepts connections.
   if (service.portCheck?.state === 'failed' && !isUnderWay(service.rollout))
     return await portNotListeningError(caller, service, tasks)
   const run = service.job?.state === 'failed' && !service.spec.mode?.schedule ? service.job.runs?.[0] : undefined
@@ -60,7 +67,7 @@ export async function failureOf(
 
 /**
  * A service has not converged while its rollout is under way. Pure.
- * @param monitorMs The caller's own trial period, which then replaces the rollout's last wait.
+ * @param monitorMs How long the caller wants new tasks to stay up. If set, it replaces the rollout's last wait.
  */
 export function progressInRollout(
   { rollout, why }: Service,

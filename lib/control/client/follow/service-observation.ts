@@ -29,6 +29,7 @@ export interface ServiceObservation {
 }
 
 interface Evaluation {
+  /** The progress so far, and whether the tasks match the goal now. */
   readonly checked: ProgressCheck
   readonly failure: SkeinError | undefined
 }
@@ -38,6 +39,7 @@ export async function evaluateService(caller: ControlCaller, reading: ServiceObs
   const tasks = goal.ignoresDraining
     ? reading.tasks.filter(({ desired, observed }) => desired !== 'shutdown' || observed !== 'running')
     : reading.tasks
+  // `acceptsPause`: while the rollout is paused, tasks of any version count. `awaitsRun`: wait for one run of a scheduled job.
   const { specVersion: awaited, acceptsPause, awaitsRun } = goal
   const stopped = stoppedError(service)
   // A job that has done its work needs no task.
@@ -61,8 +63,9 @@ function withNetworkProblem({ networkProblem: reason, desired, job }: Service, c
 }
 
 /**
- * True until the service's port check has passed. The service is read before its tasks and has no `portCheck` until one runs, so
- * a task that started between the two reads must wait too.
+ * True until the leader has found that the new version accepts connections; `portCheck` is set until then. The service is read
+ * before its tasks and has no `portCheck` until one runs, so a task that started between the two reads must wait too. `onTrial`
+ * lists the running tasks.
  */
 function awaitsPort({ portCheck, running, ports, spec }: Service, { onTrial }: ProgressCheck): boolean {
   return portCheck !== undefined || ((spec.routes ?? ports) !== undefined && running === 0 && onTrial.length > 0)
@@ -84,6 +87,7 @@ async function evaluatePause(
   return { checked, failure: hasFailed ? await failureOf(caller, service, tasks, { awaited, exhausted }) : undefined }
 }
 
+/** Evaluates the job's run that has the spec version `awaited`. */
 async function evaluateRun(
   caller: ControlCaller,
   service: Service,
@@ -91,7 +95,7 @@ async function evaluateRun(
   awaited: number,
 ): Promise<Evaluation> {
   const { runs = [], state: current } = service.job ?? {}
-  // The leader records a run a moment after its start, and records none below level 5.
+  // The leader records a run a moment after its start, and records none below feature level 5.
   const run = runs.find(({ specVersion }) => specVersion === awaited)
   const isReplaced = runs.some(({ specVersion }) => specVersion > awaited)
   const state = run !== undefined && run.state !== 'running' ? run.state : isReplaced ? 'stopped' : current

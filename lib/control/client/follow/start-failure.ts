@@ -15,8 +15,10 @@ export function startFailureOf(service: Service, tasks: readonly Task[], leaderM
   const started = new Set(
     wanted.filter(({ observed }) => observed === 'running' || observed === 'complete').map(({ slot }) => slot),
   )
+  // `trialMs` is how long a new task must run to count as started successfully, by default.
   const isRecent = ({ observed, updatedAt }: Task): boolean =>
     observed === 'failed' && leaderMs !== undefined && leaderMs - updatedAt.getTime() < trialMs
+  // Failures in a slot (replica) that has since started are ignored, unless they are recent.
   const failed = lastFailure(
     service,
     wanted.filter((task) => !started.has(task.slot) || isRecent(task)),

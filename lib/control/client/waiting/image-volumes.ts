@@ -14,6 +14,7 @@ export async function warnOfImageVolumes(
   const lines = new Set<string>()
   for await (const { kind, action, name, detail, at } of flow.cluster.events()) {
     if (kind !== 'task' || action !== unboundAction) continue
+    // A task's name is `service.N`. Only events since the service's last update count.
     const service = containers.find(({ spec, updatedAt }) => name.replace(/\.\d+$/, '') === spec.name && at >= updatedAt)
     if (service !== undefined) lines.add(`${service.spec.name}: ${detail}`)
   }

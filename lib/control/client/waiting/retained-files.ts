@@ -1,4 +1,7 @@
-/** Warns of the files that a new version has not replaced, because tasks had changed them. */
+/**
+ * A deploy can upload files for a service's tasks. This warns of files that the new version has not replaced on a node, because
+ * tasks had changed them there.
+ */
 import { digestsOfFiles } from '../../../model/data/blob.js'
 import { filesRetainedAction } from '../../../model/data/files.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -14,6 +17,7 @@ export async function warnOfRetainedFiles(
   const lines = new Set<string>()
   for await (const { kind, action, name, detail, at } of flow.cluster.events()) {
     if (kind !== 'task' || action !== filesRetainedAction) continue
+    // A task's name is `service.N`. Only events since the service's last update count.
     const service = changed.find(({ spec, updatedAt }) => name.replace(/\.\d+$/, '') === spec.name && at >= updatedAt)
     if (service !== undefined) lines.add(`${service.spec.name}: ${detail}`)
   }

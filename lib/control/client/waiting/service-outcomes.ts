@@ -62,7 +62,8 @@ export class ServiceOutcomes {
     goalOf: (service: Service) => ServiceGoal | undefined = (service) => goalAfter('deploy', service),
     follow?: Follow,
   ): Promise<void> {
-    // A short deadline must not end the wait with success while a rollout may still fail.
+    // A short deadline must not end the wait with success while a rollout may still fail. `awaitsProof` makes new tasks run for
+    // their whole monitor period.
     const awaited = this.services.flatMap((service) => {
       const goal = goalOf(service)
       return goal ? { name: service.name, goal: { ...goal, ...(isUnderWay(service.rollout) && { awaitsProof: true }) } } : []

@@ -58,7 +58,10 @@ export async function waitForServices(
   return outcomes.entries()
 }
 
-/** A completed rollout is evaluated as the update that began it was. */
+/**
+ * The state to wait for when the caller did not write the change itself: the outcome of the service's latest rollout. A completed
+ * rollout is evaluated as the update that began it was.
+ */
 function goalOfRollout({ id, specVersion, rollout }: Service): ServiceGoal {
   return { type: 'converged', service: id, ...(rollout?.phase === 'completed' && { specVersion }) }
 }

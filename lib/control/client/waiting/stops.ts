@@ -11,6 +11,7 @@ import { reachAll } from './goals.js'
 export async function stopService(deps: ClientDeps, ref: string, o: WaitingCall | undefined): Promise<Service> {
   const flow = new Workflow(deps, 'services.stop', o, waitingCallOptions.own)
   const service = await deps.call('services.stop', { ref }, o, waitingCallOptions)
+  // `cancelled`: the stop has interrupted the service's migration or pre-deploy task.
   if (service.cancelled) deps.warnings.ofResult(cancellationText(service), 'rollout', o)
   const [outcome] = o?.wait === true ? await awaitStops(flow, [service]) : []
   return outcome?.service ?? service

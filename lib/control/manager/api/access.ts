@@ -1,7 +1,7 @@
 /**
  * The manager's RPC handlers for access keys, which are revocable credentials with one role. The client generates a key's secret,
- * and the cluster stores only its fingerprint. Each key refers to an anchor, which is shared by all keys created under one root
- * CA certificate.
+ * and the cluster stores only its fingerprint. A key verifies the cluster by an anchor: a certificate that signs the cluster's
+ * root CAs, so that the key survives a CA rotation. All keys created under one root share an anchor.
  */
 
 import { SkeinError } from '../../../base/errors.js'
@@ -71,6 +71,7 @@ export function accessHandlers(deps: ControlDeps, { submit, once }: CommandWrite
     },
     'access.revoke': async ({ ref }, context) => {
       let survivors: readonly string[] = []
+      // `once` skips the action if this request id has already been applied.
       await once(context, () => {
         const key = findKey(keysFor(view(), context), ref)
         const { id, name, namespace } = key
@@ -90,6 +91,7 @@ export function accessHandlers(deps: ControlDeps, { submit, once }: CommandWrite
   }
 }
 
+/** The keys that the caller may see. A caller that is confined to a namespace never sees the cluster-wide admin keys. */
 function keysFor(view: StoreView, context: CallContext): KeyRecord[] {
   if (context.isClusterWide) return [...view.accessKeys()]
   const keys = [...view.accessKeysIn(context.namespace)]

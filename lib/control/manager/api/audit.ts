@@ -1,4 +1,7 @@
-/** The RPC methods of the audit trail. */
+/**
+ * The manager's RPC handlers for the audit trail, which records who made which call and whether it was refused. `audit.list`
+ * returns one page of entries with ids above `after`. A tenant is a caller that is confined to one namespace.
+ */
 
 import type { StoredAudit } from '../../../model/tenants/audit.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'

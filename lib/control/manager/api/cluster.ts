@@ -1,4 +1,7 @@
-/** The RPC methods for the cluster itself: status, join tokens and the certificate authority. */
+/**
+ * The RPC handlers for the cluster itself: status, join tokens and the certificate authority. `invite` returns the string with
+ * which a new node joins. `once` skips a write whose request id has already been applied, so a retry does not rotate twice.
+ */
 
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { authorityMethods } from '../../../protocol/contract/authority.js'
@@ -20,6 +23,7 @@ export function clusterHandlers(
       return deps.invite(role)
     },
     'ca.show': async (params, { principal }) => {
+      // The TLS certificates of HTTP routes are listed too. A caller that is confined to a namespace sees only its own.
       const ownNamespace = confinedNamespaceOf(principal)
       const { offers } = deps.features()
       const routes = offers.routeCertificates().filter((each) => ownNamespace === undefined || namespaceOf(each) === ownNamespace)

@@ -65,6 +65,8 @@ export class ControlServer implements ControlCaller {
   }
 
   async call<M extends UnaryMethod>(method: M, params: MethodParams<M>, head: CallHead): Promise<MethodResult<M>> {
+    // When this manager may respond from its own tables: `always`, `ifAsked` (the caller passes `stale`), or `marked` (only
+    // without a quorum, and the response says so).
     const { stale } = traitsOf(method)
     const wantsOwn = stale === 'ifAsked' && 'stale' in params && params.stale && !this.#deps.isStopped()
     if (stale === 'always' || wantsOwn) return await this.#handle(method, params, head)
@@ -98,7 +100,10 @@ export class ControlServer implements ControlCaller {
     }
     checkActive()
     return retry(attempt, async (error) => {
+      // `unknown`: the attempt may have been executed. `refused`: it was rejected before any write. Undefined: the error is
+      // final.
       const kind = retryClassOf(error)
+      // The leader cannot recognise a repeat of an `isSentOnce` method, so it is not retried.
       if (kind === 'unknown' && 'isSentOnce' in traitsOf(method)) throw outcomeUnknown(method, head, error)
       // If an earlier attempt may have been executed, a later rejection does not settle the outcome.
       if (kind === 'refused' && mayHaveBeenWritten(method, lastError)) throw outcomeUnknown(method, head, lastError)
@@ -190,12 +195,14 @@ export class ControlServer implements ControlCaller {
     const visibility = visibilityOf(principal, head.namespace, method)
     const audit = this.audit.entryOfChange(method, params, { principal, namespace: visibility.namespace })
     const isClusterWide = visibility.seesAll ?? (head.namespace === undefined && confinedNamespaceOf(principal) === undefined)
+    // Digests of the method and its target, by which the store rejects a request id that is reused for another call.
     const fingerprints = fingerprintsOf(method, params)
     // A literal that begins with a spread and adds keys gets a new hidden class each time on Node 20.
     const context = Object.assign({}, head, visibility, { principal, audit, isClusterWide, fingerprints })
     const handle = (own: CallContext) =>
       this.audit.before(method, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
     if (visibility.namespace === defaultNamespace || traitsOf(method).stale === 'always') return handle(context)
+    // The cluster's admin may still ask about a removed namespace, as long as the audit trail has an entry for it.
     if ('outlivesNamespace' in traitsOf(method) && confinedNamespaceOf(principal) === undefined) {
       const [entry] = this.#deps.store.view().audit.after(0, visibility.namespace)
       if (entry !== undefined) return handle(context)

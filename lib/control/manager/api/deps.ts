@@ -30,8 +30,11 @@ export interface ControlDeps extends LiveClusterState {
   readonly clock: Clock
   readonly store: Store
   readonly logger: Logger
+  /** Calls the container engine of any node. */
   readonly engines: NodeEngines
+  /** Calls the ingress proxy of any node. */
   readonly proxies: NodeProxies
+  /** The regular tests of which nodes can connect to each other. */
   readonly survey: DialSurvey
   /** How long a call waits for a leader before it fails. Covers several elections. */
   readonly leaderWaitMs: number
@@ -58,6 +61,7 @@ export interface ControlDeps extends LiveClusterState {
     signal: AbortSignal | undefined,
     head: StreamHead,
   ): AsyncIterable<MethodResult<M>>
+  /** Returns the join string for a new node with this role. */
   invite(role: NodeRole): string
   /** This manager's own address comes first. */
   managerAddresses(): readonly string[]

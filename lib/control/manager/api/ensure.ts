@@ -34,6 +34,8 @@ export function ensureHandler(
     await deps.linearizable(context.deadlineMs)
     const view = deps.store.view()
     const service = view.serviceByName(spec.name, context.namespace)
+    // A spec is written only if the service has never had it, so that an old instance of an app cannot undo a newer one's update.
+    // The plan is `write`, `remember` (the spec is current, so only its digest is stored) or `leave`.
     const plan = planEnsure(spec, service, service === undefined ? [] : earlierSpecs(view, service))
     const ensuredOps: Op[] =
       plan.type === 'leave'

@@ -135,6 +135,7 @@ function authorizeAndValidate<M extends AnyMethod>(methodName: M, input: unknown
   if (scope instanceof SkeinError) throw scope
   const params = readParams(methodName, input)
   const { ref, restrictedTo }: { readonly ref?: string; readonly restrictedTo?: string } = params as object
+  // With the scope `own`, a node may call the method only on itself.
   const rejection = scope === 'own' ? authorizeNode(principal, wireName, ref) : undefined
   if (rejection !== undefined) throw rejection
   if (traitsOf(methodName).access !== 'restricted' || isOperator(principal)) return params

@@ -1,4 +1,4 @@
-/** The handlers of the core's methods, collected from one file per resource. */
+/** Collects a manager's RPC handlers for the core resources, such as services and nodes, into one table by method name. */
 
 import type { AnyMethod } from '../../../protocol/contract/control.js'
 import { accessHandlers } from './access.js'
@@ -28,6 +28,7 @@ export function coreHandlers(deps: ControlDeps) {
   const { store } = deps
   const view = () => store.view()
   const writer = writerOf(store)
+  // Returns a test for nodes that are unresponsive while no leader can record that.
   const silence = () => deps.features().offers.unrecordedSilence()
   const servicesOver = (submit: CommandWriter['submit']) => serviceHandlers(deps, { ...writer, submit })
   return {

@@ -16,7 +16,7 @@ export interface CallContext extends Visibility {
   readonly audit?: AuditFacts | undefined
   /** Makes a retried write apply exactly once. */
   readonly requestId: string
-  /** See `CommandHead.fingerprints`. */
+  /** Digests of the call's method and target. The store rejects a request id that is reused with others. */
   readonly fingerprints?: readonly number[]
   readonly deadlineMs: number
   readonly signal?: AbortSignal

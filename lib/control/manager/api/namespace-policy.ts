@@ -1,4 +1,8 @@
-/** Rejects what a namespace may not use, before the leader asks any engine or registry about it. Pure. */
+/**
+ * Enforces namespace isolation: rejects the settings of services, networks and builds that the cluster's admin has not allowed
+ * for a namespace. The leader checks this before it asks any engine or registry. `tenant` is the namespace's record; `default`
+ * has none, and is not isolated. Pure.
+ */
 
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'

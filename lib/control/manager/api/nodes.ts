@@ -56,7 +56,8 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: CommandWriter)
       const node = findNode(view(), ref)
       const { id } = node
       const isDrain = availability === 'drain'
-      // A node that drains itself is about to stop. Refusing would only make it stop without moving its tasks.
+      // A drain must not take a service below `availability.minRunning`. A node that drains itself is exempt: it is about to
+      // stop, and refusing would only make it stop without moving its tasks.
       if (isDrain && context.principal.node === undefined) rejectDrainOverBudget(view(), node)
       await submit(
         [{ op: 'node.update', id, availability }, ...(isDrain ? drainOps(view(), node, context.principal.node, holdMs) : [])],
@@ -74,9 +75,11 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: CommandWriter)
       await submit([{ op: 'node.update', id, labels }], context)
       return present(id, context)
     },
+    // Promotes or demotes. This only stores the desired role, as `becoming`; the change completes in the background.
     'nodes.role': async ({ ref, role }, context) => {
       const record = findNode(view(), ref)
       if ((record.becoming ?? record.role) === role) return present(record.id, context)
+      // `isReplaced`: skein's files on that node have changed since its process started, so it cannot load more code.
       if (role === 'manager' && deps.load(record.id)?.isReplaced) throw replacedError(`the peer of ${record.name}`)
       if (role === 'worker') deps.checkDemotable(record)
       else checkPromotable(record, levelOf(view().cluster))

@@ -53,12 +53,14 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       await once(context, () => submit([requestedRollback(view(), findStarted(ref, context), to)], context))
       return withWarnings(present(ref, context), containerWarnings(view(), was))
     },
+    // Pauses or resumes a rollout.
     'rollouts.steer': async ({ ref, action }, context) => {
       const { id } = findStarted(ref, context)
       const steer: Op = { op: 'rollout.steer', id, action }
       await submit(action === 'resume' ? [steer, ...retryFailedOps(view(), id)] : [steer], context)
       return present(id, context)
     },
+    // Promotes or aborts a canary, the first few tasks of a new version.
     'rollouts.decide': async ({ ref, action }, context) => {
       await once(context, async () => {
         const service = findStarted(ref, context)
@@ -78,6 +80,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       const options = { version: view().version, nowMs: store.time.peek(), missing: 'refuse' } as const
       const plans = await inSlices(dryRunDrain(store.rows(), node, options), clock, context)
       const services = plans.flatMap(({ name, namespace }) => view().serviceByName(name, namespace) ?? [])
+      // What the drain would do to each service's volume data.
       const fates = await deps.features().offers.dataFates(services, node.id)
       const items = plans.map((plan) => {
         const data = fates.filter(({ service, namespace }) => service === plan.name && namespace === plan.namespace)
@@ -104,6 +107,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       }
       const tenant = view().namespace(context.namespace)
       if (tenant) checkEndStateQuotas(view(), tenant, { services: specs, removed })
+      // The operations with which the deploy would bind volumes to nodes. They restrict where tasks can be placed.
       const bindings = await deps.features().offers.bindingsFor(specs, context.namespace)
       const options = {
         bindings,

@@ -38,7 +38,7 @@ interface NewNetwork {
   readonly engine?: EngineNetwork | undefined
 }
 
-/** A node normally reports within a second of receiving its plan. */
+/** The leader sends each node a plan of its address blocks and WireGuard peers. A node normally reports back within a second. */
 const reportWaitMs = 5_000
 const pollMs = 50
 

@@ -51,6 +51,7 @@ type ServiceMethod = Exclude<keyof typeof serviceMethods, 'services.ensure'>
 
 export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWriter): Handlers<ServiceMethod> {
   const { store, endpoints } = deps
+  // Calls into features, such as volumes, which the core may not import.
   const hooks = () => deps.features().offers
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
@@ -127,6 +128,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       rejectOneOff(spec)
       await submit([{ op: 'service.stop', id, by: callerName(view(), context) }], context)
       const stopped = present(id, context)
+      // Makes the container engines count the stopped service's volumes as in use.
       await deps.features().offers.holdVolumes(id)
       return stopped
     },
@@ -141,6 +143,7 @@ export function serviceHandlers(deps: ControlDeps, { submit, once }: CommandWrit
       await changeSpec(store, id, (spec) => ({ ...spec, mode: scaledMode(spec, replicas) }), context)
       return present(id, context)
     },
+    // The node `ref` asks to start a service that is scaled to zero.
     'services.wake': async ({ ref, service }, context) => {
       const ops = wakeOps(view().service(service), view().node(ref))
       if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
@@ -212,6 +215,9 @@ function rejectRollout(view: StoreView, { id, rollout }: ServiceRecord, spec: Se
 /** Marking this many slots for removal in one command blocks a manager for about 10 ms. */
 const slotsPerRemoval = 2_000
 
+/**
+ * For a service with many slots (replicas), `service.retire` removes only the record, and its tasks are marked for removal later.
+ */
 function removalOf(view: StoreView, id: string): Op {
   const { steadyCount, unsteady } = view.taskCounts(id)
   return {

@@ -1,4 +1,7 @@
-/** The streams `tasks.exec` and `tasks.stats`: finds the task and passes the request to its node. */
+/**
+ * The leader's handler for the streams `tasks.exec` and `tasks.stats`. It finds the task and passes the request to its node. Each
+ * kind of request needs a minimum feature level, a number that rises with skein's releases.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import { levelOf, nodeLevelOf } from '../../../model/level.js'

@@ -1,4 +1,7 @@
-/** The method `tasks.addresses`: asks one node's proxy for addresses that lead to tasks. */
+/**
+ * The manager's handler for `tasks.addresses`. It asks one node's proxy for an address that forwards to each given task or
+ * service. Only those in the catalog, the list of what the proxies can reach, get one. `obstacle` says why addresses are missing.
+ */
 
 import { nodeLevelOf } from '../../../model/level.js'
 import type { MethodParams, MethodResult } from '../../../protocol/contract/control.js'

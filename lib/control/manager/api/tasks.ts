@@ -1,4 +1,7 @@
-/** The RPC methods for tasks. All are read-only. */
+/**
+ * The manager's RPC handlers that list, get and explain tasks. A slot is one replica of a service, and a task's generation is its
+ * attempt number in that slot.
+ */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { isFailing } from '../../../model/spec/health.js'
@@ -78,6 +81,8 @@ function reportsOn(deps: ControlDeps, tasks: readonly TaskRecord[]): Pick<TaskPa
   const [view, allReports] = [deps.store.view(), deps.reports()]
   if (!allReports?.assumedUntilMs) return { reportedUntilMs: [] }
   const services = [...new Set(tasks.map(({ service }) => service))].flatMap((id) => view.service(id) ?? [])
+  // A new leader assumes that nodes had reported until shortly before its term. That does not apply to a version that has had a
+  // gap.
   const reports = services.some(wasUnobserved) ? withoutAssumptions(allReports) : allReports
   const nodes = [...new Set(tasks.flatMap(({ node }) => node ?? []))]
   const gaps = tasks.flatMap((task) => {

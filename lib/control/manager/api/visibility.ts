@@ -1,4 +1,7 @@
-/** Decides in which namespace a call acts, and what it sees. Pure. */
+/**
+ * Decides in which namespace a call acts, and what it sees. The principal is the authenticated caller, who may be confined to one
+ * namespace. Only an unconfined caller can read across all namespaces (`seesAll`). Pure.
+ */
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../../base/errors.js'
 import { allNamespaces, defaultNamespace, type Visibility } from '../../../model/tenants/namespace.js'

@@ -35,11 +35,15 @@ const details = {
 }
 const charsMax = 120
 
-/** @param params Must be valid. */
+/**
+ * What the trail records of a call: the writes that it makes (`changes`), the call itself before it runs (`always`), or only its
+ * rejection (`refusals`).
+ * @param params Must be valid.
+ */
 export function auditingOf(method: AnyMethod, params: unknown): AuditPolicy {
   const { audit, effect, access, keyRole } = traitsOf(method)
   if (audit !== undefined) return typeof audit === 'string' ? audit : audit.choose(params as never)
-  // Apps and node agents write all the time, and their entries would crowd out the actions of people.
+  // Apps (key role `coordinator`) and node agents write all the time, and their entries would crowd out the actions of people.
   return effect === 'write' && access !== 'agents' && keyRole !== 'coordinator' ? 'changes' : 'refusals'
 }
 

@@ -70,6 +70,7 @@ export class EventRecorder {
     const changesReadiness = task.observed === 'running' && was?.observed === 'running' && isUnready(task) !== isUnready(was)
     const view = this.#deps.store.view()
     const movedFrom = task.observed === 'running' && was?.observed !== 'running' ? abandonedNodeOf(view, task) : undefined
+    // A displaced task ended only because its node was lost or no longer suits it, which is not a failure.
     if (!(hasFailed || changesReadiness || movedFrom !== undefined) || wasDisplaced(task) || !this.#isSupported) return false
     const service = serviceNameOf(view, task)
     const incidents = this.#incidents.get(task.service) ?? {
@@ -91,6 +92,7 @@ export class EventRecorder {
     return this.#deps.store.view().namespace(namespaceOf(task))?.id
   }
 
+  /** Events need feature level 3, which says that all managers can apply them. */
   get #isSupported(): boolean {
     return levelOf(this.#deps.store.view().cluster) >= 3
   }

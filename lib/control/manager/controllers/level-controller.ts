@@ -3,7 +3,11 @@ import { type ControllerDeps, controllerLoop } from './controller.js'
 import type { Controller } from './leadership.js'
 import { levelOp } from './level-op.js'
 
-/** Raises the cluster's feature level once all managers support the next level, unless an operator has put it on hold. */
+/**
+ * Runs on the leader, and raises the cluster's feature level, the number that enables a release's new features. It rises once all
+ * managers support the next level, unless an operator has put it on hold.
+ * @param expect The number of managers that the cluster should have. It is stored with the level.
+ */
 export function levelController(deps: ControllerDeps, expect?: number): Controller {
   const { store, clock, logger } = deps
   return controllerLoop(deps, {
@@ -16,6 +20,8 @@ export function levelController(deps: ControllerDeps, expect?: number): Controll
       const { level } = levelCheck
       const managers = [...view.nodes()].filter(({ role }) => role === 'manager')
       const founders = managers.filter(({ createdAtMs }) => createdAtMs === cluster?.createdAtMs)
+      // If a manager that bootstrapped the cluster has no data directory, an earlier cluster may have vanished. The fencing
+      // tokens of locks then start from the wall clock.
       const isEphemeral = (founders.length > 0 ? founders : managers).some((each) => each.isEphemeral === true)
       const op = levelOp(level, { from: levelOf(cluster), wallMs: clock.wallMs(), expect, isEphemeral })
       await store.submit([op], { by: 'leader' })

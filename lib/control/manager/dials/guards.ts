@@ -35,6 +35,7 @@ export async function checkDiallable(deps: GuardDeps, node: Node): Promise<void>
  */
 export async function checkOthersLinked(deps: GuardDeps, view: StoreView, { id, name }: Node): Promise<void> {
   const { survey } = deps
+  // A fatal cut is a pair of voters that cannot reach each other, and would break the quorum once this node is gone.
   await Promise.all([...new Set(survey.fatalCuts(id).flat())].map((each) => survey.runRound(each)))
   const cut = survey.fatalCuts(id)
   if (cut.length === 0) return

@@ -11,6 +11,7 @@ import type { Node } from '../../../model/nodes/node.js'
 export type DialNode = Pick<Node, 'id' | 'address' | 'state' | 'version'>
 
 interface Round {
+  /** The node's version and the hubs' state when the round began. If either changes, the node is due again at once. */
   readonly stamp: string
   dueMs: number
   /** When the node last dialled the hubs. */
@@ -110,6 +111,10 @@ export class DialResults {
     return [...this.#dials.values()].flatMap((dial) => (isFailed(dial) && !this.isHub(dial.to) ? dial.to : []))
   }
 
+  /**
+   * The live nodes that lack a real result for some dial. An inferred result comes from an older release's status, not from a
+   * dial.
+   */
   untried(): readonly string[] {
     return [...this.#nodes.keys()].filter((id) => this.#isUp(id) && this.#resultsOf(id).some((dial) => !dial || dial.isInferred))
   }

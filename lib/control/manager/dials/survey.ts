@@ -108,6 +108,10 @@ export class DialSurvey {
     if (!this.#leads) this.book.adopt(dials)
   }
 
+  /**
+   * The quorum's status. `mayLose` is how many more voters may fail, given the pairs that cannot reach each other (`cut`).
+   * `unknown` means that untested pairs could lower that number.
+   */
   quorum(): Status['quorum'] {
     const [voters, responsive] = [this.#deps.voters(), this.#deps.responsive()]
     // Every status call comes here, so use the results as they are, without the update that `book` does.
@@ -183,6 +187,7 @@ export class DialSurvey {
       this.#isOlder(id) ? this.#inferLinks(id, hubs) : this.#dialFrom(id, skipsHubs ? [] : hubs),
       book.isHub(id) || node.address === '' || this.#dialFrom(self, [node]),
     ])
+    // A request without targets only tells the node its new result.
     if (book.dialOf(id)?.fault !== before) void this.#sendRequest(id, [])
     end(clock.now(), areComplete.includes(false) ? 'partial' : 'whole')
   }
@@ -267,6 +272,7 @@ export class DialSurvey {
     }
   }
 
+  /** True if the node's release is too old to dial on request. */
   #isOlder(id: string): boolean {
     const { node: self, pool, store } = this.#deps
     const node = store.view().node(id)

@@ -9,6 +9,7 @@ import { rejectUnsupportedOnRemote } from './reject-remote.js'
 export async function prepareSpec({ store, features }: ControlDeps, write: SpecWrite): Promise<PreparedSpec> {
   const [view, { spec, context }] = [store.view(), write]
   const isRetry = view.outcomeOf(context.requestId) !== undefined
+  /** The client must already have uploaded any local files that the spec refers to. */
   rejectUnsent(spec.task)
   if (!isRetry) {
     // Check this first. The isolation error would advise allowing `drivers`, which permits processes on the hosts but still no

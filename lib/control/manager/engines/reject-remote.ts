@@ -14,6 +14,7 @@ import type { StoreView } from '../../../protocol/store/view.js'
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function rejectUnsupportedOnRemote(view: StoreView, namespace: string, spec: ServiceSpec): void {
   const driver = driverOf(spec.task)
+  // Only a driver that is not built in (`isAssumed`) can be remote. The nodes that have it report what it supports.
   const can = abilitiesOf(driver).isAssumed ? remoteAbilitiesIn(view.nodes(), driver) : undefined
   if (can === undefined) return
   const others = Array.from(view.servicesIn(namespace), (service) => service.spec)

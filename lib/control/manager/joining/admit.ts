@@ -1,4 +1,7 @@
-/** Decides which authenticated peers may link to a manager. Pure. */
+/**
+ * Decides whether a manager accepts a connection (link) from an authenticated peer. The role comes from the peer's certificate,
+ * and is `returning` if a retired root CA signed it. A client has '' as its node id. Pure.
+ */
 import { SkeinError } from '../../../base/errors.js'
 import { isNodeRejected } from '../../../model/cluster.js'
 import { oldManagerRejection } from '../../../model/level.js'
@@ -27,6 +30,7 @@ export function admitLink(view: StoreView, { node, role, key }: Identity, versio
   return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', message, { reason: 'retired-root' })
 }
 
+/** True if this is the key of the node's latest certificate, or the key that requested that certificate. */
 export function isOnRecord(view: StoreView, node: string, key: string): boolean {
   const { certificate } = view.node(node) ?? {}
   return certificate !== undefined && (certificate.key === key || certificate.before === key)

@@ -1,4 +1,7 @@
-/** Builds join strings. The inviting manager's own address comes first. */
+/**
+ * Builds the join string, `skein://TOKEN@host:port`, with which a new node joins. The token holds the role's secret, and the
+ * digest of the root CA by which the node verifies the cluster. The inviting manager's own address comes first.
+ */
 
 import { SkeinError } from '../../../base/errors.js'
 import type { NodeRole } from '../../../model/nodes/node.js'

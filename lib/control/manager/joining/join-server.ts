@@ -141,6 +141,7 @@ export class JoinServer implements JoinApi {
     }
   }
 
+  /** Issues a member a certificate for a new key. This also completes a pending promotion to manager (`becoming`). */
   async renew(
     { node, role: was, key: keyBefore }: Pick<Identity, 'node' | 'role' | 'key'>,
     request: KeyRequest,
@@ -330,6 +331,7 @@ export class JoinServer implements JoinApi {
     rejectManyLabels({}, request.labels)
     const isOwnAvailability = role === 'worker' && request.availability !== 'active'
     const [known, oldNodes] = [this.#deps.store.view().nodeByName(name), this.#cluster().rebuild?.nodes]
+    // After a restore or a rebuild, the earlier node of this name contributes its labels and availability.
     const old = known !== undefined && isRestoredNode(known) ? known : oldNodes?.find((each) => each.name === name)
     const { labels, availability } = withRestored(request, old)
     const its = { ...(isEphemeral && { isEphemeral }), ...(isOwnAvailability && { isOwnAvailability }) }
@@ -342,6 +344,10 @@ export class JoinServer implements JoinApi {
     return { trust: trustOf(id, access), version }
   }
 
+  /**
+   * Issues a certificate and records its key, in one command with the operations `before`. `keyBefore` stays valid until the node
+   * uses the new key.
+   */
   async #certify(
     { id, role, address: was, isEphemeral }: Pick<Node, 'id' | 'role' | 'address' | 'isEphemeral'>,
     { publicKey, keyBefore }: { readonly publicKey: Uint8Array; readonly keyBefore: string | undefined },

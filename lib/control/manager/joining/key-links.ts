@@ -53,6 +53,7 @@ export class KeyLinks implements AccessKeyLookup {
     this.#deps = deps
   }
 
+  /** The certificates that link the cluster's roots to an anchor. The client names its anchor in the TLS server name. */
   chainFor(serverName: string): readonly Uint8Array[] | undefined {
     const view = this.#deps.view()
     const anchor = [...view.keyAnchors()].find(({ id }) => serverNameOfPin(id) === serverName)

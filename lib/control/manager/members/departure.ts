@@ -86,6 +86,7 @@ async function promoteStandby(deps: DepartureDeps, endMs: number): Promise<void>
 /** Leaders below this feature level do not demote a stopping manager. */
 const votesLevel = 5
 
+/** True if the leader is expected to demote this stopping manager, so that it is worth waiting for that. */
 export function mayLoseVote(deps: DepartureDeps, floor: number): boolean {
   const { raft, links, pool, store } = deps
   const { id: self, conf } = raft.status()

@@ -20,6 +20,7 @@ export function knownManagers(
 /**
  * True for a manager that is down and has lost its vote, in a cluster whose instances come and go. Each deploy onto empty disks
  * leaves such records behind, so nobody dials them or passes their addresses on. One that restarts dials the voters itself.
+ * @param floor The minimum number of voters. Only such a cluster has one.
  */
 export function isRetired(
   { state, raftId }: Pick<Node, 'state' | 'raftId'>,

@@ -12,12 +12,16 @@ import type { FeatureDeps } from '../feature-list.js'
 import { isVoteSettled } from './votes.js'
 
 interface OwnVoteDeps extends Pick<FeatureDeps, 'clock' | 'logger' | 'node' | 'pool' | 'raft' | 'store' | 'leaderNode'> {
-  /** The number of voters above which absent managers lose their vote. Undefined without the `expect` option. */
+  /**
+   * The number of voters above which absent managers lose their vote. Undefined without the `expect` option, which says how many
+   * managers the cluster should have.
+   */
   floor(): number | undefined
+  /** True if only a fixed number of managers vote, so that this one may never get a vote. */
   readonly hasStandbys: boolean
 }
 
-/** The first level with `Node.isStopping` and the `vote.` methods. */
+/** The first feature level with `Node.isStopping` and the `vote.` methods. */
 export const resignLevel = 7
 /** The longest time that a start waits for its vote. */
 export const settleWithinMs = 10_000

@@ -3,6 +3,7 @@ import type { Node } from '../../../model/nodes/node.js'
 
 export const reportLossEveryMs = 30_000
 
+/** An ephemeral manager has no data directory, so a restart cannot bring its vote back. */
 type Voter = Pick<Node, 'name' | 'isEphemeral'> & { readonly isReachable: boolean }
 
 export interface QuorumLoss {

@@ -61,6 +61,7 @@ async function carryOut({ raft, store }: RoleControllerDeps, step: VotesStep, si
       return await raft.transferLeadership(step.to)
     case 'remove':
       return await store.submit([{ op: 'node.remove', id: step.member.node }], { by: 'leader' })
+    // The member has left Raft, so its demotion is recorded as complete.
     case 'release': {
       const { node: id, raftId } = step.member
       return await store.submit([{ op: 'node.become', id, role: 'worker', raftId }], { by: 'leader' })

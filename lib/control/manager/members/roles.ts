@@ -1,6 +1,7 @@
 /**
- * Plans, on the leader, the Raft membership changes that follow when managers join, are promoted or are demoted. "Thesis" refers
- * to Ongaro's dissertation on Raft.
+ * Plans, on the leader, the Raft membership changes that follow when managers join, are promoted or are demoted. A learner
+ * receives the log without voting. A change of type `l` makes a member a learner, `v` makes it a voter, and `r` removes it.
+ * "Thesis" refers to Ongaro's dissertation on Raft.
  */
 import type { ConfChangeSingle, ConfState } from '../../../raft/core/state.js'
 
@@ -12,6 +13,7 @@ export interface DesiredMember {
 
 /** One follower as the leader sees it. */
 export interface MemberProgress {
+  /** The highest log index that the follower is known to have. */
   readonly match: number
   readonly recentActive: boolean
 }

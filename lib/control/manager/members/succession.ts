@@ -1,4 +1,4 @@
-/** Chooses the successor of a leader that is stopping. Pure. */
+/** Chooses the manager to which a stopping leader transfers its Raft leadership. Members are identified by Raft id. Pure. */
 import type { ConfChangeSingle, ConfState } from '../../../raft/core/state.js'
 import { type DesiredMember, type MemberProgress, planRoles } from './roles.js'
 import { isSingleHandOver } from './votes.js'
@@ -43,7 +43,9 @@ export function planSuccession(view: SuccessionView): SuccessionStep | undefined
 interface Departure extends Pick<SuccessionView, 'self' | 'conf' | 'staying'> {
   /** The number of voters that this manager reaches, including itself. */
   readonly linked: number
+  /** The number of voters above which absent managers lose their vote. */
   readonly floor: number
+  /** The cluster expects only one manager. With two voters, the one that stops then always gives up its vote. */
   readonly isSingle: boolean
 }
 

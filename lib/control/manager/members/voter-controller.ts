@@ -21,10 +21,13 @@ export interface VoterControllerDeps {
   readonly logger: Pick<Logger, 'warn'>
   readonly store: Pick<Store, 'view' | 'time'>
   readonly raft: Pick<RaftRunner, 'status' | 'heardAtMs'>
-  /** The option `managers`. */
+  /** The option `managers`: how many managers should vote. Undefined means all. */
   readonly votersWanted: number | undefined
   readonly electionMs: number
-  /** The number of voters above which absent managers lose their vote. Undefined without the `expect` option. */
+  /**
+   * The number of voters above which absent managers lose their vote. Undefined without the `expect` option, which says how many
+   * managers the cluster should have.
+   */
   floor(): number | undefined
   /** Whether this leader is stopping. Just after a restart, its record still describes the previous process. */
   isStopping(): boolean
@@ -46,7 +49,8 @@ const deadElections = 30
 
 /**
  * Tracks on the leader which managers are responsive, stopping or gone, and proposes the next change of voters to
- * `roleController`. A standby is a manager that receives the log without voting.
+ * `roleController`. A standby is a manager that receives the log without voting. An ephemeral manager has no data directory. A
+ * change of type `v` gives a manager a vote, and `l` takes it away.
  */
 export class VoterController {
   readonly #deps: VoterControllerDeps
@@ -125,6 +129,7 @@ export class VoterController {
   ): readonly ObservedManager[] {
     const { clock, store, raft, electionMs } = this.#deps
     const [nowMs, storeMs] = [clock.now(), store.time.now()]
+    // One election timeout after a promotion, every voter should have the log up to this index.
     const dueIndex = this.#promotion !== undefined && nowMs - this.#promotion.atMs > electionMs ? this.#promotion.index : 0
     const seen = records.map((record) => {
       const { id: node, raftId, state, createdAtMs } = record
@@ -160,6 +165,7 @@ export class VoterController {
     const live = seen.filter((each) => each.isResponsive && each.isCaughtUp && !each.isStopping)
     return seen.map(({ absentMs, heardAgoMs, isOverdue, joinedAgoMs: _, ...manager }) => {
       const isFree = (id: number): boolean => (this.#replaced.get(id) ?? manager.raftId) === manager.raftId
+      // A live manager can replace an absent one if it joined after that one's last message, and has replaced no other.
       const successors = live.filter(({ raftId, joinedAgoMs }) => isOverdue && joinedAgoMs < heardAgoMs && isFree(raftId))
       const silence = absentMs >= downListedMs ? 'day' : absentMs >= this.#options.deadMs ? 'long' : 'short'
       return { ...manager, silence, successors: successors.map(({ raftId }) => raftId) }

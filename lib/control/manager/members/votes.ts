@@ -1,6 +1,7 @@
 /**
  * Decides on the leader which absent or stopping managers lose their Raft vote, and which are removed from the cluster. An
- * ephemeral manager has no data directory, so it cannot return once it has exited.
+ * ephemeral manager has no data directory, so it cannot return once it has exited. A change of type `l` makes a manager a learner
+ * (a non-voter), and `v` makes it a voter.
  */
 import type { ConfState } from '../../../raft/core/state.js'
 import { type DesiredMember, mayRemoveVoter, type RolesStep } from './roles.js'
@@ -75,6 +76,7 @@ export function isVoteSettled(self: number, voters: readonly number[], floor: nu
  */
 export function planVotes(view: VotesView): VotesStep | undefined {
   const { conf, managers } = view
+  // Another membership change is still in progress.
   if (conf.votersOutgoing.length > 0 || conf.learnersNext.length > 0) return undefined
   const voters = managers.filter(({ raftId }) => conf.voters.includes(raftId))
   const responsive = new Set(voters.filter(({ isResponsive }) => isResponsive).map(({ raftId }) => raftId))

@@ -20,6 +20,7 @@ export interface MeshDeps {
 
 /** The link to a demoted manager is kept this long, so that the node can learn of its demotion. */
 const releaseDelayMs = 1_000
+/** The pool keeps a connection (link) open on behalf of named users. This is the mesh's name. */
 const user = 'mesh'
 
 /** Keeps a link to every other manager in the records, so that the managers form a full mesh. */
@@ -41,6 +42,7 @@ export class ManagerMesh {
     const wanted = managers.length > 0 ? this.#deps.managers().map(({ id, address }) => ({ node: id, address })) : known
     for (const { node: id, address } of wanted) if (id !== node) this.#keep(id, address)
     for (const id of this.#linked) if (!wanted.some((each) => each.node === id)) this.#releaseLater(id)
+    // Nodes that were removed from the cluster since the last call are dropped at once.
     for (const gone of this.#rejectedNodeTracker.since(view().cluster)) {
       this.#cancelRelease(gone)
       this.#linked.delete(gone)

@@ -1,4 +1,7 @@
-/** A manager's replica: Raft, the store, and the encryption layer between them. */
+/**
+ * Opens a manager's replica of the cluster state. Raft replicates commands, the store applies them to its tables, and a layer
+ * between the two encrypts (seals) the log and the snapshots.
+ */
 import { SkeinError } from '../../../base/errors.js'
 import { levelOf } from '../../../model/level.js'
 import { LogSealing, RecordSealer, sealedBatchLevel, sealedExtraBytes } from '../../../protocol/security/index.js'

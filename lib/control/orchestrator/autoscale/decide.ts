@@ -11,6 +11,7 @@ import { type QueueBacklog, type Recommendation, recommendReplicas, type Service
 export interface ScalableService {
   readonly name: string
   readonly autoscale: Autoscale
+  /** The stored decision: the present replica count, and any obstacle that keeps the service from following its load. */
   readonly count: AutoscaleRecord
   readonly reserve: Resources
   readonly backlog?: QueueBacklog | undefined

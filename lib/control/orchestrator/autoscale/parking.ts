@@ -18,6 +18,7 @@ import type { RolloutContext } from '../rollout/context.js'
 import { slotsOf } from '../slots.js'
 import type { SlotState } from '../update.js'
 
+/** True if a slot keeps data on its node: in a VOLUME of its image, or in a mounted volume or directory. Slot 1 stands for all. */
 export function hasSlotData({ id, imageVolumesVersion }: Service, spec: ResolvedServiceSpec): boolean {
   return imageVolumesVersion !== undefined || dataOf(spec, id, 1).length > 0
 }
@@ -38,6 +39,7 @@ export function parkingOps({ view, service, spec }: RolloutContext, surplus: rea
   const going = new Set(surplus.map(({ slot }) => slot))
   const idle = [...(parks ? [...going].flatMap(withNode) : []), ...parked.filter(({ slot }) => !lastRunOf(view, id, slot))]
   const live = [...slotsOf(view, id)].flatMap(({ number }) => (going.has(number) ? [] : withNode(number)))
+  // While any slot is parked, the list holds all slots in the order in which they are filled, with the live ones first.
   const slots = idle.length === 0 ? [] : [...live, ...idle]
   return isDeepStrictEqual(slots, parked) ? [] : [{ op: 'service.parked', id, slots }]
 }
@@ -72,7 +74,10 @@ function isImplicitScale({ autoscaled, previous, rollout, updatedAtMs }: Service
   )
 }
 
-/** A scale to 0 and back would fill the lowest slots. After an earlier scale-down, their bound data may be outdated. */
+/**
+ * True for a scale to 0 of slots that have separate data and are not numbered 1 to n. Scaling back up would fill the lowest
+ * slots, whose data may be outdated since an earlier scale-down.
+ */
 function stopsWithGaps(service: string, spec: ResolvedServiceSpec, surplus: readonly Task[]): boolean {
   if (spec.mode.replicas > 0) return false
   const count = new Set(surplus.map(({ slot }) => slot)).size

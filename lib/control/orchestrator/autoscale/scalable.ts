@@ -51,6 +51,8 @@ export function scalableOf(
   if (autoscale === undefined || count === undefined || resolved === undefined || service.stopped) return undefined
   let running = 0
   for (const [node, tasks] of view.runningOfService(id)) if (!isNodeAway(view.node(node))) running += tasks
+  // `unsteady` lists the replicas that are starting, stopping or failing. `cohorts` has the start times of the others, by
+  // version.
   const { cohorts, unsteady } = view.taskCounts(id)
   const isRolling = rollout !== undefined && !hasEnded(rollout)
   const { order, minRunning } = policyOf(view, service, resolved)
@@ -71,8 +73,9 @@ export function scalableOf(
     least: Math.max(minReplicasAwake(spec), replicasForRollout),
     needed() {
       const bySlot = new Map([...view.tasksOfService(id)].filter(isServing).map((task) => [task.slot, task]))
+      // Spared tasks must not be removed: the best one, those that `minRunning` needs, and those with a long queue job.
       const { spared } = evaluateStops(new TaskRanking(view, service, nowMs, reports), [...bySlot.values()], 'remove')
-      // A stop-first trial needs a slot of its own, or it would take the place of the last good task.
+      // A stop-first update needs an extra replica to try its version, or it would take the place of the last good task.
       return Math.max(1, spared.length) + Number(isRolling && order === 'stop-first')
     },
     lacksStandIn:
@@ -105,6 +108,7 @@ function lacksStandIn(ranking: TaskRanking, nowMs: number): boolean {
   if (service.rollout?.rollback !== undefined || lastGood(service.kept) === undefined || hasSlotData(service, spec)) return false
   const tasks = [...view.tasksOfService(service.id)]
   const isSlow = tasks.some((task) => task.specVersion === service.specVersion && nowMs - task.createdAtMs >= ordinaryStartMs)
+  // A task below the tier `onTrial` gets no traffic, or is not known to work.
   return isSlow && tasks.every((task) => ranking.of(task) < taskTier.onTrial)
 }
 
@@ -119,6 +123,7 @@ function backlogIn({ queues }: StoreView, key: string, nowMs: number): QueueBack
  * Why no service may sleep now, if there is a reason: a proxy of an earlier release would respond with 503 instead of waking it.
  */
 export function wakeBlockerOf(view: StoreView): string | undefined {
+  // Waking needs feature level 5 on every live node.
   for (const node of view.nodes())
     if (node.state !== 'down' && nodeLevelOf(node, 5) < 5)
       return `node ${node.name} runs an earlier release, which wakes no service; upgrade it`

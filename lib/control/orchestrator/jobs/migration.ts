@@ -1,6 +1,6 @@
 /**
- * Keeps an update from interrupting a job that performs a migration. Tasks that have started run to completion, and the new
- * version's run waits for them.
+ * Keeps an update from interrupting a migration, which is a job that another service waits for with
+ * `service_completed_successfully`. Tasks that have started run to completion, and the new version's run waits for them.
  */
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
@@ -20,6 +20,7 @@ interface PreviousRun {
 export function runningMigrationOf(view: StoreView, job: Service, spec: ResolvedServiceSpec): PreviousRun | undefined {
   if (spec.restart.when === 'any' || spec.mode.schedule !== undefined || job.restartedVersion === job.specVersion)
     return undefined
+  // The versions that still have unfinished tasks, and whose task template differs from the current one.
   const earlier = [...view.taskCounts(job.id).cohorts.keys()].filter((version) => !isSameProgram(view, job, spec, version))
   if (earlier.length === 0) return undefined
   const tasks = startedTasksOf(view, job).filter(({ specVersion }) => earlier.includes(specVersion))

@@ -1,6 +1,7 @@
 /**
  * Plans the tasks of a job's current run (one execution). Each required completion is a slot. At most `parallel` slots are active
- * at once, each until it succeeds or runs out of attempts.
+ * at once, each until it succeeds or runs out of attempts. Waiting slots have not begun this run, but may still have tasks of an
+ * earlier one. A slot is `filled` if it has a live task, and `empty` if its last task needs a retry.
  */
 
 import { earlier } from '../../../base/clock.js'
@@ -19,6 +20,7 @@ import { isSkipped, nextSlots, readRun, type ServiceRun, settledRunOf } from './
 
 /** Yields empty steps so that the caller can pause a long plan. The last step carries all operations. */
 export function* planJob(view: StoreView, job: Service, nowMs: number, silence: NodeSilence): Generator<PlanStep, void> {
+  // The run has succeeded, and nothing has changed since.
   if (settledRunOf(view, job) !== undefined) return yield emptyStep
   const changes = new TaskChanges()
   const run = yield* readRun(view, job, nowMs)
@@ -31,6 +33,7 @@ export function* planJob(view: StoreView, job: Service, nowMs: number, silence: 
   yield* inSteps([...run.succeeded, ...run.failed], (last) => closeSlot(view, last, changes))
   // Discard the plan if the job was changed or removed meanwhile. That change triggers another pass.
   if (view.service(job.id) !== job) return
+  // An earlier version's migration that has started may finish, until its own deadline.
   const migration = runningMigrationOf(view, job, run.spec)
   const spared = migration !== undefined && nowMs < (migration.untilMs ?? Infinity) ? migration : undefined
   for (const { slot } of run.waiting)
@@ -48,6 +51,7 @@ function slotsToStart(view: StoreView, run: ServiceRun): readonly SlotState[] {
   const slotStates = nextSlots(run)
   const mayStillRun = (task: Task): boolean => task.node !== undefined && !isOver(task) && !nodeIsGone(view, task)
   if (slotStates.length === 0 || isSkipped(run.service) || run.waiting.some(({ slot }) => slot.tasks.some(mayStillRun))) return []
+  // Wait for the job's dependencies.
   if (startGateOf(view, run.service, run.spec).state !== 'open') return []
   return slotStates.map((slotState) =>
     slotState.occupancy.state === 'filled' ? { ...slotState, occupancy: { state: 'vacant' } } : slotState,
@@ -86,11 +90,13 @@ function advance(
   const retry = occupancy.state === 'empty' ? occupancy : undefined
   if (waiting?.desired === 'running') return undefined
   if (retry?.createAfterMs !== undefined) return retry.createAfterMs
+  // A task that is suspected of crashing its nodes has a long delay (quarantine). If that can end early, the task is replaced.
   const releasedMs = waiting && startAfterQuarantine(view, slot, waiting, nowMs)
   if (waiting !== undefined && releasedMs !== undefined) changes.shutdown(waiting)
   const present = releasedMs === undefined ? waiting : undefined
   const others = slot.tasks.filter((task) => task !== present)
   const startAfterMs = releasedMs ?? (present ?? retry)?.startAfterMs
+  // Wait for the restart delay, and until the slot's earlier tasks have stopped.
   const startMs = Math.max(
     startsAtMs(view, others, startAfterMs, present?.createdAtMs ?? nowMs),
     fencedUntilMs(view, others, silence, nowMs),

@@ -1,6 +1,7 @@
 /**
  * The leader's housekeeping for jobs: records their run history, starts the scheduled runs that are due, and removes one-off and
- * pre-deploy jobs that are no longer needed.
+ * pre-deploy jobs that are no longer needed. A pre-deploy job runs a command, such as a migration, before a new version of its
+ * parent service starts.
  */
 
 import { levelOf } from '../../../model/level.js'
@@ -39,6 +40,7 @@ function preDeployStep(view: StoreView, job: Service, parent: Service | undefine
   if (parent === undefined) return removal(job)
   const overdue = overdueStep(view, job, nowMs)
   if (overdue !== undefined) return overdue
+  // The job belongs to the parent's current version. It is removed once its success is recorded.
   if (isAwaited(job, parent)) return parent.preDeployedVersion === parent.specVersion ? removal(job) : emptyStep
   // The service has moved on, so a command that has not started must not start.
   return runOf(view, job)?.failed.length ? expiryStep(view, job, nowMs) : removal(job)

@@ -1,4 +1,8 @@
-/** Keeps a job's stored run history (`runs`) in step with its tasks, and times a run out at its deadline. Needs feature level 5. */
+/**
+ * Keeps a job's stored run history (`runs`) in step with its tasks, and times a run out at its deadline. A run is one execution
+ * of the job, identified by its spec version. A run is skipped if a stack rollback has restored the job's spec without running
+ * it. Needs feature level 5.
+ */
 
 import { truncateEventText } from '../../../model/event.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -25,6 +29,7 @@ export function historyStep(view: StoreView, job: Service, run: ServiceRun | und
 function closingOfEarlier(view: StoreView, job: Service, run: ServiceRun, nowMs: number): Recorded | undefined {
   const { state, specVersion = 0, startedAtMs = 0 } = job.runs?.at(-1) ?? {}
   if (state !== 'running' || specVersion === run.service.specVersion) return undefined
+  // The earlier run's last task in each slot (required completion) that has not begun the new run.
   const lasts = run.waiting.map(({ slot }) => slot.tasks.at(-1)).filter((task) => task?.specVersion === specVersion)
   const wanted = Math.max(1, lasts.length, view.spec(job.id, specVersion)?.mode.replicas ?? 0)
   if (lasts.filter((task) => task?.observed === 'complete').length === wanted) return { specVersion, state: 'succeeded' }

@@ -86,6 +86,7 @@ export function* readRun(view: StoreView, job: Service, nowMs: number): Generato
   const taskCounts = view.taskCounts(job.id)
   const { revision } = taskCounts
   const all: SlotState[] = []
+  // A slot is `vacant` (no task), `filled` (a live task), `empty` (its last task needs a retry) or `ended` (no retry follows).
   yield* inSteps(slotsOf(view, job.id), (slot) => all.push({ slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }))
   const run = sortedRun(view, version, all)
   if (isSettled(run, all)) settledRuns.set(taskCounts, { job, revision, run })

@@ -15,12 +15,14 @@ import { emptyStep, type PlanStep } from '../plan.js'
 import { outcomeOf, type ServiceRun } from './run.js'
 
 /**
- * Below level 5 no record says which times were served. After a correction of the clock by up to this much, the job then waits, so
- * that no time is served twice.
+ * Below feature level 5 no record says which times were served. After a correction of the clock by up to this much, the job then
+ * waits, so that no time is served twice.
  */
 const setBackMaxMs = 3 * hourMs
 
-/** One instant on both clocks. Records carry the leader's time, and schedules follow the wall clock. */
+/**
+ * One instant on both clocks. Records carry the leader's time (`nowMs`), which never goes back. Schedules follow the wall clock.
+ */
 export interface ScheduleTime {
   readonly nowMs: number
   readonly wallMs: number

@@ -1,4 +1,8 @@
-/** Decides whether a rebalance may move a service's tasks to other nodes, and how many at a time. */
+/**
+ * Decides whether a rebalance may move a service's tasks to other nodes, and how many at a time. A share counts the service's
+ * tasks of one version on one node: `holding` is all that have not ended, and `steady` is those that run healthily and are not
+ * being replaced.
+ */
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
@@ -35,6 +39,7 @@ export function paceOf(view: StoreView, service: Service, spec: ResolvedServiceS
   let serving = 0
   for (const { node, steady } of sharesOf(view.taskCounts(service.id)))
     if (view.node(node)?.state !== 'down') serving += steady.size
+  // Apply the update policy's limit as if no replica were down or being replaced.
   const counts = { total: spec.mode.replicas, serving, down: 0, doubled: 0, settling: 0, done: 0 }
   return { policy, width: Math.min(waveMax, movesAllowed(policy, counts)) }
 }

@@ -52,17 +52,20 @@ export function* planRebalances(view: StoreView, nowMs: number): Generator<PlanS
   }
 }
 
+/** Begins a rebalance for `placement.rebalance`, once the service has been unchanged for a while and some task would move. */
 function byPolicy({ view, nowMs, mover, unsettled }: Pass, service: Service, spec: ResolvedServiceSpec): PlanStep {
   const { id, updatedAtMs, autoscaled, rebalance } = service
   const retryAtMs = rebalance?.state === 'stopped' ? rebalance.atMs + retryAfterMs : 0
   const settledAtMs = Math.max(Math.max(updatedAtMs, autoscaled?.atMs ?? 0) + settleMs, retryAtMs)
   if (nowMs < settledAtMs) return { ops: [], wakeAtMs: settledAtMs }
   if (rebalanceBlocker(view, service, spec) !== undefined) return emptyStep
+  // `most: 0` only counts the moves. `closed` nodes receive no task.
   const { count } = mover.movesFor(service, spec, { most: 0, closed: new Set(unsettled().keys()) })
   const wakeAtMs = [...unsettled().values()].reduce<number | undefined>(earlier, undefined)
   return { ops: count > 0 ? [{ op: 'rebalance.begin', id, isAutomatic: true }] : [], wakeAtMs }
 }
 
+/** Waits for the current wave to end, and then starts the next wave or ends the rebalance. */
 function advance(pass: Pass, service: Service, spec: ResolvedServiceSpec, record: RebalanceRecord): PlanStep {
   const { view, nowMs, mover } = pass
   const { id, specVersion } = service
@@ -83,6 +86,7 @@ function advance(pass: Pass, service: Service, spec: ResolvedServiceSpec, record
   if (wave.failure !== undefined) return end(wave.failure)
   if (record.isAutomatic && !spec.placement.rebalance) return end('placement.rebalance was switched off')
   const blocker = rebalanceBlocker(view, service, spec)
+  // `restless` means that tasks are starting, stopping or failing. That passes, so it is waited for until the progress deadline.
   if (blocker !== undefined && blocker.kind !== 'restless') return end(blocker.reason)
   if (blocker !== undefined) {
     // Close the wave first, because the time allowed for the tasks to stabilise counts from its end.

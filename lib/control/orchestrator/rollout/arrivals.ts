@@ -24,7 +24,8 @@ import { isCurrent } from '../update.js'
 export function awaitedPortsOf(view: StoreView, service: Service, task: Task, successor: Task): readonly TaskPort[] {
   if (levelOf(view.cluster) < 6 || service.spec.update?.skipPortCheck || service.arrived?.includes(successor.handle)) return []
   if (task.specVersion !== successor.specVersion && !isCurrent(view, task)) return []
-  // A version that has never accepted a connection has no clients to lose.
+  // A version that has never accepted a connection has no clients to lose, unless a rollback has restored it as a working
+  // version.
   if (isCurrent(view, successor) && portWaitOf(view, service) !== undefined && !restoresGood(service)) return []
   const spec = view.spec(service.id, successor.specVersion)
   return spec?.task.ready || effectiveHealth(spec?.task.health, undefined) ? [] : routeTargetPortsOf(spec)
@@ -38,6 +39,7 @@ export interface ArrivingTask {
 /** The moved tasks that the leader has to probe. */
 export function arrivalsOf(view: StoreView, service: Service): readonly ArrivingTask[] {
   if (service.spec.routes === undefined) return []
+  // Only slots (replicas) whose tasks are changing, the `eventful` ones, can have both an old and a new task.
   return [...view.taskCounts(service.id).eventful].flatMap((slot) => {
     const [first, task] = servingIn(view, service, slot)
     const ports = first && task ? awaitedPortsOf(view, service, first, task) : []

@@ -1,6 +1,11 @@
 /**
  * Decides on the leader whether a canary (the first tasks of a new version) keeps waiting, fails or is promoted. The evidence is
  * the health of its tasks, and the request errors that the proxies have counted.
+ *
+ * The stage is `starting` until every chosen slot (replica) has a canary that has passed its trial, which means running for
+ * `monitorMs`. It is then `watching` until an operator promotes it, or its `promote` time is over. The decision `watching` enters
+ * that stage, while `waits` changes no stage. Canaries run beside the old tasks with start-first, and replace them with
+ * stop-first.
  */
 
 import { levelOf } from '../../../model/level.js'
@@ -20,6 +25,7 @@ import { countsOutage } from './unobserved.js'
 
 /** The sum of what the proxies have counted. It lives in the leader's memory, and the planner runs again when it changes. */
 export interface CanaryTraffic extends VersionCounts {
+  /** Identifies the window in which the requests were counted. A deploy, a resume or an outage begins a new one. */
   readonly period: string
   /** The leader's time when it asked the proxies. */
   readonly requestedAtMs: number
@@ -50,12 +56,14 @@ export function decideCanary(
   counted: CanaryTraffic | undefined,
 ): CanaryDecision {
   const { view, service, spec, policy } = context
+  // Ignore counts from an earlier window, and counts that may include errors caused by an outage.
   const traffic = counted?.period === periodOf(service) && !countsOutage(context) ? counted : undefined
   const tasks = canaries.slots.flatMap(({ task }) => task ?? [])
   const fault = traffic && trafficFault(traffic, canary.maxErrorRate)
   if (fault !== undefined) {
     // The errors may be the first sign of a container engine outage. Wait for the canaries' nodes, which would report that within
-    // two heartbeats.
+    // two heartbeats. `monitors(task, from, length)` is true until the task's node has reported on that whole interval: here, the
+    // millisecond up to the fault.
     const atMs = isContainer(spec.task) ? traffic?.faultAtMs : undefined
     const unreported = atMs === undefined ? [] : tasks.filter((task) => isServing(task) && summary.monitors(task, atMs - 1, 1))
     if (unreported.length > 0) return { type: 'waits', reason: 'checks whether an outage has caused the errors of the canary' }
@@ -77,7 +85,9 @@ export function decideCanary(
         type: 'waits',
         reason: `${promotion}; ${task && isUnready(task) ? `${nameOf(context, task)} is ${taskText(task)}` : 'a canary does not serve'}`,
       }
-    // With stop-first, the next canary waits until the last has passed its trial.
+    // Keep waiting while anything is in progress: a canary is on its way, a broken old task makes way for one (`takenOver`), or
+    // this plan creates one (`begun`). With stop-first, the next canary also waits until the last has passed its trial
+    // (`settling`).
     const isMoving =
       missing.some((each) => isUnderWayIn(context, each, summary)) ||
       (!hasCanariesBeside(context) && summary.settling > 0) ||
@@ -85,18 +95,24 @@ export function decideCanary(
       canaries.begun.some(({ specVersion }) => specVersion === service.specVersion)
     return isMoving ? { type: 'waits', reason: startsText(canaries) } : { type: 'stuck', task }
   }
+  // `port` is set until the new version has accepted a connection on its routed ports.
   if (context.port !== undefined && tasks.length > 0) return { type: 'waits', reason: context.port.why ?? startsText(canaries) }
+  // The trial begins once the last canary runs, but not before the rollout's start, the version's first accepted connection, or
+  // the last outage that hid its tasks (`unobserved`).
   const earliestMs = trialFromMs(service, Math.max(service.rollout?.startedAtMs ?? 0, service.unobserved?.atMs ?? 0))
   const sinceMs = tasks.reduce((latest, { observedAtMs }) => Math.max(latest, observedAtMs), earliestMs)
-  // Use `filter` rather than `some`, because `monitors` also requests a report from each canary's node.
+  // True until `periodMs` has passed and every canary's node has reported on it. Use `filter` rather than `some`, because
+  // `monitors` also requests a report from each canary's node.
   const watches = (periodMs: number): boolean =>
     tasks.filter((task) => summary.monitors(task, sinceMs, periodMs)).length > 0 || summary.waitsUntil(sinceMs + periodMs)
   const isOnTrial = watches(policy.monitorMs)
   const isAbsent = tasks.length === 0
   if (canary.stage === 'starting') {
     if (isOnTrial) return { type: 'waits', reason: isAbsent ? noSlot : startsText(canaries) }
+    // Older managers cannot store a reason in this stage, so that needs the feature level `absentCanaryLevel`.
     return { type: 'watching', sinceMs, ...(isAbsent && levelOf(view.cluster) >= absentCanaryLevel && { reason: noSlot }) }
   }
+  // Undefined for a manual canary.
   const atMs = promotionAtMs(service, canary)
   if (atMs === undefined) return { type: 'waits', reason: isAbsent ? `${promotion}; ${noSlot}` : promotion }
   const after = `${Number(canary.promote) / 1000} s`
@@ -118,10 +134,12 @@ export function decideCanary(
 
 /** True if the slot will get a ready canary or a failure without further help. */
 function isUnderWayIn(context: RolloutContext, { slotState, task }: Canaries['slots'][number], summary: SlotSummary): boolean {
+  // An earlier task of the slot is still stopping.
   if (slotState.slot.tasks.some((other) => !isMeantToRun(other) && !isOver(other) && !nodeIsGone(context.view, other)))
     return true
   if (task === undefined) return hasCanariesBeside(context)
   if (summary.isUnplaced(task)) return false
+  // The node ends a task that keeps failing its health check, but not one that fails a readiness or report-only check.
   if (isServing(task)) return !mayFailForever(context.view, task)
   return (
     task.node === undefined || (task.observed !== task.desired && (hasCanariesBeside(context) || !summary.failed.has(task.slot)))

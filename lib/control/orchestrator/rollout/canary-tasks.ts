@@ -20,14 +20,21 @@ import type { SlotSummary } from './slot-summary.js'
 export interface Canaries {
   /** The chosen slots, each with its canary if it has one. */
   readonly slots: readonly { readonly slotState: SlotState; readonly task: Task | undefined }[]
+  /** The slots that get a canary beside their old task in this plan. */
   readonly begun: ReplacementPlan['begun']
+  /** The slots whose broken old task makes way for a stop-first canary. */
   readonly takenOver?: ReplacementPlan['takenOver']
   readonly stopped: readonly Task[]
   /** The canaries of slots that the service no longer has. */
   readonly surplus: readonly Task[]
 }
 
-/** Adds the canaries' failures to the summary, and takes all other slots out of its `outdated`. @param slotStates All slots. */
+/**
+ * Tasks from the spec version `canary.fromVersion` on are canaries. With start-first, this adds their failures to the summary.
+ * With stop-first, it takes all other slots out of the summary's `outdated`, so that the ordinary update replaces only the chosen
+ * ones.
+ * @param slotStates All slots.
+ */
 export function* canariesOf(
   context: RolloutContext,
   canary: OpenCanary,
@@ -70,11 +77,13 @@ export function* canariesOf(
   const retained = new Set(slots.flatMap(({ task }) => (task === undefined || summary.isOverdue(task) ? [] : [task])))
   const present = new Set(slotStates.map(({ slot }) => slot.number))
   const others = [...bySlot.values()].flat().filter((task) => !retained.has(task))
+  // False while the retry delay after the slot's last failed canary lasts.
   const isDue = (slotState: SlotState): boolean => {
     const [tasks, last] = [ownOf(slotState), ownOf(slotState).at(-1)]
     const own = last && ({ slot: { ...slotState.slot, tasks }, occupancy: { state: 'filled', task: last } } as const)
     return own === undefined || !summary.waitsUntil(retryAtMs(context, own, service.specVersion))
   }
+  // `isStopped`: the rollout is paused, or waits for a dependency or its pre-deploy task.
   const mustWait =
     isStopped(context) || (summary.serving === 0 && slotStates.some((slotState) => isWaking(context, slotState, summary)))
   const empty = mustWait ? [] : slots.filter(({ slotState, task }) => !(task && retained.has(task)) && isDue(slotState))

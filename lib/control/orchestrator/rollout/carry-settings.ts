@@ -7,6 +7,10 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import { fieldOf, itemsOf, type SettingItem } from '../../../model/spec/spec-settings.js'
 import type { LastingChange } from '../../../model/tasks/rollout.js'
 
+/**
+ * `path` names the setting as field, item and option, such as `['routes', 'example.com/', 'allow']`. With `madeVersion`, the
+ * change added or removed ports of the tasks, and so began a version of its own.
+ */
 export interface CarriedSetting extends LastingChange {
   /** The spec that has the setting's value. */
   readonly from: ServiceSpec

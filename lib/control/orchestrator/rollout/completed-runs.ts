@@ -1,6 +1,6 @@
 /**
  * Finds the completed task that shows that a slot (replica) has done its work although nothing runs in it: between the runs of a
- * periodic service, and after a rollback to a version that runs only once.
+ * periodic service (one whose long restart delay serves as a schedule), and after a rollback to a version that runs only once.
  */
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'

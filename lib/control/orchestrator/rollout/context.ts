@@ -18,7 +18,9 @@ export interface RolloutContext {
   readonly policy: RolloutPolicy
   /** Tells whether a task matches the current spec, and whether it can be replaced. */
   readonly freshness: TaskFreshness
+  /** Rates each task by how much the service would lose if it stopped. */
   readonly ranking: TaskRanking
+  /** Up to when each node has reported on its tasks. */
   readonly reports: NodeReports
   /** Whether the current version may start, or must wait for a dependency or a pre-deploy task. */
   readonly gate: StartGate

@@ -44,6 +44,7 @@ export function decideRollout(
   silence: NodeSilence,
   canary?: CanaryDecision,
 ): RolloutDecision {
+  // `port` is set until the new version has accepted a connection on its routed ports.
   const { view, service, spec, policy, gate, port, nowMs } = context
   const { rollout } = service
   if (rollout === undefined) return noRolloutDecision
@@ -61,6 +62,8 @@ export function decideRollout(
     const task = view.taskById(port.task ?? '')
     return halt(context, { ...step, failed: task === undefined ? step.failed : [task.slot] }, { task, reason: port.why ?? '' })
   }
+  // No slot is left to update or monitor. The rollout ends once the version is proven. An `unconfirmed` proof still needs a
+  // report from a node.
   if (gate.state === 'open' && summary.open === 0 && canary === undefined) {
     const proof = restoresGood(service) ? 'confirmed' : proofOf(context, summary, silence)
     if (proof === 'confirmed') {
@@ -81,6 +84,7 @@ export function decideRollout(
   if (gate.state === 'wait' && gate.canaryOf !== undefined && isDownOnSuperseded(context))
     return runProgressDeadline(context, rollout, step, { reason: `${gate.reason}, and no task works meanwhile` })
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
+  // While something is in progress that ends by itself or has its own deadline, only record what the rollout waits for.
   if (gate.state === 'wait' ? !gate.isStuck : (summary.isMoving && !isOnlyLooping(context, summary)) || hasMoves) {
     const { waitingForData: task, unresponsive } = summary
     const unreported = unresponsive && `waits for node ${unresponsive} to report on its new tasks`
@@ -118,7 +122,7 @@ function handleBlocked(
 function isDownOnSuperseded({ view, service, ranking }: RolloutContext): boolean {
   const good = lastGood(service.kept)?.specVersion ?? Number.POSITIVE_INFINITY
   const tasks = [...view.tasksOfService(service.id)].filter(({ desired }) => desired !== 'remove')
-  // A superseded version stays doubtful however well it runs, so its task's own monitor period decides.
+  // The ranking rates a superseded version as `doubtful` however well it runs, so its task's own monitor period decides.
   const isDown = (task: Task): boolean => {
     const works = ranking.works(task, taskTier.doubtful)
     return works === 'no' || (works === 'yes' && ranking.of(task) < taskTier.good && !ranking.hasPassedMonitor(task))
@@ -135,6 +139,7 @@ function followCanary(
 ): RolloutDecision {
   if (decision.type === 'failed') return halt(context, step, decision.failure)
   if (decision.type === 'waits') return recordStep(context, rollout, { ...step, reason: summary.unobserved ?? decision.reason })
+  // `doubted`: the evidence does not suffice for a promotion.
   if (decision.type === 'doubted') return runProgressDeadline(context, rollout, step, decision.failure)
   if (decision.type === 'stuck') return handleBlocked(context, rollout, step, summary, unreadyIn(context, decision.task))
   const { type: stage, ...fields } = decision
@@ -168,7 +173,10 @@ function runProgressDeadline(
   return recordStep(context, rollout, { ...step, reason, stuckSinceMs, deadlineAtMs: endMs })
 }
 
-/** Crash loops keep tasks on trial. If the budget lets no further slot begin, that is no progress, and the deadline must run. */
+/**
+ * True if only crash loops keep a stop-first rollout busy: no slot is done, down or being replaced (`doubled`), and every failed
+ * slot has failed twice. Each restart begins a new monitor period (trial), but that is no progress, and the deadline must run.
+ */
 function isOnlyLooping({ policy }: RolloutContext, { done, down, doubled, failed, failedAgain }: SlotSummary): boolean {
   const allFailTwice = done === 0 && failed.size > 0 && failedAgain.size === failed.size
   // Any other task on trial is done before the deadline.

@@ -90,6 +90,7 @@ function leastRunningInDrain(view: StoreView, service: Service, drained: Node): 
     if (id === drained.id || view.node(id)?.availability === 'drain') leaving += count
   }
   if (spec === undefined || spec.mode.isGlobal) return running - leaving
+  // Tasks whose volumes are on this node cannot move.
   const bound = [...view.tasksOfNode(drained.id)].filter(
     (task) => task.service === service.id && isServing(task) && volumeOwnersOfTask(view, task).length > 0,
   )

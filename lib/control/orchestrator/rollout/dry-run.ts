@@ -1,6 +1,6 @@
 /**
- * Makes the plan of a change by trying it on a copy of the tables. The real planners, scheduler and store do the work; only
- * the workers and the time are simulated. Pure.
+ * Previews a deploy or a drain by trying it on a copy of the cluster's tables. The real planners, scheduler and store do the
+ * work. Only the time and the workers are simulated: every task reaches its desired state at once. Pure.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -88,6 +88,8 @@ function* playRelease(
     return { name, action: spec ? 'write' : 'prune', ...(spec && { spec }), ...(found && { found }) }
   }
   const services = [...[...specs, ...unbuilt].map((spec) => intended(spec.name, spec)), ...pruned.map((name) => intended(name))]
+  // `sharesAddresses` plans as the leader does: a service may declare a route or port that another service of its stack still
+  // has.
   const planner = new ReleasePlanner({ services, inherited: [], isDetached: false, isRollback: false, sharesAddresses: true })
   const plans = new Map<string, ServicePlan>()
   for (const step of planner.steps()) {
@@ -161,6 +163,7 @@ class SimulatedCluster {
     }
   }
 
+  /** Creates empty placeholders for the missing secrets, configs and networks that the spec uses. */
   assumeNeedsOf({ routes, task: { secrets = [], configs = [], networks = [] } }: ServiceSpec): void {
     const tables = this.#tables
     const row = <Rest>(name: string, rest: Rest) => {
@@ -182,6 +185,7 @@ class SimulatedCluster {
       if (!tables.networkByName(name, this.#namespace)) tables.write({ kind: 'network', ...row(name, {}) })
   }
 
+  /** Writes the spec, simulates the resulting changes, and returns them as the service's plan. */
   *play(spec: ServiceSpec, handover?: AddressHandover): Generator<void, ServicePlan> {
     const tables = this.#tables
     const was = tables.serviceByName(spec.name, this.#namespace)
@@ -241,6 +245,8 @@ class SimulatedCluster {
       const { version } = tables
       let wakeAtMs: number | undefined
       let report: PlacementReport | undefined
+      // The last argument treats every node as long out of contact, so that no task waits for its predecessor to stop by
+      // self-fencing.
       for (const step of planService(tables, tables.service(id) as Service, this.#nowMs, () => Number.POSITIVE_INFINITY)) {
         wakeAtMs = earlier(wakeAtMs, step.wakeAtMs)
         yield* this.#carryOut(step.ops, log)
@@ -252,6 +258,7 @@ class SimulatedCluster {
       yield* this.#carryOut([{ op: 'tasks.observe', updates: this.#simulatedReports(id) }], log)
       log.endRound()
       const service = tables.service(id) as Service
+      // Assume that moved tasks accept connections.
       const moved = arrivalsOf(tables, service).map(({ task }) => task)
       if (moved.length > 0) this.#apply(arrivalOps(tables, service, moved))
       if (service.specVersion > wasVersion && openCanaryOf(service)?.stage === 'watching') this.#apply(promotionOps(service))

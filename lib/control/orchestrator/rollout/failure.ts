@@ -37,6 +37,7 @@ export function crashIn(context: RolloutContext, rollout: Rollout, slot: Slot): 
   return undefined
 }
 
+/** Why the task counts as a failure of the new version, or undefined if it does not. */
 function faultOf(context: RolloutContext, rollout: Rollout, slot: Slot, task: Task): string | undefined {
   const { view, service, spec, port } = context
   const attempts = slot.tasks.filter(
@@ -50,6 +51,8 @@ function faultOf(context: RolloutContext, rollout: Rollout, slot: Slot, task: Ta
   const isRetried = task.observed === 'failed' && spec.restart.when !== 'none' && spec.restart.attemptsMax === 0
   if (isRetried && task.createdAtMs < networkOutageEndMs(view, task)) return undefined
   if (task.observed === 'failed') return `failed: ${taskText(task)}`
+  // An exit with code 0 is a failure if the version has yet to accept a connection (`port`), or if the service is meant to keep
+  // running.
   const mustRunOn = port !== undefined || (spec.restart.when === 'any' && !isRepeating(context, rollout, slot))
   if (task.observed === 'complete') return mustRunOn ? `ended instead of running on: ${taskText(task)}` : undefined
   return nextNode(view, service, spec, task) === 'now'
@@ -94,6 +97,7 @@ export function deadlineOf({ view, policy, reports }: RolloutContext, rollout: R
   const allowedMs =
     task.observed === 'starting' ? timeToHealthMs(policy, task) : Math.max(policy.progressDeadlineMs, silentPreparingMs)
   const sinceMs = task.observed === 'ready' ? releasedAtMs(view, task) : task.observedAtMs
+  // The time starts again after a pause, a gap in which the node could not observe the task, or a network outage.
   const fromMs = Math.max(sinceMs, rollout.phaseAtMs, gapOf(reports, task)?.untilMs ?? 0, networkOutageEndMs(view, task))
   return Number.isFinite(fromMs) ? fromMs + allowedMs : undefined
 }

@@ -19,12 +19,14 @@ import { precedesStart } from './trial-slots.js'
  */
 export function versionFor(context: RolloutContext, { number, tasks }: Slot): number | undefined {
   const { specVersion, rollout, kept } = context.service
+  // The service is being started after a stop, and still waits for a dependency or its pre-deploy task.
   if (context.service.starting !== undefined && context.gate.state !== 'open') return undefined
   if (rollout?.rollback !== undefined) return specVersion
   if (context.gate.state === 'open' && hasNewData(context, number, tasks)) return specVersion
   const firstCanary = isHeld(context) ? undefined : context.canary?.fromVersion
   if (!isHeld(context) && firstCanary === undefined)
     return versionForClients(context, tasks) ?? versionDuringTrial(context, number, tasks) ?? specVersion
+  // The task that occupies the slot, or did so last.
   const last = holderOf(context.view, tasks)
   const fallback = rollout?.phase === 'completed' ? undefined : lastGood(kept)
   if (last === undefined) return fallback?.specVersion ?? (context.gate.state === 'open' ? specVersion : undefined)
@@ -59,6 +61,7 @@ function versionForClients(context: RolloutContext, tasks: readonly Task[]): num
     !endedByOwnFault(task) &&
     viableTasks(view, [task]).length === 0
   const [first, second] = tasks.slice(cutOffAt + 1).filter((task) => task.desired !== 'remove' && !isGivenUp(task))
+  // The good version's one attempt is used up, or the slot has moved on to another version.
   if (
     first !== undefined &&
     (second !== undefined || first.specVersion !== good || taskStateRank(first.observed) >= taskStateRank('running'))
@@ -66,7 +69,7 @@ function versionForClients(context: RolloutContext, tasks: readonly Task[]): num
     return undefined
   if ((cutOffAt === -1 && !fillsByItself(context, good)) || isSameProgram(view, service, spec, good)) return undefined
   if (first !== undefined) return nowMs < attemptEndMs(context, first) ? good : undefined
-  // With stop-first, the first slot must try the new version.
+  // With stop-first, the first slot must try the new version. `trial.isActive` means that one already does.
   return policy.order === 'start-first' || context.trial?.isActive ? good : undefined
 }
 
@@ -101,7 +104,10 @@ function runsElsewhere(context: RolloutContext, tasks: readonly Task[], good: nu
   return hasCapacity
 }
 
-/** False if an operator adds the slots. One who scales to zero around a deploy does not want the old version to run again. */
+/**
+ * True if the slots are filled by a restore or by the autoscaler. An operator who scales to zero around a deploy does not want
+ * the old version to run again.
+ */
 function fillsByItself({ view, service }: RolloutContext, good: number): boolean {
   const { id, previous, autoscaled, updatedAtMs } = service
   const isRestored = updatedAtMs < (view.cluster?.createdAtMs ?? 0)

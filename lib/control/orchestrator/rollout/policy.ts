@@ -58,6 +58,7 @@ export function policyOfSpec(
   return {
     parallelism: own.parallelism === 0 ? Number.POSITIVE_INFINITY : own.parallelism,
     delayMs: own.delayMs ?? rows.delayMs.default,
+    // A self-fencing task must never run twice, so it always stops first.
     order: task.selfFenceAfterMs === undefined ? (own.order ?? update.order ?? usualOrder) : 'stop-first',
     onFailure: own.onFailure ?? rows.onFailure.default,
     monitorMs: own.monitorMs ?? update.monitorMs ?? testMonitorMs ?? defaultMonitorMs,
@@ -89,6 +90,7 @@ export interface PolicyCounts {
   readonly doubled: number
   /** Slots whose new task has not yet run for `settleMs`. */
   readonly settling: number
+  /** Slots that have run the new version for `monitorMs`. */
   readonly done: number
 }
 

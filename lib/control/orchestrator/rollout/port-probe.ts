@@ -63,6 +63,7 @@ export function portProbeOf(view: StoreView, service: Service, nowMs: number, ro
 export function opsAfterProbe(view: StoreView, probe: PortProbe, problems: readonly (string | undefined)[]): readonly Op[] {
   const { service, tasks, ageMs } = probe
   const { id, specVersion, rollout } = service
+  // `known` is the stored result of earlier probes.
   const [spec, known] = [view.spec(id, specVersion), portWaitOf(view, service)]
   const accepting = tasks.find((_, at) => problems[at] === undefined)
   const task = accepting ?? tasks[0]
@@ -70,6 +71,7 @@ export function opsAfterProbe(view: StoreView, probe: PortProbe, problems: reado
   const op = { op: 'service.probed', id, specVersion, task: taskId(task) } as const
   if (accepting !== undefined) return [{ ...op, state: 'accepted', why: '' }]
   const [name, { progressDeadlineMs }] = [nameOf({ view, spec }, task), policyOf(view, service, spec)]
+  // A version does not fail while its network has a broken tunnel (`isCutOff`).
   if (ageMs >= progressDeadlineMs && !isCutOff(view, service) && !known?.hasFailed && rollout?.phase !== 'paused') {
     const limit = `${progressDeadlineMs / 1000} s (${rollout?.rollback ? 'rollback' : 'update'}.progressDeadlineMs)`
     return [{ ...op, state: 'failed', why: `${name} accepted no connection within ${limit}: ${problems[0]}` }]

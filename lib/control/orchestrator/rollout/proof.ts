@@ -20,6 +20,7 @@ export function proofOf(
   { done }: SlotSummary,
   { isUnreported }: NodeSilence,
 ): VersionProof {
+  // `done` counts the replicas that have passed the monitor period. `port` is set until the version has accepted a connection.
   if (done === 0 || port !== undefined) return 'none'
   const witnesses = [...view.runningOfService(service.id).keys()].filter((id) => view.node(id)?.state !== 'down')
   // Without running tasks, the slots are done because their tasks have completed.
@@ -35,6 +36,7 @@ export function planProof(context: RolloutContext, summary: SlotSummary, silence
   const { view, service, nowMs } = context
   const { id, specVersion, rollout } = service
   if (levelOf(view.cluster) < 5 || isProven(service) || (rollout !== undefined && !hasEnded(rollout))) return emptyStep
+  // A version proves nothing while its network has a broken tunnel.
   if (context.ranking.isCutOff) return emptyStep
   const proof = proofOf(context, summary, silence)
   if (proof === 'confirmed') return { ops: [{ op: 'service.proved', id, specVersion }], wakeAtMs: undefined }

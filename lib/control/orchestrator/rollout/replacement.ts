@@ -1,7 +1,10 @@
 /**
- * Chooses the replacements that begin and end now. Updates and drains replace a running task in the same way: its successor is
- * created first. With start-first the task stops once the successor runs. With stop-first it stops once the successor is
- * prepared, so a failed pull costs nothing. Only if the successor finds no capacity does the task stop before that. Pure.
+ * Chooses the replacements that begin and end now. Updates and drains replace the running task of a slot (replica) in the same
+ * way: its successor is created first. With start-first the task stops once the successor runs. With stop-first it stops once the
+ * successor is prepared, so a failed pull costs nothing. Only if the successor finds no capacity does the task stop before that.
+ *
+ * The budget is how many slots the update policy lets be `down` or `doubled` (with two tasks) at once. `summary.waitsUntil(t)` is
+ * true while `t` lies ahead, and has the planner woken then. Pure.
  */
 
 import { isFailing } from '../../../model/spec/health.js'
@@ -45,9 +48,11 @@ export function nextMoves(context: RolloutContext, summary: SlotSummary, resting
     .filter((replacement) => canTakeOver(context, summary, replacement))
     .map(({ task }) => task)
   const stranded = strandedTasks(context, summary)
-  // `evaluateStops` reads the tables, which do not have this plan's stops yet.
+  // `evaluateStops`, which spares the tasks that the service cannot do without, reads the tables. They do not have this plan's
+  // stops yet.
   const interrupted = stranded.length > 0 ? [] : interruptedTasks(context, summary, { isFull })
   const begun = [...beginMoves(context, summary, { isFull }), ...beginUpdates(context, summary, resting)]
+  // Outdated tasks that do not run (`idle`) are replaced at once, unless a pause, a dependency or a canary holds the update.
   const replaced = isHeld(context) ? [] : summary.idle.filter((task) => freshness.canReplace(task))
   return { begun, stopped: [...summary.overdue, ...relieved, ...stranded, ...interrupted], stranded, replaced }
 }
@@ -59,7 +64,9 @@ function canTakeOver(context: RolloutContext, summary: SlotSummary, { task, succ
   const isNotListening = awaitedPortsOf(view, service, task, successor).length > 0
   if (isNotListening && summary.waitsUntil(successor.observedAtMs + policy.progressDeadlineMs)) return false
   if (mustLeave(view, task) && successor.specVersion === versionForMove(context, task)) return true
+  // `port` is set until the new version has accepted a connection.
   if (port !== undefined && freshness.isCurrent(successor) && !freshness.isCurrent(task)) return false
+  // `monitors` is true until the successor's node has confirmed that it ran for the whole overlap.
   return !summary.monitors(successor, trialFromMs(service, successor.observedAtMs), overlapMs(policy, summary.total))
 }
 
@@ -71,6 +78,7 @@ function strandedTasks({ view, policy, ranking }: RolloutContext, summary: SlotS
   const drainOf = ({ node = '' }: Task) => view.node(node)?.drain
   const isEvicted = (task: Task): boolean => mustLeave(view, task) && !leavesAtShutdown(view, task)
   const all = summary.replacements.flatMap(({ task, isUnplaced }) => (isUnplaced && isEvicted(task) ? task : []))
+  // Tasks that are finishing their connections free their capacity by `drainedAtMs`.
   if (all.length > 0 && summary.waitsUntil(summary.drainedAtMs)) return []
   const due = all.filter((task) => !drainOf(task)?.isHolding)
   const going = new Set(evaluateStops(ranking, due, 'replace').going.slice(0, Math.max(0, summary.serving - policy.minRunning)))
@@ -91,6 +99,8 @@ function interruptedTasks(
   const canWait =
     policy.order === 'start-first' &&
     (summary.doubled > withoutCapacity.length || (withoutCapacity.length > 0 && summary.waitsUntil(summary.drainedAtMs)))
+  // True if stopping the task would let its successor be placed. `owners` are the nodes to which volumes or a pin tie the
+  // successor.
   const needsItsCapacity = ({ task, successor }: SlotReplacement): boolean => {
     if (view.node(task.node ?? '')?.isStalled) return false
     const owners = [
@@ -118,7 +128,10 @@ function interruptedTasks(
   return tasks
 }
 
-/** A slot that was spared keeps its prepared successor. It must not switch while another slot is still on trial. */
+/**
+ * A slot that was spared keeps its prepared successor. It must not switch while another slot is still trying the new version, and
+ * none has passed.
+ */
 function awaitsTrial(
   { service, trial, policy }: RolloutContext,
   summary: SlotSummary,
@@ -128,6 +141,7 @@ function awaitsTrial(
   return successor.specVersion === service.specVersion && summary.done === 0 && summary.down + summary.settling > 0
 }
 
+/** Chooses the tasks that begin to leave their node now, as in a drain, the least valuable first. */
 function beginMoves(
   context: RolloutContext,
   summary: SlotSummary,

@@ -15,10 +15,13 @@ import { policyOfSpec, settleMs } from './policy.js'
 export const skippedPlans = channel(Symbol('skipped plans'))
 
 /**
- * True if all replicas run the proven, current version on usable nodes, and have passed their monitor period.
+ * True if all replicas run the current version on usable nodes and have passed their monitor period, and the version is recorded
+ * as working (proven).
  * A planner that acts on such a service, or sets a timer for it, must add its condition to `needsOnlyReplicas`.
  */
 export function isResting(view: StoreView, service: Service, nowMs: number, reports = instantReports): boolean {
+  // A steady replica has one healthy task and no other live one. A cohort is the tasks of one version, and a share is its part on
+  // one node.
   const { unsteady, steadyCount, cohorts } = view.taskCounts(service.id)
   const spec = view.spec(service.id, service.specVersion)
   const cohort = cohorts.get(service.specVersion)
@@ -29,6 +32,7 @@ export function isResting(view: StoreView, service: Service, nowMs: number, repo
   let fromMs = trialFromMs(service, 0)
   for (const sinceMs of cohort.steadySince.keys()) fromMs = Math.max(fromMs, sinceMs)
   if (nowMs < fromMs + Math.max(policy.monitorMs, settleMs(policy))) return false
+  // Every node must have reported on the whole monitor period, with no gap in which it could not observe a task.
   for (const share of cohort.shares.values()) {
     if (nodeIsLost(view, share) || mustLeave(view, share) || reports.gapsOn(share.node).size > 0) return false
     if (policy.monitorMs > 0 && reports.reportedUntilMs(share.node) < fromMs + policy.monitorMs) return false

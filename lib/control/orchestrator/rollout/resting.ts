@@ -50,6 +50,7 @@ const laggingMs = 3_000
 export function surveyOf(context: RolloutContext): { readonly resting: RestingSlots; readonly restless: Uint32Array } {
   const { view, service, freshness, policy, nowMs, reports } = context
   const taskCounts = view.taskCounts(service.id)
+  // `unsteady` slots are starting, stopping or failing. `eventful` leaves out the new ones, whose first task does not run yet.
   const read = isStable(context, taskCounts) ? taskCounts.eventful : taskCounts.unsteady
   const restless = [...read.unordered]
   const newCount = taskCounts.unsteady.size - read.size
@@ -64,6 +65,7 @@ export function surveyOf(context: RolloutContext): { readonly resting: RestingSl
   for (const { shares, steadySince } of taskCounts.cohorts.values()) {
     const others: NodeVersionTasks[] = []
     for (const share of shares.values()) {
+      // After a rollback to a version that runs only once, a slot may turn out to have finished already.
       const mayEnd = restoresSingleRun(service) && !freshness.isCurrent(share)
       if (mayEnd || nodeIsLost(view, share) || mustLeave(view, share) || context.ranking.hasGapsOn(share.node)) {
         for (const slot of share.steady.unordered) restless.push(slot)
@@ -77,6 +79,7 @@ export function surveyOf(context: RolloutContext): { readonly resting: RestingSl
       others.push(share)
     }
     if (others.length === shares.size || ![...steadySince.keys()].some((sinceMs) => sinceMs > recentFromMs)) continue
+    // Start times are indexed by cohort, so add all of them, and subtract those of the outdated and restless shares.
     for (const [sinceMs, count] of steadySince) record(sinceMs, count)
     for (const { steady } of others)
       for (const slot of steady) record(steadyTaskOf(slotAt(view, service.id, slot).tasks)?.observedAtMs ?? 0, -1)

@@ -28,6 +28,11 @@ export interface RestoredSpec {
 /** Each try validates a whole spec on the leader. A field with more changes is kept or undone as a whole. */
 const singleTriesMax = 100
 
+/**
+ * `cause.to` is the version to restore. A change's `path` is field, item and option, such as
+ * `['routes', 'example.com/', 'allow']`. With `madeVersion`, the change added or removed ports of the tasks, and so began a
+ * version of its own.
+ */
 export function restoredSpec(view: StoreView, service: Service, cause: RollbackCause): RestoredSpec {
   const changes = changesSince(view, service, cause.to)
   // Where only added or removed ports set the versions apart, those ports are what the rollback undoes.

@@ -1,6 +1,7 @@
 /**
  * Builds the store operations that roll a service back to a version from its history (`kept`), abort its update, or promote its
- * canary.
+ * canary (the first few tasks of a new version). Each kept version has a verdict: `good` if it ran successfully, `failed`, or
+ * `unproven` if it was replaced before that was known.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -74,6 +75,7 @@ export function promotionOps(service: Service): readonly Op[] {
  */
 function defaultTarget(view: StoreView, service: Service): number | undefined {
   const { spec, rollout, kept = [] } = service
+  // A rollback is dismissed once the service has been deployed or scaled again.
   if (rollout?.rollback?.failure !== undefined && !rollout.isDismissed) {
     const message = `rollback: service ${spec.name} was rolled back to version ${rollout.rollback.to} already, when its update failed; nothing was changed; to go further back, name a version with --to (the option to); see skein rollout history ${spec.name}`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rolled back already', reason: 'no-rollback' })

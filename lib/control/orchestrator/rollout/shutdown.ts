@@ -26,6 +26,7 @@ export function shutdownProgress(view: StoreView, node: string): ShutdownProgres
   return { moving, stopGraceMs }
 }
 
+/** True for a stateless replica whose move to another node is under way, or is still possible. */
 function isMoving(view: StoreView, task: Task, sinceMs: number): boolean {
   const [service, spec] = [view.service(task.service), view.spec(task.service, task.specVersion)]
   if (service === undefined || spec === undefined || task.observed !== 'running' || !leavesAtShutdown(view, task)) return false

@@ -13,10 +13,12 @@ import { versionFor, versionForMove } from './next-version.js'
 /** Reads a slot. In a replacement, the slot is filled by its running task, the incumbent, and also has a `successor`. */
 export function slotStateOf(context: RolloutContext, fullSlot: Slot): SlotState {
   const { view, service, nowMs, canary } = context
+  // Canaries that run beside the old tasks are managed separately, so they are hidden here.
   const slot =
     canary && hasCanariesBeside(context)
       ? { ...fullSlot, tasks: fullSlot.tasks.filter((task) => task.specVersion < canary.fromVersion) }
       : fullSlot
+  // The version of the slot's next task. During an update, that may be an earlier one.
   const specVersion = versionFor(context, slot) ?? service.specVersion
   const isCurrent = specVersion === service.specVersion
   const spec = isCurrent ? context.spec : (view.spec(service.id, specVersion) ?? context.spec)
@@ -29,6 +31,7 @@ export function slotStateOf(context: RolloutContext, fullSlot: Slot): SlotState 
   const [incumbent, successor] = [able.find(isServing), able.at(-1)]
   if (incumbent === undefined || successor === undefined || incumbent === successor) return slotState
   const occupancy = { state: 'filled', task: incumbent } as const
+  // A successor that is left out of the result is no longer wanted, and will be stopped.
   if (movesBeforeUpdate(context, incumbent, successor)) return { slot, occupancy }
   if (isSuccessorWanted(context, incumbent, successor)) return { slot, occupancy, successor }
   // After a restart, a superseded canary can be the older task of its slot. The good task stays all the same.
@@ -56,11 +59,16 @@ function withoutUntried({ service: { rollout }, trial }: RolloutContext, slot: S
 function movesBeforeUpdate(context: RolloutContext, incumbent: Task, successor: Task): boolean {
   const { view, service, ranking } = context
   if (service.rollout?.done !== 0 || !mustLeave(view, incumbent)) return false
+  // From the tier `onTrial` up, the successor is already running healthily.
   if (successor.specVersion === versionForMove(context, incumbent) || ranking.of(successor) >= taskTier.onTrial) return false
   const own = view.spec(service.id, incumbent.specVersion)
   return own !== undefined && ranking.of(incumbent) === taskTier.good && hasCapacityFor(view, service, own, () => true)
 }
 
+/**
+ * True if the successor belongs to a rebalance, a move off the node, or an update. While an update is held, as by a pause, only a
+ * successor that already runs is kept.
+ */
 function isSuccessorWanted(context: RolloutContext, incumbent: Task, successor: Task): boolean {
   const { view, freshness } = context
   if (context.service.rebalance?.moves.some(({ to }) => to === successor.handle)) return true

@@ -46,11 +46,13 @@ export interface SlotReplacement extends ServingSlot {
 export class SlotSummary implements PolicyCounts {
   total = 0
   serving = 0
+  /** Slots that should run and do not, apart from those that have failed or never found a node. */
   down = 0
   /** Serving slots with a second task that is starting or stopping. */
   doubled = 0
   /** Slots whose new task has not run long enough for the next slot's update to begin. */
   settling = 0
+  /** Slots that have run the current version for the monitor period (`monitorMs`), or have completed. */
   done = 0
   /** Slots that the rollout has yet to finish. */
   open = 0
@@ -83,6 +85,7 @@ export class SlotSummary implements PolicyCounts {
   readonly failures = new Map<number, RolloutFailure>()
   /** The slots in which the new version has failed, including those in `failures`. */
   readonly failed: Set<number>
+  /** The slots in which it has failed more than once. */
   readonly failedAgain: Set<number>
 
   readonly #context: RolloutContext
@@ -96,6 +99,10 @@ export class SlotSummary implements PolicyCounts {
   /** A task of the first slot that is down while its host reboots. */
   #rebooting: Task | undefined
 
+  /**
+   * Starts from the counts of the resting slots, which run steadily and are not added one by one. `recent` counts their tasks by
+   * start time. `witnesses` are the nodes that have yet to report on those tasks, and `slowest` has the oldest report.
+   */
   constructor(context: RolloutContext, { count, newCount, outdatedCount, recent, witnesses, slowest }: RestingSlots) {
     const { rollout } = context.service
     this.#context = context
@@ -195,6 +202,7 @@ export class SlotSummary implements PolicyCounts {
   }
 
   #addServing(serving: ServingSlot): void {
+    // `port` is set until the new version has accepted a connection on its routed ports.
     const { view, freshness, port } = this.#context
     const { slotState, task } = serving
     const isCurrent = freshness.isCurrent(task)
@@ -217,6 +225,7 @@ export class SlotSummary implements PolicyCounts {
     else this.open++
   }
 
+  /** Counts slots that run the current version: as `open` during their monitor period, and then as `done`. */
   #addRunning(task: Pick<Task, 'node' | 'observedAtMs'>, slots: number): void {
     const { service, policy, port } = this.#context
     const fromMs = Math.max(trialFromMs(service, task.observedAtMs), this.#reconnectedAtMs)
@@ -244,6 +253,7 @@ export class SlotSummary implements PolicyCounts {
     else this.replacements.push({ ...serving, successor, isUnplaced })
   }
 
+  /** Counts a slot without a working task. A slot that returns early does not count as `down`, and so does not slow the rollout. */
   #addDown(slotState: SlotState, task: Task | undefined): void {
     const { freshness, ranking } = this.#context
     const { slot } = slotState

@@ -25,14 +25,20 @@ import { placementMs } from './policy.js'
  */
 const storedMax = 100
 
-/** Undefined unless an update waits for its first slot to pass. A canary chooses its own slots. */
+/**
+ * Undefined unless an update waits for its first slot to pass, and is not held by a pause or a dependency. A canary chooses its
+ * own slots.
+ */
 export function* trialOf(context: RolloutContext): Generator<PlanStep, VersionTrial | undefined> {
   const { view, service } = context
   const { id, rollout } = service
   if (rollout?.phase !== 'updating' || rollout.done > 0 || context.canary !== undefined || isHeld(context)) return undefined
   const taskCounts = view.taskCounts(id)
+  // A share is the tasks of one version on one node. Its `steady` slots run healthily, while `unsteady` ones are starting,
+  // stopping or failing.
   const updated = [...sharesOf(taskCounts)].filter(({ specVersion }) => specVersion >= rollout.specVersion)
   const slots = new Set(updated.flatMap(({ steady }) => [...steady.unordered]))
+  // Whether some slot has a task of the new version that will pass or fail.
   let isActive = slots.size > 0
   const lowest = lowestSlotOf(view, id)
   const candidates: number[] = []

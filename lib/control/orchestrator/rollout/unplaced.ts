@@ -19,6 +19,7 @@ export function unplacedOf(view: StoreView, id: string, last: PlacementReport | 
   if (service === undefined || spec === undefined) return undefined
   const taskCounts = view.taskCounts(id)
   const stuck = service.rollout?.stuckSinceMs === undefined ? undefined : service.rollout
+  // If the rollout is stuck, the replicas that still run the old version count as unplaced too.
   const outdated = stuck ? [...sharesOf(taskCounts)].filter((share) => !freshnessOf(view, id)?.isCurrent(share)) : []
   // A global service that suits no node has no task that could be pending, and neither has a job before its scheduled time.
   const hasNoTasks = spec.mode.isGlobal
@@ -49,6 +50,7 @@ function remedyFor(
   count: number,
 ): string | undefined {
   if (lacksDocker(spec.task.driver, view.nodes())) return noDockerAdvice()
+  // A stack in Compose mode keeps its services on one node.
   const stack = followedStackOf(view, spec)
   const isAway = stack !== undefined && view.nodeByName(stack.node)?.availability !== 'active'
   if (isAway && stacksMayMove(view)) return `move the stack with its data (${stackMoveCommand(stack)})`

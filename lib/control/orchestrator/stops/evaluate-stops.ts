@@ -70,7 +70,10 @@ export function evaluateStops(ranking: TaskRanking, candidates: readonly Task[],
   return { going, spared, reason, isOverBudget }
 }
 
-/** Such a task may stay unknown indefinitely, so it is not kept for the sake of other unknown tasks. */
+/**
+ * True if an outage of its engine or network hides the task. It may stay unknown indefinitely, so it is not kept for the sake of
+ * other unknown tasks.
+ */
 function isInOutage(ranking: TaskRanking, task: Task): boolean {
   return ranking.uncertaintyOf(task)?.isBrief === false
 }
@@ -87,6 +90,8 @@ export function inStopOrder({ worthOf }: TaskRanking, tasks: readonly Task[]): r
  */
 function isLastThatWorks(ranking: TaskRanking, best: Task, leaving: ReadonlySet<number>): boolean {
   const { view, service, spec, policy } = ranking
+  // The lowest tier that counts as working. An `onTrial` task runs healthily. From `canary` up, it has also passed its monitor
+  // period.
   const working = policy.parallelism === undefined ? taskTier.canary : taskTier.onTrial
   if (ranking.of(best) < working || (policy.parallelism ?? 0) >= desiredOf(view, spec)) return false
   const tolerated = new Set(isUnderWay(service.rollout) ? service.rollout?.failed : [])
@@ -102,8 +107,8 @@ function isLastThatWorks(ranking: TaskRanking, best: Task, leaving: ReadonlySet<
 }
 
 /**
- * Counts the slots that have a matching task. One steady slot is checked on behalf of all with the same version and node, unless
- * a volume transfer may stop some, or some may be unobserved.
+ * Counts the slots (replicas) that have a matching task. One steady slot, which runs healthily, is checked on behalf of all with
+ * the same version and node, unless a volume transfer may stop some, or some may be unobserved.
  */
 function countSlots(ranking: TaskRanking, counts: (task: Task) => boolean): number {
   const { view, service, spec } = ranking

@@ -58,6 +58,7 @@ export class TaskRanking {
     this.nowMs = nowMs
   }
 
+  /** The task's tier. A task that is being stopped for a volume transfer counts as `out`. */
   of(task: Task): number {
     const { view, service } = this
     if (!isServing(task) || isUnready(task) || nodeIsGone(view, task) || transferHolding(view, task)) return taskTier.out
@@ -110,6 +111,7 @@ export class TaskRanking {
     const own = this.of(task)
     const isPreferred = isKnown && own >= (openCanaryOf(this.service) === undefined ? taskTier.onTrial : taskTier.good)
     const work = this.hasLongJob(task) ? 2 : Number(this.#busySinceMs(task) !== undefined)
+    // Each weight exceeds the largest sum of the terms after it, so the terms are compared in order.
     return 6 * (isPreferred ? own + taskTier.good : own) + 3 * Number(isKnown) + work
   }
 
@@ -148,11 +150,13 @@ export class TaskRanking {
     return this.busyCount === 0 ? undefined : this.#jobs?.get(taskId(task))
   }
 
+  /** The tier of a version's healthy tasks, or `new` for the version being rolled out, whose tasks are rated one by one. */
   #ofVersion(specVersion: number): number | 'new' {
     const { view, service, spec } = this
     const { rollout } = service
     if (rollout === undefined || hasEnded(rollout) || this.isGood(specVersion)) return taskTier.good
     if (!isSameProgram(view, service, spec, specVersion)) return taskTier.doubtful
+    // The version has not yet accepted a connection on its routed ports.
     if (portWaitOf(view, service) !== undefined) return taskTier.doubtful
     if (restoresGood(service)) return taskTier.good
     const hasFailed = rollout.phase === 'paused' && !rollout.isPausedByRequest
@@ -160,6 +164,7 @@ export class TaskRanking {
   }
 }
 
+/** When each task's oldest running queue job began. A queue worker holds its jobs under a lease, which names its task. */
 function oldestJobsOf(view: StoreView, service: string): ReadonlyMap<string, number> {
   const oldest = new Map<string, number>()
   for (const lease of view.leases.ofService(service)) {

@@ -18,11 +18,13 @@ const unresponsive: TaskUncertainty = { why: 'its node is unresponsive', isBrief
 export function uncertaintyOf(view: StoreView, reports: NodeReports, task: Task): TaskUncertainty | undefined {
   const node = view.node(task.node ?? '')
   if (node === undefined || node.state === 'down') return undefined
+  // A gap is a time in which the node cannot observe the task, as while its container engine is down. An open gap still lasts.
   const gap = gapOf(reports, task)
   if (isOpen(gap)) return { why: gap.why, isBrief: false }
   if (node.state !== 'ready') return unresponsive
   // A new leader learns of unobserved tasks only from heartbeats, so wait for this node's. Heartbeats without an observation
-  // report count too.
+  // report count too. `assumedUntilMs` is the time up to which this leader merely assumes reports, so any real report goes beyond
+  // it.
   const { assumedUntilMs } = reports
   return assumedUntilMs !== undefined && awaitsReport(reports, { node: node.id }, assumedUntilMs, 1) ? nodeUnreported : undefined
 }

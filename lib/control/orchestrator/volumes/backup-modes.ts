@@ -1,6 +1,7 @@
 /**
- * Resolves the backup mode of each volume or host directory, which several services may mount with different settings. Data is
- * identified by its binding: the record of which node has it.
+ * Resolves the backup mode of each volume or host directory, which several services may mount with different settings. An
+ * off-site backup can store the output of a `command`, `pause` the tasks while it reads, read the data `live`, or `skip` it. Data
+ * is identified by its binding: the record of which node has it. A slot is one replica.
  */
 
 import { type BackupMode, type MountBackup, mountBackupAt } from '../../../model/data/backup-mode.js'
@@ -74,6 +75,7 @@ function choicesOfSlot(
 ): readonly BackupModeChoice[] {
   return locationsOfSlot(view, { service: service.id, specVersion, slot }).flatMap(({ target, data }) => {
     const [setting, binding] = [mountBackupAt(service.spec, target), view.volume(data?.name ?? '')]
+    // Backups leave out `automatic` bindings, which are a slot's own volumes that nobody has bound.
     if (setting === undefined || binding === undefined || binding.automatic !== undefined) return []
     return namespaceOfData(view, binding.name) === namespaceOf(service) ? { service, binding: binding.name, setting } : []
   })

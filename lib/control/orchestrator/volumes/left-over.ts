@@ -13,6 +13,7 @@ import type { StoreView } from '../../../protocol/store/view.js'
  * services at 0 replicas will need their data again.
  */
 export function leftOverData(view: StoreView): ReadonlySet<string> {
+  // A binding records which node has some data. That of a directory is named `PATH@SERVICE.SLOT`.
   const paths = lostBindings(view).flatMap(({ name }) => (isPath(name) ? name : []))
   const isScaledAway = (name: string): boolean =>
     [...view.services()].some((service) => {

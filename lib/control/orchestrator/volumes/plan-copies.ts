@@ -40,6 +40,7 @@ export function* planCopies(
   const attempts = [...view.transfers()]
     .filter(({ scheduledAtMs }) => scheduledAtMs !== undefined)
     .sort((a, b) => b.startedAtMs - a.startedAtMs)
+  // Each schedule covers the volumes and directories (`names`) of one replica on one node.
   const schedules = schedulesOf(view)
   // A schedule counts from its last attempt, so that record stays.
   const lasts = schedules.map((schedule) => attempts.find((each) => countsAsAttemptFor(view, each, schedule)))
@@ -71,6 +72,7 @@ export function* planCopies(
     const failed = last?.phase === 'failed' ? last.to.node : undefined
     const target = isOnlyEngine(view, node) ? node : copyTargetFor(view, version, node, failed)
     const plan = { ...copyPlan(view, id, names, node, target ?? node, servingTaskOf(view, schedule)), scheduledAtMs: wallMs }
+    // A snapshot that cannot start is still recorded, as a failed attempt.
     const failure = absenceOf(node) ?? (target === undefined ? noOtherNode : rejectionOf(view, plan))
     yield { ops: [{ op: 'transfer.begin', ...plan, ...(failure && { failure }) }], wakeAtMs: undefined }
   }

@@ -26,6 +26,10 @@ export function* planCopyCleanup(view: StoreView, nowMs: number, reports = insta
   }
 }
 
+/**
+ * A `copy` is a snapshot, an `upload` is imported data, and a `source` is what a move has left on the old node. A retired volume
+ * is a replica's own volume that has lost its task. `spare.forget` deletes only the record.
+ */
 function planCleanupOf(view: StoreView, copy: DataCopy, nowMs: number, reports: NodeReports): PlanStep {
   const { id, kind, names, node, atMs, expiresAtMs, isDropped, isTried } = copy
   const only = (op: Op): PlanStep => ({ ops: [op], wakeAtMs: undefined })
@@ -39,6 +43,7 @@ function planCleanupOf(view: StoreView, copy: DataCopy, nowMs: number, reports: 
   if (expiresAtMs !== undefined)
     return expiresAtMs <= nowMs ? only({ op: 'spare.drop', id, kind }) : { ops: [], wakeAtMs: expiresAtMs }
   if (kind !== 'source' || activeTransferOf(view, names)?.kind === 'restore') return emptyStep
+  // How the tasks fare with the moved data: `healthy`, `open` (not known yet), or `idle` (none is meant to run).
   const trial = trialOf(view, names, atMs, nowMs, reports)
   // Keep the source if a service that is scaled to 0 has yet to try the moved data, or if one was removed after it had failed
   // with that data.

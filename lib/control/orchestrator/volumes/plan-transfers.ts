@@ -33,7 +33,8 @@ export const listedMs = 86_400_000
 const deletionMs = 30_000
 
 export function* planTransfers(view: StoreView, nowMs: number, reports = instantReports): Generator<PlanStep, void> {
-  // `evaluateStops` does not see this plan's own stops.
+  // Only one transfer may begin to stop tasks in each plan, because the availability check (`evaluateStops`) does not see this
+  // plan's own stops.
   let mayStop = true
   for (const { id } of [...view.transfers()]) {
     const transfer = view.transfer(id)
@@ -46,14 +47,17 @@ export function* planTransfers(view: StoreView, nowMs: number, reports = instant
     mayStop &&= !stops
   }
   yield* planCopyCleanup(view, nowMs, reports)
+  // Uploaded files that no task has changed need not stay tied to their node.
   for (const { name } of [...view.volumes()].filter(({ isUnchanged }) => isUnchanged))
     if (isReleasable(view, name)) yield { ops: [{ op: 'volume.release', name }], wakeAtMs: undefined }
 }
 
+/** The next step of a transfer that has not switched yet. The kind `copy` is a snapshot, which stops no task. */
 function activeOps(view: StoreView, transfer: Transfer, nowMs: number, reports: NodeReports): readonly Op[] {
   const { id, kind, phase } = transfer
   const failure = failureOf(view, transfer)
   if (failure !== undefined) return [{ op: 'transfer.abandon', id, as: 'failed', reason: failure }]
+  // Set if a node that takes part is down.
   const absent = absentEndOf(view, transfer)
   // Nothing is lost by a step back until the last pass overwrites data.
   if (absent !== undefined && blocksTaskStarts(transfer) && (phase === 'stopping' || hasEarlyPasses(transfer)))
@@ -61,6 +65,7 @@ function activeOps(view: StoreView, transfer: Transfer, nowMs: number, reports: 
   if (absent !== undefined) return recordWaitOps(transfer, { code: 'blocked', why: absent })
   if (blocksTaskStarts(transfer)) return holdingOps(view, transfer)
   if (waitsForTurn(view, transfer)) return recordWaitOps(transfer, { code: 'queued' })
+  // Early passes copy while the tasks run. They repeat until little is left to send (`isCaughtUp`).
   if (phase !== 'copying' || (hasEarlyPasses(transfer) && !transfer.isCaughtUp)) return recordWaitOps(transfer, undefined)
   if (kind === 'copy') return [{ op: 'transfer.step', id, from: phase, to: 'syncing' }]
   const blocker = stopBlocker(view, transfer, nowMs, reports)
@@ -101,12 +106,14 @@ function hasBegun({ observed, desired }: Task): boolean {
   return desired === 'running' && observed !== 'preparing'
 }
 
+/** A restore with warnings does not stop its tasks before this time, so that its operator can cancel it. */
 function warnedUntil({ warnings, safeguards, phase, phaseAtMs }: Transfer, nowMs: number): number | undefined {
   return warnings && safeguards && phase === 'copying' && nowMs < phaseAtMs + warningGraceMs
     ? phaseAtMs + warningGraceMs
     : undefined
 }
 
+/** Why the tasks that use the data may not stop yet, if there is a reason. */
 function stopBlocker(view: StoreView, transfer: Transfer, nowMs: number, reports: NodeReports): TransferReason | undefined {
   const { id, kind, names } = transfer
   if (warnedUntil(transfer, nowMs) !== undefined)
@@ -138,6 +145,7 @@ function recordWaitOps(transfer: Transfer, cause: TransferReason | undefined): r
   return isKnown ? [] : [{ op: 'transfer.report', id, pass, reason }]
 }
 
+/** After the switch, waits for the tasks to run healthily on the target. Later it deletes the record of the ended transfer. */
 function planAfter(view: StoreView, transfer: Transfer, nowMs: number, reports: NodeReports): PlanStep {
   const { id, pass, names, phase, phaseAtMs, scheduledAtMs } = transfer
   if (phase !== 'starting') {
@@ -158,6 +166,7 @@ function planAfter(view: StoreView, transfer: Transfer, nowMs: number, reports: 
       'failed',
       `its replica has started without the ${describeData(unused)}, which is retired on ${transfer.to.nodeName}`,
     )
+  // The trial is `open` until the tasks have run healthily with the data.
   const trial = trialOf(view, names, phaseAtMs, nowMs, reports)
   // The operator's next command brings the other data, so this command has to return.
   if (trial.state === 'open' && trial.lacksOtherData && transfer.kind === 'restore') return end('done', trial.why)

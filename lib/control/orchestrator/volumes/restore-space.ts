@@ -31,6 +31,7 @@ const marginBytes = 4 * 1024 * 1024
 export function spaceForRestore({ parts, engineDisk, isRemote, startBytes = 0 }: RestoreSizes): RestoreSpace {
   const total = (key: 'oldBytes' | 'newBytes', some = parts): number => some.reduce((sum, part) => sum + part[key], 0)
   const lackingOn = ({ sizeBytes, freeBytes }: Disk, stagedBytes: number, undoBytes: number): number => {
+    // Disks are told apart by their total size.
     const here = parts.filter(({ disk }) => disk.sizeBytes === sizeBytes)
     const isEngines = sizeBytes === engineDisk.sizeBytes
     const copies = isEngines ? stagedBytes + undoBytes : 0

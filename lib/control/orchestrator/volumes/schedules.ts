@@ -15,7 +15,7 @@ import { boundDataOfTask, type SlotRef, volumeOwnerOf } from '../../../protocol/
 import type { StoreView } from '../../../protocol/store/view.js'
 import { isServing } from '../task-predicates.js'
 
-/** The data of one slot on one node, which is copied together. */
+/** The data of one slot (replica) on one node, which is copied together. */
 export interface SlotSnapshotSchedule {
   readonly service: Service
   readonly backup: VolumeBackup
@@ -28,6 +28,7 @@ const lateMs = 30_000
 
 /** Schedules with more data come first, because their copies also serve the schedules that they cover. */
 export function schedulesOf(view: StoreView): readonly SlotSnapshotSchedule[] {
+  // A cluster that is only a test restore takes no scheduled snapshots.
   if (isRehearsal(view)) return []
   const all: SlotSnapshotSchedule[] = []
   for (const service of view.services()) if (service.spec.backup) all.push(...ofService(view, service, service.spec.backup))
@@ -47,6 +48,7 @@ function ofService(view: StoreView, service: Service, backup: VolumeBackup): rea
   }
   // A service that was scaled down has no record of its former slots, but their bindings remain.
   for (let slot = 1; add({ service: id, specVersion, slot }); slot++);
+  // Parked slots were scaled away, but keep their data.
   for (const { slot } of parked) add({ service: id, specVersion, slot })
   for (const task of view.tasksOfService(id)) if (task.desired === 'running') add(task)
   return [...found.values()].filter(({ names }) => sourcesWithData(view, names).length > 0)

@@ -21,6 +21,8 @@ export interface SpacePlan {
  */
 export function planSpace(view: StoreView, transfer: Transfer, stage: 'incomplete' | 'complete', wantedBytes: number): SpacePlan {
   const isThere = (copy: DataCopy): boolean => nodeOfCopy(view, copy)?.id === transfer.to.node
+  // The snapshots that retention deletes anyway once this one is recorded. Like those already marked as dropped, they count as
+  // free space.
   const displaced = stage === 'complete' ? copiesDisplacedBy(view, transfer) : []
   const leaving = [...view.dataCopies()].filter((copy) => isThere(copy) && (copy.isDropped || displaced.includes(copy)))
   const lackingBytes = Math.max(0, Math.ceil(leaving.reduce((left, { sizeBytes }) => left - sizeBytes, wantedBytes)))

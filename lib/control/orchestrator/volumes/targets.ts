@@ -1,6 +1,7 @@
 /**
- * Decides which nodes can receive a volume in a move or restore. The tasks that use the data (its followers) must be able to run
- * there too. `names` always lists the volumes or directories concerned.
+ * Decides which nodes can receive a volume in a move or restore. The slots (replicas) that use the data, its followers, must be
+ * able to run there too. A stack in Compose mode keeps its services on one node, so they move together. `names` always lists the
+ * volumes or directories concerned.
  */
 
 import { isActive, type TransferPlan } from '../../../model/data/transfer.js'
@@ -72,6 +73,7 @@ export function unsuitabilityOf(view: StoreView, names: readonly string[], node:
     if (there.length > 0 || node.state !== 'ready') continue
     const blocker = driverBlocker(ready, spec.task) ?? RoutedPlacement.of(view, spec.task)?.blocker(ready)
     if (blocker !== undefined) return `${spec.name} cannot run on ${node.name}: ${blocker}`
+    // Replacing a made-up, ended task on the node frees nothing, so this tests the node's free capacity.
     const ended = { ...slot, node: node.id, observed: 'shutdown' } as Task
     if (!hasCapacityToReplace(view, service, spec, ended, () => true))
       return `${node.name} has no capacity for ${spec.name}, or lacks its driver`

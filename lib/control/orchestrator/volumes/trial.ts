@@ -41,6 +41,7 @@ export function trialOf(
   reports: NodeReports,
 ): DataTrial {
   const ran = tasksWithData(view, names).filter(({ observedAtMs }) => observedAtMs >= sinceMs)
+  // The latest task of each replica that should keep running with the data.
   const wanted = followersOf(view, names).flatMap(({ service, slot }) => {
     if (view.service(service)?.stopped) return []
     const tasks = [...view.tasksOfSlot(service, slot)].filter((task) => task.desired !== 'remove' && usesData(view, task, names))
@@ -56,6 +57,7 @@ export function trialOf(
   const unwell = wanted.find((task) => !isServing(task) || isFailing(task) || !ran.includes(task))
   if (unwell === undefined) {
     const wakeAtMs = Math.max(...wanted.map((task) => task.observedAtMs + watchMs(view, task)))
+    // Elapsed time is not enough: each task's node must also confirm that the task ran throughout.
     const unreported = wanted.filter((task) => awaitsReport(reports, task, task.observedAtMs, watchMs(view, task)))
     if (wakeAtMs > nowMs) return { state: 'open', why: '', wakeAtMs }
     return unreported.length > 0 ? { state: 'open', why: '' } : { state: 'healthy' }
@@ -86,7 +88,7 @@ export function trialOf(
   return { state: 'open', why: legacyTransferText({ code: 'task-starting', task: nameOfTask(view, unwell), state }) }
 }
 
-/** A binding besides `names` that keeps the task from starting on the node. */
+/** Another volume or directory, besides `names`, that keeps the task from starting on the node. */
 function otherDataLackedBy(view: StoreView, task: Task, names: readonly string[], node: string): string | undefined {
   const others = volumeOwnersOfTask(view, task).filter(({ volume }) => !names.includes(volume))
   return others.find((owner) => owner.node !== node || waitsFor(task, displaySourceOf(owner.volume)))?.volume

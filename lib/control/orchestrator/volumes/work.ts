@@ -26,7 +26,10 @@ const interruptionsMax = 3
 /** With pauses that double from a second, this covers the restart of an engine. */
 export const errorsInARowMax = 6
 
-/** The nodes that take part. A return needs nothing from the node that it leaves, nor a restore from a copy that it has fetched. */
+/**
+ * The nodes that take part. A `return` reverses a move with the data that was kept on the old node, so it needs nothing from the
+ * node that it leaves. Nor does a restore need the snapshot's node once it has fetched the snapshot (`isStaged`).
+ */
 export function endsOf({ kind, from, to, leg, safeguards }: Transfer) {
   return kind === 'return' || leg === 'revert' || (safeguards?.isStaged && leg !== 'fetch') ? [to] : [from, to]
 }

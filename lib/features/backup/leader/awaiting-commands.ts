@@ -9,6 +9,7 @@ import type { StoreView } from '../../../protocol/store/view.js'
  */
 export function awaitingCommands(view: StoreView, names: readonly string[]): readonly string[] {
   const modeOf = backupModesOf(view)
+  // A hook delays its whole group: the volumes that are read together, because a task shares them or their paths overlap.
   const hooks = schedulesOf(view).filter(({ backup }) => backup.before !== undefined)
   const hooked = new Set(hooks.flatMap((each) => groupOf(view, each.names, each.node)))
   return names.filter((name) => modeOf(name).mode === 'command' || hooked.has(name))

@@ -40,6 +40,7 @@ export function offSiteHandlers(
   data: BackupRunData,
 ): Handlers<keyof typeof offSiteMethods> {
   const [{ store, clock }, { submit, once }] = [deps, deps.writer]
+  // Waits until the cluster's feature level (what all managers support) allows off-site backups. The operation is only a sample.
   const atLevel = ({ signal }: Pick<CallContext, 'signal'>) =>
     levelReached(store, [{ op: 'backups.record', history: {} }], clock, { signal })
   return {
@@ -52,6 +53,7 @@ export function offSiteHandlers(
       if (!deps.leading()) throw deps.notLeader()
       yield* archiveFiles(deps, files, anySignal([deps.term(), signal ?? []].flat()))
     },
+    // Records a backup that a client has written. `once` skips a retried request that was already executed.
     'backups.report': ({ name: run, sizeBytes, ...backup }, context) =>
       once(context, async () => {
         const { target, atMs, saved, isIncomplete } = backup
@@ -82,16 +84,20 @@ export function offSiteHandlers(
       const presented = schedule && { url: scheduledTarget(deps).stored.url, ...schedule, ...(failure && { failure }) }
       return { ...status, ...(presented && { schedule: presented }), unsaved: unsavedData(view) }
     },
+    // The marker is a file with a random id, by which managers confirm that they see the same directory. Empty if there is none.
     'backups.marker': async ({ url }, { signal }) => (isDirectory(url) ? await markerOf(targetOf(deps, { url }), signal) : ''),
   }
 }
 
+/** Lists what a backup would save, pause and leave out now. A binding is the record of which node has a volume or directory. */
 async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise<RunPlan> {
   const hasSome = ({ imageVolumesVersion }: Service): boolean => imageVolumesVersion !== undefined
   const targets = [...store.view().services()].some(hasSome) ? engines.nodes() : []
   const responses = await engines.callAll(targets, 'listSlotVolumes', {}, listWithinMs)
   const deleted = await deletedBindings({ store, engines })
   const view = store.view()
+  // The VOLUME paths of the service's image: as stored, or else as the nodes report them. 'unknown' if none is reported and the
+  // node of one of its tasks has not responded.
   const imagePaths = (service: Service): readonly string[] | 'unknown' => {
     if (hasImagePaths(service)) return declaredPathsOf(service)
     const paths = responses.flatMap(({ response }) =>

@@ -47,6 +47,7 @@ export function imagePathsController(deps: FeatureDeps): ControllerLoop {
   })
 }
 
+/** True if the service's tasks may have data in an image VOLUME, and the paths of its current image are not stored yet. */
 function isUnrecorded(service: Service | undefined): boolean {
   return service?.imageVolumesVersion !== undefined && service.spec.task.image !== undefined && !hasImagePaths(service)
 }

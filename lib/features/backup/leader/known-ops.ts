@@ -9,6 +9,7 @@ import { recordsRestorePoints } from '../../../protocol/store/resources/backup/r
 import type { StoreView } from '../../../protocol/store/view.js'
 import { damagedName, type ListedBackup } from '../off-site/layout.js'
 
+/** Adds a backup to the list. Returns nothing while the managers are too old to keep that list (`recordsRestorePoints`). */
 export function rememberOps(view: StoreView, backup: KnownBackup): readonly Op[] {
   return recordsRestorePoints(view) ? [{ op: 'backups.remember', backup }] : []
 }

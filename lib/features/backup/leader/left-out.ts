@@ -1,6 +1,7 @@
 /**
- * Lists the mounts whose data off-site backups do not include, each with the reason and a remedy (`cure`). `fateOf` decides for
- * each kind of storage whether it must be reported.
+ * Lists the mounts whose data off-site backups do not include, each with the reason and a remedy (`cure`). Backups include data
+ * that is "bound": the cluster has a record (a binding) of which node has it. A slot is one replica, such as `web.2`. A backup
+ * mode is a service's setting for how one path is backed up.
  */
 
 import { posix } from 'node:path'
@@ -57,6 +58,8 @@ export function omissionsOf(
         // A one-off job or a read-only task may mount data that is already backed up for another service.
         const isCovered = location.data !== undefined && saved.some((source) => isWithin(location.data?.source ?? '', source))
         const isWritten = location.mount?.readOnly !== true && location.kind !== 'process' && !wasEmpty(view, location)
+        // The fate `named` means that backups omit this kind of storage, and that the user must be told. Scratch space, for
+        // example, is omitted silently.
         if (fateOf(location, 'backup') === 'named' && !isCovered && !found.get(location.target)?.isWritten)
           found.set(location.target, { ...reasonOf(location, spec.mode === 'global'), isWritten })
       }

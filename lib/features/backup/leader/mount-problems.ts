@@ -88,6 +88,8 @@ export function endOfBackupPause(context: ProblemContext, name: string): Problem
 export function* findCarelessScripts({ view }: ProblemContext): Generator<FoundProblem> {
   if (view.backupSchedule() === undefined) return
   const names = Array.from(view.volumes(), ({ name }) => name)
+  // `by` is the service and setting that chose the volume's backup mode. A recorded finding counts only while that command still
+  // has a pipeline.
   const piped = (view.backupHistory().withoutPipefail ?? [])
     .map(backupModesOf(view))
     .flatMap(({ mode, by }) => (mode === 'command' && by && pipefailCheck(by.setting.command ?? []) ? by : []))
@@ -108,7 +110,10 @@ export function* findCarelessScripts({ view }: ProblemContext): Generator<FoundP
     }
 }
 
-/** False below feature level 7, where no mode can be set to resolve these problems. */
+/**
+ * True if backups are scheduled, or one was taken recently. False below feature level 7, where no backup mode can be set to
+ * resolve these problems.
+ */
 function takesBackups({ view, wallMs }: ProblemContext): boolean {
   const isRecent = knownBackups(view.backupHistory()).some(({ atMs }) => wallMs - atMs < inUseMs)
   return recordsRestorePoints(view) && (view.backupSchedule() !== undefined || isRecent)

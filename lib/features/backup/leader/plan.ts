@@ -45,6 +45,7 @@ export function isSaved(view: StoreView, name: string, modeOf = backupModesOf(vi
   return view.volume(name)?.isUnchanged !== true || view.node(owner.node)?.state === 'ready'
 }
 
+/** The names of the bindings that a backup must include. Left-over data belonged to a removed replica of a restored cluster. */
 export function savedBindings(view: StoreView): readonly string[] {
   const [leftOver, modeOf] = [leftOverData(view), backupModesOf(view)]
   return Array.from(view.volumes(), ({ name }) => name).filter((name) => isSaved(view, name, modeOf) && !leftOver.has(name))
@@ -63,7 +64,10 @@ function unpausedBy(view: StoreView, { mode, by }: DataMode): BackupModeChoice |
   return isAtRest && !mayBeDump ? undefined : by
 }
 
-/** The bindings of a group that are read together with `name`. Without a `choice`, they are captured at the same point in time. */
+/**
+ * Selects from `group` (bindings that share a task or overlap) those that are read in the same way as `name`. `choice` is their
+ * `live` or `command` setting. Without one, they are captured at the same point in time.
+ */
 export function readingOf(view: StoreView, name: string, group: readonly string[]) {
   const modeOf = backupModesOf(view)
   const choice = unpausedBy(view, modeOf(name))
@@ -102,6 +106,10 @@ export function carelessScripts(view: StoreView, names: readonly string[]): read
   return choices.filter(({ setting }) => ignoresFailures(setting.command ?? []))
 }
 
+/**
+ * Describes bindings for the backup's manifest. `heldBy` names the outermost directory on the same node whose archive contains
+ * this one too.
+ */
 export function describeBindings(view: StoreView, names: readonly string[]): readonly RunBinding[] {
   const users = new Map(names.map((name) => [name, new Set<string>()]))
   for (const slot of slotsWithData(view))

@@ -39,6 +39,7 @@ export function plannedFiles(view: StoreView): { readonly files: readonly RunFil
   const all = composeStacks(view).flatMap((stack) =>
     projectPathsOf(view, stack).flatMap((project) => (project.isSkipped ? [] : { stack, project })),
   )
+  // `stacksMayMove` tests for the feature level from which project files can be backed up.
   const cure = stacksMayMove(view) ? 'back up with a newer skein command' : `upgrade to feature level ${stackNodesLevel}`
   const files = all.map(({ stack, project }) => ({
     stack: stack.stack,
@@ -63,6 +64,7 @@ function filesOfRemoved(view: StoreView): readonly LeftOut[] {
       ? []
       : { retained, removedSpec: retained.removed, ...plannedIn(view, namespaceOf(retained), '', retained.removed) },
   )
+  // Only stacks that still have data are reported. The service is gone, so look up the volumes of replica 1 without a service id.
   const withData = removed.filter(({ spec }) => dataOf(spec, '', 1).some(({ name }) => view.volume(name)?.hasData))
   const stacks = new Set(withData.map(({ retained }) => stackKey(retained)))
   return removed.flatMap(({ retained, removedSpec, spec }) =>

@@ -1,7 +1,10 @@
 /**
  * Streams a group of volumes from the leader into an off-site backup, in one consistent state. If tasks may be writing, it first
- * takes a temporary snapshot (a copy), unless the backup mode is `live` or `command`. The leader owns that snapshot, so it is
- * deleted even if the reader is killed.
+ * takes a temporary snapshot (a copy, or `spare`), unless the backup mode is `live` or `command`. The leader owns that snapshot,
+ * so it is deleted even if the reader is killed.
+ *
+ * A binding records which node has a volume or directory. A group is the bindings that share a task or overlap. A transfer is a
+ * move, restore or snapshot of such data.
  */
 
 import { anySignal } from '../../../base/async/any-signal.js'
@@ -70,7 +73,12 @@ export class BackupRunData {
     return this.#loop
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_BUSY or ERR_SKEIN_NOT_LEADER if another attempt may succeed, ERR_SKEIN_NOT_FOUND (kind `binding`) */
+  /**
+   * Yields the group of the binding `name`, then each archive as `data` items closed by `archived`, and finally `end`.
+   * @param mustCopy Take a snapshot even if no task is writing.
+   * @throws {SkeinError} ERR_SKEIN_BUSY or ERR_SKEIN_NOT_LEADER if another attempt may succeed, ERR_SKEIN_NOT_FOUND (kind
+   * `binding`)
+   */
   async *read(name: string, mustCopy: boolean, stop: AbortSignal | undefined): AsyncGenerator<GroupItem> {
     const { store, leading, term, notLeader } = this.#deps
     if (!leading()) throw notLeader()
@@ -82,6 +90,7 @@ export class BackupRunData {
       yield { type: 'group', bindings }
       if (names.some((each) => store.view().volume(each)?.awaits === 'restore'))
         throw transferError('its restore is not complete')
+      // A `choice` is a `live` or `command` setting. A binding with `heldBy` is contained in another one's archive.
       if (choice !== undefined) {
         for (const { binding, heldBy } of bindings) if (heldBy === undefined) yield* this.#unpaused.read(binding, choice, signal)
         return yield { type: 'end' }
@@ -127,6 +136,7 @@ export class BackupRunData {
       const names = groupOf(view, [name], node?.id ?? '').filter((each) => isSaved(view, each))
       const other = node?.state === 'ready' ? activeTransferOf(view, names) : undefined
       if (other === undefined) return names
+      // Hold back the next scheduled snapshot, so that the backup gets its turn.
       this.waiting.claim(names)
       const progress = `${other.id} ${other.phase} ${other.copiedBytes}`
       if (progress !== last.progress || other.kind === 'copy') last = { progress, atMs: clock.now() }

@@ -140,6 +140,7 @@ class ScheduleRound {
     if (rules === undefined || rules.prune === false) return
     const here = knownBackups(this.#history).filter(({ target }) => target === this.#schedule.target)
     const volumes = savedBindings(store.view()).map((binding) => checksumOf({ binding }))
+    // For each current volume and project path, the newest backup that contains it is kept whatever its age.
     const needed = newestHolders(here, [...projectChecksums(store.view()), ...volumes]).map(({ run }) => run)
     const expired = expiredRuns(runs, { ...rules, cluster, needed, wallMs: clock.wallMs() })
     let failure = ''
@@ -181,6 +182,7 @@ class ScheduleRound {
     const [{ good, verified }, { target }] = [this.#history, this.#schedule]
     const newest = own.find(({ state }) => state === 'complete')
     const [run, atMs] = [newest?.name ?? '', newest?.startedAt.getTime() ?? 0]
+    // Backup names sort by time, so the recorded backup is lost if the newest complete one sorts before it.
     const isLost = good?.target === target && run < good.run
     if (!isLost && atMs <= (good?.atMs ?? 0)) return
     const how = own.some(({ name, state }) => name === good?.run && state === 'damaged')
@@ -193,6 +195,10 @@ class ScheduleRound {
     })
   }
 
+  /**
+   * The replicated status: `good` is the newest complete, undamaged backup, `running` the scheduled one in progress, `ended` the
+   * last attempt, and `succeeded` the last complete scheduled one. An empty string means no backup, or no failure.
+   */
   get #history(): BackupHistory {
     return this.#deps.store.view().backupHistory()
   }

@@ -1,6 +1,8 @@
 /**
  * The leader's RPC handlers that set, resume and remove the off-site backup schedule. Several instances of an app may call them
- * concurrently. A target directory gets a marker, by which a missing mount is noticed later.
+ * concurrently. The target is the bucket or directory that stores the backups; its location and credentials are stored encrypted
+ * ("sealed"). Marking a target checks that it is writable, and leaves a file with a random id, by which a missing mount is
+ * noticed later.
  */
 
 import { Semaphore } from '../../../base/async/semaphore.js'
@@ -26,6 +28,7 @@ import {
 
 type Rule = 'cron' | 'timezone' | 'keep' | 'prune'
 
+/** @param atLevel Waits until all managers support off-site backups. */
 export function scheduleHandlers(
   deps: FeatureDeps,
   atLevel: (context: CallContext) => Promise<unknown>,
@@ -47,6 +50,7 @@ export function scheduleHandlers(
         const sealed = sealTarget(deps, { ...location, salt, key, marker: await mark(location, context) })
         await changes.pass(() => {
           const [was, target, updatedAtMs] = [store.view().backupSchedule(), idOfTarget(location), clock.wallMs()]
+          // Another call has removed the schedule, or chosen a different target, while this one was checking its own.
           if (was?.target !== targetBefore && was?.target !== target) throw scheduleSupersededError()
           const rules = rulesAfter(named, was)
           // An app may set its schedule at each start. A missed run stays due then.

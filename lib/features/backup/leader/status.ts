@@ -25,6 +25,8 @@ export const backupProblems = {
 /** The part of the status that the viewer role may read. It does not reveal where the backups are stored. */
 export function backupStatus(view: StoreView, wallMs: number): BackupStatus {
   const [record, history] = [view.backupSchedule(), view.backupHistory()]
+  // `good` is the newest complete, undamaged backup. `ended` and `verified` are the last scheduled attempt and the last
+  // verification; an empty `failure` means success.
   const { good, running, ended, verified } = history
   const lastGood = good?.run && { name: good.run, startedAt: new Date(good.atMs), sizeBytes: good.sizeBytes }
   const status = { ...(lastGood && { lastGood }), stale: false }

@@ -84,6 +84,7 @@ export class UnpausedData {
 
   async *#readLive(name: string, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
     try {
+      // Run the services' `before` hooks first.
       for (const task of tasksToPrepare(this.#deps.store.view(), { names: [name] }, 'any'))
         await runBefore(this.#deps, { task, from: refOf(node) }, 'backup', signal)
       for await (const change of changesIn(exportFrames(this.#deps, { name, dataCopy: undefined, live: true }, signal))) {
@@ -222,6 +223,10 @@ export class UnpausedData {
     })
   }
 
+  /**
+   * Checks the data on its node. Returns the owner and mode of each directory from the volume's root down to `setting.path`, and
+   * the size of the disk.
+   */
   async #inspect({ binding, setting }: BackupModeChoice, node: Node, signal: AbortSignal) {
     const paths = directoriesTo(setting.path)
     const places = paths.map((path) => ({

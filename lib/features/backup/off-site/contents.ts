@@ -2,7 +2,11 @@ import { checksumOf, checksumOfFiles } from '../../../model/data/known-backups.j
 import { restorePointsLevel } from '../../../model/data/restore-point.js'
 import type { BackupManifest } from './manifest.js'
 
-/** What the cluster records of a backup's volumes. Managers below feature level 7 accept only `saved`. Pure. */
+/**
+ * Summarises an off-site backup's manifest for the cluster's list of backups. `saved` identifies its volumes and project files by
+ * checksums of their names. `pausesMs` is how long each volume's tasks were paused. Managers below feature level 7 accept only
+ * `saved`. Pure.
+ */
 export function contentsOf({ level, volumes, files = [], missing }: BackupManifest) {
   return {
     saved: [...volumes.map(checksumOf), ...files.map(checksumOfFiles)],

@@ -7,9 +7,10 @@ import type { RunBinding } from '../../../protocol/contract/data/off-site.js'
 export const lanesAtOnce = 5
 
 /**
- * Splits a backup's volumes into lanes. Each lane is read in order, and the lanes side by side, so that a command that hangs
- * delays only the commands of its own namespace. The volumes without commands share the first lane, so that their temporary
- * snapshots never compete for disk space. Pure.
+ * Splits an off-site backup's volumes (`bindings`) into lanes. Each lane is read in order, and the lanes concurrently, so that a
+ * command that hangs delays only the commands of its own namespace. The volumes without commands share the first lane, so that
+ * their temporary snapshots never compete for disk space. Pure.
+ * @param awaitingCommands The volumes whose backup runs a user's command, such as a database dump.
  */
 export function lanesOf(
   bindings: readonly RunBinding[],

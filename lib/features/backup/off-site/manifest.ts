@@ -22,6 +22,10 @@ export const objectBytes = 16 * 1024 * 1024
 /** Encryption adds a nonce and an authentication tag to each object. */
 export const sealBytes = 28
 
+/**
+ * `level` is the cluster's feature level. `origin` is the id of the first cluster in a chain of restores. `check` is an encrypted
+ * empty message, by which a passphrase is tested.
+ */
 const readHead = object({ run: string, release: string, level: natural, origin: string, salt: string, check: string })
 /**
  * A stream is the cluster state or one archive, split into consecutively numbered objects. `gzipBytes` is the compressed size,
@@ -29,6 +33,10 @@ const readHead = object({ run: string, release: string, level: natural, origin: 
  */
 const stream = object({ first: natural, count: natural, sizeBytes: natural, gzipBytes: optional(natural) })
 const named = { namespace: optional(string), name: string }
+/**
+ * `binding` is the data's name in the cluster state. Volumes with the same `group` were read together. A directory with `heldBy`
+ * has no archive, because that binding's archive contains it. `isUnchanged` marks an uploaded folder that no task had changed.
+ */
 const volume = object({
   ...named,
   binding: string,
@@ -60,8 +68,11 @@ export const readManifest = object({
   misplaced: optional(array(volume)),
   files: optional(array(files)),
   withoutData: array(string),
+  /** The volumes that could not be saved. Any entry makes the backup incomplete. */
   missing: array(object({ ...named, binding: string, why: string })),
+  /** The mounts of a kind that backups do not cover, each with a remedy (`cure`). */
   leftOut: array(object({ namespace: optional(string), service: string, mount: string, why: string, cure: string })),
+  /** The data with the backup mode `skip`. */
   skipped: optional(array(string)),
   warnings: array(string),
 })

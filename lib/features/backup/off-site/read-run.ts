@@ -146,6 +146,7 @@ async function choose(
     const head = await headOf(target, run, o).catch((error: unknown) => {
       if (found.length === 0 || !isOneOf(error, ['ERR_SKEIN_CORRUPT', 'ERR_SKEIN_NOT_FOUND'])) throw error
     })
+    // A restored cluster has the same `origin` as the original. Skip a cluster that such a successor has replaced.
     if (head === undefined || newer.some(({ cluster, origin }) => origin === head.origin && beganAfter(cluster, run))) continue
     newer.push({ cluster: run.cluster, origin: head.origin })
     const keyed = await unlock(head, o)
@@ -176,6 +177,7 @@ async function objectOf(target: ObjectStore, run: ListedBackup, name: string, si
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'run', ref: run.name })
 }
 
+/** Derives the key, and tests it on the head's `check` value. Undefined if the passphrase or key is wrong. */
 async function unlock(
   { run, salt, check, line }: Awaited<ReturnType<typeof headOf>>,
   o: OpenOptions,

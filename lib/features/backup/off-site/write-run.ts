@@ -74,6 +74,7 @@ export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest
   }
   deps.emit?.({ type: 'plan', ...presentBackupPlan(plan) })
   const run = runName(plan.wallMs, plan.cluster, randomBytes(3).toString('hex'))
+  // `check` is an encrypted empty message, by which a reader tests its passphrase.
   const [salt = '', check = ''] = [key.salt, seal(key.key, run, new Uint8Array())].map((bytes) =>
     Buffer.from(bytes).toString('base64'),
   )
@@ -186,6 +187,7 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
     if (saved.has(binding) || missing.has(binding)) return
     const found: GroupAttempt = { members: [data], misplaced: [] }
     try {
+      // The leader reads idle data in place. On a retry, `mustCopy` makes it take a snapshot first.
       const read = (attempt: number) => saveGroup(deps, writer, { name: binding, mustCopy: attempt > 0 }, found)
       for (const volume of await readWithRetries(deps, writer, read)) saved.set(volume.binding, { ...volume, group })
     } catch (error) {
@@ -206,6 +208,8 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
     }
   }
 
+  // A lane is a list of volumes that are read in order. Lanes run concurrently, so that one namespace's hanging backup command
+  // does not delay the others.
   const lanes = [...lanesOf(all, new Set(second.awaitingCommands))]
   async function work(own: ObjectWriter): Promise<void> {
     for (let lane = lanes.shift(); lane !== undefined; lane = lanes.shift()) for (const data of lane) await save(data, own)
@@ -231,6 +235,7 @@ async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: Ru
 interface GroupAttempt {
   /** The group's volumes. If the attempt fails, all of them count as missing. */
   members: readonly RunBinding[]
+  /** Archives that were stored, but that a restore would put in the wrong directory. */
   misplaced: Omit<ManifestVolume, 'group'>[]
 }
 

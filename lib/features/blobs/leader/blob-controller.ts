@@ -50,7 +50,10 @@ export class BlobController {
   #isActive: boolean
   /** The blob records as of the last round. */
   #blobs: readonly StoredBlob[] = []
-  /** The files whose records this leader has seen removed. Only tracked while some blobs are marked as restored. */
+  /**
+   * The files whose records this leader has seen removed. While blobs are missing after a restore from a backup, a sweep deletes
+   * only these. Only tracked while some blobs are marked as restored.
+   */
   readonly #collected = new Set<string>()
 
   constructor(deps: BlobDeps) {
@@ -112,6 +115,8 @@ export class BlobController {
   #round({ view }: ControllerRound): void {
     const nowMs = this.#deps.store.time.now()
     this.#recordGone()
+    // `ops` drop surplus replicas and unused blobs. `wanting` lists the blobs that need another replica. `dueAtMs` is when the
+    // next reservation expires; a reservation keeps an unused blob for a limited time.
     const { ops, wanting, dueAtMs } = planBlobs(view, nowMs)
     if (ops.length > 0) this.#run(() => this.#submitPlan(ops), 'plan')
     this.#startCopies(wanting)
@@ -176,6 +181,7 @@ export class BlobController {
       await callBlobStore(id, { type: 'copy', file, sizeBytes: sealedSizeOf(blob.sizeBytes), from }, signal).catch(
         rethrowWithNodeName(store.view(), id),
       )
+      // Record the node as a holder.
       await this.#submit([holdOp(blob, id, true)])
     } catch (error) {
       if (signal.aborted) return

@@ -46,6 +46,8 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: CommandWriter): 
     'blobs.missing': async ({ digests }, { namespace }) =>
       digests.filter((each) => !isStored(store.view().blob(each, namespace))),
     'blobs.check': async () => reportBlobs(store.view()),
+    // Creates or renews the blobs' records, which protects them from garbage collection for an hour. Returns the digests that
+    // must be uploaded.
     'blobs.reserve': async ({ blobs }, context) => {
       const { namespace } = context
       const found = (digest: string) => store.view().blob(digest, namespace)
@@ -68,6 +70,7 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: CommandWriter): 
       // Existing blobs are reserved first. Otherwise the new blobs of the same image could evict them.
       const inOrder = blobs.toSorted((a, b) => Number(!found(a.digest)) - Number(!found(b.digest)))
       const ops = inOrder.filter((each) => !isFresh(each)).map((each) => opOf(each, receivers.get(each.digest)))
+      // The writes of a deploy that a later one has overtaken are rejected ("fenced"). Merely renewing reservations is exempt.
       if (ops.length > 0) await submit(ops, missing.length > 0 ? context : withoutDeployFence(context))
       for (const blob of blobs.flatMap(({ digest }) => found(digest) ?? [])) deps.blobController().forgive(blob)
       return blobs.map(({ digest }) => digest).filter((digest) => !isStored(found(digest)))
@@ -81,6 +84,7 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: CommandWriter): 
         await settlesWithin(deps.blobController().changed, clock, endMs - clock.now())
       }
     },
+    // `ref` is the node that wants the blob. With `isDoubted`, it has met a damaged or missing replica.
     'blobs.locate': async ({ ref, task: id, digest, isDoubted }) => {
       const view = store.view()
       const task =
@@ -114,6 +118,7 @@ async function receiversOf(
   const view = deps.store.view()
   const begun = missing.flatMap(({ digest }) => view.blob(digest, namespace) ?? []).find(({ uploadAt }) => uploadAt !== undefined)
   const ready = blobStoresOf(view).filter(({ id, state }) => state === 'ready' || id === deps.node)
+  // Prefer durable nodes: those with a data directory.
   const best = ready.some(isDurable) ? ready.filter(isDurable) : ready
   const rank = (id: string): number => (id === begun?.uploadAt ? 0 : id === deps.node ? 1 : 2)
   const nodes = best.map(({ id }) => id).sort((a, b) => rank(a) - rank(b))
@@ -138,6 +143,7 @@ function replicationStateOf(deps: BlobHandlerDeps, digests: readonly string[], n
   let why: string | undefined
   for (const blob of digests.map((digest) => view.blob(digest, namespace))) {
     if (blob === undefined || liveHolders(view, blob).length === 0) return { state: 'lost' }
+    // The nodes on which a further replica would make the blob safer. Without any, there is nothing to wait for.
     const takers = takersOf(view, blob, blobStores)
     if (takers[0] === undefined) continue
     const failures = takers.map(({ id }) => controller.failureOf(blob, id))

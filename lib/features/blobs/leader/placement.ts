@@ -137,10 +137,12 @@ export function compareStore(
   return { ops, garbage: isPaused ? garbage.filter((name) => collected.has(name)) : garbage }
 }
 
+/** The operation that adds the node to the blob's holders or, if `holds` is false, removes it. */
 export function holdOp({ namespace, digest, file = '' }: StoredBlob, node: string, holds: boolean): Op {
   return { op: 'blob.hold', ...inNamespace(namespace), digest, file, node, holds }
 }
 
+/** True if the node has a data directory, so that its replicas survive a restart. */
 export function isDurable({ isEphemeral }: Node): boolean {
   return isEphemeral !== true
 }

@@ -34,6 +34,7 @@ export function hasRestarted({ membership }: DialDeps, { node, epoch }: Pick<Lea
 /** How long the jobs of an expired lease stay reserved for its holder. Undefined if they are reassigned as after a crash. */
 export async function reserveMsOf(deps: DialDeps, view: StoreView, id: string): Promise<number | undefined> {
   const lease = view.leases.lease(id)
+  // `mayBlock` is set if a job handler may block the lease's renewals.
   if (!lease?.mayBlock || view.queues.countHeldBy(id) === 0 || hasRestarted(deps, lease)) return undefined
   const node = view.node(lease.node)
   if (node?.role !== 'manager') return 0

@@ -39,11 +39,14 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<CommandWriter, '
     const claim = leases.claim(keyIn(namespace, ticket))
     return (claim && leases.duty(nameKey(claim))?.runs) ?? []
   }
+  // `hasHandBack` tells the holder that the cluster supports announced stops and job reservations.
   const response = (): LeaseResponse => ({ wallMs: clock.wallMs(), ...(hasHandBack(store.view()) && { hasHandBack: true }) })
   return {
     'leases.open': async ({ nonce, node, epoch, ttlMs: requestedMs, mayExtend }, context) => {
       const ttlMs = mayExtend ? Math.max(requestedMs, defaultElections * electionMs) : requestedMs
       if (ttlMs < electionMs) throw tooShort(ttlMs, electionMs)
+      // A peer sends its epoch (the count of its starts), and must name its own node. A client has no epoch, and must not name
+      // any node.
       if (epoch === undefined ? store.view().node(node) !== undefined : context.principal.node !== node) throw notOwnNode(node)
       const address = await acceptingAddress(deps, node)
       const version = await write({ op: 'lease.open', nonce, node, epoch: epoch ?? 0, address, ttlMs }, context)
@@ -79,11 +82,13 @@ export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<CommandWriter, '
       await write({ op: 'claim.drop', ticket }, context)
       return null
     },
+    // Starts the cron run for the scheduled time `forMs`. Returns its fencing token, or null if this claim has not started it.
     'runs.start': async ({ ticket, forMs }, context) => {
       await write({ op: 'run.start', ticket, forMs }, context)
       const [run] = runsOf(ticket, context)
       return run?.ticket === ticket && run.forMs === forMs && run.outcome === 'running' ? run.fence : null
     },
+    // Starts a run that was requested manually with `duties.run`.
     'runs.take': async ({ ticket }, context) => {
       await write({ op: 'run.take', ticket }, context)
       const [run] = runsOf(ticket, context)

@@ -177,6 +177,7 @@ export class LeaseController implements Controller {
 
   #send(ticket: string): void {
     const claim = this.#leases.claim(ticket)
+    // A claim has a fencing token (`fence`) only once it is granted.
     if (claim?.fence === undefined) return
     const { feed, lease } = this.#tracked.get(claim.lease) ?? {}
     feed?.unsent.add(ticket)
@@ -208,6 +209,7 @@ export class LeaseController implements Controller {
   #renewable(id: string, namespace: string): TrackedLease | undefined {
     const [tracked, { fenceBase = 0 }] = [this.#tracked.get(id), this.#deps.store.view().counters]
     if (tracked === undefined || namespaceOf(tracked.lease) !== namespace) return undefined
+    // `fenceBase` changes when the cluster is recovered. A lease from before that cannot be renewed.
     return !tracked.isEnding && this.#leases.lease(id)?.fenceBase === fenceBase ? tracked : undefined
   }
 
@@ -217,6 +219,10 @@ export class LeaseController implements Controller {
     tracked.cancelExpiry = this.#deps.clock.after(tracked.lease.ttlMs, () => void this.#end(tracked, 'expired'))
   }
 
+  /**
+   * The holder may have died, so probe its port. If that refuses the connection, the lease ends `deathGraceMs` from now, unless
+   * it is renewed.
+   */
   #suspect(tracked: TrackedLease): void {
     tracked.suspectedMs = this.#deps.clock.now()
     this.#exitProbes.confirm(tracked.lease.id, dialAfterMs)
@@ -246,6 +252,7 @@ export class LeaseController implements Controller {
     if (tracked.isEnding) return
     tracked.isEnding = true
     const [{ store, clock }, { id: lease, namespace }] = [this.#deps, tracked.lease]
+    // The holder of an expired lease may only be blocked, so its queue jobs may stay reserved for it for a while.
     const reserveMs = reason === 'expired' ? await reserveMsOf(this.#deps, store.view(), lease) : undefined
     const end = { op: 'lease.end', lease, ...(reserveMs !== undefined && { reserveMs }), ...inNamespace(namespace) } as const
     while (this.#tracked.has(lease)) {
@@ -281,6 +288,7 @@ export function grantOf(leases: LeaseView, key: string): ClaimGrant | null {
   const grant = { ticket: claim.ticket, fence: claim.fence, shouldYield: false }
   const duty = claim.kind === 'schedule' ? leases.duty(nameKey(claim)) : undefined
   if (duty === undefined) return grant
+  // A cron job's holder also learns which interrupted run to repeat, and up to which time all runs were started or skipped.
   const repeatMs = timeToRepeat(duty)
   const settledMs = settledUntil(duty, claim.sinceMs)
   return {

@@ -50,6 +50,7 @@ function failingDutyProblem({ view, wallMs }: ProblemContext, duty: DutyRecord):
   const [last] = failures
   if (newest === undefined || last === undefined) return undefined
   const { startedMs, endedMs = startedMs } = last
+  // An idle duty is one that no process offers.
   if (view.leases.isIdle(nameKey(duty)) && (kind === 'schedule' || wallMs - endedMs > unclaimedMs)) return undefined
   const hasRecovered = failures.length === 1 || wallMs - newest.startedMs > 2 * (endedMs - startedMs) + recoveredMs
   if (kind !== 'schedule' && newest.outcome === 'running' && hasRecovered) return undefined

@@ -1,4 +1,7 @@
-/** Chooses the singletons and schedules that should move to a peer with fewer of them. Pure. */
+/**
+ * Balances singletons and cron jobs (duties) across peers, on the leader. Each duty has a queue of claims, one for each process
+ * that offers it, and the first claim holds it. A claim's load is the number of duties of that kind that its peer holds. Pure.
+ */
 import { type LeaseClaim, nameKey, ticketKey } from '../../../model/apps/lease.js'
 import type { LeaseView } from '../../../protocol/store/resources/lease/tables.js'
 

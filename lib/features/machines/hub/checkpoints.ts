@@ -134,6 +134,7 @@ export class Checkpoints {
     const sent: Promise<unknown>[] = []
     for (const [number, data] of pieces.entries()) {
       const ops: MachineOp[] = [{ op: 'machine.piece', name, checkpoint, index, number, data }]
+      // `machine.switch` makes the completed checkpoint the current one.
       if (number === pieces.length - 1)
         ops.push({ op: 'machine.switch', name, checkpoint, pieces: pieces.length, ...versionOf(copy) })
       sent.push(submit(ops, { by: 'leader', signal }))

@@ -59,7 +59,7 @@ export class CopyServer {
   readonly #deps: MachineDeps
   readonly #checkpoints: Checkpoints
   readonly #digests: DigestWriter
-  /** The proposals of versioned machines that are in progress. */
+  /** The proposals in progress for versioned machines: those whose code declares a `codec.version`. Version 0 means none. */
   readonly #proposals = new Set<Promise<unknown>>()
   #isClosing = false
 
@@ -164,10 +164,15 @@ export class CopyServer {
     }
     const answer = await resultAt(deps, this.#checkpoints, name, index, left())
     const copy = deps.machines.get(name)
+    // Schedule a digest: a checksum of the results, by which the other replicas detect divergence.
     if (copy !== undefined) this.#digests.served(copy)
     return { index, answer }
   }
 
+  /**
+   * The replica must work, run the code version that currently applies the machine's commands, and be at least as new as the
+   * command's codec.
+   */
   #canServe({ name, version = 0 }: Pick<Proposal, 'name' | 'version'>): boolean {
     const copy = this.#deps.machines.get(name)
     return copy?.state === 'working' && copy.isCurrent && copy.version >= version && !this.#isCopyClosing(copy)
@@ -177,6 +182,7 @@ export class CopyServer {
     return this.#isClosing && version > 0
   }
 
+  /** Returns `left`, which gives the call's metadata with the time that remains as its deadline. */
   #startCountdown(head: CallHead): () => CallHead {
     return countdown(this.#deps.clock, { ...head, deadlineMs: head.deadlineMs * deadlineShare })
   }

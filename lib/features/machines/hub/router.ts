@@ -119,6 +119,10 @@ export class MachineRouter {
     return 'done'
   }
 
+  /**
+   * Tries `first`, then the manager that served last, then whichever `choose` picks from the replicas' status. `serve` resolves
+   * with null if a replica cannot serve. The final attempt is the "last resort": that replica waits, or throws the reason.
+   */
   async #route<T>(
     name: string,
     choose: (copies: readonly CopyCandidate[]) => CopyChoice,

@@ -36,7 +36,9 @@ export function linkIssues({ status, nodes, next, dials }: DoctorContext): reado
   // If a retry cannot help, only warn, so that an upgrade from an older release can begin.
   if ('remedy' in dials) return [{ ...unknownIssue(unchecked, dials.remedy), state: dials.isLasting ? 'watch' : 'stop' }]
   const staying = dials.answering.filter((id) => id !== next)
+  // Sorts out the pairs of voters that are `cut` (both dials failed) or `unknown` (a result is missing).
   const pairs = evaluatePairs(staying, dials.dials)
+  // How many further failures must be tolerable. Without a named peer, any one voter may be stopped.
   const needed = next === undefined ? 1 : 0
   const { voters } = status.quorum
   if (failureTolerance(voters, staying, [...pairs.cut, ...pairs.unknown]) >= needed) return []

@@ -12,6 +12,7 @@ import type { VolumeTransfers } from '../../../protocol/contract/data/transfers.
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
 import { checkWarning } from './findings.js'
 
+/** Each row is the field of the blob report, the finding's code, and the remedy. */
 const kinds = [
   ['lost', 'no-replica', 'bring back the nodes that are down, or deploy or push again'],
   ['single', 'single-replica', "a second replica should be created soon; if not, check the leader's log"],

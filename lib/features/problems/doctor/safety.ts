@@ -131,6 +131,7 @@ function findReleases({ status: { level = 1 }, nodes }: DoctorContext): Finding 
   }
   const versions = [...byVersion].sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }))
   const levelCheck = findLevel({ level }, nodes)
+  // An operator may hold the feature level (the set of features in use), so that a downgrade stays possible.
   const holders = levelCheck.type === 'stay' ? levelCheck.because.filter(({ why }) => why === 'held') : []
   const releases = versions.map(([version, its]) => ({ version, nodes: nodeNames(its) }))
   return findingOf('releases', `all run ${versions[0]?.[0] ?? 'the same'}, level ${level}`, [
@@ -241,6 +242,7 @@ interface Measure {
   readonly more?: readonly CheckIssue[]
 }
 
+/** Compares one metric of every node with its `watch` and `stop` thresholds. `badness` says whether high or low values are bad. */
 function findMeasured({ nodes, next, nowMs }: DoctorContext, { check, fine, without, more = [] }: Measure): Finding {
   const measure: HostMeasure = hostMeasures[check]
   const { badness, value, describe } = measure

@@ -43,7 +43,12 @@ export class WebhookAnnouncer {
     return this.#work ?? Promise.resolve()
   }
 
-  /** Returns at once, however slow the receiver is. The parameters are those of `ProblemEpisodes.observe` and `ProblemEpisodes.due`. */
+  /**
+   * Takes the result of one check, and starts a delivery if one is due. A problem is announced only once it has lasted, or stayed
+   * away, for a while. Returns at once, however slow the receiver is.
+   * @param present The ids of all problems that have not ended, including those that are merged into another entry of `listed`.
+   * @param reasons By id, why problems were closed without evidence of recovery.
+   */
   step(listed: readonly Problem[], present: ReadonlySet<string>, reasons?: ReadonlyMap<string, string>): void {
     const { clock, noticeStore } = this.#deps
     this.#episodes.observe(listed, present, noticeStore.notices(), clock.now())

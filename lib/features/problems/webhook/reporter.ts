@@ -29,7 +29,10 @@ export interface ReporterDeps {
   term(): AbortSignal | undefined
   sender(): WebhookSender
   spec(): WebhookSpec | undefined
-  /** The responses of the other managers that can be reached, by node id. Never rejects. */
+  /**
+   * The state of each other reachable manager, by node id: it has sent the alarm (`raised`), still has a leader (`led`), could
+   * send the alarm (`ready`), or cannot (`none`). Never rejects.
+   */
   alarmsOfOthers(): Promise<ReadonlyMap<string, AlarmState>>
   /** Receives the outcome of each message. */
   sent(failure: string | undefined): void
@@ -73,6 +76,7 @@ export class WebhookReporter {
       const lost = isMine ? listFor(collector.collect(), everything).filter(({ id }) => id === 'quorum') : []
       return this.#alarm.step(lost, new Set(lost.map(({ id }) => id)))
     }
+    // There is a leader, so report no lost quorum. This resolves an alarm that was raised earlier.
     this.#alarm.step([], new Set())
     if (term === undefined) return
     const isNewTerm = this.#leading?.term !== term

@@ -55,6 +55,7 @@ export class ActivitySender {
     const term = await caller.call('queues.note', request, { requestId: makeId(random), deadlineMs }).catch(() => undefined)
     this.#isSending = false
     if (term === undefined) return
+    // The response is the leader's Raft term. A new leader has none of the earlier progress.
     if (term !== this.#term) for (const activity of this.#running) activity.resendProgress()
     this.#term = term
     for (const { activity, update } of batch) activity.confirm(update)

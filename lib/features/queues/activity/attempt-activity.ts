@@ -18,6 +18,10 @@ export class AttemptActivity {
   #confirmedUpdates = 0
   #logged = 0
 
+  /**
+   * @param id The job's id.
+   * @param turn The id of the request in which the worker took the job. It identifies this attempt.
+   */
   constructor(id: string, turn: string) {
     this.#id = id
     this.#turn = turn

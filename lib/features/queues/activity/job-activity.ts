@@ -59,6 +59,7 @@ export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
     this.#unobserve = view().queues.observe((queue, id, job, was) => id !== undefined && this.#written(queue, id, job, was))
   }
 
+  /** Takes over the previous leader's backlogs of recent events, then publishes the buffered events that they lack. */
   inherit(backlogs: readonly LabelledBacklog<ActivityLabel, RecordedEvent>[]): void {
     const early = this.#early ?? []
     this.#early = undefined
@@ -106,6 +107,7 @@ export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
     this.#flush()
     for (const update of updates) {
       const job = this.#view().queues.index(queue).get(update.id)
+      // `hold` names the lease, and the request (`turn`), under which the job was last taken.
       if (job?.state !== 'active' || job.hold?.lease !== lease || job.hold.turn !== update.turn) continue
       // Bytes that do not decode are refused here, before any reader can meet them.
       const progress = unpackData(update.progress)

@@ -23,6 +23,7 @@ export interface QueueFollowerDeps extends EarlyTakeDeps {
 
 interface ConnectedWorker {
   readonly lease: string
+  /** The worker recently blocked its event loop for longer than its lease. */
   readonly wasBlocked: boolean
   readonly feed: WakeFeed
   /** How many more jobs it could run after its last exchange. 0 once it has been woken. */
@@ -226,6 +227,10 @@ export class ConnectedWorkers {
     return isTaken
   }
 
+  /**
+   * Tells the worker whether to make an exchange (`isReady`), which of its jobs were cancelled or replaced (`revoked`), and
+   * whether the next job needs a longer lease (`leaseMs`).
+   */
   #noticeFor(queue: string, { lease, mustExchange }: ConnectedWorker): WorkerNotice {
     const [queues, nowMs] = [this.#queues, this.#deps.store.time.now()]
     const next = countStartableJobs(queues, queue, nowMs) > 0 ? nextFor(queues, queue, lease) : undefined

@@ -53,6 +53,8 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
   const present = (record: QueueRecord) =>
     presentQueue(record, store.view(), store.time.peek(), controller()?.workers.workersOf(nameKey(record)) ?? 0)
 
+  // Returns, for each job, true if it was added, or else the state of the job that has its id (false if unknown). The last
+  // element is the command's log index.
   const add = async (
     queue: string,
     { requestId, ...entry }: MethodParams<'queues.add'>['entries'][number],
@@ -73,6 +75,7 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
     const outcomes = entry.jobs.map(([id], at) => {
       // Later commands may already have dropped the job, or reused its id.
       const [isFirst, job] = [seen.size < seen.add(id).size, jobAsOf(queues, key, id, version, nowMs)]
+      // `addedIn` is the index of the command that added the job. Where it is 0 (unknown), the job's sequence number decides.
       const isAdded = job === undefined || (job.addedIn === 0 ? job.seq >= firstSeq : job.addedIn === version)
       return (isFirst && isAdded) || replacing.has(at) || (job?.state ?? false)
     })
@@ -126,12 +129,15 @@ export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMetho
       if (!isApplied) await submit({ op: 'queue.exchange', ...exchange }, { ...context, requestId })
       const jobs = store.view().queues.takenIn(lease, turn)
       arrived?.done(Math.max(0, take - jobs.length), nextTurn)
+      // Job control (cancelling and replacing) needs feature level 6. Below that, jobs are sent in the older form.
       return jobs.map(hasJobControl(store.view()) ? takenJob : takenJobOfLevel5)
     },
+    // Reports attempts that ended after their worker had lost its lease.
     'queues.endLate': async (report, context) => {
       await submit({ op: 'queue.endLate', ...report }, context)
       return null
     },
+    // Stores progress and log lines. Returns the Raft term, by which the worker notices a new leader.
     'queues.note': async ({ queue, lease, notes }, { namespace }) => {
       deps.queueController().activity.take(keyIn(namespace, queue), lease, notes)
       return deps.status().term

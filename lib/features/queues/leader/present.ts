@@ -87,6 +87,7 @@ function presentJob(store: Source, job: JobRecord, errors: readonly JobError[]):
   }
 }
 
+/** A stored stack of '' means that it equals the next error's. */
 function withStacks(errors: readonly JobError[]): readonly JobError[] {
   return errors.map((error, at) =>
     error.stack === '' ? { ...error, stack: errors.slice(at).find(({ stack }) => stack)?.stack ?? '' } : error,
@@ -126,9 +127,11 @@ export function pageOfJobs(
  */
 export function takenJob(job: JobRecord): TakenJob {
   const { id, data, tries, group, policy } = job
+  // `[id, data, attempt, group, timeoutMs, failuresLeft]`. A `failuresLeft` of 0 marks a revoked job.
   return [id, asBytes(data), Math.max(1, tries.attempt), group, policy[3], isRevoked(job) ? 0 : policy[0] - tries.failures]
 }
 
+/** The form for clusters at feature level 5, without `failuresLeft`. */
 export function takenJobOfLevel5({ id, data, tries, group, policy }: JobRecord): TakenJob {
   return [id, asBytes(data), tries.attempt, group, policy[3]]
 }

@@ -157,6 +157,7 @@ export class QueueController implements Controller {
     this.#reservations.watch(this.#queues.reservations())
     for (const queue of queues) {
       const nowMs = this.#deps.store.time.now()
+      // Check again when a tidy is due, when a woken worker has not responded, or when the rate limit allows more starts.
       const [tidyMs, wakeMs] = [
         this.#tidyAtMs(queue),
         Math.min(this.workers.wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),

@@ -15,6 +15,7 @@ export interface AwaitedJob {
 
 interface Wait extends Omit<AwaitedJob, 'job'> {
   readonly reader: Reader
+  /** The log index of the command that added the awaited job. */
   readonly addedIn: number | undefined
 }
 

@@ -23,6 +23,7 @@ export function scheduleHandlers({
       // Validated again here, because the caller's version of Node may know time zones that the leader's does not.
       if ('cron' in timing) checkCron(label, timing)
       const was = schedules().get(key)
+      // `used` holds the time ranges that have already fired, so that a changed schedule repeats none of them.
       const dueMs = firstDueMs(timing, was?.used ?? [], wallMs)
       if (dueMs === undefined && 'cron' in timing) throw neverFires(label, 'cron', timing.cron)
       const op = {

@@ -81,6 +81,7 @@ function stepOf(
   }
   try {
     const nextMs = firstDueMs(timing, used, nowMs, next)
+    // True if the next time does not directly follow the one that fires now.
     const isAfterGap = act === 'replan' || nextMs !== next(timing.cron, timing.timezone, dueMs)
     return { act, ...(nextMs !== undefined && { nextMs }), ...(isAfterGap && { isAfterGap }) }
   } catch {

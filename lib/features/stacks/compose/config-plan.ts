@@ -29,6 +29,7 @@ export function configPlan<Current extends StackConfig>(
   for (const config of desired.configs) {
     const existing = byName.get(config.name)
     if (existing === undefined) create.push(config)
+    // `namespaceLabel` is Docker's label for the stack's name. It is unrelated to skein's namespaces.
     else if (existing.labels[namespaceLabel] !== desired.name) taken.push(existing)
     else if (Buffer.compare(existing.data, config.data) !== 0) differing.push(existing)
     else if (!isDeepStrictEqual({ ...existing.labels }, { ...config.labels })) {

@@ -12,6 +12,7 @@ export interface Diagnostics {
   readonly notHonoured: Note[]
   /** Valid but possibly surprising input. */
   readonly warnings: Note[]
+  /** Limits the expanded size of the files, and with it the time and memory that parsing takes. */
   readonly budget: ParseBudget
 }
 

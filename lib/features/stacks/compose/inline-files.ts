@@ -57,6 +57,7 @@ export function enclosedBuild(
   }
   const prefix = prefixOf(context)
   const inside = [...files].filter(([each]) => each.startsWith(prefix))
+  // Each build scans all files, so charge that against the limit on the parser's work.
   diagnostics.budget.spend(valueBytes * files.size, at)
   return {
     ...build,

@@ -95,6 +95,7 @@ export async function readPayloads(parsed: ParsedFiles, read: ReadFile): Promise
 export function stackOf(parsed: ParsedFiles, outline: StackOutline, payloads: StackPayloads, cwd: string): Stack {
   const { paths, files } = parsed
   const ofSecrets = parsed.secrets.flatMap(({ from }) => (from.type === 'text' ? [] : from.path))
+  // The Compose files and the files of secrets, which `x-skein-files` does not upload.
   const withheld = [...files.map((file) => resolve(cwd, file)), ...ofSecrets]
   const written = writtenIn(parsed.source as SourceMap, parsed.name, parsed.services)
   const stack = { ...outline, ...payloads, ...(written && { written }), ...(paths && { paths, withheld }) }
@@ -251,6 +252,7 @@ async function readForDestination(input: Input, inputs: StackInputs): Promise<Pa
   if (candidates.length === 0) return parsed
   const destination = await inputs.destination()
   const decided = await readWith(containersAmong(candidates, destination))
+  // `isAssumed`: no cluster was asked. Files that are valid only for processes then stay valid.
   return destination.isAssumed && decided.diagnostics.problems.length > 0 ? parsed : decided
 }
 
@@ -289,6 +291,7 @@ async function readWithAllFiles(
       containers,
       enable,
     })
+    // A driver that is not built in may or may not run images, so ask the nodes what it declares, and parse again.
     const hasOtherDriver = parsed.services.some(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
     if (hasOtherDriver && drivers === undefined && nodes !== undefined)
       drivers = declarationsForFiles(await listed('nodes', nodes))

@@ -45,9 +45,11 @@ export async function stackForMode(stack: Stack, mode: StackMode | undefined, fi
   const before = loadedStacks.get(stack.warnings)
   if (before === undefined || stack.name !== before.chosen.name) return stack
   const dialectOptions = { ...before.dialectOptions, mode: mode ?? before.dialectOptions.mode }
+  // A tentative choice was made without full knowledge of the deployed stack.
   if (!before.chosen.isTentative && dialectOptions.mode === before.dialectOptions.mode) return stack
   const again = await load(before.project, dialectOptions, find)
   const { chosen } = loadedStacks.get(again.warnings) as Loaded
+  // `isDisputed`: the two readings give different stacks, or one fails.
   const isSame = !chosen.isDisputed || (chosen.reading === before.chosen.reading && chosen.name === stack.name)
   if (isSame) {
     const { mode: implied, ...rest } = stack
@@ -55,7 +57,8 @@ export async function stackForMode(stack: Stack, mode: StackMode | undefined, fi
     return { ...rest, ...(mode && { mode }), services: withProjectLabel(stack.services, chosen) }
   }
   if (isDeepStrictEqual(structuredClone(stack), before.pristine)) return again
-  // Reading it again would lose the caller's changes. Its warnings name the differences.
+  // Unless the deployed stack already has Compose's reading (`isRemembered`), keep Swarm's: reading the files again would lose
+  // the caller's changes. The stack's warnings name the differences.
   if (before.chosen.reading === 'swarm' && !chosen.isRemembered) return stack
   if (again.name === stack.name) return withEdits(again, before.pristine as Stack, stack)
   const message = `loaded: ${stack.name} was changed after it was loaded, and is deployed as ${again.name}`

@@ -10,8 +10,14 @@ import type { Variables } from './source/variables.js'
 export interface ParseContext {
   /** Whose rules apply where Compose and `docker stack deploy` disagree. */
   readonly dialect: StackMode
+  /** The values for `${NAME}`. */
   readonly variables: Variables
+  /**
+   * The files that the stack refers to, such as env files. One that is not loaded yet is noted, and parsing is repeated with it.
+   */
   readonly contents: ReferencedFiles
+  /** Maps a line number, which is unique across the stack's files, to its file and directory. */
   readonly lines: LineIndex
+  /** Collects errors and warnings. */
   readonly diagnostics: Diagnostics
 }

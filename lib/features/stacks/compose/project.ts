@@ -91,6 +91,7 @@ export class ComposeProject {
     const { parsed, outline, payloads, error } = { swarm, compose }[reading]
     if (parsed === undefined || outline === undefined) throw reading === 'swarm' && compose.outline ? withAdvice(error) : error
     const isRenamed = first.name !== files.compose.name
+    // Warn if Swarm's reading is used, or was until now. Only a stack deployed with Compose's reading records a `project`.
     const isRetained = reading === 'swarm' || (found !== undefined && found.project === undefined)
     const notes = [
       ...(isRetained && swarm.parsed && compose.parsed

@@ -53,6 +53,10 @@ export function isShortBind(mount: Mount): boolean {
   return bindDetails.get(mount)?.isShort === true
 }
 
+/**
+ * The service's candidates for upload. `files` is set only for a stack passed as text: the contents that came with it, or null if
+ * there are none.
+ */
 export function pathsOf(
   { name: service, field, declared }: Sender,
   mounts: readonly Mount[],

@@ -75,6 +75,7 @@ export async function earlySettingsOf(request: ProjectRequest, dialect: StackMod
   const { cwd, env: shell, projectDir, files: [first] = [] } = request
   const listed = dialect === 'compose' && shell.COMPOSE_ENV_FILES ? shell.COMPOSE_ENV_FILES.split(',') : []
   const envFiles = request.envFiles ?? listed
+  // Compose reads its env files twice: first for the `COMPOSE_` variables, which every line can then use.
   const exported = dialect === 'compose' ? settingsAmong((await readEnvOptions(envFiles, request, dialect)).vars) : {}
   const { vars, warnings } = await readEnvOptions(envFiles, { ...request, env: { ...exported, ...shell } }, dialect)
   const env = envFiles.length === 0 ? shell : { ...vars, ...shell }

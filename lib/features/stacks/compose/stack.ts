@@ -52,12 +52,16 @@ export interface ParsedStack {
   readonly source: SourceMap | undefined
   readonly services: readonly ServiceSpec[]
   readonly builds: readonly StackBuild[]
+  /** The file's `x-skein-mode`, which selects Swarm's or Compose's defaults. */
   readonly mode?: StackMode
+  /** Local paths that the services use, and that a deploy may upload to the nodes. */
   readonly paths?: readonly StackPath[]
+  /** The services whose HTTP routes were converted from Traefik labels. */
   readonly routedByLabels?: readonly string[]
   readonly secrets: readonly DesiredPayload[]
   readonly configs: readonly DesiredPayload[]
   readonly networks: readonly StackNetwork[]
+  /** The `x-skein-routed` setting of each external network that has one, by name. */
   readonly externalRouting?: Readonly<Record<string, boolean>>
   /** Names in the cluster of services whose profiles are not active. */
   readonly leftOut: readonly string[]
@@ -99,7 +103,11 @@ export function parseStack(
   return { services, builds, secrets, configs, networks, findings: collected }
 }
 
-/** Reads the files of a stack. Pure. The result is incomplete while `contents.wanted` is not empty. */
+/**
+ * Parses the files of a stack without I/O. Files that they refer to, and that are not loaded yet, are added to `contents.wanted`.
+ * The caller must then load those and call again. A stack that expands beyond the parser's size limit (its budget) yields only
+ * that error.
+ */
 export function readStack(texts: readonly StackText[], input: StackContext): ParsedStack {
   const unread: ParsedStack = {
     name: input.stack ?? 'stack',
@@ -237,6 +245,7 @@ function readServices(
     const own: Diagnostics = { ...diagnostics, problems: [] }
     return { ...readService(key, { path: pathTo(field.path, key), line, source }, driverOf(source, key), context, own), own }
   })
+  // Traefik middlewares are collected first, because one service's labels may use those of another.
   const middlewares = new Middlewares(read, context, diagnostics)
   const names = new Set<string>()
   const paths: StackPath[] = []
@@ -255,6 +264,7 @@ function readServices(
   const builds = read.flatMap(({ name, field: at, declared: { build, image } }) => {
     if (build === undefined) return []
     const planned = { ...build, service: name, hasImage: image !== undefined }
+    // A stack that was passed as a string builds from the files passed with it, not from the disk.
     return context.inlineFiles === undefined
       ? planned
       : (enclosedBuild(planned, fieldAt(at, 'build'), context.inlineFiles, diagnostics) ?? [])

@@ -49,6 +49,7 @@ const keysOfPath: Readonly<Record<string, readonly string[]>> = {
 
 /** @throws {SkeinError} as `loadStack` */
 export async function surveyStack(inputs: StackInputs, dialectOptions: DialectOptions): Promise<StackSurvey> {
+  // Load the files as if for a cluster that has a container engine and no services yet.
   const destination = async () => ({ hasEngine: true, running: [] })
   const { parsed, outline: stack } = await outlineProject({ ...inputs, destination }, dialectOptions)
   const configs = new Map<string, Uint8Array>()

@@ -1,6 +1,7 @@
 /**
  * Collects facts about how a Compose file was written that service specs do not record, such as `container_name` and which bind
- * mounts use the short syntax. Compose mode, which gives a stack Docker Compose's defaults instead of Swarm's, needs them.
+ * mounts use the short syntax. Compose mode, which gives a stack Docker Compose's defaults instead of Swarm's, needs them. A file
+ * is "plain" if it has no `deploy` and no `x-skein-*` key.
  */
 
 import { isContainer } from '../../../model/nodes/driver-abilities.js'

@@ -1,7 +1,9 @@
 /**
- * Namespace checks for a deploy, run from the client. Before anything is written, it asks the cluster whether the namespace's
- * isolation rules and quotas allow the whole change, and maps violations to lines of the stack files. It also turns writable
- * project directories into volumes, since a namespace has no directories on the nodes.
+ * Namespace checks for a deploy, run from the client. A namespace is one team's isolated part of the cluster. Before anything is
+ * written, the deploy asks the cluster whether the isolation rules and quotas allow the whole change, and maps each violation (a
+ * `ClosedSetting`) to its line in the stack files.
+ *
+ * It also turns writable project directories into volumes, since a namespace has no directories on the nodes.
  */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'

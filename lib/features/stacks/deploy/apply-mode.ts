@@ -75,6 +75,8 @@ export async function applyMode(
   const mode = chooseMode(inputStack, o.isRollback ? inputStack.services : running, o.mode)
   const translates = mode === 'compose' && !o.isRollback
   if (translates) await rejectLowLevel(flow)
+  // A first deploy, without a requested mode, of a file with no `deploy` or `x-skein-*` keys. The user is told how Swarm's
+  // defaults differ from Compose's.
   const isUndecided = running.length === 0 && o.mode === undefined && inputStack.written?.isPlain === true
   const needsSite =
     mode === 'compose' ||
@@ -88,6 +90,8 @@ export async function applyMode(
     : { stack: inputStack, retained: [], sent: [], isOnNode: context.hosts.some(({ isCaller }) => isCaller) }
   const active = current.flatMap(({ name, stopped }) => (stopped ? [] : name))
   const files = await planFiles(flow, stack, all, translates && isOnNode ? { active } : undefined)
+  // Whether a path stays a directory on the node even in a namespace, where writable project directories become volumes. It does
+  // if the cluster has recorded data there (`isBound`), or if Compose mode mounts it directly.
   const isHostFolder = (path: string): boolean =>
     isBound(path, context) ||
     (translates &&
@@ -95,8 +99,10 @@ export async function applyMode(
   const placed = files.services.map((spec) =>
     namespace === undefined || o.isRollback ? spec : withDataInVolumes(flow, stack, spec, current, isHostFolder),
   )
+  // New writable folders in a temporary directory, such as /tmp, get a persistent path on the node instead.
   const moved = isOnNode ? [] : durableRedirects({ ...stack, services: placed }, context, namespace)
   const services = redirectPaths(placed, moved)
+  /** Reject a change of mode that would hide data that tasks have written. */
   rejectSwitchedData(inputStack.name, services, context)
   const differences = translates || isUndecided ? differencesOf(inputStack, context, services) : []
   const fromSwarm = mode === 'swarm' ? await compareWithSwarm(inputStack, o.isPlan ? [] : current.map(({ spec }) => spec)) : []
@@ -122,6 +128,11 @@ async function rejectLowLevel(flow: Workflow): Promise<void> {
   throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 
+/**
+ * Chooses the stack's node, and rewrites the specs with Compose's defaults. `isOnNode` means that the deploy runs from files on
+ * that node. In a deploy from elsewhere, the project paths that the stack already mounts on its node stay there (`retained`),
+ * except for read-only files that were lost in a change of node, which are uploaded (`sent`).
+ */
 function translateToComposeMode(inputStack: Stack, context: ModeContext) {
   const { file, paths = [] } = inputStack
   const isText = file !== '-' && !isAbsolute(file)

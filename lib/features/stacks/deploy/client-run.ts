@@ -1,7 +1,8 @@
 /**
- * Executes the steps of a release (one deploy of a stack) in the client, instead of on the leader. This is used below feature
- * level 7, and for a deploy that changes nothing and so records no release. After a failure it runs the planner's restoring
- * steps, and then rethrows the first error.
+ * Executes the steps of a release (one deploy of a stack) in the client, instead of on the leader. This is used if the managers
+ * are too old to do so (below feature level 7), and for a deploy that changes nothing and so records no release. After a failure
+ * it runs the planner's restoring steps, which restart services that were stopped for a replacement, and then rethrows the first
+ * error.
  */
 
 import type { Workflow } from '../../../control/client/workflow.js'
@@ -25,8 +26,11 @@ export async function runInClient(
   let run: ReportedRun = { intent, steps: planner.steps(), results: [] }
   let cause: unknown
   for (let step = nextStep(run); step !== undefined; step = nextStep(run)) {
+    // Restoring steps run without the deploy's abort signal and deadline.
     const context = { flow: run.failure ? flow.forCleanup() : flow, planner, release, outcomes, run }
+    // Emit progress events for the steps finished so far.
     report.catchUp(run)
+    // A `prove` step waits until the services in `outcomes` work, as does the final wait. Include the unchanged services in both.
     if (run.failure === undefined && (step.type === 'prove' || step.type === 'end'))
       for (const service of services.unchanged) if (!outcomes.has(service.name) && !service.stopped) outcomes.add(service)
     try {
@@ -48,6 +52,8 @@ export async function runInClient(
   }
   report.catchUp(run)
   if (run.failure !== undefined) throw cause
+  // If the services have yet to be seen working, mark the release as fully written. That lets other deploys of the stack proceed
+  // during the final wait.
   if (!endsProven(run)) await release.rest('written')
   await report.waitForEnd(run, !intent.isDetached)
 }

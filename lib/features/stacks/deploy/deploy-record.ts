@@ -17,6 +17,7 @@ import { warningsSoFar } from './warnings.js'
 type Files = Pick<Stack, 'name' | 'notHonoured' | 'warnings'> & Partial<Pick<Stack, 'services'>>
 
 export class DeployRecord {
+  /** The services that the deploy waits for, with the state of each. */
   readonly outcomes: ServiceOutcomes
   readonly release: Pick<OpenRelease, 'number'>
   unchanged: readonly string[] = []
@@ -27,6 +28,7 @@ export class DeployRecord {
   stoppedCount = 0
   /** The services that an operator has rolled back or removed during a migration. The release leaves them alone. */
   readonly discarded = new Set<string>()
+  /** The results of waiting for the tasks of pruned services to exit. */
   readonly ended: GoalOutcome[] = []
   /** By the name of the service. */
   readonly addresses = new Map<string, readonly string[]>()

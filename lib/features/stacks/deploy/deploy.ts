@@ -1,7 +1,8 @@
 /**
  * Implements `stacks.deploy` in the client. It loads the files, compares them with the cluster, builds images, uploads files, and
  * creates networks, secrets and configs. It then submits the service changes to the leader as a release (one entry in the stack's
- * history), so that they continue if the client dies. Below feature level 7 the client applies them itself.
+ * history), so that they continue if the client dies. With older managers (below feature level 7) the client applies them itself.
+ * A `Workflow` carries the call's cluster client, deadline, abort signal and progress events.
  *
  * Concurrent deploys of a stack are ordered by `place`, a sequence number taken at the start. Once a later deploy has written, it
  * has "overtaken" the earlier ones, which fail. If an earlier deploy writes first, the later one compares its files again.
@@ -83,6 +84,7 @@ export async function deployLoaded(
   target?: RollbackTarget,
 ): Promise<DeployResult> {
   const { ifVersion, confirm } = o
+  // With `acceptsAny`, the confirmation is not tied to the plan that was shown.
   const isConfirmed = confirm !== undefined && !o.acceptsAny
   const first = await prepareDeploy(flow, inputStack, o)
   rejectChangedStack(first, ifVersion)
@@ -121,8 +123,12 @@ export async function deployLoaded(
   const prunesMore = prepared.services.remove.some(({ id }) => !first.services.remove.some((planned) => planned.id === id))
   if (isConfirmed && prunesMore) rejectChangedStack(prepared, versionOf(first))
   flow.throwIfOver()
+  // Forget the images that were pulled or built in advance, if this deploy has resolved or built them afresh.
   await prepareImages(flow, inputStack.name, { forget: [...first.unprepared] })
+  // Let stopped or removed services start even if their volumes have lost their data.
   if (o.allowEmpty) await acceptEmptyData(flow, prepared.idle, flow.call)
+  // Services that are to be recreated must not reuse their containers. Discarding those may restart a service, which changes its
+  // version, so the plan is then made again.
   if (await discardContainers(flow, prepared.discarded, prepared.starts))
     prepared = { ...(await prepareAgain()), recreated: prepared.recreated }
   // Start the services directly. A release that only started services would become the target of the next rollback.
@@ -190,6 +196,7 @@ async function attemptDeploy(
       )
       return { conflict }
     }
+    // A write was so slow that another deploy claimed the stack meanwhile. Nothing has changed yet, so this one can start over.
     if (record.isEmpty && release.isDisplacedBy(error)) return { conflict: error }
     flow.emit({ type: 'failed', error, result: record.result() })
     throw error
@@ -205,6 +212,8 @@ async function beginRelease(
 ): Promise<OpenRelease> {
   const { stack, since } = prepared
   const attempt = { stack: stack.name, since, ...(place !== undefined && { place }) }
+  // A handle without an entry in the history. Writes with its `aside` options fail if this deploy is overtaken, but overtake no
+  // other deploy.
   const unopened = new OpenRelease(flow, attempt)
   await reserveVolumes(flow, stack.services, unopened.aside)
   if (!diffOf(prepared).hasChanges && target?.isNewest !== false) return unopened
@@ -251,6 +260,7 @@ async function executeRelease(
   await record.writing(() => writeDefinitions(flow, prepared, record, release))
   const work = { intent: intentOf(prepared.stack.services, prepared.services, o), release, record }
   try {
+    // `ticket` identifies the release to the leader. A deploy without changes has none.
     if (release.ticket !== undefined && (await leaderRunsReleases(flow))) {
       // Make sure that the uploads still exist: another deploy of the same files may have ended their reservation.
       await sendFiles(flow, prepared.files.uploads)

@@ -1,4 +1,7 @@
-/** Decides what a stack's `external` volumes mean in a namespace. */
+/**
+ * Decides what a stack's `external` volumes mean in a namespace: one team's isolated part of the cluster, whose volume names are
+ * separate from the Docker engine's. A mount with `external: true` refers to the engine's volume.
+ */
 
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { Mount, VolumeMount } from '../../../model/data/mount.js'
@@ -17,6 +20,7 @@ export async function withExternalVolumes(
   current: readonly Service[],
 ): Promise<readonly ServiceSpec[]> {
   if (!specs.some(({ task }) => task.mounts?.some(isFromOutside))) return specs
+  // Seeing the cluster's default network shows that the caller is in the namespace `default`.
   if ((await cluster.networks.list({}, call)).items.some(({ id }) => id === defaultNetwork.id)) return specs
   const own = new Set((await cluster.volumes.list(call)).items.map(({ name }) => name))
   return specs.map((spec) => {

@@ -54,10 +54,12 @@ export async function followRelease(
     { number: first.number },
     first.rollbackTo,
   )
+  // `run` holds the release's steps and their results. It exists once the deploy has been submitted to the leader.
   record.isSubmitted = first.run !== undefined
   const follower = new ReleaseFollower(flow, record, { stack, id: first.id })
   try {
     repeatWarnings(flow, first)
+    // `showsProofs` reports each service's progress while the leader waits for it to work.
     const last = await follower.follow({ wait, showsProofs: first.isNewest })
     repeatWarnings(flow, last)
     for (const { kind, action, name } of last.changes) if (kind !== 'service' || !last.run) record.add(kind, action, name)
@@ -78,6 +80,10 @@ export async function followRelease(
   }
 }
 
+/**
+ * Emits the warnings that the original deploy emitted. Those without a topic (`about`) come from parsing its files, and go only
+ * into the result.
+ */
 function repeatWarnings(flow: Workflow, { warnings = [] }: ReleaseReading): void {
   for (const { about, why } of warnings) if (about !== undefined) flow.warn(about as Remark['about'], why)
 }

@@ -60,9 +60,12 @@ export class ReleaseFollower {
   }): Promise<ReleaseReading> {
     const report = this.#report
     for (let reading = await this.#read(); ; ) {
+      // `run` has the planned steps, and one result for each finished step. It is absent until the release is submitted.
       const { run } = reading
       if (run === undefined && reading.outcome !== 'under-way') return this.#withServices(reading)
       if (run !== undefined) {
+        // Find the first proof that the leader has reached, and that this client has not reported. Report the steps before it,
+        // and then show its progress until it has finished.
         const at = run.steps.findIndex((step, index) => isProof(step) && index >= report.count && index <= run.results.length)
         const next = nextStep(run)
         if (at >= 0 || next === undefined) this.#withServices(reading)
@@ -118,6 +121,7 @@ export class ReleaseFollower {
     }
   }
 
+  /** Adds the reading's services to the deploy's record, unless they are there with the same version. Returns the reading. */
   #withServices(reading: ReleaseReading): ReleaseReading {
     const versions = reading.run && awaitedVersions(reading.run.intent, reading.run)
     for (const service of reading.services) {
@@ -177,6 +181,7 @@ export class ReleaseFollower {
     }
   }
 
+  /** Polls until the step at index `at` has finished. */
   async #readPast(at: number): Promise<ReleaseReading> {
     let reading = this.#last
     while (reading === undefined || (reading.run?.results.length ?? Infinity) <= at) reading = await this.#read()

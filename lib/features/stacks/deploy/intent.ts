@@ -42,6 +42,8 @@ export function intentOf(
     ...serversFirst(specs, plan).flatMap(({ name }) => byName.get(name) ?? []),
     ...plan.remove.map((service) => existing(service, 'prune')),
   ]
+  // If the leader executes the deploy, it sets `inherited` (service replacements that an earlier deploy left unfinished) and
+  // `sharesAddresses` (a service and its successor may declare the same route or port) itself.
   return { services, inherited: [], isDetached: !wait, isRollback, sharesAddresses: false }
 }
 

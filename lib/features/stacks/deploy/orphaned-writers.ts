@@ -1,4 +1,6 @@
-/** Finds a service that was renamed without `prune`, so that the old and the new one would write the same data. Pure. */
+/**
+ * Finds a service that was renamed without `prune`, so that the old one (an orphan) and the new one would write the same volumes.
+ */
 
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -39,6 +41,10 @@ export function secondWriters(
   })
 }
 
+/**
+ * Rejects in Compose mode, and if both services appear to be the same program or database server. Otherwise the sharing may be
+ * intended. `isKnownServer` recognises well-known database servers.
+ */
 function decide(spec: ServiceSpec, old: ServiceSpec, shared: readonly string[]): SecondWriter['decision'] {
   const both = [spec, old]
   if (modeOfService(spec) === 'compose' || isDeepStrictEqual(programOf(spec), programOf(old))) return 'reject'

@@ -22,6 +22,7 @@ export interface PathUse extends StackPath {
 /** All mounts of one path. Either all or none of them use the upload, so that they show the same data. */
 export interface PathGroup extends Pick<StackPath, 'path' | 'name' | 'files'> {
   readonly uses: readonly PathUse[]
+  /** The file's `x-skein-send`: true forces the upload, false forbids it, and undefined leaves it to `decideUpload`. */
   readonly send: boolean | undefined
   readonly isWritten: boolean
   /** The name of the copy that tasks would write. */
@@ -135,6 +136,7 @@ function pathsInUse(group: PathGroup, around: UploadContext): readonly string[] 
   const mounted = uses.flatMap(({ service, target }) =>
     mountsOf(running.filter(({ name }) => name === service)).filter((mount) => mount.target === target),
   )
+  // A bound path is named `PATH@SERVICE.REPLICA`, and `namedSourceOf` extracts the PATH.
   const isOwn = (name: string): boolean =>
     isPath(name) && !isCopyPath(name) && uses.some(({ service }) => name.replace(/\.\d+$/, '').endsWith(`@${service}`))
   const left = tail === '' || isCopied(group, around) ? [] : bound.filter(isOwn).map(namedSourceOf)
@@ -143,6 +145,7 @@ function pathsInUse(group: PathGroup, around: UploadContext): readonly string[] 
   return [...new Set(paths.filter((path) => tail === '' || path.endsWith(`/${tail}`)))]
 }
 
+/** The relative path without its leading `./` and `../`. Empty if nothing remains, as for `.`. */
 function tailOf({ name }: PathGroup): string {
   return name.replace(/^(?:\.\.?(?:\/|$))+/, '')
 }

@@ -1,4 +1,7 @@
-/** `stacks.plan`: what a deploy would do. Changes nothing. */
+/**
+ * Implements `stacks.plan` in the client: a dry run of a deploy. It compares the stack with the cluster, emits the warnings that
+ * the deploy would, and asks the leader how the changed services would be rolled out and placed.
+ */
 
 import { createHash } from 'node:crypto'
 import type { ClientDeps } from '../../../control/client/calls.js'
@@ -28,6 +31,8 @@ export async function planLoaded(flow: Workflow, inputStack: Stack, o: PrepareOp
   await emitDeployRemarks(flow, prepared)
   await suggestRouting(flow, prepared.routingHints)
   warnOfZeroReplicas(flow, stack.services, [...services.update, ...services.unchanged])
+  // Plan the deploy's steps only for their warnings. `sharesAddresses` selects the leader's plan, in which a service and its
+  // successor may declare the same route or port.
   const planner = new ReleasePlanner({ ...intentOf(stack.services, services, o), sharesAddresses: true })
   for (const step of planner.steps()) if (step.type === 'warning') flow.warn(step.about, step.text)
   const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))

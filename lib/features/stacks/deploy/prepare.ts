@@ -103,6 +103,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const { prune, build, pull = 'always' } = o
   const { items: current, stale, version: since } = await flow.cluster.services.list({}, flow.call)
   if (stale) flow.note('stale', 'this manager has no quorum')
+  // These options need the stack's memory, so reject them if the managers are too old to keep it.
   if (o.services !== undefined || pull === 'missing' || build === 'missing' || o.anonymousVolumes !== undefined)
     await rejectWithoutMemory(
       flow,
@@ -111,8 +112,11 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const memory = await readMemory(flow, files.name)
   const fullStack = withKnownImages(files, memory, { pull, build })
   const { stack: inputStack, named, isPartial } = selectServices(fullStack, o)
+  // A partial deploy is rejected while an earlier deploy of the stack is unfinished.
   if (isPartial && !o.isOneOff) rejectPartialDuring(inputStack.name, memory.unfinished)
   if (!o.isRollback) rejectNewTemplates(inputStack, [...current.map(({ spec }) => spec), ...memory.removed])
+  // A secret or config whose data has changed is stored under a new name, as a new "generation". `withGenerations` below puts
+  // those names in the specs.
   const secrets = await planPayloads(flow, 'secret', inputStack, current, o)
   const configs = await planPayloads(flow, 'config', inputStack, current, o)
   const { networks, routed, remarks: ofNetworks } = await networksToMake(flow, inputStack, current, o)
@@ -133,6 +137,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const unpinned = build ? builds : inputStack.builds.filter(({ hasImage }) => !hasImage)
   const running = new Map(current.map(({ name, spec }) => [name, spec]))
   const resolved = await withImagesPinned(flow, { ...inputStack, services: specs, builds: unpinned }, current, pull)
+  // A tag may point to an image that was built for a failed deploy. Use the last good image instead.
   const { specs: pinned, remarks: ofImages } = o.isOneOff
     ? { specs: resolved, remarks: [] }
     : withoutRejectedImages(resolved, { services: files.services, builds }, memory)
@@ -225,8 +230,8 @@ function rejectImpossible({ taken: [taken], create, update }: DeployPlan<Service
 }
 
 /**
- * Fits the specs to the cluster's feature level. During an upgrade, a file written for an earlier version of skein deploys as it
- * did then, without the keys that that version ignored.
+ * Fits the specs to the cluster's feature level: the set of features that all managers support. During an upgrade, a file written
+ * for an earlier version of skein deploys as it did then, without the keys that that version ignored.
  */
 async function fitToFeatureLevel(
   flow: Workflow,
@@ -238,7 +243,8 @@ async function fitToFeatureLevel(
   const { cluster } = flow
   const { level = 1 } = await cluster.clusterStatus(flow.call)
   if (specs.every((spec) => levelOfSpec(spec) <= level)) return specs
-  // A new cluster raises its level by itself, and a write waits for that.
+  // Keep the specs unless a manager is known to hold the level back. A new cluster raises its level by itself, and a write waits
+  // for that.
   const levelCheck = findLevel({ level }, (await cluster.nodes.list(flow.call)).items)
   if (levelCheck.type !== 'stay' || levelCheck.because.every(({ why }) => why === 'unknown')) return specs
   const needing = (needed: number): string => `feature level ${needed}, and the cluster is at level ${level} (skein level show)`

@@ -11,6 +11,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 const progressTimeoutMs = 60_000
 const pollMs = 250
 
+/** Whether the service waits for an earlier run of a migration to finish. `gate` describes what keeps a service from starting. */
 export function isQueued({ gate }: Service): boolean {
   return gate?.previousRunOf !== undefined
 }

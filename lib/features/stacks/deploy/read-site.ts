@@ -22,10 +22,14 @@ export async function readModeContext(flow: Workflow, stack: Stack, running: rea
     readHosts(flow, stack, running),
     hasMounts ? flow.cluster.volumes.list(flow.call).catch(noneIfOlder) : { items: [] },
   ])
+  // Leave out the volumes that skein creates by itself, for an image's VOLUME paths and for anonymous volumes.
   return { hosts, running, volumes: volumes.items.filter(({ name }) => !isSlotVolumeDisplayName(name)) }
 }
 
-/** Without a response from a node's engine, its host name decides whether the caller runs there. */
+/**
+ * Lists the nodes, each with the stack's mount sources that exist there (`present`), its external Docker `networks`, and the
+ * services that last `ran` there. If a node's engine does not respond, its host name decides whether it is the caller's machine.
+ */
 export async function readHosts(
   flow: Workflow,
   { name, services, networks: own, paths }: Pick<Stack, 'name' | 'services' | 'networks' | 'paths'>,
@@ -62,8 +66,8 @@ export async function readHosts(
 }
 
 /**
- * Whether the cluster's feature level is too low, and will stay so. A new cluster raises its level automatically, and writes wait
- * for that.
+ * Whether the cluster's feature level (the set of features that all managers support) is too low, and will stay so. Managers that
+ * have not registered yet (`unknown`) do not count: a new cluster raises its level automatically, and writes wait for that.
  */
 export async function isBelowLevel({ cluster, call }: Workflow, needed: number): Promise<boolean> {
   const { level = 1 } = await cluster.clusterStatus(call)

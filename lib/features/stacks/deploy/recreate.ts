@@ -1,6 +1,7 @@
 /**
- * Implements the deploy options `recreate` and `anonymousVolumes`. In Compose mode, a new task can reuse the previous task's
- * container, so recreating a service must discard its containers as well as restart it.
+ * Implements the deploy options `recreate` and `anonymousVolumes`. In Compose mode, which gives a stack Docker Compose's
+ * behaviour, a new task can reuse the previous task's container. So recreating a service must discard its containers as well as
+ * restart it.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -31,6 +32,8 @@ export function withAnonymousVolumes(
   const template = templates.find(({ service }) => service === spec.name)?.template
   if (current === undefined || template === undefined || modeOfService(spec) !== 'compose') return spec
   if (policy === 'renew') return withCarriedTemplate(spec, randomBytes(8).toString('hex'))
+  // If the tasks are replaced, they keep the volumes on request, or along with their containers. Otherwise the template is
+  // written into the spec ("carried") only if the deployed spec has one.
   const keeps = replacesTasks(current, spec)
     ? policy === 'keep' || keepsContainers(current, spec)
     : carriedTemplateOf(current) !== undefined

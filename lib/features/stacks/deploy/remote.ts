@@ -1,6 +1,7 @@
 /**
- * Rejects a stack that uses features that its remote drivers do not support. A remote driver runs tasks somewhere other than on
- * the node itself. The check runs before anything is built or written, and its errors point to lines of the stack files.
+ * Rejects a stack that uses features that its remote drivers do not support. A remote driver runs tasks in another system, such
+ * as Kubernetes, instead of on the node itself. The check runs before anything is built or written, and its errors point to lines
+ * of the stack files.
  */
 
 import { existsSync } from 'node:fs'
@@ -17,9 +18,10 @@ import { invalidStackError, originOf } from '../compose/load-from.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, or ERR_SKEIN_INVALID_SPEC for a stack without files */
 export async function rejectUnsupportedOnRemote(flow: Workflow, stack: Stack, owner?: InNamespace): Promise<void> {
+  // `isAssumed` is true for every driver that is not built in. Only the nodes can tell whether such a driver is remote.
   const candidates = stack.services.filter(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
   if (candidates.length === 0) return
-  // A key may lack the right to list nodes. The leader checks each write in any case.
+  // The caller's access key may lack the right to list nodes. The leader checks each write in any case.
   const { items: nodes } = await flow.cluster.nodes.list(flow.call).catch(() => ({ items: [] }))
   const problems = candidates.flatMap((spec) => {
     const can = remoteAbilitiesIn(nodes, driverOf(spec.task))
@@ -47,6 +49,7 @@ export async function rejectUnsupportedOnRemote(flow: Workflow, stack: Stack, ow
 function isBuiltForSkein({ builds, services }: Stack, { task: { image } }: ServiceSpec): boolean {
   if (image === undefined || image.includes('/')) return false
   const builders = services.filter(({ task }) => task.image === image)
+  // If the file also names an `image` (`hasImage`) and the build context is missing, the image is pulled instead of built.
   return builds.some(
     ({ service, context, files, hasImage }) =>
       builders.some(({ name }) => name === service) && (!hasImage || files !== undefined || existsSync(context)),

@@ -33,7 +33,10 @@ const rollbackDeployOptions = { prune: true, build: false, isRollback: true }
 export async function rollBackStack(deps: ClientDeps, name: string, o: StackRollbackOptions | undefined): Promise<DeployResult> {
   const flow = new Workflow<StackEvent>(deps, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm', 'start'])
   const options = checkDeployOptions(flow, o)
+  // A sequence number that orders this rollback against concurrent deploys of the stack.
   const place = await takePlaceInLine(flow)
+  // With a request id the call is idempotent: a retry finds the release of its first attempt, and follows it if it has reached
+  // the leader.
   const request = o?.requestId !== undefined && (await leaderRunsReleases(flow)) ? requestOf(flow.name, o, name, o.to) : undefined
   const { rollback: earlier } =
     request === undefined ? {} : await releasesOver(flow.calls).recall({ stack: name, request }, flow.call)
@@ -76,6 +79,7 @@ async function restoredStack(
   const present = new Map(items.map(({ spec }) => [spec.name, spec]))
   const scaled = new Set(target.scaled)
   const specs = target.specs.map((spec) => keepingOperatorsChoices(spec, present.get(spec.name), scaled.has(spec.name)))
+  // Warn if the old specs mount other data, or change the access rules of routes.
   for (const text of specs.flatMap((spec) => dataSwitchWarnings(present.get(spec.name), spec))) flow.warn('files', text)
   for (const text of specs.flatMap((spec) => guardWarnings(present.get(spec.name), spec))) flow.warn('rollout', text)
   const nothingElse = { builds: [], secrets: [], configs: [], networks: [], leftOut: [], notHonoured: [], warnings: [] }

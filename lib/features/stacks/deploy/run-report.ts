@@ -40,7 +40,10 @@ export class RunReport {
     this.#record = record
   }
 
-  /** Reports the finished steps before the index `end`. */
+  /**
+   * Reports the finished steps before the index `end`. `results` has one entry for each finished step, and `failure.at` is the
+   * index of the step that failed, if any.
+   */
   catchUp(run: ReportedRun, end = run.results.length): void {
     const { steps, results, failure, intent } = run
     for (const step of steps.slice(this.count, end)) {
@@ -70,7 +73,10 @@ export class RunReport {
     const { outcomes } = this.#record
     const waitExcept = (names: readonly string[]) =>
       outcomes.wait((service) => (names.includes(service.name) ? undefined : goalIn(versions, service, outcomes.services)))
+    // `endsProven` means that a step has already seen all services work after the last write.
     if ((wait || hasWaited) && !endsProven(run)) {
+      // A rollback's rerun of a migration may be queued behind a run that is still going. Wait for the other services first, and
+      // then for a limited time for those reruns to begin.
       const queued = run.intent.isRollback ? outcomes.services.filter(isQueued) : []
       await waitExcept(queued.map(({ name }) => name))
       if (queued.length > 0) await waitExcept(await awaitPreviousRuns(this.#flow, queued))
@@ -83,9 +89,11 @@ export class RunReport {
     const { intent, steps } = run
     const record = this.#record
     const note = (text: string): void => this.#flow.note('handover', text)
+    // Skip the note that announces a wait for migrations if the release has already finished.
     const isPastWait = step.type === 'note' && isMigrationStep(steps[this.count + 1]) && nextStep(run) === undefined
     if ('text' in step && !isPastWait) this.#flow.emit({ type: step.type, about: step.about, text: step.text })
     if (warning !== undefined) this.#flow.warn('rollout', warning)
+    // The write was skipped, because an operator removed or rolled back the service during a migration.
     if (step.type === 'write' && service === undefined && warning !== undefined) record.discarded.add(step.name)
     if (step.type === 'end') this.setRestoring(false)
     if (error !== undefined)

@@ -87,6 +87,8 @@ export function rejectConflicts(
     if (holder === undefined) continue
     if (modeOfService(holder.spec) !== mode)
       throw rejection(`${holder.name} would stay in the other mode`, 'deploy the whole stack')
+    // A spec's claims are the routes, ports and volumes that it uses. Only a conflict that this deploy introduces is rejected. A
+    // volume that the files still give to both services is not one.
     const [claimed, stillWanted] = [claimsOf(holder.spec, holder.ports), claimsOf(other).volumes]
     for (const spec of selected) {
       const [wanted, was] = [claimsOf(spec), running.get(spec.name)]

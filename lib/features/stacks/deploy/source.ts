@@ -36,6 +36,7 @@ export async function loadSource(
   }
   const nodes = async () => (await flow.cluster.nodes.list(flow.call)).items
   const services = async () => (await flow.cluster.services.list({}, flow.call)).items
+  // Lets the loader look up the stack's deployed and removed services, to choose between Compose's and Swarm's parsing rules.
   const deployed = deployedIn(flow.cluster, flow.call, async (stack) => (await readMemory(flow, stack)).removed)
   const input: Partial<StackFromFiles & Omit<StackFromText, 'name'> & { readonly loaded: Stack }> = source ?? {}
   const { name, file, text, loaded, env, profiles, reading } = input

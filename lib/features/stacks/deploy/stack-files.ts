@@ -80,6 +80,7 @@ export async function sendFiles(flow: Workflow<StackEvent>, uploads: StackFiles[
     remainingMs === undefined ? [] : AbortSignal.timeout(Math.min(remainingMs, 2 ** 31 - 1)),
   ].flat()
   for (const { service, upload } of uploads) {
+    // Nothing needs to be sent if the cluster already has the content.
     if (await reserveUpload(flow.calls, upload, flow.call)) continue
     const onProgress = (doneBytes: number, sizeBytes: number): void =>
       flow.emit({ type: 'transfer', service, what: upload.folder.name, doneBytes, sizeBytes })
@@ -115,6 +116,7 @@ class FilesPlan {
 
   async addMounts(): Promise<void> {
     const { name, paths = [], services: specs } = this.#stack
+    // A group holds all mounts of one path. Its `send` is the file's `x-skein-send`, which forces or forbids the upload.
     const all = groupsOf(name, paths, specs)
     // If the feature level is too low for uploads, keep only the paths that explicitly ask for one. Their specs are rejected
     // later, with an error that names the field.
@@ -136,6 +138,7 @@ class FilesPlan {
     }
   }
 
+  /** Plans the upload of an `x-skein-files` folder, which holds the code of a service that runs as a process. */
   async addCode({ service, path, name, files }: StackPath): Promise<void> {
     const source = name.startsWith('.') ? name : `./${name}`
     const upload = await this.#uploadOf({ path, source, ...(files !== undefined && { files }) }, 'code').catch(
@@ -173,6 +176,7 @@ class FilesPlan {
     const { path, source, send } = group
     const route = decideUpload(group, around)
     if (route.type === 'send') return await this.#packed(group, around)
+    // The path is inside another path that tasks write, so it uses that path's upload if there is one.
     if (route.type === 'inside') {
       const outer = this.#sent.get(route.outer)
       const subpath = relative(route.outer, path)
@@ -187,6 +191,10 @@ class FilesPlan {
     return this.#stay(group, 'the cluster already has it from its node', isData ? undefined : 'note')
   }
 
+  /**
+   * Reads the path for upload. If it is missing, unreadable or too large, tasks that already have a writable copy keep that.
+   * Returns undefined if the path stays on the node.
+   */
   async #packed(group: PathGroup, around: UploadContext): Promise<UploadedSource | undefined> {
     const { path, source, send, copy, uses, isWritten } = group
     const before = sentBefore(group, around.running)
@@ -288,6 +296,7 @@ class FilesPlan {
     return here.length > 0 && bindings.every(({ node }) => here.some(({ id }) => id === node))
   }
 
+  /** Records in the plan that a path is not uploaded, and why. A path that does not exist locally is left out. */
   #stay({ path, source, uses, files }: PathGroup, why: string, remark?: 'note' | 'warn'): undefined {
     if (files === null || (files === undefined && !existsSync(localPath(path)))) return undefined
     const services = [...new Set(uses.map(({ service }) => service))]

@@ -1,6 +1,7 @@
 /**
- * Submits a release (the service changes of one deploy) from the client to the leader, and follows its progress. Specs that do
- * not fit in the submission are staged in batches beforehand.
+ * Submits a release (the service changes of one deploy) from the client to the leader, and follows its progress. The `intent`
+ * lists an action for each service, and `place` is the sequence number that orders concurrent deploys. Specs that do not fit in
+ * the submission are staged in batches beforehand.
  */
 
 import { isSkeinError } from '../../../base/errors.js'
@@ -24,20 +25,25 @@ export async function runOnLeader(
   { intent, release, record }: { readonly intent: ReleaseIntent; readonly release: OpenRelease; readonly record: DeployRecord },
   builtImages: readonly string[],
 ): Promise<void> {
+  // Plan the steps as the leader will (`sharesAddresses`), to learn which specs it needs, and whether it waits for or stops any
+  // service.
   const [releases, planner, { isDetached }] = [
     releasesOver(flow.calls),
     new ReleasePlanner({ ...intent, sharesAddresses: true }),
     intent,
   ]
+  // `seen` lets the leader detect that a service has changed since this client read it.
   const services = intent.services.map(({ name, action, found, starts }) => ({
     name,
     action,
     ...(starts && { starts }),
     ...(found && { seen: { id: found.id, version: found.version, specVersion: found.specVersion, isRolling: found.isRolling } }),
   }))
+  // Even a detached deploy waits if it has a `prove` step, which waits until the new versions work.
   const wait = !isDetached || planner.steps().some(({ type }) => type === 'prove')
   await record.writing(async () => {
     const [specs = [], ...more] = batchesOf([...planner.specs.values()])
+    // `claim` renews this deploy's exclusive claim on the stack, and returns call options with its fencing token.
     for (const batch of more) await releases.stage({ ...ref, specs: batch }, await release.claim())
     // An older manager rejects a field that it does not know.
     const namesImages = builtImages.length > 0 && (await levelOfCluster(flow, flow.call)) >= builtImagesLevel
@@ -63,14 +69,18 @@ export async function runOnLeader(
         throw error
       })
   })
+  // From here on the leader records the release's outcome, not this client.
   release.handOver()
   record.isSubmitted = true
   flow.emit({ type: 'submitted', stack: ref.stack, release: release.number ?? 0 })
   const follower = new ReleaseFollower(flow, record, ref)
   const reading = await follower.follow({ wait }).catch(async (error: unknown) => {
+    // After an abort, cancel the release. If it has stopped services for their replacements (`takeovers`), wait until they are
+    // started again.
     const own = await follower.abandon({ stopsServices: planner.takeovers.length > 0 })
     throw flow.call.signal?.aborted ? error : (own ?? error)
   })
+  // The client may record the outcome again, which depends on its final wait.
   release.takeBack()
   await follower.waitForEnd(reading, !isDetached)
 }

@@ -25,6 +25,7 @@ export async function emitDeployRemarks(flow: Workflow, prepared: PreparedDeploy
   await warnOfInterruptions(flow, prepared)
 }
 
+/** Emits the hints about containers' addresses being unreachable across nodes, unless the cluster has only one node. */
 export async function suggestRouting(flow: Workflow, hints: readonly RoutingHint[]): Promise<void> {
   if (hints.length === 0 || (await flow.cluster.nodes.list(flow.call)).items.length < 2) return
   for (const { isNew: _, ...remark } of hints) flow.emit(remark)

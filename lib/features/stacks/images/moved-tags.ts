@@ -14,6 +14,10 @@ import type { DeployPlan } from '../compose/deploy-plan.js'
 import { tagOf } from './known.js'
 import { withLocalImage } from './resolve.js'
 
+/**
+ * The kinds of mount that hold none of a service's data: read-only paths and uploads, a process's code folder, system paths such
+ * as sockets, and temporary storage.
+ */
 const withoutData: readonly PlaceKind[] = ['read-only-host', 'project', 'upload', 'process', 'system', 'scratch']
 
 /** @param files The stack before its tags were resolved. */

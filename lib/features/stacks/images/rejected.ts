@@ -1,4 +1,8 @@
-/** Keeps a deploy without a build from running an image that was built for a failed release. Pure. */
+/**
+ * Keeps a deploy without a build from running an image that was built for a failed release (an earlier deploy of the stack). The
+ * tag still points to that "rejected" image. `StackMemory` is the cluster's record of these images, and of those of the last
+ * successful release.
+ */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'

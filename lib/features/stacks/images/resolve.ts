@@ -100,6 +100,7 @@ export async function withImagePinned(
 
 /** Builds the stack's images, and returns the stack that uses them. Several services may name the image that one of them builds. */
 export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack, place: number | undefined): Promise<Stack> {
+  // `place` is the deploy's sequence number. It serves as a fencing token against later deploys of the stack.
   const fence = place === undefined ? undefined : { stack: stack.name, place }
   const specs = new Map(stack.services.map((spec) => [spec.name, spec]))
   const builders = new Set(stack.builds.map(({ service }) => service))
@@ -115,6 +116,8 @@ export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack, 
     for (const user of users) {
       const { image: name, stored } = built
       const spec = { ...user, task: { ...user.task, image: name, ...(stored && { localImage: { name, ids: {}, stored } }) } }
+      // An image that is neither in a registry nor `stored` in the cluster exists only on the node that built it, so a placement
+      // constraint keeps the service there.
       const stays = !built.isPushed && stored === undefined
       // Pinned at once, because the next build may move the same tag.
       specs.set(spec.name, await withImagePinned(flow, stays ? withConstraint(spec, `${builderPrefix}${built.node}`) : spec))

@@ -15,6 +15,10 @@ import type { Volume } from '../../../protocol/contract/data/volumes.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { StackHostSurvey } from '../../../protocol/contract/stack-survey.js'
 
+/**
+ * A node, with what it has of the stack's networks, paths and volumes. `awaited` is set only for the stack's own node, and lists
+ * the project files that have not been seen there since the stack changed node.
+ */
 export type SurveyedHost = NodeAttributes &
   Pick<Node, 'state' | 'availability' | 'tasks'> &
   Required<Omit<StackHostSurvey, 'node' | 'awaited'>> &

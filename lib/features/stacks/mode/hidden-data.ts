@@ -22,8 +22,10 @@ import { rejectHiddenData } from './stack-host.js'
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
 export function rejectStaleFolders({ name: stack, paths = [] }: Stack, context: ModeContext): void {
+  // The project folders that this deploy begins to mount directly, instead of uploading them.
   const direct = paths.filter(({ send, path }) => send === false && !isMounted(path, context))
   const plain = (path: string): string => `${path}/`.replace(/^\.\/+/, '')
+  // The copies that tasks have changed, and whose folder overlaps one of those.
   const copies = context.volumes.flatMap((volume) => {
     const folder = volume.isUnchanged ? undefined : folderOfCopy(stack, namedSourceOf(volume.name), volume.namespace)
     const own = paths.filter(({ name }) => folder !== undefined && plain(name) === plain(folder))
@@ -84,6 +86,8 @@ function holdsData(mount: Mount, { volumes }: ModeContext): boolean {
 
 /** Describes the bind mounts that a service could lose once Compose mode no longer pins it to its node. */
 function looseMounts(spec: ServiceSpec, context: ModeContext): readonly string[] {
+  // The service cannot move if it has a volume or directory that ties it to its node (`binds`). The service id `''` and the
+  // replica number 1 are placeholders.
   const isHeld =
     spec.mode === 'global' ||
     spec.placement !== undefined ||

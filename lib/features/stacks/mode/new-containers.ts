@@ -32,7 +32,11 @@ export function newContainerNotes(updates: readonly Update[], o: { readonly isRo
   })
 }
 
-/** Pure. @param routed The names of the networks that are routed after the deploy. */
+/**
+ * Warns of services that would reuse their containers, but cannot on a routed network (one whose container addresses work across
+ * nodes). `containerKeyOf` is undefined for a service that never reuses them.
+ * @param routed The names of the networks that are routed after the deploy.
+ */
 export function routedContainerWarnings(specs: readonly ServiceSpec[], routed: readonly string[]): readonly Remark[] {
   return specs.flatMap((spec) => {
     const network = spec.task.networks?.find((name) => routed.includes(name))
@@ -55,7 +59,9 @@ export async function warnOfOlderNode(flow: Workflow, specs: readonly ServiceSpe
 
 function noteOn({ current, spec }: Update, { isRollback }: { readonly isRollback?: boolean }): string | undefined {
   const [was, now] = [resolveServiceSpec(current.spec).resolved, resolveServiceSpec(spec).resolved]
+  // Nothing is lost if the service does not reuse containers, or if the update replaces no task.
   if (containerKeyOf(was) === undefined || haveSameProgram(was, now)) return undefined
+  // The new spec could reuse the container, but not while the old task still runs in it.
   if (shareContainers(was, now))
     return current.running > 0 && updateOrderOf(spec, now) === 'start-first' ? startFirstText(spec.name) : undefined
   if (isRollback) return newContainerText(spec.name, 'it is rolled back')

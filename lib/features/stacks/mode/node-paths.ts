@@ -19,7 +19,10 @@ export function isTemporary(path: string): boolean {
   return /^(?:\/private)?\/(?:tmp|var\/tmp|var\/folders|(?:var\/)?run|dev\/shm)\//.test(`${path}/`)
 }
 
-/** The paths that the stack already mounts from its project directory on its node. */
+/**
+ * The paths that the stack already mounts from its project directory `dir` on its node, or for which the cluster has recorded
+ * data there (`isBound`). Paths that the file asks to upload (`send`) are left out.
+ */
 export function projectRedirects({ paths = [] }: Stack, context: ModeContext, dir: string): readonly PathRedirect[] {
   const inProject = context.running.flatMap(bindsOf).filter(({ source }) => isWithin(source, dir))
   return paths.flatMap(({ service, path, name, target, send }) => {
@@ -47,6 +50,7 @@ export function lostWithNode(
   const written = context.running.flatMap(bindsOf).filter(({ readOnly }) => !readOnly)
   return redirects.filter(({ to }) => {
     const isProjectFile = read.some((path) => isWithin(to, path)) && !written.some(({ source }) => isWithin(to, source))
+    // Either this deploy gives the stack a new node, or the file has not been seen on the node since an earlier change.
     const isAwaited = isNew || host.awaited?.some((path) => isWithin(to, path))
     return isProjectFile && isAwaited && !host.present.includes(to)
   })

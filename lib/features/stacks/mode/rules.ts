@@ -19,6 +19,7 @@ import { bindsOf, followsStack, hostsFor, isBound, type ModeContext, mapBinds, t
 
 /** Where a stack in Compose mode runs. */
 export interface StackHost {
+  /** `isCaller` means that the deploy runs on this node. `present` lists the stack's mount sources that exist there. */
   readonly host: Pick<SurveyedHost, 'name' | 'isCaller' | 'present' | 'awaited'>
   /** The stack has lost its node, and this deploy gives it another. */
   readonly isNew?: boolean
@@ -50,6 +51,8 @@ const rules: readonly Rule[] = [
   {
     topic: 'folders',
     translate({ spec, paths }, { host, context }) {
+      // If the service runs on the deploying machine, its project paths are mounted directly instead of uploaded (`send: false`).
+      // `followsStack` is true for a service that has no placement of its own, and so runs on the stack's node.
       const isOnHost = host.isCaller && (followsStack(spec) || hostsFor(spec, context).every(({ name }) => name === host.name))
       // The paths of a stack that is given as text have `files`.
       return {
@@ -134,6 +137,7 @@ export function inComposeMode(stack: Stack, context: ModeContext, stackHost: Sta
       .filter((rule) => rule.appliesToProcesses || runsInEngine(input.spec))
       .reduce((member, rule) => applied(rule, member, { ...stackHost, stack, context }), input),
   )
+  // Label the services whose file has this very constraint, so that it is not taken for the generated one when the stack moves.
   const pinned = stack.services.filter(({ placement }) => placement?.constraints?.includes(nodeConstraint(host.name)))
   const markOf = ({ name }: ServiceSpec) => pinned.some((each) => each.name === name) && { [modeLabels.pinned]: 'true' }
   return {
@@ -182,6 +186,7 @@ function membersOf({ services, paths = [] }: Stack): readonly ServiceWithPaths[]
   return services.map((spec) => ({ spec, paths: paths.filter(({ service }) => service === spec.name) }))
 }
 
+/** True for a container of the built-in Docker driver. `isAssumed` marks the drivers that are not built in. */
 function runsInEngine({ task }: ServiceSpec): boolean {
   return isContainer(task) && !abilitiesOf(driverOf(task)).isAssumed
 }
@@ -218,6 +223,7 @@ function mayShareNode({ name, mode, autoscale, update }: ServiceSpec, { running 
   return (replicas ?? 1) > 1 || autoscale !== undefined || update?.order === 'start-first' || update?.canary !== undefined
 }
 
+/** How the file wrote the service: its key, its `container_name`, and the targets of its bind mounts in the short syntax. */
 function writtenOf({ name }: ServiceSpec, { written }: Stack) {
   return written?.containers.find(({ service }) => service === name)
 }

@@ -16,6 +16,7 @@ import { modeLabels, modeOfService, type StackMode, stackModes } from '../../../
 import { bindsOf, followsStack, hostsFor, type ModeContext, recordedHostOf, type SurveyedHost } from './context.js'
 import type { StackHost } from './rules.js'
 
+/** The kinds of storage that a writable bind mount of a node's own path can have. */
 const writtenOnNode: readonly PlaceKind[] = ['directory', 'host', 'per-node']
 
 /** Data that ties a service to the nodes that have it. */
@@ -49,9 +50,12 @@ export function chooseMode(stack: Stack, running: readonly ServiceSpec[], reques
  */
 export function chooseStackHost(stack: Stack, context: ModeContext, dir: string | undefined): StackHost {
   const labels = findComposeModeService(stack, context.running)?.labels
+  // The services without a placement of their own, which will run on the stack's node.
   const followers = stack.services.filter(followsStack)
   const anchors = followers.flatMap((spec) => dataLocationsOf(spec, context))
   const bound = context.isDown || context.running.length === 0 ? anchors.filter(({ isBound }) => isBound) : []
+  // A node's scores, compared in order; higher wins. The fifth counts the stack's external networks and mount sources that exist
+  // on the node, and the services that last ran there.
   const merits = (host: SurveyedHost): readonly number[] => [
     Number(bound.every(({ hosts }) => hosts.includes(host))),
     Number(host.isCaller),
@@ -99,8 +103,13 @@ function findComposeModeService({ services }: Stack, running: readonly ServiceSp
   return (named.length > 0 ? named : running).find((spec) => modeOfService(spec) === 'compose')
 }
 
+/**
+ * Where the service's data is: volumes and directories whose node is on record, other volumes that exist on a node, and, on the
+ * nodes where it last ran, its writable host paths and its image's VOLUME data.
+ */
 function dataLocationsOf(spec: ServiceSpec, { hosts, volumes, running }: ModeContext): readonly DataLocation[] {
   const constraintHint = `or keep ${spec.name} there with \`deploy.placement.constraints\``
+  // Classify the mounts of the first replica, without the image's VOLUME paths (`[]`) and without a service id.
   const locations = storageLocationsOf(resolveServiceSpec(spec).resolved, [], { service: '', slot: 1 })
   const named = locations.flatMap(({ data }) => (data === undefined || isPath(data.name) ? [] : data.name))
   const bound = [...volumes.filter(({ name }) => named.includes(name)), ...boundPathsOf(spec, volumes)].map(
@@ -145,6 +154,8 @@ function dataLocationsOf(spec: ServiceSpec, { hosts, volumes, running }: ModeCon
 function boundPathsOf(spec: ServiceSpec, volumes: ModeContext['volumes']): ModeContext['volumes'] {
   const sources = bindsOf(spec).map(({ source }) => source)
   if (sources.length === 0) return []
+  // A directory's record is named `PATH@SERVICE.REPLICA`, and `namedSourceOf` extracts the PATH. `isUnchanged` marks a copy of
+  // uploaded files that no task has changed.
   const own = volumes.filter(({ name, isUnchanged }) => !isUnchanged && name.replace(/\.\d+$/, '').endsWith(`@${spec.name}`))
   const mounted = own.filter(({ name }) => sources.includes(namedSourceOf(name)))
   if (mounted.length === 0) return own

@@ -44,6 +44,7 @@ export function doomedVolumes(volumes: readonly Volume[], removals: readonly Vol
     )
     const own = declaredVolumesOf(stack, specs).filter((name) => !external.includes(name))
     for (const { name, services, copies } of volumes.filter((each) => !isPath(each.name) && each.binding === undefined)) {
+      // `copies` has the volume as each node's engine lists it.
       const isLabelled = copies.some(({ labels }) => labels[stackLabel] === stack)
       const isAmong = (sources: readonly string[]) =>
         sources.some((each) => each === name || (isLabelled && matchesTemplate(each, name)))
@@ -72,6 +73,10 @@ export function doomedVolumes(volumes: readonly Volume[], removals: readonly Vol
   }
 }
 
+/**
+ * The host directories that only the removed services use. Their records are named `PATH@SERVICE.REPLICA`. Copies of uploaded
+ * folders and automatically created volumes have such names too, and are left out.
+ */
 function directoriesOf(
   volumes: readonly Volume[],
   { stack, specs }: VolumeRemovalInput,

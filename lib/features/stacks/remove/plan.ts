@@ -23,7 +23,9 @@ interface PlannedRemoval extends VolumeRemovalInput {
   /** The one-off commands that end with the whole stack. */
   readonly runs: readonly Service[]
   readonly keepsHistory: boolean
+  /** The cluster remembers the specs of the removed services for the next deploy. */
   readonly keepsSettings: boolean
+  /** The cluster still has images or removed services of the stack on record. */
   readonly isRemembered: boolean
 }
 
@@ -47,6 +49,7 @@ export async function planRemoval(
   const removals = all.filter((_, at) => isDue[at])
   const isRemoved = ({ stack }: { readonly stack: string }): boolean => removals.some((each) => each.stack === stack)
   const volumes = ofAll && { ...ofAll, doomed: ofAll.doomed.filter(isRemoved), unbound: ofAll.unbound.filter(isRemoved) }
+  // These removals must confirm that the tasks have exited, which is impossible on an offline node.
   const confirmsEnd = o.services !== undefined || o.keepHistory === true || o.keepSettings === true
   if (confirmsEnd)
     await rejectOfflineTasks(
@@ -143,7 +146,8 @@ export async function objectsToRemove(
 ): Promise<StackDetails | []> {
   const all = await getStack(flow.cluster, stack, flow.call).catch(noneIfGone)
   if (Array.isArray(all) || !(keepsHistory || keepsSettings)) return all
-  // The marked networks are how the next deploy knows that the stack is routed.
+  // Keep the networks with this label. They tell the next deploy that the stack uses routed networks, whose container addresses
+  // work across nodes.
   const unmarked = all.networks.filter(({ labels }) => !(routedStackLabel in labels))
   if (!keepsHistory) return { ...all, networks: unmarked }
   const goes = ({ name }: Service): boolean => isEntireStack || services.includes(name)

@@ -97,6 +97,7 @@ export async function removeStacks(
       }
     }
   await waitUntilEnded(flow, jobs).catch((error: unknown) => failed(undefined, error))
+  // `doomed` lists the volumes to delete. `unbound` lists host directories, of which only the cluster's record is removed.
   for (const { name, stack } of volumes?.doomed ?? []) {
     await removeVolume(flow, name, writeOf({ [stackLabel]: stack })).catch((error: unknown) => failed(`volume ${name}`, error))
     volumesRemoved.push(name)

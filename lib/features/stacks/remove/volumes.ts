@@ -7,7 +7,11 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { doomedVolumes, type VolumeChoice, type VolumeRemovalInput } from './doomed-volumes.js'
 
-/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if one of the volumes could not be deleted now */
+/**
+ * Chooses the volumes to delete (`doomed`) and the host directories to forget (`unbound`), and has the cluster check in advance
+ * that this is possible. The check includes the volumes that may belong to the stack, but that no engine has listed (`unseen`).
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if one of the volumes could not be deleted now
+ */
 export async function chooseVolumes(flow: Workflow, removals: readonly VolumeRemovalInput[]): Promise<VolumeChoice> {
   const { items } = await flow.cluster.volumes.list(flow.call)
   const choice = doomedVolumes(items, removals)

@@ -20,6 +20,7 @@ export interface RoutingHint extends Remark {
  * @param routed The names of the networks that are routed after the deploy.
  */
 export function routingHints(stack: Stack, routed: readonly string[], deployed: ReadonlyMap<string, ServiceSpec>): RoutingHint[] {
+  // The networks as the file defines them. `brought` is set for those that the stack creates, and not for external ones.
   const written = [...(originOf(stack)?.networks().values() ?? [])]
   const declined = written.filter((each) => each.routed === false).map(({ name }) => name)
   const containers = stack.services.filter(({ task }) => hasOwnAddress(task) && task.networks !== undefined)

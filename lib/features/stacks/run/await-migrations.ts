@@ -34,6 +34,8 @@ export async function awaitMigrations(context: StepContext, store: Store, step: 
       const { reason } = status
       throw new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `the release did not update ${subject}: ${reason}`, { task: undefined })
     }
+    // `stuck` means that nothing under way will complete the migration. The held services' update policies decide how long that
+    // may last, and whether it is reported as a pause or as a rollback.
     stuckSinceMs = status.state === 'stuck' ? (stuckSinceMs ?? clock.now()) : undefined
     if (status.state === 'stuck' && clock.now() >= (stuckSinceMs ?? Infinity) + status.deadlineMs) {
       const reason = `no progress for ${status.deadlineMs / 1000} s: ${status.reason}`

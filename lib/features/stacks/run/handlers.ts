@@ -68,8 +68,10 @@ export function releaseRunHandlers({
     rejectTakenAddresses(planner, stack, existing)
   }
   return {
+    // Registers a new stack before its builds and uploads, so that a removal can find it.
     'releases.announce': ({ stack, place }, context) =>
       once(context, () => submit([{ op: 'deploy.announce', ...stackIn(stack, context), place }], context)),
+    // Stores specs that do not fit in the submission.
     'releases.stage': ({ stack, id, specs }, context) =>
       once(context, () =>
         submit([{ op: 'release.stage', ...stackIn(stack, context), id, specs: checked(specs, context) }], context),
@@ -85,7 +87,10 @@ export function releaseRunHandlers({
         const planner = new ReleasePlanner(submittedIntent(view(), release, { ...params, specs }))
         rejectImpossible(planner, stack, context)
         const { role: _role, ...submitter } = context.principal
+        // Carry over the list of images that were built for failed releases, which deploys without a build must avoid.
         const rejectedImages = rejectedImagesOf(view(), ref, store.time.peek()).slice(-builtImagesMax)
+        // The run refers to specs by digest. `intent` has an action for each service. `takeovers` are the services that stop to
+        // make way for a successor, each with the spec that starts it again.
         const run: ReleaseRun = {
           intent: mapSpecs(planner.intent, (spec) => measureSpec(spec).digest),
           takeovers: planner.takeovers.map((each) => ({ ...each, undo: measureSpec(each.undo).digest })),
@@ -146,6 +151,8 @@ export function releaseRunHandlers({
         stale: false,
       }
     },
+    // Tells a retried removal or rollback what its first attempt did. A removal is overtaken if the stack was deployed again
+    // since. The `fence` records the stack's latest deploy or removal.
     'releases.recall': async ({ stack, request }, context) => {
       const of = stackIn(stack, context)
       const [fence, releases] = [view().stackFence(of), view().releasesOf(of)]
@@ -162,8 +169,8 @@ export function releaseRunHandlers({
 }
 
 /**
- * Whether a long poll should return. Consecutive write steps are reported together after the last one, because each response
- * contains all services.
+ * Whether a long poll should return: the release has finished, or has done `from` steps and is waiting for services (`prove` or
+ * `wait`). Consecutive write steps are reported together after the last one, because each response contains all services.
  */
 function hasUpdates(release: Release | undefined, from: number): boolean {
   if (release?.run === undefined) return release?.outcome !== 'under-way'

@@ -135,6 +135,7 @@ class LeaderRun {
         ? Math.max(1, Math.round(run.deadlineAtMs - store.time.peek()))
         : undefined
     const flow = this.#flowOf(run, step, { signal: stop.signal, deadlineMs: leftMs })
+    // The handle through which the step claims the stack, and fences its writes with the deploy's sequence number, `place`.
     const release = OpenRelease.resume(flow, record, run.place, store.time.peek())
     const context: StepContext = { flow, run, release, planner: this.#planner, outcomes: new ServiceOutcomes(flow) }
     // Only a wait is interrupted. The outcome of an interrupted write would be unknown.
@@ -153,6 +154,7 @@ class LeaderRun {
       return { ...done, ...this.#warningOf(flow, step) }
     } catch (cause) {
       const errors = [cause, ...context.outcomes.entries().map(({ waited }) => waited?.error)]
+      // Also retry if another deploy has claimed the stack without overtaking this release.
       const isTransient =
         !stop.signal.aborted &&
         errors.some((each) => isOneOf(each, transientCodes) || (release.isDisplacedBy(each) && this.#isBehindAnother()))
@@ -225,6 +227,7 @@ class LeaderRun {
     if (run.failure !== undefined) return await release.fail(revivedError(run.failure.error))
     const view = this.#deps.store.view()
     if (overtakingOf(view, { ...this.#ref, place: run.place }) === undefined) {
+      // Free the routes and ports that services no longer declare, but were still serving until a successor took them.
       const holders = servicesOfStack(view, this.#ref).filter(({ served }) => served?.held !== undefined)
       await this.#round.submit(holders.map(({ id }) => ({ op: 'routes.release', id })))
       // Claim first: only a release in the `writing` stage can move to `written`, where the cluster derives its outcome from its
@@ -234,6 +237,10 @@ class LeaderRun {
     await release.finish(endsProven(run))
   }
 
+  /**
+   * Gives the service the routes and ports that it declares and waits for. `deploy.write` makes the command fail if the release
+   * has been overtaken.
+   */
   async #switchRoutes({ by }: Release, { place }: ReleaseRun, name: string): Promise<void> {
     const { id: _id, ...of } = this.#ref
     const { id } = this.#deps.store.view().serviceByName(name, of.namespace) ?? {}
@@ -300,6 +307,8 @@ class LeaderRun {
   ): ControlCaller {
     const { store, clock } = this.#deps
     const [control, { namespace }, { key, ...named }] = [this.#deps.control(), this.#ref, submitter]
+    // Lets the write declare routes and ports that another service of the stack has. `keeps` lists those that this service goes
+    // on serving until a successor takes them.
     const handover = (step.type === 'write' || step.type === 'restart') && { keeps: this.#planner.addressesRetainedBy(step.name) }
     const starts =
       (step.type === 'write' || step.type === 'retry') &&

@@ -23,6 +23,7 @@ export function migrationStepStatus(
   step: MigrationStep,
 ): MigrationStepStatus {
   const versions = awaitedVersions(planner.intent, run)
+  // The update policy that each held service would have with its new spec.
   const policies = step.migration.held.flatMap((name) => {
     const [spec, service] = [planner.specs.get(name), view.service(planner.found.get(name)?.id ?? '')]
     const resolved = service && view.spec(service.id, service.specVersion)
@@ -49,6 +50,8 @@ export function migrationStepStatus(
     // promotion.
     if (gate.state === 'open' || gate.canaryOf !== undefined) return { state: 'passed' }
     if (gate.isStuck || service.rollout?.phase === 'paused') return stuck(gate.reason, policies)
+    // `previousRunOf` is set while the migration is queued behind an earlier run. Only a deadline that the user has set limits
+    // that wait.
     const withDeadline = gate.previousRunOf === undefined ? [] : policies.filter(({ isDeadlineExplicit }) => isDeadlineExplicit)
     return withDeadline.length > 0 ? stuck(gate.reason, withDeadline) : { state: 'running' }
   })

@@ -32,6 +32,7 @@ export class OpenRelease {
   readonly #flow: Workflow
   readonly #attempt: Attempt
   readonly #ref: { readonly stack: string; readonly id: string } | undefined
+  /** `writing` holds the claim. `partial` has released it with more to write, and `written` has written everything. */
   #stage: ReleaseStage = 'writing'
   #claimedAtMs: number
   #hasEnded = false
@@ -81,6 +82,7 @@ export class OpenRelease {
 
   /**
    * Takes or renews the claim if necessary, and returns the call options for a write.
+   * @param handover A service that the write stops, and its successors. Their capacity on the nodes stays reserved for them.
    * @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a later deploy or a removal has taken over
    */
   async claim(call = this.#flow.call, handover?: readonly string[]): Promise<Call> {

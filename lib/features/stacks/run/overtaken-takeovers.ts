@@ -41,9 +41,11 @@ const wait: TakeoverAction = { type: 'wait' }
 export function takeoverActionsOf(view: StoreView, release: Release, now: Instant): readonly TakeoverAction[] {
   const { run } = release
   if (run?.failure === undefined || run.takeovers.length === 0 || nextStep(run) !== undefined) return []
+  // The fence records the stack's latest deploy or removal, and `place` is a deploy's sequence number.
   const [fence, later] = [view.stackFence(release), view.releasesOf(release).filter(({ number }) => number > release.number)]
   const isOvertaken = [run.failure, ...run.results].some(({ error }) => error?.code === 'ERR_SKEIN_VERSION_CONFLICT')
   if (!isOvertaken || fence === undefined || fence.place <= run.place || fence.kind === 'removal') return []
+  // A later release with a `run` was submitted to the leader, and has inherited the takeovers.
   if (later.some((each) => each.run !== undefined)) return []
   const isBusy =
     later.some(({ outcome, stage }) => outcome === 'under-way' && stage !== 'written') ||
@@ -63,6 +65,8 @@ function takeoverActionOf(
   { nowMs, wallMs }: Instant,
 ): TakeoverAction | undefined {
   const { intent, submitter, takeovers } = release.run
+  // `undo` is the digest of the spec that starts the service again. `untried` lists successors that have never worked; a service
+  // that is itself one of those is not restarted.
   const spec = view.releasedSpec(release, undo)
   if (spec === undefined || isSetAside(spec) || takeovers.some(({ untried }) => untried.includes(name))) return undefined
   // A service that has shared the volume all along is no rival.

@@ -7,7 +7,10 @@ import { isSkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { releasesOver, withoutHistory } from '../releases.js'
 
-/** Undefined below level 6, and for a caller that may not write. Such a caller can still wait for an unchanged stack. */
+/**
+ * Undefined if the managers are too old to order deploys (below feature level 6), and for a caller that may not write. Such a
+ * caller can still wait for an unchanged stack.
+ */
 export async function takePlaceInLine({ calls, call }: Workflow): Promise<number | undefined> {
   return await releasesOver(calls)
     .enter(call)

@@ -110,6 +110,7 @@ async function prove(
   { flow, planner, release, outcomes, run }: StepContext,
   { old: names, except }: Extract<ReleaseStep, { type: 'prove' }>,
 ): Promise<void> {
+  // Release the claim on the stack, so that other deploys can proceed during the wait.
   await release.rest('partial')
   const versions = awaitedVersions(planner.intent, run)
   const known = new Set(outcomes.services.map(({ id }) => id))
@@ -134,6 +135,11 @@ async function prove(
   }
 }
 
+/**
+ * Executes a step on one service. `write` stores its new spec, and `retry` writes an unchanged spec again to restart a failed
+ * service. `switch` writes the final spec, and takes its routes and ports from other services in the same command. `yield` and
+ * `withdraw` give up routes or ports, and `return-routes` gives routes back after a failure.
+ */
 async function changeService(context: StepContext, step: ServiceStep): Promise<ReleaseStepResult['service']> {
   const { flow, planner, release, outcomes, run } = context
   const { services } = flow.cluster
@@ -232,6 +238,7 @@ async function replace(flow: Workflow, current: FoundService, spec: ServiceSpec,
   })
 }
 
+/** Promotes the canary of a version that was written since the deploy began, so that its rollout continues. */
 async function promote(context: StepContext, step: ServiceStep): Promise<undefined> {
   const { flow, planner, outcomes } = context
   const { id, specVersion, rollout } = await flow.cluster.services.get(step.name, flow.call)

@@ -35,6 +35,8 @@ export function submittedIntent(view: StoreView, release: Release, input: Method
   const specs = new Map<string, ServiceSpec>([...staged, ...input.specs].map((spec) => [spec.name, spec]))
   const names = new Set(input.services.map(({ name }) => name))
   if (names.size < input.services.length) throw invalidOption('services', 'services: expected each name once', undefined)
+  // `seen` is the version of the service that the client compared with its files, and `starts` asks to start a stopped service.
+  // The actions `keep` and `retry` are for unchanged specs, and `leave` neither writes nor waits.
   const services = input.services.flatMap(({ name, action, seen, starts }): readonly IntendedService[] => {
     const service = view.serviceByName(name, release.namespace)
     const spec = action === 'write' ? specs.get(name) : undefined
@@ -76,6 +78,7 @@ export function submittedIntent(view: StoreView, release: Release, input: Method
     inherited,
     isDetached: input.isDetached,
     isRollback,
+    // On the leader, a service and its successor may declare the same route or port.
     sharesAddresses: true,
     ...(levelOf(view.cluster) >= migrationStepsLevel && { awaitsMigrations: true }),
   }
@@ -91,8 +94,11 @@ export function unfinishedTakeovers(view: StoreView, release: Release, run: Rele
   return run.takeovers.flatMap((takeover) => {
     const [stopped, undo] = [serviceOf(takeover.name), view.releasedSpec(release, takeover.undo)]
     const isReplaceable = !run.takeovers.some(({ untried }) => untried.includes(takeover.name))
+    // `isSetAside` is true while the service is still stopped for its successor. `undo` is the spec that starts it again.
     if (stopped === undefined || undo === undefined || !isSetAside(stopped.spec) || !isReplaceable) return []
     const successors = takeover.successors.filter(serviceOf)
+    // The successors that this or an earlier unfinished deploy has created. The takeover is complete once any version of one of
+    // them has worked.
     const untried = successors.filter((name) => takeover.untried.includes(name) || isCreated(name))
     const hasWorked = untried.flatMap((name) => serviceOf(name) ?? []).some((each) => isProven(each) || lastGood(each.kept))
     return hasWorked ? [] : { name: takeover.name, successors, untried, undo }

@@ -1,4 +1,8 @@
-/** Lists the differences from Swarm that affect a stack. Pure. */
+/**
+ * Lists the ways in which a stack behaves differently under skein than under Docker Swarm. Each rule in `swarmRules` gets a
+ * container service's spec and its YAML as `written`, and returns a message for each difference. Services with the same message
+ * are grouped.
+ */
 
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'

@@ -22,10 +22,12 @@ export interface RuleSubject {
   readonly spec: ServiceSpec
   /** The service's name in the file. */
   readonly key: string
+  /** The service's YAML, as the file has it. */
   readonly written: SourceNode
   /** The content of its configs and mounted files. */
   readonly texts: readonly string[]
   readonly stack: Stack
+  /** Gives access to the file's other services, and to its top-level volumes and networks. */
   readonly origin: StackOrigin
 }
 
@@ -99,7 +101,10 @@ function traefikLabels({ spec, stack }: RuleSubject): readonly string[] {
   return ["Traefik's labels become routes of skein's own proxy; to leave them to your Traefik, add `x-skein-routes: []`"]
 }
 
-/** Never shows a value, which may be a password. */
+/**
+ * `parsedFrom` names the env file of a value that Swarm would read differently. The message never shows a value, which may be a
+ * password.
+ */
 function envFileValues({ written }: RuleSubject): readonly string[] {
   const environment = entryOf(written, 'environment')?.value
   const names = new Map<string, readonly string[]>()

@@ -143,13 +143,20 @@ export function isDescribed(known: ReadonlySet<string>, volume: string, volumes:
   return volume.endsWith(metadataSuffix) || known.has(id) || volumes.some(({ name }) => name === metadataVolumeOf(id))
 }
 
+/**
+ * The node's records that can be compared with the inventory: unchanged since it was requested, not being deleted (`isDropped`),
+ * and not still being uploaded (`isOpen`).
+ */
 function settledIn(view: StoreView, { node, before }: SnapshotInventory): readonly DataCopy[] {
   return before.filter(
     (copy) => view.dataCopy(copy.id) === copy && nodeOfCopy(view, copy)?.id === node && !copy.isDropped && !copy.isOpen,
   )
 }
 
-/** Leaves out the metadata of unrelated clusters that share the engine. */
+/**
+ * Parses the metadata volumes. Keeps only those of this cluster and of the clusters that it was restored from (its lineage),
+ * because unrelated clusters may share the engine.
+ */
 function metadataIn(view: StoreView, { volumes }: SnapshotInventory) {
   const [present, lineage] = [new Set(volumes.map(({ name }) => name)), lineageOf(view)]
   return volumes.flatMap(({ name, labels }) => {

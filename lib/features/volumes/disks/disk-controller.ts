@@ -49,7 +49,7 @@ const foundAtOnceMax = 100
 export class DiskController {
   readonly loop: ControllerLoop
   readonly #deps: DiskDeps
-  /** By chore and node: when it last began, and for which state of the tables. */
+  /** For each kind of check ("chore") and node: when it last began, and a fingerprint of the records that it depended on. */
   readonly #visits = new Map<string, { readonly atMs: number; readonly state: string }>()
 
   constructor(deps: DiskDeps) {
@@ -63,6 +63,7 @@ export class DiskController {
     })
   }
 
+  /** Whether the change should start a round. A task that has filled its disk also makes its node's measurement due at once. */
   #notice(change: RecordChange): boolean {
     const hasFilled = change.kind === 'task' && change.type === 'set' && hasReason(change.object, 'filled-disk')
     if (hasFilled) this.#visits.delete(`sizes ${change.object.node}`)
@@ -70,7 +71,9 @@ export class DiskController {
   }
 
   #round({ view }: ControllerRound): NextRound {
+    // Older managers cannot record sizes.
     if (!knowsDisks(view)) return undefined
+    // A binding is the cluster's record of which node has a volume's or directory's data.
     const bindings = bindingsByNode(view)
     const copies = new Map<string | undefined, string>()
     for (const copy of view.dataCopies()) {
@@ -118,6 +121,10 @@ export class DiskController {
     })
   }
 
+  /**
+   * Forgets the snapshots that the node has lost, and records those that only the node knows. Each snapshot has a companion
+   * volume with its metadata, which is created, rewritten or deleted here as needed.
+   */
   async #compareCopies(record: Node): Promise<void> {
     const { store, engines } = this.#deps
     const [{ signal }, { id: node }] = [this.loop, record]

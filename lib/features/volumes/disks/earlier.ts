@@ -38,6 +38,7 @@ export function earlierData(
   const listed = responses.flatMap(({ node, response }) => response.map(({ name }) => ({ name, nodeName: node.name })))
   const found = new Map<string, readonly EarlierData[]>()
   for (const { name, nodeName } of [...listed, ...recordedData(view)]) {
+    // A volume's full name includes the name and id of its namespace.
     const { namespace, namespaceId: id } = ownerOfData(name)
     if (namespace === undefined || id === undefined || view.namespace(namespace)?.id === id) continue
     const all = found.get(namespace) ?? []

@@ -18,7 +18,9 @@ import type { DiskReport } from '../../../runtime/drivers/engine-disk.js'
 import { excessOf, mayCleanUp } from './holds.js'
 
 interface Reading extends DataSize {
+  /** The ids of the services that the node reports as writers of this data. */
   readonly writers: readonly string[]
+  /** The ids of the tasks that are never blamed for its growth. */
   readonly idleTasks: readonly string[]
   /** The size that the store has recorded. */
   readonly was: { readonly sizeBytes: number; readonly atMs: number } | undefined
@@ -34,7 +36,7 @@ const emptyBytes = 64 * 1_024
  */
 const youngMs = 120_000
 
-/** By node, the names of the bindings that have data there. */
+/** By node, the names of the volumes and directories whose data the cluster has recorded there. Such a record is a "binding". */
 export function bindingsByNode(view: StoreView): ReadonlyMap<string, readonly string[]> {
   const names = new Map<string, string[]>()
   for (const { name, hasData } of view.volumes()) {
@@ -65,6 +67,7 @@ export function measuredOps(
   const stillHeld = oldHolds.filter(
     ({ service, cause }) => cause === 'quota' && excessIn(namespaceOf(view.service(service) ?? {})),
   )
+  // `report.fillers` lists the services that were filling the node's disk.
   const holds = [
     ...[...new Set([...stillHeld.map(({ service }) => service), ...held])].map(
       (service): WriteHold => ({ service, cause: 'quota' }),
@@ -116,6 +119,7 @@ function stopWriters(
   for (const task of grown.length === 0 ? [] : view.tasksOfNode(node)) {
     const [service, own] = [view.service(task.service), grown.filter((reading) => mayHaveWritten(view, task, reading, nowMs))]
     if (service === undefined || own.length === 0) continue
+    // A one-off job gets no hold, because that is how users delete files. It is failed only if the data grew while it ran.
     if (!mayCleanUp(service)) held.add(service.id)
     else {
       // Growth from before the job's start is not its own.

@@ -55,6 +55,7 @@ export async function admitSlotVolumes(
     ...anonymousPathsOf(spec).map((path): [string, VolumeSharing] => [path, anonymousUseOf(store.view(), task)]),
   ].filter(([path], index) => index < imagePathLimits.count && path.length <= imagePathLimits.chars && path.isWellFormed())
   const slot = `${task.service}.${volumeSlotOf(task, spec)}`
+  // Null if nothing is needed, or if the node chooses these volumes itself.
   const found =
     wanted.length > 0 && recordsSlotVolumes(store.view(), node)
       ? await engines.call(node.id, 'findSlotVolumes', { slot }, 2 * lookUpMs)
@@ -66,6 +67,8 @@ export async function admitSlotVolumes(
       return found !== null || store.view().volume(name) !== undefined ? { path, use, name } : []
     })
   const chosenBefore = choose().map(({ name }) => name)
+  // The slot's recorded volumes that this task would not mount. A database in one of them refuses the task if the image no longer
+  // declares its path (`dropped`), and otherwise ties the slot to that volume's node.
   const unused = ownVolumesOfTask(store.view(), task).filter(({ name }) => !chosenBefore.includes(name))
   const dropped = unused.filter(({ name }) => !imagePaths.includes(pathOf(name)))
   const why = dropped.length === 0 ? undefined : await taskRejectionReason(deps, task, dropped)

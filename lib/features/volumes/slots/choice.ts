@@ -27,6 +27,7 @@ import { isActivelyRunning, lastUseOf } from './volume-use.js'
 /** What decides which tasks share a volume. */
 export interface VolumeSharing {
   readonly kind: SlotVolumeKind
+  /** In Compose mode, a digest of the task's settings. */
   readonly template?: string
 }
 
@@ -62,7 +63,11 @@ export function isGivenUp(view: StoreView, copy: DataCopy): boolean {
   return copy.isDropped === true || copy.expiresAtMs !== undefined || isInUse(view, copy)
 }
 
-/** Returns the name of the volume's binding. A task that starts while its predecessor still runs gets a new volume. */
+/**
+ * Returns the name of the volume's binding. A volume that ties the slot to this node, or that this task was given before, comes
+ * first. Next is the most recently used one, and then the newest that has no record. A task that starts while its predecessor
+ * still runs gets a new volume.
+ */
 export function chooseVolume(view: StoreView, question: SlotVolumeQuery): string {
   const { task, spec, path, use, found } = question
   const slot = volumeSlotOf(task, spec)
@@ -93,7 +98,10 @@ function isOnNode(view: StoreView, { name }: VolumeBinding, { task: { node = '' 
   return found.some((each) => each.name === sourceOf(name)) && occupantOf(view, node, sourceOf(name)) === undefined
 }
 
-/** True for a volume from before level 8, one that a transfer has created inside a mount, and one that the slot has left here. */
+/**
+ * Whether a volume without a binding may be given to the task. True for one from before the cluster recorded these volumes
+ * (feature level 8), one that a move or restore has created inside a mount, and one that the slot has left here.
+ */
 function isAdoptable(
   view: StoreView,
   volume: FoundVolume,

@@ -1,7 +1,10 @@
 /**
- * Runs on the leader, and manages "slot volumes": those that skein creates for an image's VOLUMEs and for anonymous mounts. A
- * "survey" lists a node's slot volumes, and an "inspection" checks whether one is empty or holds a database, which ties its task
- * to the node. A volume that is no longer used is "retired": kept for a restore.
+ * Runs on the leader, and manages "slot volumes": those that skein creates for the image VOLUMEs and anonymous mounts of one
+ * replica (slot). A "survey" lists a node's slot volumes, and an "inspection" checks whether one is empty or holds a database,
+ * which ties its task to the node.
+ *
+ * A volume in use is recorded as an automatic "binding". One that is no longer used is "retired": kept for a restore, and
+ * recorded as a `DataCopy` in the `spare` table.
  */
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import {
@@ -85,6 +88,7 @@ export class SlotVolumeController {
     })
   }
 
+  /** Whether the change should start a round. It also counts removed tasks, which makes new surveys due. */
   #notice(change: RecordChange): boolean {
     const view = this.#deps.store.view()
     if (change.kind === 'service') return view.hasVolumes || !isEmpty(view.dataCopies())
@@ -147,6 +151,7 @@ export class SlotVolumeController {
     )
     const unmeasured = retiredOn(store.view(), node.id).filter(({ retired }) => retired?.diskBytes === undefined)
     const isFree = ({ sources }: DataCopy): boolean => found.some(({ name, users }) => name === sources[0] && users.length === 0)
+    // Measure the retired volumes that no container uses, unless a move or restore may be filling a volume on the node.
     const due = isReceiving(store.view(), node.id) ? [] : unmeasured.filter(isFree)
     const names = due.map(({ sources: [name = ''] }) => name)
     const inspections =
@@ -174,6 +179,7 @@ export class SlotVolumeController {
     return true
   }
 
+  /** Tells the node which retired volumes it may delete when its disk runs low, and in which order. */
   async #reportRetired({ id, stateAtMs }: Node): Promise<void> {
     const { store, engines } = this.#deps
     const expiring = expiringIn(store.view()).filter((copy) => nodeOfCopy(store.view(), copy)?.id === id)

@@ -26,6 +26,8 @@ export async function rejectDroppedDatabase(deps: Deps, service: Service | undef
   // Without a digest, the engine's image may differ from the one that the tasks will get.
   if (service === undefined || !image?.includes('@') || image === service.spec.task.image) return
   const mounted = (next.task.mounts ?? []).map(({ target }) => posix.resolve(target))
+  // The records ("bindings") of the volumes that skein created for the service's replicas, except at paths that the new spec
+  // mounts.
   const bindings = slotVolumesOf(view, service).filter(({ name }) => !mounted.includes(pathOf(name)))
   const owners = bindings.map(({ name }) => volumeOwnerOf(view, name)?.node)
   const nodes = deps.engines.nodes().filter((node) => owners.includes(node.id) && recordsSlotVolumes(view, node))
@@ -65,7 +67,8 @@ async function rejectionReason(
   next: ServiceSpec,
   dropped: readonly VolumeBinding[],
 ): Promise<string | undefined> {
-  // A volume with a backup mode stays bound after the service has stopped using it.
+  // A volume with a backup mode has an ordinary binding instead of an `automatic` one, and keeps it after the service has stopped
+  // using it. It counts only if the last image declared its path.
   const lastPaths = imagePathsOf(service.imagePaths?.paths ?? [])
   for (const binding of dropped) {
     const path = pathOf(binding.name)

@@ -29,6 +29,7 @@ export async function rejectHiddenDatabase(deps: Deps, service: Service | undefi
   const view = deps.store.view()
   const present = service && view.spec(service.id, service.specVersion)
   if (service === undefined || present === undefined || next.task.mounts === undefined) return
+  // The records ("bindings") of the volumes that skein created for the image's VOLUME paths, and that the service still mounts.
   const bindings = slotVolumesOf(view, service).filter(
     (each) => (each.automatic?.kind ?? 'image') === 'image' && isMountedNext(view, service, each),
   )
@@ -37,6 +38,7 @@ export async function rejectHiddenDatabase(deps: Deps, service: Service | undefi
   const known = storageLocationsOf(present).map(({ target }) => target)
   for (const binding of bindings) {
     const path = pathOf(binding.name)
+    // The mounts of the new spec at the VOLUME's path, and new ones below it.
     const added = storageLocationsOf(resolved, [path], { service: service.id, slot: slotOf(binding.name) }).filter(
       ({ mount, target }) => mount && isWithin(target, path) && (target === path || !known.includes(target)),
     )

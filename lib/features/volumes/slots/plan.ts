@@ -106,11 +106,13 @@ function retirementOf(view: StoreView, subject: Subject): { expires: boolean; is
   if (automatic.kind === 'anonymous') return { expires: true }
   const successor = successorOf(view, subject)
   if (successor === undefined || mayRollBackTo(view, service, automatic, successor)) return undefined
+  // A "rival" is another recorded volume of the same replica and path.
   const isReplacedHere = rivalsOf(view, service, binding).some(
     (rival) => volumeOwnerOf(view, rival.name)?.node === node && rival.automatic?.tasks.includes(taskId(successor)),
   )
   if (isReplacedHere || automatic.kind === 'compose-anonymous') return { expires: true }
   const spec = view.spec(service.id, successor.specVersion)
+  // The data is not missed if the VOLUME is nested in another mount that carries it, or if the user has copied it.
   const isCarried = (spec !== undefined && isInner(spec, path)) || wasCopied(view, subject, successor)
   return { expires: false, isMissed: isSingleReplica(view, service) && !isCarried && successor.createdAtMs >= automatic.usedAtMs }
 }
@@ -146,7 +148,11 @@ function successorOf(view: StoreView, { binding, automatic, node }: Subject): Ta
   )
 }
 
-/** Undefined if the hold stays as it is. Only an inspection of the files leads to `database`. */
+/**
+ * The binding's new hold, or undefined if it stays as it is. `ordinary` turns it into a normal binding, which backups include. A
+ * `transfer` hold lasts from the start of a move or restore until a task runs with the data. Only an inspection of the files
+ * leads to `database`.
+ */
 function nextHoldOf(view: StoreView, service: Service, subject: Subject): 'none' | 'ordinary' | undefined {
   const { binding, automatic } = subject
   if (isToBeBackedUp(view, service, subject)) return 'ordinary'
@@ -190,5 +196,6 @@ function opsOfRetired(view: StoreView, copy: DataCopy): readonly Op[] {
   if (copy.expiresAtMs !== undefined) return []
   const slot = { service: retired.service, slot: slotOf(name), path: pathOf(name) }
   const isLost = hasLostItsSlot(view, slot) || (slot.slot === 0 && nodeOfCopy(view, copy) === undefined)
+  // `retired.release` gives the volume an expiry, because no replica can return to it.
   return isLost ? [{ op: 'retired.release', id }] : []
 }

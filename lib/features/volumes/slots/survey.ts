@@ -46,6 +46,7 @@ export function isReceiving(view: StoreView, node: string): boolean {
 /** Records the volumes that the tables lack, and forgets those that the engine lacks. */
 export function surveyOps(view: StoreView, { node, found, before }: SlotVolumeSurvey): readonly Op[] {
   const present = new Set(found.map(({ name }) => name))
+  // A binding with a `hold` ties its replica to the node, as for a database, and is never forgotten here.
   const goneBindings = automaticOn(view, node).filter(
     (binding) =>
       before.has(binding) &&
@@ -80,6 +81,10 @@ export function recordedBySource(view: StoreView): ReadonlyMap<string, VolumeBin
   return new Map([...view.volumes(), ...view.automaticVolumes()].map((binding) => [sourceOf(binding.name), binding]))
 }
 
+/**
+ * Records which tasks use a volume that the engine has. That updates its binding, brings a retired volume back into use, or
+ * creates a binding for an unknown one.
+ */
 function foundOps(
   view: StoreView,
   node: string,

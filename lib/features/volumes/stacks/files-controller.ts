@@ -19,6 +19,7 @@ export function projectFilesController(deps: FeatureDeps): ControllerLoop {
     subscribe: (wake) => [deps.store.onWrite(['stackNode'], wake)],
     async round({ view, submit }) {
       let isWaiting = false
+      // `awaited` lists the project paths that have not been seen on the stack's node since it changed.
       for (const record of [...view.stackNodes()].filter(({ awaited }) => awaited.length > 0)) {
         const node = view.nodeByName(record.node)
         if (node === undefined || absenceOf(node) !== undefined) continue

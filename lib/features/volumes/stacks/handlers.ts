@@ -49,10 +49,12 @@ export function stackMoveHandlers(deps: FilesDeps, { submit, once }: CommandWrit
       const [stack, to] = [stackNamed(view(), context, name), findNode(view(), node)]
       const moves = [...view().transfers()].filter((each) => each.stack && stackKey(each.stack) === stackKey(stack))
       const known = moves.find((each) => each.to.node === to.id && (isActive(each) || each.phase === 'starting'))
+      // `services` lists those that the client then waits for. It is emptied below if they may lack data or files.
       const result = { from: stack.node, to: to.name, files: [], warnings: [], services: runningServicesOf(view(), stack) }
       if (known !== undefined) return { ...result, from: known.from.nodeName, transfer: known.id }
       if (stack.node === to.name) return result
       const from = view().nodeByName(stack.node)
+      // The old node has left the cluster, so nothing can be copied. Only record the new node.
       if (from === undefined) {
         await once(context, () => submit([placeOp(view(), stack, to)], context))
         const present = await presentPaths(deps, stack, to.id)
@@ -72,6 +74,8 @@ export function stackMoveHandlers(deps: FilesDeps, { submit, once }: CommandWrit
       const isComplete = has?.length === projectPathsOf(view(), stack).length
       return { ...result, files, warnings, ...(view().transfer(id) && { transfer: id }), ...(!isComplete && { services: [] }) }
     },
+    // Returns an `offset` only if the caller should send the files. Existing files are never overwritten. Without `isNamed`, only
+    // a path that the stack's tasks still wait for (`awaited`) is restored.
     'stacks.openFiles': async ({ stack: name, path, to, isNamed }, context) => {
       const before = stackNamed(view(), context, name)
       const isMounted = projectPathsOf(view(), before).some((each) => each.path === path)

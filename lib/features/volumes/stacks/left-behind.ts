@@ -1,4 +1,7 @@
-/** Finds the host paths and volumes that would stay behind if a stack in Compose mode moved to another node. */
+/**
+ * Finds the host paths and volumes that would stay behind if a stack in Compose mode, which runs on a single node, moved to
+ * another node. Services with a placement of their own do not move with it; `stackConstraintOf` is undefined for them.
+ */
 
 import { posix } from 'node:path'
 import { type PlaceKind, storageLocationsOf } from '../../../model/data/storage-locations.js'
@@ -11,6 +14,7 @@ import type { StoreView } from '../../../protocol/store/view.js'
 import { fatesOf } from '../fates.js'
 import type { TransferDeps } from '../transfers/begin.js'
 
+/** The bind mounts of host paths that are not inside a directory that the move copies. */
 export function hostPathsOf(view: StoreView, stack: StackNode) {
   const moved = bindingsMovingWithStack(view, stack).map(sourceOf)
   return membersOf(view, stack).flatMap(({ id, specVersion }) => {
@@ -31,6 +35,7 @@ export function hostPathsOf(view: StoreView, stack: StackNode) {
 export async function unmovedVolumesOf(deps: TransferDeps, stack: StackNode, node: string): Promise<readonly string[]> {
   const followers = membersOf(deps.store.view(), stack).filter(({ spec }) => stackConstraintOf(spec) !== undefined)
   const isVolume = (kind: PlaceKind): boolean => kind === 'image' || kind === 'compose-anonymous' || kind === 'per-node'
+  // A "fate" says what the move would do to the data of one mount.
   const fates = await fatesOf(deps, followers, 'move', node)
   return fates.flatMap(({ kind, fate, text }) => (isVolume(kind) && fate !== 'moved' ? text : []))
 }

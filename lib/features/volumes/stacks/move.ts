@@ -52,7 +52,11 @@ export function nodeForStack(view: StoreView, stack: StackNode, planned: readonl
   throw transferError(`no node can take stack ${stack.stack}: ${reason}`)
 }
 
-/** The operation for a stack without bound data on its node. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+/**
+ * The operation that changes the node of a stack without bound data on its node.
+ * @param has The project paths that the new node has. Tasks that mount any other wait for it.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
 export function placeOp(view: StoreView, stack: StackNode, to: Node, has: readonly string[] = []): Op {
   rejectUnfit(view, stack, to)
   return { op: 'stackNode.place', stack: stack.stack, ...inNamespace(stack.namespace), from: stack.node, to: to.name, has }

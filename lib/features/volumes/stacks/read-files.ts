@@ -38,7 +38,8 @@ export async function stateOfFiles({ engines }: TransferDeps, node: string, path
 }
 
 /**
- * The entries and the data of a project path, without the bound directories inside it, and then an `end`.
+ * Streams a project path as file entries and their data, followed by an `end`. It leaves out `inner`: the writable directories
+ * inside it, which are moved and backed up as volumes.
  * @throws {PermanentMirrorError} if the files are missing, cannot be read or are too large
  */
 export async function* readFiles(
@@ -56,6 +57,8 @@ export async function* readFiles(
   const isInner = (entry: string): boolean =>
     inner.some((each) => isWithin(path + Buffer.from(entry.slice(1), 'latin1').toString(), each))
   try {
+    // The node returns an offer: an address and token for reading the files. With `stillness: 'running'`, no container has to
+    // stop or pause.
     const offer = await deps.engines.call(node.id, 'offerPass', { id, places, pass: 0, stillness: 'running' }, readFilesTimeoutMs)
     let isLeftOut = false
     for await (const change of withinLimit(changesIn(deps.bulk.read(offer, { pass: 0 }, signal)))) {

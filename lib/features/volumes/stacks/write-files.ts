@@ -44,6 +44,7 @@ export class FilesWriter {
     return frame.length
   }
 
+  /** Sends encoded file changes at this offset of the stream. The offer is the address and token of the node's upload session. */
   async feed(offset: number, data: Uint8Array): Promise<unknown> {
     const offer = await this.#deps.engines.call(this.#node, 'offerUpload', this.#work, readFilesTimeoutMs)
     return await this.#deps.bulk.write(offer, offset, [data], this.#signal)
@@ -76,6 +77,7 @@ export class FilesWriter {
     }
   }
 
+  /** An empty chunk ends the stream. The node responds with the size only if everything has arrived. */
   async #complete(offset: number): Promise<void> {
     const sizeBytes = await this.feed(offset, new Uint8Array())
     if (typeof sizeBytes !== 'number') throw transferError('the project files have not arrived completely; repeat the command')

@@ -51,7 +51,10 @@ interface Mounted {
 
 const waiting = (ops: readonly Op[] = []): AdmissionDecision => ({ admission: { type: 'wait' }, ops })
 
-/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the node's own engine does not answer */
+/**
+ * `ref` is the id of the node that asks, and `imagePaths` are the VOLUME paths of the task's image.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the node's own engine does not answer
+ */
 export async function admitTask(
   { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   { ref, task: id, imagePaths }: { readonly ref: string; readonly task: string; readonly imagePaths: readonly string[] },
@@ -65,10 +68,12 @@ export async function admitTask(
   if (occupied !== undefined) return waiting(explainOps(view, task, occupied.why, occupied.name))
   const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
   const mayWrite = imagePaths.length > 0 || mounts.some(({ type, readOnly }) => type !== 'tmpfs' && !readOnly)
+  // A service that was stopped for exceeding its namespace's volume quota must wait.
   const held = mayWrite ? writeHoldReason(view, task, 'quota') : undefined
   if (held !== undefined) return waiting(explainOps(view, task, held))
   const mounted = mountedBy(view, task)
   const sources = mounted.map(({ binding }) => sourceOf(binding.name))
+  // On the first use of a volume or directory, ask the other nodes too, because one of them may already have the data.
   const isFirstUse = hasMarks(view) && mounted.some(({ binding }) => isSought(binding, task))
   const [inspections, responses] = await Promise.all([
     sources.length === 0 ? [] : engines.call(ref, 'inspectData', { sources }, 2 * lookUpMs),
@@ -95,6 +100,7 @@ export async function admitTask(
       mayMove,
     })
     if (decision.type === 'wait') return waiting(explainOps(view, task, decision.why, name))
+    // Another node has the data. Bind it there, which reschedules the task.
     if (decision.type === 'move') {
       const { node: to, inspection: found } = decision.to
       return waiting(rebindOps(view, { op: 'volume.bind', name, node: to, hasData: true, mark: found.mark, awaits: 'writers' }))
@@ -103,11 +109,13 @@ export async function admitTask(
   }
   if (imagePaths.length > 0 && hasMarks(view) && (view.service(task.service)?.imageVolumesVersion ?? 0) < task.specVersion)
     ops.push({ op: 'service.imageVolumes', id: task.service, specVersion: task.specVersion })
+  // Choose the volumes for the image's VOLUMEs and for anonymous mounts.
   const own = await admitSlotVolumes({ store, engines }, task, node, imagePaths)
   if (own.type === 'refuse') return { admission: { type: 'wait', refusal: own.why }, ops: explainOps(view, task, own.why) }
   if (own.type === 'displace') return waiting([...own.ops, ...displaceOps(view, [task])])
   // A move or a database may have bound the slot meanwhile.
   if (volumeOwnersOfTask(store.view(), task).some((owner) => owner.node !== ref)) return waiting()
+  // The paths that have had data, which the engine must not create again if they are missing.
   const existing = mounted.flatMap(({ binding: { name, hasData, awaits } }) =>
     isPath(sourceOf(name)) && hasData && awaits !== 'creation' ? [sourceOf(name)] : [],
   )

@@ -48,6 +48,7 @@ export async function adoptVolumes(
       namespace,
       planned.map(({ service, spec }) => ({ id: service, resolved: spec })),
     )
+  // Ask the engines only if the first or last replica (slot) of a service has a volume without a record.
   const open = planned.filter(({ service, spec }) =>
     [1, Math.max(1, spec.mode.replicas)].some((slot) => boundVolumesOf(spec, service, slot).some((name) => !view.volume(name))),
   )
@@ -76,6 +77,7 @@ export function chooseCopies(
     const allowed = all.filter(({ node }) => users.every(({ spec }) => meetsConstraints(node, spec.placement.constraints)))
     const candidates = allowed.length > 0 ? allowed : all
     const [first] = candidates
+    // Network storage is adopted without a node.
     if (first === undefined || candidates.every(({ isOnNodeDisk }) => !isOnNodeDisk)) return [{ op: 'volume.adopt', name }]
     if (candidates.every(({ identity }) => identity === first.identity) || isPerNode(view, planned, name))
       return [{ op: 'volume.adopt', name, node: first.node.id }]

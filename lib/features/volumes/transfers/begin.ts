@@ -56,6 +56,7 @@ export function sameNamespace(view: StoreView, name: string, names: readonly str
 /**
  * Why the node's data must not be copied, for example because it is missing or was replaced. A copy would spread the loss.
  * Undefined if it is intact.
+ * @param isLeaving True for a move, which also requires that no foreign container writes the data.
  */
 export async function dataIntegrityProblem(
   { store, engines }: TransferDeps,
@@ -119,6 +120,10 @@ export async function movePlan(
   })
 }
 
+/**
+ * The plan that undoes the last move. Nothing is copied: the volume returns to the original on the old node. `isTried` means that
+ * a task has been given the data on the new node since.
+ */
 export function returnPlan(view: StoreView, id: string, name: string): TransferPlan {
   const [copy] = [...view.dataCopies()]
     .filter(({ kind, names, isDropped }) => kind === 'source' && !isDropped && names.includes(name))
@@ -159,6 +164,10 @@ export async function planOnFirstUsableNode(
   throw first ?? transferError(`no other node can take the ${describeData(name)}`)
 }
 
+/**
+ * Rejects a target that is unavailable, cannot run the data's tasks, or already has data in one of the locations. An "occupant"
+ * is a running transfer (which has a `phase`) or a retained copy in such a location.
+ */
 export async function checkTarget({ store, engines }: TransferDeps, plan: TransferPlan, target: Node) {
   const view = store.view()
   const { names, parts, kind, spare } = plan

@@ -13,6 +13,10 @@ export interface InspectedCopy {
 }
 
 export interface DataQuery {
+  /**
+   * `hasData` is false until a task has started with the data. `awaits` is `creation` once a fresh start was accepted, `restore`
+   * after a partial restore, and `writers` for existing data that containers of other tools may still write.
+   */
   readonly binding: Pick<VolumeBinding, 'name' | 'hasData' | 'mark' | 'awaits' | 'acceptsWriters'>
   /**
    * The name of the task's service, to detect the same service still running under Compose or Swarm. Absent below feature level
@@ -56,6 +60,7 @@ export function evaluateData(question: DataQuery): DataDecision {
 
 function evaluateUsed({ binding: { name, mark }, here: { nodeName, inspection } }: DataQuery): DataDecision {
   const command = bindCommand(name, nodeName)
+  // The peer may be unable to see a path that the engine has. Such a path has the mark `unseenMark`.
   if (inspection.state === 'unknown' || (inspection.state === 'missing' && mark === unseenMark)) return go
   if (inspection.state === 'missing')
     return wait(

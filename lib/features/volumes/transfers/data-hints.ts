@@ -21,6 +21,7 @@ import { holdsOn } from '../disks/holds.js'
 export function ownerNodesHint(view: StoreView, task: Task, reason: string): string {
   const isPending = task.observed === 'pending'
   const owners = isPending ? volumeOwnersFor(view, task) : volumeOwnersOfTask(view, task)
+  // `isLost` marks a volume whose data has yet to be restored after a disaster recovery.
   const awaited = owners.find(({ volume }) => isLost(view.volume(volume)))
   if (awaited !== undefined)
     return `; the command with --restore brings the data, and \`skein volume restore ${shellName(awaited.volume)} --from URL --run RUN\` takes it from another backup`

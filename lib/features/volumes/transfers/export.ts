@@ -17,7 +17,9 @@ import { visibleLocations } from './seen-data.js'
 interface Export {
   readonly name: string
   readonly dataCopy: DataCopy | undefined
+  /** Reads the current data while its tasks keep running. */
   readonly live?: boolean
+  /** Digests of the pieces that the client already has, so that an interrupted export can resume. */
   readonly have?: Uint8Array
   /** Rejects a snapshot that fails its integrity check, instead of warning. */
   readonly mustBeIntact?: boolean
@@ -40,10 +42,13 @@ export async function* exportFrames(
   const damage = dataCopy && (await damageOf(deps, dataCopy, [location], signal))
   if (damage !== undefined && mustBeIntact) throw transferError(`${damage}; to export what is left, name it with --copy`)
   if (damage !== undefined) yield frameOf({ type: 'warning', text: damage })
+  // `stillness` is the state that containers which write the data must be in while it is read.
   const [id, stillness] = [randomUUID(), (dataCopy === undefined && !live) || dataCopy?.retired ? 'stopped' : 'running'] as const
+  // Include the image VOLUMEs that are nested in the volume.
   const { places, warnings } = await visibleLocations(deps, { node, names: dataCopy ? [] : [name] }, [location], signal)
   for (const text of warnings) yield frameOf({ type: 'warning', text })
   try {
+    // An offer is the address and token with which the node's data can be read.
     const offer = await engines.call(node, 'offerPass', { id, places, pass: 0, stillness }, requestTimeoutMs)
     for await (const frames of bulk.read(offer, { pass: 0, have }, signal)) {
       // Fail before the archive is completed with a checksum, because it would mix data from before and after a restore.

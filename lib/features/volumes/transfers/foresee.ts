@@ -29,6 +29,7 @@ export async function imageVolumeWarning(
   const { image, mounts } = spec.task
   if (image === undefined || spec.mode?.job !== undefined) return undefined
   const { resolved } = resolveServiceSpec(spec)
+  // Global services, stacks in Compose mode, and tasks with a volume or directory on record (`binds`) stay on their node.
   const isHeld =
     resolved.mode.isGlobal || modeOfService(spec) === 'compose' || storageLocationsOf(resolved).some(({ data }) => data?.binds)
   if (isHeld && mounts === undefined) return undefined

@@ -117,6 +117,7 @@ export function transferHandlers(
       if (known !== undefined) return presentTransfer(view(), known)
       if (isThere) throw transferError(`the ${describeData(name)} is on ${to.name} already`)
       return await begin(context, async (id) => {
+        // `groupOf` adds the volumes that must move too, because the same tasks use them or their paths overlap.
         const names = sameNamespace(view(), name, groupOf(view(), [name], senderOf(view(), name).id))
         // An earlier move may have left its original on the target. If no task has run since, it equals the current data, and can
         // be dropped.
@@ -153,6 +154,7 @@ export function transferHandlers(
         `the ${describeData(name)} is not being copied; a move that has switched goes back with \`skein volume move ${shellName(name)} --back\``,
       )
     },
+    // Begins moving all stacks and volumes off a node, for a drain.
     'volumes.evacuate': async ({ node }, context) => {
       const from = findNode(view(), node)
       await once(context, async () => {
@@ -176,6 +178,7 @@ export function transferHandlers(
         each.kind === 'move' && each.from.node === from.id && (isActive(each) || each.phase === 'starting')
       return [...view().transfers()].filter(isLeaving).map((each) => presentTransfer(view(), each))
     },
+    // Takes a snapshot. With `forExport` it is temporary and on the same node, and is skipped if no task uses the data.
     'volumes.copy': async ({ name: inputName, to, forExport, pin }, context) => {
       const name = bindingNamed(view(), context, inputName)
       // Wait for an off-site backup's temporary snapshot. It is deleted once the backup has read it, so it cannot be shared.
@@ -218,6 +221,7 @@ export function transferHandlers(
       const running = activeTransferOf(view(), [name])
       const isRepeated = running?.kind === 'restore' && running.leg !== 'revert' && (copy ?? running.spare) === running.spare
       if (isRepeated && !(all && untouchedBy(view(), running).length > 0)) return presentTransfer(view(), running)
+      // An in-place upload was written straight into the volume, so its restore only has to be recorded.
       const arrived = view().dataCopy(copy ?? '')?.isInPlace && copyNamed(view(), context, name, copy)
       if (arrived) await submit(await arrivalOps(deps, idFrom(context.requestId), arrived), context)
       return await begin(context, async (id) => {
@@ -278,6 +282,8 @@ export function transferHandlers(
       if (older !== undefined) throw transferError(`${older}; name it with --copy`)
       yield* exportFrames(deps, { name, dataCopy, live, have, mustBeIntact: copy === 'newest' }, context.signal ?? never)
     },
+    // Begins or resumes an import. The client then lists what has already arrived (`inventory`), sends the rest (`feed`, ending
+    // with an empty chunk), and calls `restore`.
     'volumes.upload': async ({ name: inputName, to, force }, context) => {
       const name = bindingNamed(view(), context, inputName)
       if (!mayBeFilled(view(), name)) throwNotFound('volume', inputName)
@@ -323,6 +329,8 @@ export function transferHandlers(
           context,
         )
       }),
+    // A node asks whether a round of copying (`pass`), or without `pass` a deletion, is still wanted. Its instruction may have
+    // come from a former leader.
     'volumes.confirm': async ({ ref, id, pass }) => {
       const [transfer, copy] = [[...view().transfers()].find((each) => legIdOf(each.id, each.leg) === id), view().dataCopy(id)]
       if (pass === undefined) return copy?.isDropped === true && nodeOfCopy(view(), copy)?.id === ref

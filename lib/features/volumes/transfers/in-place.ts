@@ -32,6 +32,7 @@ export async function arrivalOps({ store, engines }: TransferDeps, id: string, c
   const { node, nodeName, sources, sizeBytes } = copy
   const [[source = ''], [name = '']] = [sources, copy.names]
   const [inspection] = await engines.call(node, 'inspectData', { sources }, inspectTimeoutMs)
+  // The mark is a fingerprint against which later tasks check the data. `unseenMark` stands for a path that the peer cannot see.
   const mark =
     inspection?.state === 'unknown' && isPath(source) ? unseenMark : inspection?.state === 'present' ? inspection.mark : undefined
   if (mark === undefined) throw transferError(`the ${describeData(name)} on ${nodeName} is gone; repeat the command`)
@@ -54,6 +55,7 @@ export async function arrivalOps({ store, engines }: TransferDeps, id: string, c
   ]
 }
 
+/** The names of the records that the upload fills: its own, and those of the directories inside it. */
 function namesIn(view: StoreView, { names, sources: [source = ''] }: DataCopy): readonly string[] {
   return closureOf(view, names, volumeOwnerOf(view, names[0] ?? '')?.node ?? '').filter((name) =>
     isWithin(sourceOf(name), source),

@@ -14,12 +14,16 @@ import { isMountedNext } from '../slots/volume-use.js'
  * the drain.
  */
 export function leavingData(view: StoreView, from: Node, nowMs: number): readonly string[] {
+  // True if the node can send data, a replica still uses the volume, and another node can take it together with the other volumes
+  // of its tasks (`groupOf`). Unless it holds a database, stopping those tasks must also fit their disruption budget.
   const canMove = ({ name, automatic }: VolumeBinding): boolean => {
     const names = groupOf(view, [name], from.id)
     if (absenceOf(from) !== undefined || followersOf(view, names).length === 0) return false
     const targets = targetsFor(view, names, from.id).filter((node) => recordsSlotVolumes(view, node))
     return targets.length > 0 && (automatic?.hold === 'database' || !stopBlockerOf(view, names, nowMs)?.isOverBudget)
   }
+  // Applies to the "automatic" volumes, which skein creates for image VOLUMEs and anonymous mounts. One moves only if its
+  // service's next task would mount it.
   const isWanted = (binding: VolumeBinding): boolean => {
     const service = view.service(binding.automatic?.service ?? '')
     return service !== undefined && isMountedNext(view, service, binding) && canMove(binding)

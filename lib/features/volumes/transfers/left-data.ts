@@ -24,6 +24,7 @@ export function leftDataOps(view: StoreView, task: Task, node: Node, imagePaths:
   const service = view.service(task.service)
   if (service === undefined || isOneOff(service.spec) || levelOf(view.cluster) < 3) return []
   const last = lastRunOf(view, task.service, task.slot)
+  // A parked slot is a replica that was scaled away, and whose last node is remembered.
   const parkedOn = service.parked?.find(({ slot }) => slot === task.slot)?.nodeName
   const lastNode = last === undefined ? parkedOn || node.name : (view.node(last.node ?? '')?.name ?? 'a removed node')
   const isNewVersion =
@@ -49,6 +50,7 @@ function leftBehindWarnings(
 ): readonly string[] {
   return notableLocationsOf(view, service, task, o.imagePaths).flatMap((location) => {
     const hasMoved = location.data !== undefined && volumeOwnerOf(view, location.data.name)?.node === task.node
+    // The fate `named` means that this kind of data stays behind when a task changes its node.
     return hasMoved || wasEmpty(view, location) || fateOf(location, 'failover') !== 'named'
       ? []
       : dataOutcomeMessage(location, 'named', o.lastNode)
@@ -62,6 +64,7 @@ function newVersionWarnings(
   o: { last: Task | undefined; imagePaths: readonly string[] },
 ): readonly string[] {
   const [before, after] = [o.last, task].map((each) => each && view.spec(each.service, each.specVersion))
+  // Whether the task is tied to its node anyway.
   const isHeld =
     task.pinnedNode !== undefined || modeOfService(service.spec) === 'compose' || boundVolumesOfTask(view, task).length > 0
   const locations = notableLocationsOf(view, service, task, o.imagePaths)

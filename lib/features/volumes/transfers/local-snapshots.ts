@@ -20,7 +20,10 @@ export function isLocalSnapshot({ scheduledAtMs, from, to }: Transfer): boolean 
   return scheduledAtMs !== undefined && from.node === to.node
 }
 
-/** What can be written before less than a fifth of the disk is free. Negative if that is so already. Pure. */
+/**
+ * What can be written before less than a fifth of the disk is free. Negative if that is so already. `freeBytes` excludes the
+ * disk's reserve, so that is added back.
+ */
 export function bytesAboveFifth({ sizeBytes, freeBytes }: DiskRoom): number {
   return freeBytes + reserveOf(sizeBytes) - sizeBytes / 5
 }
@@ -38,6 +41,7 @@ export async function lackBeforeCopy(deps: Deps, transfer: Transfer, signal: Abo
     .reduce((sum, other) => sum + Math.max(0, expectedBytes(deps, other) - other.copiedBytes), 0)
   const wantedBytes = ownBytes + othersBytes - bytesAboveFifth(found.engineDisk)
   if (wantedBytes <= 0) return undefined
+  // Choose older scheduled snapshots to delete. While the new one is `incomplete`, the newest existing one is kept.
   const plan = planSpace(store.view(), transfer, 'incomplete', wantedBytes)
   if (plan.lackingBytes > 0) return skipped(transfer, plan.lackingBytes)
   if (plan.deleted.length > 0) await store.submit([shortageOp(transfer, plan), ...dropOps(plan)], { by: 'leader', signal })

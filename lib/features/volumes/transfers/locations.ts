@@ -18,6 +18,10 @@ import { copiesInNamespace } from '../../../protocol/store/resources/transfer/qu
 import type { StoreView } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 
+/**
+ * A snapshot or staged upload has a volume of its own, with a numbered `part` for each source. Other retained data stays under
+ * its usual name.
+ */
 export function snapshotLocationsOf(copy: Pick<DataCopy, 'id' | 'kind' | 'sources' | 'isInPlace'>): readonly DataPlace[] {
   return copy.sources.map((source, part) => (isStoredSeparately(copy) ? { source: copyVolumeOf(copy.id), part } : { source }))
 }
@@ -50,7 +54,10 @@ export function routeOf(transfer: Transfer): PassRoute {
   return { id, from, sent: originOf(transfer), received }
 }
 
-/** Where the data is on the sending node. `spare` is the id of the snapshot being restored, if any. */
+/**
+ * Where the data is on the sending node. `spare` is the id of the snapshot being restored, if any. `origin` is set instead for
+ * the restore of a volume that its replica no longer uses, which is read directly.
+ */
 export function originOf({ spare, parts }: TransferPlan): readonly DataPlace[] {
   return parts.map(({ source, index, origin }, at) =>
     spare === undefined || origin !== undefined

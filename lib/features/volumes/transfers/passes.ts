@@ -116,11 +116,13 @@ export async function runPass(
   const fault = kind === 'restore' ? undefined : await dataIntegrityProblem(deps, names, from.node, false)
   if (fault !== undefined) throw new PermanentError(fault)
   const stillness = stillnessOf(transfer, route.sent)
+  // On both sides, add the image VOLUMEs that are nested in the volumes.
   const sent = await visibleLocations(deps, { ...from, names }, route.sent, signal)
   const seen = await visibleLocations(deps, { ...to, names, isWritten: true }, route.received, signal)
   const received = mayLackInner(store.view(), transfer)
     ? await sparingUncopied(deps, seen, { ...from, places: route.sent }, signal)
     : seen
+  // The source returns an offer: an address and token with which the target reads the data.
   const offer = await engines.call(
     from.node,
     'offerPass',
@@ -131,6 +133,7 @@ export async function runPass(
   if (offer.node !== from.node) throw new PermanentError(`${from.nodeName} offers another node's data`)
   const isCounted = kind === 'copy' && !isBackupCopy(transfer)
   const bytesMax = isCounted ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
+  // The last pass of a retained snapshot adds a checksum.
   const seals = phase === 'syncing' && transfer.keep !== undefined
   await engines.call(
     to.node,
@@ -160,6 +163,7 @@ export async function runPass(
         [{ op: 'transfer.report', id: transfer.id, pass, copiedBytes: doneBytes, totalBytes, reason: '' }],
         signal,
       )
+    // `changedBytes` is set once the pass is on the target's disk.
     if (changedBytes === undefined) continue
     // What the undo copy lacks is still worth knowing after the later legs.
     const earlier = isMidway(transfer) ? (transfer.omissions ?? []) : []

@@ -14,6 +14,8 @@ export function presentRetention(
   view: StoreView,
   transfer: Transfer,
 ): Pick<VolumeTransfer, 'isPinned' | 'retention' | 'warnings'> {
+  // The transfer is the operation that takes the snapshot. `keep` is the number of snapshots to retain, and is absent for an
+  // export's temporary one.
   const { id, keep, phase } = transfer
   if (keep === undefined || !(isActive(transfer) || phase === 'done')) return {}
   if ((view.dataCopy(id) ?? transfer).isPinned) return { isPinned: true }

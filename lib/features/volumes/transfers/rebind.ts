@@ -40,8 +40,8 @@ export function rebindOps(view: StoreView, bind: BindOp): readonly Op[] {
 }
 
 /**
- * Ends tasks without using up a restart attempt. A self-fencing task that may be running is only told to stop, so that its
- * successor waits for it.
+ * Ends tasks without using up a restart attempt. A self-fencing task (one that stops itself when its node loses contact with the
+ * cluster) is only told to stop if it may be running, so that its successor waits for it.
  */
 export function displaceOps(view: StoreView, tasks: readonly Task[]): readonly Op[] {
   if (tasks.length === 0) return []

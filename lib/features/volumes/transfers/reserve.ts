@@ -12,7 +12,12 @@ import type { StoreView } from '../../../protocol/store/view.js'
 import { bindingsOfPath, couldRun, tiedTo } from '../../../scheduler/index.js'
 import type { AdoptOp, PlannedSpec } from './adopt.js'
 
-/** Only first slots are reserved. The scheduler ties the volumes of further slots. */
+/**
+ * Returns the operations that record ("bind") a node for the shared volumes of each service's first replica. The scheduler binds
+ * those of further replicas.
+ * @param planned The specs, each with its service's id, which is empty for a new service.
+ * @param adopted The operations that record the nodes of volumes that already exist.
+ */
 export function reserveOps(view: StoreView, planned: readonly PlannedSpec[], adopted: readonly AdoptOp[]): readonly Op[] {
   const members = planned.map(({ service, spec }) => {
     // Skip names that contain the id of a new service, which is not known yet. They are the names that change with a different
@@ -26,6 +31,7 @@ export function reserveOps(view: StoreView, planned: readonly PlannedSpec[], ado
   const added = new Map<string, number>()
   const left = new Set(members)
   for (const member of left) {
+    // Group the services that share data with this one, directly or through others. Equal keys mean the same data.
     const tied = tiedTo(member.keys, sets)
     const group = members.filter(({ keys }) => keys.some((key) => tied.has(key)))
     for (const each of group) left.delete(each)
@@ -38,6 +44,8 @@ export function reserveOps(view: StoreView, planned: readonly PlannedSpec[], ado
     const need = group.map(({ spec }) => spec.task.reserve).reduce(addResources, noResources)
     const load = ({ id }: Node): number =>
       [...view.sharesOfNode(id)].reduce((sum, each) => sum + each.holding, added.get(id) ?? 0)
+    // Choose the least loaded node that can run the whole group. If some of the data already has a node, only that node
+    // qualifies, whatever its free resources.
     const [node] = [...view.nodes()]
       .filter((each) => owners.every((owner) => owner === each.id) && group.every(({ spec }) => couldRun(view, each, spec)))
       .filter(

@@ -62,6 +62,7 @@ export async function restorePlan(
   const view = deps.store.view()
   const { name, to } = request
   const sourceNode = copy.id === undefined ? undefined : sourceNodeOf(view, copy as DataCopy)
+  // The names of the snapshot's volumes, and of the recorded directories on the same node whose paths overlap them.
   const bindings = closureOf(view, copy.names, volumeOwnerOf(view, name)?.node ?? '')
   rejectBusy(view, [name])
   const candidates = await Promise.all(copy.sources.map((source, index) => examine(deps, bindings, source, index)))
@@ -70,6 +71,7 @@ export async function restorePlan(
   rejectBusy(view, names)
   const owner = liveOwnerOf(view, name)
   return await planOnFirstUsableNode(name, to ? [to] : targetsOf(view, names, owner, sourceNode), async (target) => {
+    // A restore on another node must not separate the data from other volumes that the same tasks need.
     const left =
       owner && owner.id !== target.id ? groupOf(view, names, owner.id).find((each) => !names.includes(each)) : undefined
     if (left !== undefined) {
@@ -89,6 +91,7 @@ export async function restorePlan(
     const plan: TransferPlan = { id, kind: 'restore', names, parts, ...ends, ...(copy.id && { spare: copy.id }) }
     await checkTarget(deps, plan, target)
     const present = chosen.flatMap(({ source, owner, state }) => (owner?.id === target.id && state !== 'missing' ? source : []))
+    // If there is space, stage the snapshot on the target first, and take an undo snapshot of the data that is overwritten.
     return sourceNode === undefined ? plan : await withSafeguards(deps, plan, present)
   })
 }

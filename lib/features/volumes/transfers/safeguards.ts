@@ -35,6 +35,7 @@ export async function withSafeguards(deps: TransferDeps, plan: TransferPlan, pre
   const bound = present.map((source) => ({ source }))
   const [copy, target] = await Promise.all([surveyData(deps, from.node, plan, places), surveyData(deps, to.node, plan, bound)])
   if (copy?.places.includes(null)) throw copyIsGone(plan)
+  // A "stranger" is a running container that mounts the data, and is not a task of that node.
   if (target?.stranger !== undefined)
     throw transferError(`the container ${target.stranger} on ${to.nodeName} uses the ${describeData(name)}; stop it first`)
   const { fits = 'everything', lackingBytes = 0 } = restoreSpaceOf(deps, plan, present, [copy, target]) ?? {}

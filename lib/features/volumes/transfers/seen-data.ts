@@ -60,6 +60,7 @@ export async function visibleLocations(
   const view = deps.store.view()
   const users: ImageUser[] = []
   const isSeen = ({ part, source }: DataPlace) => part === undefined && end.names.some((name) => isWithin(sourceOf(name), source))
+  // `followersOf` lists the replicas (slots) that will run with the data.
   for (const slot of places.some(isSeen) ? followersOf(view, end.names) : []) {
     const spec = view.spec(slot.service, slot.specVersion)
     if (spec?.task.image === undefined) continue
@@ -191,6 +192,10 @@ function locationOf({ service, slot, spec }: ImageUser, path: string): string | 
   return data && posix.join(data.source, ...folders, posix.relative(mount.target, path))
 }
 
+/**
+ * Describes an import's target to the client that unpacks the archive: whether it is a copy of uploaded files (`isSent`), and
+ * what its top level holds now.
+ */
 export async function destinationOf({ store, engines }: Deps, name: string): Promise<ImportDestination> {
   const isSent = isCopyPath(name)
   const owner = engines.nodes().find(({ id }) => id === volumeOwnerOf(store.view(), name)?.node)

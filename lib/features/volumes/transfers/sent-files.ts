@@ -15,6 +15,10 @@ import type { Op } from '../../../protocol/store/command.js'
 import { dataOfTask, volumeOwnerOf } from '../../../protocol/store/resources/volume/queries.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
+/**
+ * The event for files that a task has changed, when a new version is deployed. They are either kept in place, or set aside
+ * (`left`) if a process wrote them into its code folder.
+ */
 export function retainedFilesOps(
   view: StoreView,
   task: Task,

@@ -52,6 +52,7 @@ export async function makeSpace(deps: Deps, transfer: Transfer, signal: AbortSig
   const { store } = deps
   const disk = await surveyTarget(deps, transfer, signal)
   if (disk === undefined) return false
+  // Choose older scheduled snapshots to delete. While the new one is `incomplete`, the newest existing one is kept.
   const plan = planSpace(store.view(), transfer, 'incomplete', expectedBytes(deps, transfer) - disk.usedBytes - disk.freeBytes)
   if (plan.deleted.length > 0) await store.submit([shortageOp(transfer, plan), ...dropOps(plan)], { by: 'leader', signal })
   const isDeleting = () => [...store.view().dataCopies()].some(({ node, isDropped }) => isDropped && node === transfer.to.node)

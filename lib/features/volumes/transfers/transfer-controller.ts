@@ -39,7 +39,12 @@ const refreshMs = 15_000
 const discardWithinMs = 600_000
 const discardPauseMaxMs = 60_000
 
-/** Executes the work that `workOf` names, and retries with backoff. The orchestrator's planner decides the phases. */
+/**
+ * Executes the work that `workOf` names, and retries with backoff. The orchestrator's planner decides the phases.
+ *
+ * After `prepare`, each `early-pass` copies while the tasks run, until little changes between passes. `refresh` keeps the target
+ * up to date while the tasks may not stop yet, and `last-pass` copies the rest.
+ */
 export class TransferController {
   readonly loop: ControllerLoop
   readonly #deps: PassDeps & ControllerDeps
@@ -107,6 +112,8 @@ export class TransferController {
     const [{ id, leg = 'write' }, pass] = [was, was.pass + 1]
     await submitAll(this.#deps, [{ op: 'transfer.pass', id, pass: was.pass }], signal)
     const { changedBytes, totalBytes: sizeBytes } = await runPass(this.#deps, { ...was, pass }, signal)
+    // A restore's other legs fetch the snapshot, save an undo snapshot, or revert to that. Only `write` finishes the transfer
+    // here.
     if (leg === 'fetch' || (leg !== 'write' && work === 'last-pass'))
       return await submitAll(this.#deps, [{ op: 'transfer.endLeg', id, pass, sizeBytes }], signal)
     if (work === 'last-pass') return await finishTransfer(this.#deps, { ...was, pass }, signal)

@@ -1,4 +1,7 @@
-/** Finds the volumes and directories that the tasks of several slots may write. Pure. */
+/**
+ * Finds the volumes and directories that several replicas, of one service or of several, may write. The alert about databases
+ * with more than one writer is based on this.
+ */
 
 import { posix } from 'node:path'
 import { isKnownServer } from '../../../model/data/database-servers.js'
@@ -13,6 +16,7 @@ import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { StoreView } from '../../../protocol/store/view.js'
 
 export interface SharedData {
+  /** Equal for mounts of the same data: the namespace, the node (`all` for network storage), the source and any subfolder. */
   readonly key: string
   /** A node that has the data. */
   readonly node: string

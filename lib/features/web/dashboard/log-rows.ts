@@ -86,6 +86,8 @@ async function readLinePage(source: Source, grep: string, count: number, sign: 1
   const edge = response.lines.at(sign === 1 ? -1 : 0)
   const isFull = response.lines.length >= count || notices.length < response.notices.length
   if (edge === undefined || !isFull) return { ...response, nextMs: undefined }
+  // The limit may have split the millisecond at the page's edge. Leave it to the next page, unless it holds half of the lines or
+  // more. In that case fetch all of it.
   const inner = response.lines.filter((line) => msOf(line) !== msOf(edge))
   if (inner.length > response.lines.length / 2) return { lines: inner, notices, nextMs: msOf(edge) }
   const rest = await collect(source({ since: edge.at, until: edge.at }))
@@ -96,6 +98,7 @@ async function readLinePage(source: Source, grep: string, count: number, sign: 1
 async function* following(sources: readonly Source[], page: readonly LogRow[], sinceMs: number): AsyncGenerator<LogBatch> {
   const position = new LogPosition({ sinceMs })
   const isNew = (row: LogRow): boolean => position.isNew({ ...row, at: new Date(row.atMs) })
+  // `isNew` also remembers a row, so this marks the page's complete lines as seen.
   for (const row of page) if (!row.isOpen) isNew(row)
   const since = new Date(position.request().sinceMs)
   const [lines, joiner] = [new Channel<LogLine>(waitingMax, () => 1), new LinePieceJoiner()]

@@ -58,6 +58,7 @@ export function entriesOf(rows: readonly LogRow[]): LogRow[][] {
   for (const row of rows) {
     const stream = streams.get(streamOf(row)) ?? { finder: new TraceFinder(), entries: [] }
     streams.set(streamOf(row), stream)
+    // The number of this stream's preceding lines that belong to the same stack trace as this one. Their entries are merged.
     const reach = stream.finder.reach(row.text, row.atMs)
     let entry = [row]
     entries.push(entry)

@@ -37,6 +37,7 @@ export interface StatusRow {
   readonly term: number
   readonly voters: number
   readonly reachable: number
+  /** How many more managers can fail without a loss of quorum. */
   readonly mayLose: number
   readonly why?: string
   readonly unknown?: boolean
@@ -114,6 +115,7 @@ export interface ProblemRow {
   readonly detail: string
   readonly remedy: string
   readonly sinceMs?: number
+  /** The entry is stale, so the problem may be resolved. */
   readonly isOld?: boolean
   /** Why the cluster cannot tell whether the problem persists. */
   readonly unknown?: string

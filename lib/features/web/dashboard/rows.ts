@@ -125,6 +125,7 @@ const startsWithinMs = 20_000
 function serviceCondition(service: Service, wallMs: number): Condition {
   const { job, gate, rollout, running, ready = running, desired, asleep, scaling, why = '' } = service
   if (service.stopped) return { state: 'stopped', tone: 'off', why: service.stopped.by && `stopped by ${service.stopped.by}` }
+  // A `gate` is something that the service's tasks wait for before they start, such as a dependency.
   if (gate !== undefined) return { state: gate.state, tone: gate.state === 'waiting' ? 'busy' : 'bad', why }
   if (job !== undefined) return { state: job.state, tone: jobTones[job.state], why }
   // An earlier rollback must not hide that nothing serves now.
@@ -137,6 +138,7 @@ function serviceCondition(service: Service, wallMs: number): Condition {
       phase === 'rolled-back' ? rollback?.isAutomatic && !isDismissed : phase !== 'completed' && phase !== 'pending'
     if (isVisible) return { state: phase.replace('-', ' '), tone: phase === 'updating' ? 'busy' : 'warn', why: reason }
   }
+  // A sleeping service has been scaled to zero until it gets a request.
   if (asleep) return { state: 'asleep', tone: 'off', why: 'the next request wakes it' }
   if (desired === 0) return { state: 'no replicas', tone: 'off', why }
   if (ready < running) return { state: 'not ready', tone: ready === 0 ? 'bad' : 'warn', why }
@@ -147,7 +149,8 @@ function serviceCondition(service: Service, wallMs: number): Condition {
 }
 
 /**
- * Returns the live tasks, and the last attempt of each slot that has failed.
+ * Returns the live tasks, and the last attempt of each slot that has failed. A slot is one replica, and each of its tasks is one
+ * attempt to run it.
  * @param tasks In the order of `tasks.list`: slot by slot, newest attempt first.
  */
 export function taskRows(tasks: readonly Task[], wallMs: number): DashboardTaskRow[] {

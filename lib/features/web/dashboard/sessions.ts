@@ -28,6 +28,7 @@ export interface SessionsDeps {
 export interface DashboardSession {
   readonly token: string
   readonly access: SessionAccess
+  /** The cluster client and the live data feed that the session uses. */
   readonly viewer: Viewer
   /** Absent for the session of a link. */
   readonly signedIn?: SignedInKey

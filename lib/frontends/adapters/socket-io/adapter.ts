@@ -44,6 +44,7 @@ const ignore = (): void => undefined
 export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements ChannelListener {
   /** Begins with the channel's id, which tells other servers where to respond. */
   protected override readonly uid: string
+  /** Its `probe` resolves once the leader has all earlier messages, and rejects if there is no leader. */
   readonly #channel: TopicChannel
   /** Set while the other servers are still being counted. */
   #greeting: Promise<void> | undefined
@@ -89,6 +90,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
     this.onResponse(message as ClusterResponse)
   }
 
+  /** Messages may have been lost, so discover the other servers again. */
   noticeGap(): void {
     this.#greet()
   }
@@ -221,7 +223,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
     this.#greeting = greeting
   }
 
-  /** False if the message was refused. */
+  /** Sends the message to the other servers, unless it is local. False if it cannot be encoded or is too large. */
   #share(type: MessageType, opts: BroadcastOptions, data: object): boolean {
     return opts.flags?.local === true || this.#send('all', this.#message(type, opts, data))
   }

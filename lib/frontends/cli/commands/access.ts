@@ -56,6 +56,7 @@ async function create(
   if (made.warning !== undefined) session.output.print({ sign: '○', tone: 'waiting', text: made.warning })
   const hint = privateAddressHint(made.key)
   if (hint !== undefined) session.output.print(hint)
+  // The arguments are the output for JSON, for the default format, and for `--quiet`.
   session.output.value(made, made.key, made.key)
   return exitCodes.done
 }

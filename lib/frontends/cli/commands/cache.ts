@@ -19,6 +19,7 @@ export function addCacheCommands(program: Command, withSession: WithSession): vo
 async function show(session: CliSession): Promise<ExitCode> {
   const status = await (await session.cluster()).caches.status(session.call)
   const { cacheBytes, items } = status
+  // The arguments are the output for JSON, for the default format, and for `--quiet`.
   session.output.value(status, [`limit ${memoryText(cacheBytes)}`, ...items.map(usageText)], String(cacheBytes))
   return exitCodes.done
 }

@@ -48,6 +48,7 @@ export function addContextCommands(program: Command, withSession: WithSession): 
 
 async function add(session: CliSession, name: string, input: string | undefined, flags: AddFlags): Promise<ExitCode> {
   const { deps, options, output } = session
+  // Replace the process title, because the arguments may contain the key.
   deps.setTitle('skein context add')
   checkContextName(name)
   const ssh = await sshOf(deps.cwd, flags)

@@ -83,6 +83,7 @@ async function writePrivate(file: string, text: string): Promise<void> {
 async function examineHosts(session: CliSession, ref: string | undefined): Promise<ExitCode> {
   const { call, output, options } = session
   const cluster = await session.cluster().catch((error: unknown) => {
+    // With no local peer to connect to, this machine is checked instead, unless the user named a node or a data directory.
     const isAlone =
       isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT'
     if (!isAlone || ref !== undefined || options.dir !== undefined) throw error
@@ -119,6 +120,7 @@ const externalPortsReminder = {
   text: "ports         not checked from outside; unlike Docker's, they obey ufw: run skein why URL on another machine",
 } as const
 
+/** By a finding's state. `watch` needs attention, and `stop` makes the diagnosis unsafe. */
 const signs = { fine: '✔', watch: '○', stop: '✖' } as const
 const tones = { fine: 'good', watch: 'waiting', stop: 'bad' } as const satisfies Record<Finding['state'], TextTone>
 /** As long as the longest name of a check. */

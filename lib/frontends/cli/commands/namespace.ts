@@ -119,7 +119,10 @@ function weight(text: string): number {
   throw new InvalidArgumentError('Expected a number above 0, such as 2 or 0.5.')
 }
 
-/** The manager validates the names and amounts. */
+/**
+ * Converts the quota, default and policy flags to a settings change, in which `null` resets a value. The manager validates the
+ * names and amounts.
+ */
 function amountsOf(flags: Flags): SettingsChange {
   const valuesOf = (rows: readonly { readonly flag: string; readonly field: string }[]) =>
     Object.fromEntries(

@@ -108,6 +108,10 @@ async function inspect(session: CliSession, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
+/**
+ * Drains a node, or with `--plan` only prints what would happen to its tasks and their data. A real drain first warns about tasks
+ * that cannot move and about data on the node, then waits for the tasks to leave unless detached.
+ */
 async function drain(
   session: CliSession,
   ref: string,

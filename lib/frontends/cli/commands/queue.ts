@@ -208,6 +208,10 @@ async function requireQueue(session: CliSession, name: string) {
   return { queues, status, version }
 }
 
+/**
+ * Prints how many jobs or schedules were affected (`done`). If that is fewer than the `ids` that the user named, prints
+ * `failureReason` and fails the command.
+ */
 function report(
   { output }: CliSession,
   name: string,

@@ -158,6 +158,7 @@ export function serverOptions(
   const { contexts } = readContexts(deps)
   const newName = flags.newContext === undefined ? undefined : checkContextName(flags.newContext)
   const stored = newName === undefined ? chosenContext(deps, options) : contexts.find(({ name }) => name === newName)
+  // A connection string given by flag or variable instead of a saved context. No context is saved for it.
   const direct =
     stored === undefined && newName === undefined ? (options.connect ?? (deps.env.SKEIN_CONNECT || undefined)) : undefined
   // Without this check, a variable that was meant for other commands would cause a second cluster to be bootstrapped.

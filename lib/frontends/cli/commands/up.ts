@@ -312,6 +312,8 @@ async function printReady(
   const { cluster } = peer.status()
   const isManager = role === 'manager'
   const showsJoinStrings = isRequested || (format === 'text' && deps.stdout.isTTY)
+  // Commands with `--dir` connect through a control file that holds a credential. A peer with a passphrase writes one only if a
+  // memory file system is available.
   const leavesKey = passphraseIn(deps) === undefined || (await deps.hasMemory())
   const later = leavesKey ? `skein invite manager --dir ${dir}` : 'start it again with --invite'
   const invite = isManager && showsJoinStrings ? await joinStrings(deps, peer, later) : undefined

@@ -11,7 +11,10 @@ const service = 'demo_web'
 /** The demo's client sends 40 requests a second, and half as many on a busy host. */
 const autoscale = { min: 0, max: 5, requestsPerSecond: 4, downAfterMs: 1_000 }
 
-/** Runs the autoscaling checks. They stop the background traffic, and do not restart it. */
+/**
+ * Runs the autoscaling checks, each of which returns the reason for a failure, or undefined. They record their durations in `ms`.
+ * They stop the background traffic, and do not restart it.
+ */
 export async function playAutoscaling({ fleet, cluster, ms, check }: DemoContext, traffic: DemoTraffic): Promise<void> {
   await check('the requests make it grow to 5 by itself', async () => {
     const fromMs = performance.now()

@@ -11,12 +11,17 @@ import { exitWith, systemCliDeps } from '../system.js'
 import type { DemoPeerReport, LinkCommand } from './link-command.js'
 
 const faults = new LinkFaults()
+/**
+ * Wrap each way in which the peer uses the network (WebSocket connections, UDP, and TCP reachability probes), so that `faults`
+ * can cut it.
+ */
 const network = {
   transport: faults.over(new WsTransport({ clock: systemClock })),
   datagrams: async (address: string) => faults.losing(await UdpSocket.bind(address)),
   triage: faults.trying(tcpTriage(systemClock), systemClock),
 }
 
+// `silent` cuts off the named peers like a dead switch, and `healed` reconnects them. No names means all peers.
 process.on('message', ({ links, names }: LinkCommand) => {
   for (const name of names.length === 0 ? [anyPeer] : names) {
     if (links === 'silent') faults.set(name, 'silent')

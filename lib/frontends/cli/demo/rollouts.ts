@@ -42,6 +42,7 @@ export async function rollOutBad(cluster: Cluster): Promise<{ readonly reason: s
   throw new Error('the bad release was not rolled back')
 }
 
+/** Checks both updates, and records their durations in `ms`. A check returns the reason for a failure, or undefined. */
 export async function playRollouts({ fleet, cluster, ms, check }: DemoContext, replicas: number): Promise<void> {
   const runningIds = async (): Promise<readonly string[]> => (await waitForRunning(cluster, fleet, replicas)).map(({ id }) => id)
   await check('a rolling update replaces every task', async () => {

@@ -75,6 +75,7 @@ export async function playDemoScenario(
   interrupted.catch(() => undefined) // an abort between two checks is seen by the next check
   const fleet = await DemoFleet.open(keep)
   const traffic = await DemoTraffic.open(fleet)
+  // Runs and records one step. `claim` returns the reason for a failure, or undefined.
   const check = async (name: string, claim: () => Promise<string | undefined>): Promise<void> => {
     let reason: string | undefined
     try {
@@ -83,6 +84,7 @@ export async function playDemoScenario(
     } catch (error) {
       reason = messageOf(error)
     }
+    // Count the background requests of this step. A failed request that no killed peer explains also fails the step.
     const requests = await traffic.endChapter()
     reason ??= requests.fault
     const counts = requests.sent === 0 ? '' : ` (${describeCounts(requests)})`

@@ -24,6 +24,7 @@ export function stageLines({ stage, failure, trace }: StageResult, { file, seeds
   const { seed, scenario, claim, message, story } = failure
   const where = `${name} failed${seed === null ? '' : ` at seed ${seed}`}`
   if (!isFirstFailure) return { sign: '✖', tone: 'bad', text: `${where}: ${message}` }
+  // `trace` lists every step of the run, and is present only with `--trace`.
   const steps = (trace ?? story).flatMap(stepLines)
   return [
     { sign: '✖', tone: 'bad', text: scenario === null ? where : `${where}: ${scenario}` },

@@ -37,6 +37,7 @@ export function strandedLines(
 ): readonly string[] {
   return plans.flatMap((plan) => {
     const { unplaced, data = [] } = plan
+    // Tasks that wait for volume data on the drained node are not stranded if `--move-volumes` moves that data.
     const waitsForData = data.some(({ fate }) => fate === 'waits')
     if (unplaced === undefined || (waitsForData && moveVolumes)) return []
     const tasks = `${unplaced.count === 1 ? 'a task' : `${unplaced.count} tasks`} of ${qualifiedName(plan, plan.name)}`

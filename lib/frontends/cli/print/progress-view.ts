@@ -69,6 +69,7 @@ export class LineRenderer implements ProgressRenderer {
     }
     for (const line of newCrashLines(name, progress, this.#crashed)) this.#session.output.quote(line)
     const present = new Set(progress.slots.map(({ slot }) => slot))
+    // `ending` lists the tasks that should stop, but whose processes may still run.
     const ending = new Set(progress.ending?.map((task) => task.name))
     for (const slot of printed.slots.keys()) {
       if (present.has(slot) || ending.has(`${name}.${slot}`)) continue

@@ -15,6 +15,9 @@ import { BlockRenderer, LineRenderer, type ProgressRenderer } from './progress-v
 export function progressOptions(session: CliSession): LongCall<WaitEvent> & { readonly onProgress: (event: WaitEvent) => void } {
   const { deps, output, signal, remainingMs } = session
   let view: ProgressRenderer | undefined
+  // A call waits for goals, such as a service that runs its spec or a node that is drained. Each wait emits `waiting`, any number
+  // of `progress` events, and `waited`, whose `open` lists the goals that an abort left unfinished. `unmet` reports goals that
+  // have failed for good.
   const onProgress = (event: WaitEvent): void => {
     if (event.type === 'waiting')
       view = output.options.quiet ? undefined : new (deps.stderr.isTTY ? BlockRenderer : LineRenderer)(session)

@@ -13,6 +13,7 @@ export function reportRollback({ output }: CliSession, { name, spec, previous, r
   if (rollout?.rollback === undefined || previous === undefined || rollout.startedAt < updatedAt) return
   if (!output.options.quiet)
     for (const text of [`${name} returns to version ${rollout.rollback.to}`, ...changeLines(previous, spec)]) output.print(text)
+  // Warn if the rollback changes which data the service mounts, or removes or changes a route's access rules.
   for (const text of [...dataSwitchWarnings(previous, spec), ...guardWarnings(previous, spec)]) output.warn(text)
 }
 

@@ -1,6 +1,9 @@
 import type { Service } from '../../../protocol/contract/service-state.js'
 
-/** What a count of running tasks does not show: a stop, autoscaling, tasks that are not ready, and a canary that holds the rollout back. */
+/**
+ * Short notes to print after a service's replica count: stopped, autoscaled or scaled to zero (`asleep`), tasks that are not
+ * ready, a rebalance, or a canary that has not been promoted yet.
+ */
 export function serviceNotes({
   running,
   ready = running,

@@ -15,6 +15,7 @@ export interface TopFrame {
   readonly nodes?: readonly NodeUsage[]
   readonly services?: readonly ServiceUsage[]
   readonly tasks?: readonly TaskUsage[]
+  /** The nodes that have sent no metrics. */
   readonly unreported: readonly string[]
   readonly stale: boolean
   /** Why there are no tables. */

@@ -10,6 +10,7 @@ import type { CliSession } from '../session.js'
 import { printable, truncateToWidth } from './print.js'
 
 const everyMs = { terminal: 200, other: 5_000 }
+/** What a restore over existing data is copying in each of its steps, which the API calls a `leg`. */
 const stageLabels = {
   fetch: 'the new data',
   save: 'the current data, to keep it',
@@ -35,6 +36,7 @@ export class TransferProgress implements Disposable {
     transfer.warnings?.forEach(this.onWarning)
     const what = leg && (phase === 'syncing' || (phase === 'copying' && leg !== 'write')) ? ` ${stageLabels[leg]}` : ''
     this.#unfinished = isFinalPhase(phase) ? undefined : transfer
+    // `omissions` names what the transfer leaves out, such as ACLs. From the phase `starting` on, the data is on the new node.
     if (phase === 'starting' || phase === 'done') transfer.omissions?.forEach(this.onWarning)
     const amount = phase === 'copying' && totalBytes > 0 ? amountText(copiedBytes, totalBytes) : ''
     if (this.#unfinished !== undefined)

@@ -1,6 +1,10 @@
 /**
- * The `--autoscale-*` flags of `skein service create` and `update`, each with its path in the spec. `skein service autoscale` has
- * the same flags without the prefix.
+ * The `--autoscale-*` flags of `skein service create` and `update`. `skein service autoscale` has the same flags without the
+ * prefix.
+ *
+ * Each entry gives the flag, its path under `autoscale` in the spec, and its help text. `fallback` is the default as the help
+ * shows it. `none` lists the values that unset the setting in an update, which then removes the whole path in `removes`, if there
+ * is one.
  */
 import { InvalidArgumentError } from 'commander'
 import { asCount, asDuration, asOptionalText, type ValueSetting, value } from './setting.js'

@@ -33,6 +33,7 @@ export function changeSpec(spec: ServiceSpec, changes: readonly SettingChange[])
 /** The items to remove that the spec does not have, such as `env A`. They are most likely typos. */
 export function missingNames(spec: ServiceSpec, changes: readonly SettingChange[]): readonly string[] {
   return changes.flatMap((change) => {
+    // Skip pairs such as `--cap-add` and `--cap-drop`, where adding to one list implies a removal from its `opposite`.
     if (change.type !== 'remove' || change.setting.opposite !== undefined) return []
     const { setting, names } = change
     const present = new Set(itemsOf(spec, setting).map(setting.nameOf))
@@ -62,6 +63,10 @@ function applyChange(spec: ServiceSpec, change: SettingChange): ServiceSpec {
   return isDeepStrictEqual(before, after) ? spec : withItemsAt(spec, setting, after)
 }
 
+/**
+ * Sets or unsets one value. Setting it first removes the conflicting paths in `clears`. Unsetting it removes the whole path in
+ * `removes`, if the setting has one.
+ */
 function withSetting(spec: ServiceSpec, setting: ValueSetting, value: unknown): ServiceSpec {
   const { path, clears = [] } = setting
   if (path[0] === 'mode') return withValueAt(spec, pathInMode(spec, setting), value)
@@ -86,6 +91,7 @@ function pathInMode({ name, mode }: ServiceSpec, { flag, path }: ValueSetting): 
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${flag} does not apply to ${name}, whose mode is ${kind}`, { option: flag })
 }
 
+/** For a task that runs as a plain process, rejects secrets and configs with an owner or a mode that it cannot have. */
 function asProcess(spec: ServiceSpec): ServiceSpec {
   const { secrets, configs } = spec.task
   const uses = { ...(secrets && { secrets: secrets.map(forProcess) }), ...(configs && { configs: configs.map(forProcess) }) }

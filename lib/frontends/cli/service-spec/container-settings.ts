@@ -1,6 +1,13 @@
 /**
  * The flags of `skein service create` and `update` for images, mounts, ports, routes and containers, named as in
  * `docker service create`. Each entry gives the flag, its path in the service spec and its help text.
+ *
+ * In an update, `--FLAG-rm` removes the list items whose name (`nameOf`) matches the name in its argument (`nameIn`). `removedBy`
+ * is that argument's placeholder in the help. With `isKeyed`, a new item replaces one of the same name. `opposite` is a flag that
+ * removes items in place of `--FLAG-rm`.
+ *
+ * For a single value, `fallback` is the default as the help shows it, `none` lists the values that unset it in an update, and
+ * `clears` lists the paths that setting it removes.
  */
 import { InvalidArgumentError } from 'commander'
 import type { Mount } from '../../../model/data/mount.js'

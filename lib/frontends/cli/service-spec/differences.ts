@@ -36,6 +36,7 @@ export function settingDifferences(was: ServiceSpec, now: ServiceSpec): readonly
   )
 }
 
+/** Compares a single value. `setting.fallback` is its default, as text. */
 function ofValue(was: ServiceSpec, now: ServiceSpec, setting: ValueSetting): readonly SettingDifference[] {
   const [before, after] = [valueAt(was, setting.path), valueAt(now, setting.path)]
   if (isDeepStrictEqual(before, after)) return []
@@ -48,6 +49,10 @@ function ofValue(was: ServiceSpec, now: ServiceSpec, setting: ValueSetting): rea
   return [{ flag: setting.flag, type, text: `~ ${what} ${textOf(before)} → ${textOf(after)}` }]
 }
 
+/**
+ * Compares a list or a map. The items of a keyed setting, such as variables, are matched by name and can change. Other items are
+ * matched by their whole text, so they are only added or removed.
+ */
 function ofItems(was: ServiceSpec, now: ServiceSpec, setting: ListSetting): readonly SettingDifference[] {
   const { flag, nameOf, show } = setting
   const identityOf = isKeyed(setting) ? nameOf : show

@@ -3,6 +3,9 @@
  *
  * `service update` has two forms: `update SERVICE` changes single settings, and `update --name SERVICE` replaces the whole spec,
  * using the flags of `create`.
+ *
+ * In an update, a list or a map gets `--FLAG-add` and `--FLAG-rm`, unless an `opposite` flag removes its items, as `--cap-drop`
+ * does for `--cap-add`. A single value is unset by any of the texts in its `none`.
  */
 
 import { type Command, InvalidArgumentError, Option, type OptionValues } from 'commander'
@@ -63,6 +66,7 @@ export function addChangeOptions(command: Command, context: FlagContext): Comman
 export function addAutoscaleOptions(command: Command, context: FlagContext): Command {
   for (const setting of autoscaleSettings) {
     const short = { ...setting, flag: setting.flag.slice(autoscalePrefix.length) }
+    // No value may unset a setting that would remove autoscaling altogether. This command has `--off` for that.
     command.addOption(valueOption(short, context, setting.removes === 'autoscale' ? [] : setting.none))
   }
   return command

@@ -1,6 +1,9 @@
 /**
- * The flags of `skein service create` and `update` for health checks, rollouts, dependencies, snapshots and jobs. Each entry
- * gives the flag, its path in the service spec and its help text. `none` lists the values that unset it in an update.
+ * The flags of `skein service create` and `update` for health checks, rollouts, dependencies, snapshots and jobs.
+ *
+ * Each entry gives the flag, its path in the service spec and its help text. `fallback` is the default as the help shows it.
+ * `none` lists the values that unset the setting in an update, which then removes the whole path in `removes`, if there is one.
+ * `clears` lists the paths that setting it removes. With `isKeyed`, a new list item replaces one of the same name.
  */
 import type { HealthCheck } from '../../../model/spec/health.js'
 import { type Dependency, resolveDependency } from '../../../model/spec/order.js'

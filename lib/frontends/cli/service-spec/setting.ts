@@ -49,7 +49,7 @@ export interface ValueSetting extends Common {
 /** A repeatable flag. A map's items are pairs of key and value. */
 export interface ListSetting extends Common {
   readonly kind: 'list' | 'map'
-  /** Default: true for a map. */
+  /** Whether a new item replaces an existing one of the same name. Default: true for a map. */
   readonly isKeyed?: boolean
   /** Turns an item that stands for several, such as a range of ports, into those. */
   readonly expand?: (item: unknown) => readonly unknown[]

@@ -1,9 +1,11 @@
 /**
- * The settings of a service as flags. One table serves `service create`, both forms of `service update` and the printed
- * differences.
+ * The settings of a service as flags. One table serves `service create`, `service update` and the printed differences.
  *
- * A setting is a single value, a list or a map. A single value has the same flag everywhere. Lists and maps follow Docker:
- * `--env` in `create`, and `--env-add` and `--env-rm` in an update.
+ * A setting is a single value, a list or a map at `path` in the spec, and `fallback` is its default. A single value has the same
+ * flag everywhere, and `none` lists the values that unset it in an update.
+ *
+ * Lists and maps follow Docker: `--env` in `create`, and `--env-add` and `--env-rm` in an update. `--FLAG-rm` removes the items
+ * whose name (`nameOf`) matches the name in its argument (`nameIn`). `removedBy` is that argument's placeholder in the help.
  */
 
 import { resolve } from 'node:path'

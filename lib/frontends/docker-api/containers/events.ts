@@ -19,6 +19,7 @@ import { stateOf } from './state.js'
 /** Services remembered by one stream. A removed one stays, so that the last events of its containers have their labels. */
 const servicesRetainedMax = 1_000
 const lifecycle = ['create', 'start', 'die'] as const
+/** For each container state, how many of the `lifecycle` events have happened. */
 const stepsDone = { none: 0, created: 1, running: 2, exited: 3, dead: 3 }
 const signals: Readonly<Record<string, number>> = constants.signals
 
@@ -35,8 +36,8 @@ export function actionsOf(was: Task | undefined, now: Task | undefined): readonl
 }
 
 /**
- * Returns the container's new health, if it has changed. A health check declared by the image shows only in the task's status
- * reasons. Pure.
+ * Returns the container's new health, if it has changed. `isChecked` says that the service's spec has a health check. One that is
+ * declared by the image shows only in the task's status reasons. Pure.
  */
 export function healthChangeOf(was: Task | undefined, now: Task, { isChecked = false }): 'healthy' | 'unhealthy' | undefined {
   const fails = (task: Task | undefined): boolean =>
@@ -64,6 +65,7 @@ export function containerEventsOf(deps: DockerApiDeps): (change: ObjectChange, a
     const task = { ...(object as Task), away: false }
     const [was, now] = [change.was as Task | undefined, change.type === 'set' ? (object as Task) : undefined]
     const actions = [...actionsOf(was, now)]
+    // Skip the look-up of the service if there would be no event even with a health check.
     if (actions.length === 0 && !(now && healthChangeOf(was, now, { isChecked: true }))) return []
     if (!services.has(task.service)) keep(task.service, (await serviceTranslatorOf(deps).find(task.service))?.service)
     const service = services.get(task.service)

@@ -14,6 +14,7 @@ export function framed(stream: StreamName, data: Uint8Array, isRaw: boolean): Ui
   return frame
 }
 
+/** @param minor The client's API version, such as 42 for 1.42. */
 export function contentTypeOf(isRaw: boolean, minor: number): string {
   return isRaw || minor < 42 ? 'application/vnd.docker.raw-stream' : 'application/vnd.docker.multiplexed-stream'
 }

@@ -24,9 +24,14 @@ export interface ApiContainer {
   readonly showsDigest: boolean
 }
 
+/**
+ * Undefined if the task has no container, such as before it has a node.
+ * @param translated The task's service, with its current and previous specs in Docker's format.
+ */
 export function containerOf(task: Task, translated: TranslatedService | undefined): ApiContainer | undefined {
   const [state, service] = [stateOf(task), translated?.service]
   if (state === undefined || task.node === undefined) return undefined
+  // A task that is not `current` runs an older version of the service, so it is described by the previous spec.
   const template = (task.current ? service?.spec : (service?.previous ?? service?.spec))?.task ?? {}
   const sent = task.current ? translated?.spec : (translated?.previous ?? translated?.spec)
   const showsDigest = sent?.TaskTemplate?.ContainerSpec?.Image?.includes('@') ?? false

@@ -24,8 +24,9 @@ const knownTasksMax = 100_000
 interface Source {
   readonly logQuery: DockerLogQuery
   readonly lines: AsyncIterable<LogLine>
+  /** The container has a TTY, so lines are sent without Docker's stream headers. */
   readonly isRaw: boolean
-  /** Undefined drops the line. */
+  /** The attributes that `docker logs --details` prints before the line. Undefined drops the line. */
   detailsOf(line: LogLine): string | undefined | Promise<string | undefined>
 }
 
@@ -68,6 +69,8 @@ export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonl
         isRaw: spec.task.container?.tty ?? false,
         // `docker service logs` inspects the task of each line, and gives up if that fails. Nodes also keep lines of removed tasks.
         async detailsOf(line) {
+          // A notice is a line that skein adds itself, so it is attributed to a task, preferably one on the node that it is
+          // about.
           const task = line.notice
             ? (listed.find(({ nodeName }) => nodeName === line.node) ?? listed.find((each) => isAbout(each, line)))?.id
             : line.task

@@ -1,4 +1,7 @@
-/** `GET /containers/{id}/stats`. */
+/**
+ * The Docker API route behind `docker stats`. It measures the container's task on its node, and responds in Docker's format,
+ * either once or as a stream with one sample a second.
+ */
 
 import { limitConcurrency } from '../../../base/async/limit-concurrency.js'
 import { isSkeinError } from '../../../base/errors.js'

@@ -37,6 +37,7 @@ export function serveRequests(server: Server, deps: DockerApiDeps, routes: reado
     // A reason of our own spares each request the stack trace of a DOMException.
     response.setHeaders(ownHeaders).on('close', () => over.abort(ended))
     try {
+      // skein sends this header to real engines only. Refusing it keeps a node from mistaking this socket for its Docker engine.
       if (forEngineOnly.header in request.headers)
         throw new DockerError(forEngineOnly.status, 'this is the socket of `skein docker-socket`, not of a Docker engine')
       const { route, ...parts } = find(request.method ?? '', request.url ?? '')
@@ -48,6 +49,7 @@ export function serveRequests(server: Server, deps: DockerApiDeps, routes: reado
         body: async (reader) => reader(await bodies.json(request, bodySource), ''),
       })
       if (reply.type === 'whole') {
+        // If the server's access key is a viewer's, redact the values of variables and other sensitive fields.
         const hides = reply.json !== undefined && !(await deps.rights()).seesValues
         sendBuffered(response, reply, hides)
       } else if (reply.type === 'hijack' && upgraded) await sendRaw(request, upgraded, reply)

@@ -49,6 +49,7 @@ export async function listenOnSocket(path: string, serve: Serve): Promise<ApiLis
     try {
       await once(server.listen(join(hidden, innerName)), 'listening')
       await chmod(join(hidden, innerName), 0o660)
+      // A fixed mtime marks the socket as skein's own, so that engine detection does not mistake it for Docker's.
       await utimes(join(hidden, innerName), new Date(), ownSocketMtime)
       await link(join(hidden, innerName), path)
     } finally {

@@ -39,6 +39,7 @@ function hasImage(spec: ServiceSpec, sent: string): boolean {
     return reference && canonicalImage(reference)
   }
   const { image: stored } = spec.task
+  // The service's note holds the spec as a Docker client last sent it.
   const alike = [stored?.replace(/@.*/, ''), noteOf(spec).sent.TaskTemplate?.ContainerSpec?.Image]
   return spelling(stored) === spelling(sent) || alike.every((name) => spelling(name) === spelling(sent))
 }

@@ -36,7 +36,10 @@ function isVisible({ target, published }: Port): boolean {
   return target !== undefined || published !== undefined
 }
 
-/** `toSkein` sets the mode beforehand, because only it knows whether a network is routed. */
+/**
+ * skein has `dnsrr` only on routed networks, where each container's address works on every node. `toSkein` has already set it in
+ * that case, so this row only clears it, or warns that it is ignored.
+ */
 export const endpointMode: Lens<'vip' | 'dnsrr'> = {
   show: (spec) => spec.endpointMode,
   apply(spec, sent, { warn }) {

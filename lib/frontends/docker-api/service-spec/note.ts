@@ -9,7 +9,10 @@ import { type DockerSpec, readDockerSpec } from './shape.js'
 
 export interface SpecNote {
   readonly sent: DockerSpec
-  /** How often a client has sent back the unchanged spec. Each time counts as a write; see `toSkein`. */
+  /**
+   * How often a client has sent back the unchanged spec. Counting this changes the note, and so raises the service's version,
+   * which such clients wait for.
+   */
   readonly echoes: number
 }
 

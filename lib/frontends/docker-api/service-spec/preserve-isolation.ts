@@ -16,8 +16,10 @@ export function withIsolationPreserved(was: ServiceSpec, spec: ServiceSpec, warn
     warnings.push(`${spec.name} keeps its ${key}, which Docker's client does not send; change it with \`skein stack deploy\``)
     for (const path of paths) retained = withValue(retained, path, valueAt(was, path))
   }
-  // A file for Swarm can join the network `host`, and leave it again.
+  // If a Docker client itself put the service on the network `host`, it may also take it off again. The note holds the spec that
+  // such a client last sent.
   const hasLeftHost = noteOf(was).sent.TaskTemplate?.Networks?.[0]?.Target === 'host'
+  // A service whose file has `network_mode` arrives with only the stack's default network.
   if (networkMode !== undefined && !hasLeftHost && spec.task.networks?.join() === `${stack}_default`)
     keep('network_mode', 'task.networks', 'task.container.aliases', 'task.container.networkMode')
   const left = spec.task.container?.securityOptions ?? []

@@ -21,6 +21,7 @@ export function promiseWarnings(was: ServiceSpec, now: ServiceSpec): readonly st
   const ofMounts = before.mounts.flatMap(({ target, data, tie }) => {
     const next = after.mounts.find((each) => each.target === target)
     if (next?.data !== data) return `${now.name}: ${target} no longer shows ${data}${next ? `, but ${next.data}` : ''}`
+    // `tie` says whether the tasks stay on the node that has the data (`bound`), accept any node's data (`shared`), or neither.
     return next.tie === tie ? [] : `${now.name}: ${data} at ${target} was ${tie}, and is now ${next.tie}`
   })
   if (after.routes.length === 0) return ofMounts

@@ -1,6 +1,7 @@
 /**
- * Translates a service spec between Docker and skein, with one converter per field from `dockerFields`. The spec that a client
- * sent is stored in the service's `note`, so that it can be returned in the same notation. Pure.
+ * Translates a service spec between Docker and skein, with one converter per field from `dockerFields`. A converter's `show`
+ * reads Docker's value from a skein spec, and its `apply` writes a client's value into one. The spec that a client sent is stored
+ * in the service's `note`, so that it can be returned in the same notation. Pure.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError } from '../../../base/errors.js'
@@ -70,6 +71,8 @@ export function toSkein(
     spec = withMountsPreserved(was, spec, { ...fieldReporter('TaskTemplate.ContainerSpec.Mounts', warnings), isEcho })
   if (was !== undefined && !isEcho) spec = withIsolationPreserved(was, spec, warnings)
   warnings.push(...sharedVolumeWarnings(spec))
+  // `echoes` is a counter in the note. Raising it makes an otherwise unchanged spec differ, so that the service gets a new
+  // version.
   const { echoes } = noteOf(spec)
   const withNote = (count: number): ServiceSpec => ({
     ...(spec.autoscale === undefined ? spec : withValue(spec, 'mode', undefined)),
@@ -107,6 +110,7 @@ function sharedVolumeWarnings({ name, mode, task: { mounts = [] } }: ServiceSpec
   return mounts.flatMap((mount) => {
     if (mount.type !== 'volume' || mount.source === undefined || mount.shared || !isOnNodeDisk(mount)) return []
     const { source } = mount
+    // A volume whose name has a template for the task or the node is not shared.
     if (!isCommon(mount)) return []
     return `the replicas of ${name} share the volume ${source}, so all run on the node that has its data; for a volume each, name it ${source}-{{.Task.Slot}}`
   })

@@ -64,6 +64,7 @@ const messages: Readonly<Record<string, string>> = {
 
 /** Swarm clears the status with every write. The docker command would take an earlier `completed` for the end of a scale. */
 function updateStatusOf({ rollout, update, updatedAt }: Service) {
+  // A `pending` rollout has no tasks to replace yet. `isDismissed`: the service was deployed or scaled after its rollback.
   if (rollout === undefined || update === undefined || rollout.phase === 'pending' || rollout.isDismissed) return undefined
   const { startedAt, endedAt, reason } = rollout
   if (endedAt !== undefined && endedAt < updatedAt) return undefined

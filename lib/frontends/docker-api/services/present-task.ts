@@ -28,7 +28,8 @@ export function dockerTaskName(task: Task, translated: TranslatedService | undef
  */
 export function presentTask(task: Task, translated: TranslatedService | undefined, address?: string) {
   const { service } = translated ?? {}
-  // Docker clients treat `running` as success, so a task is shown as `starting` while its service reports a port check.
+  // Docker clients treat `running` as success. So a task of the current version is shown as `starting` while `portCheck` is set,
+  // which means that this version is behind an HTTP route but has not accepted a connection yet.
   const state = task.observed === 'running' && task.current && service?.portCheck ? 'starting' : task.observed
   const hostPorts = task.observed === 'running' ? (service?.ports ?? []).filter(({ mode }) => mode === 'host') : []
   return {

@@ -26,6 +26,7 @@ export function serviceTranslatorOf(deps: DockerApiDeps): ServiceTranslator {
 }
 
 class ServiceTranslator {
+  /** Tracks the updates that a docker CLI may be waiting for, so that it does not miss a rollback. */
   readonly awaited = new AwaitedUpdates()
   readonly #deps: DockerApiDeps
   readonly #byId = new Map<string, Translated & { readonly state: string }>()

@@ -60,11 +60,13 @@ export async function updateService(deps: DockerApiDeps, request: ApiRequest): P
   const { sent, isEcho, isRouted } = await readSent(deps, request)
   const was = await serviceAtExpectedVersion(deps, request)
   if ((sent.Name ?? was.name) !== was.name) throw rpcError('Unimplemented', 'renaming services is not supported')
+  // `mustWrite` stores even an unchanged spec, to clear an old update status that the client would take for its own outcome.
   const translation = toSkein({ Name: was.name, ...sent }, was, { isEcho, isRouted, mustWrite: hasMisleadingStatus(was) })
   const [mode = 'Replicated'] = Object.keys(sent.Mode ?? {})
   if (mode !== dockerModes[modeName(was.spec.mode)]) throw rpcError('Unimplemented', 'service mode change is not allowed')
   const { spec, warnings } = await prepare(deps, request, sent, translation, was.spec)
   const ofPromises = isEcho ? [] : promiseWarnings(was.spec, spec)
+  // `docker service update --force` raises this counter. The service's note has the value that was last sent.
   const isForced = sent.TaskTemplate?.ForceUpdate !== (noteOf(was.spec).sent.TaskTemplate?.ForceUpdate ?? 0)
   // For an image in skein's built-in registry, an echo keeps the pinned build. The tag may point at another build, such as one
   // that was rolled back.
@@ -136,6 +138,10 @@ async function serviceAtExpectedVersion({ cluster }: DockerApiDeps, { ref, query
 /** Only a server writes `Runtime`, so a spec that has the field was read from one. */
 const readRuntime = struct({ TaskTemplate: struct({ Runtime: string }) })
 
+/**
+ * Decodes the request's spec, with names in place of ids. `isRouted` says that it joins a network on which each container's
+ * address works on every node.
+ */
 async function readSent(
   { cluster }: DockerApiDeps,
   { body, call }: ApiRequest,
@@ -150,6 +156,7 @@ async function readSent(
   const isRouted = networks.some(
     ({ name, routed }) => routed && sent.TaskTemplate?.Networks?.some(({ Target }) => Target === name),
   )
+  // In a spec from a stack file, a secret or config `NAME` may stand for a later version with the sent data, such as `NAME-2`.
   return { sent: isEcho ? sent : await withSentGenerations(cluster, sent, call), isEcho, isRouted }
 }
 

@@ -36,6 +36,7 @@ export function serviceRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
     }),
     route('GET /services/{id}', async ({ ref, query }) => {
       const translated = await services.get(ref)
+      // Record what the client has seen, so that `/tasks` does not report success after a rollback that it has missed.
       services.awaited.inspected(translated.service)
       return json((await present([translated], { insertDefaults: query.flag('insertDefaults') }))[0])
     }),

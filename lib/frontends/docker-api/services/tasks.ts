@@ -27,6 +27,8 @@ export function taskRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
       const named = await (refs.length === 0 ? services.list() : Promise.all(refs.map((ref) => services.get(ref))))
       const byId = new Map(named.map((translated) => [translated.service.id, translated]))
       const unplaced = new Set(tasks.filter(awaitsNode).map(({ service }) => service))
+      // The docker CLI sends `_up-to-date` while it waits for an update. No task passes it after an automatic rollback that the
+      // client has not seen yet, or the client would mistake the old tasks for the new ones.
       const fits = (task: Task): boolean => {
         const translated = byId.get(task.service)
         // Docker's command reads a global job's nodes from its first list of tasks, and would await a missing node for ever.

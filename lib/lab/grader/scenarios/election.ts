@@ -2,10 +2,10 @@
  * The election scenarios with which the grader tests a student's Raft. They only cause events; the simulation's checkers detect
  * violations.
  *
- * `d` is a `ScenarioDirector`, and `d.cast` has two rivals and enough voters for a majority. `campaign` starts an election and
- * returns its undelivered requests, and `install` elects a leader that all follow. `deliver` delivers a request, and `exchange`
- * also its reply. `wake` and `sound` run a server's clock until it sends a request. `pester` checks that a repeated message does
- * not delay an election, and `disturb` that an old one does not depose a leader.
+ * `d.cast` has two rivals and enough voters for a majority, and `d.round` counts a scenario's repetitions. `campaign` starts an
+ * election and returns its undelivered requests, and `install` elects a leader that all follow. `deliver` delivers a request, and
+ * `exchange` also its reply. `wake` and `sound` run a server's clock until it sends a request. `pester` checks that a repeated
+ * message does not delay an election, and `disturb` that an old one does not depose a leader.
  */
 import { addressedTo, type Scenario } from '../director.js'
 import { leaderStickinessTimeouts, momentMs } from '../reactions.js'
@@ -77,6 +77,7 @@ export const electionScenarios: readonly Scenario[] = [
     name: 'the leader is cut off, and returns',
     play(d) {
       d.install(1)
+      // `settle` gives the other servers a healthy network, on which they must elect a leader.
       d.settle(d.allBut(1).slice(-d.sim.checker.majority))
     },
   },
@@ -86,6 +87,7 @@ export const electionScenarios: readonly Scenario[] = [
       const { a, b } = d.cast
       d.campaign(b)
       if (d.round % 3 !== 1) d.install(a)
+      // Let enough time pass that the followers no longer refuse a pre-vote because of their leader.
       d.forgetLeader(d.allBut(a))
       for (let ahead = 0; ahead < 3; ahead++) campaignPast(d, b, a)
       learnFromReply(d, a, b)
@@ -97,6 +99,7 @@ export const electionScenarios: readonly Scenario[] = [
       const { a, b } = d.cast
       const { options } = d.sim
       const [own] = d.round % 4 >= 2 ? addressedTo(d.campaign(b), [a]) : []
+      // Each wait is shorter than an election timeout, but together they outlast one. So every vote must reset the timer.
       for (let done = 0; done < momentsPerTimeout; done++) {
         const [request] = addressedTo(campaignPast(d, a, b), [b])
         if (request === undefined) return
@@ -117,6 +120,7 @@ export const electionScenarios: readonly Scenario[] = [
       const { a, b, voters } = d.cast
       const [first] = [d.campaign(a), d.campaign(b)]
       for (const request of addressedTo(first, voters)) d.exchange(request)
+      // Repeat the winner's heartbeat for longer than an election timeout. The receiver must not start an election.
       keepDelivering(d, addressedTo(d.wake(a), d.round % 4 < 2 ? [b] : voters)[0])
       for (const request of addressedTo(first, [b])) d.deliver(request)
     },

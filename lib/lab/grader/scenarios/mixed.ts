@@ -29,7 +29,10 @@ export function withRestarts(scenario: Scenario, stage: 'persistence' | 'snapsho
   }
 }
 
-/** Gives the servers something to take a snapshot of, and leaves them without a leader. */
+/**
+ * Gives the servers something to take a snapshot of: elects a leader, commits a few commands and has all servers apply them. Then
+ * restarts the leader, so that the scenario begins without one.
+ */
 export function applySome(d: ScenarioDirector): void {
   const { a } = d.cast
   d.install(a)

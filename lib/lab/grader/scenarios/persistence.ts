@@ -2,10 +2,10 @@
  * The crash scenarios with which the grader tests that a student's Raft persists its term, vote and log. They only cause events;
  * the simulation's checkers detect violations.
  *
- * `d` is a `ScenarioDirector`, and `d.cast` has two rivals and enough voters for a majority. `exchange(request, 'reply')`
- * delivers a request and its reply, and crashes the receiver right after it replies. `campaign` starts an election and returns
- * its undelivered requests, and `install` elects a leader that all follow. `wake` and `sound` run a server's clock until it sends
- * a request.
+ * `d.cast` has two rivals and enough voters for a majority, and `d.round` counts a scenario's repetitions.
+ * `exchange(request, 'reply')` delivers a request and its reply, and crashes the receiver right after it replies. `campaign`
+ * starts an election and returns its undelivered requests, and `install` elects a leader that all follow. `wake` and `sound` run
+ * a server's clock until it sends a request. `examine` restarts a server, and makes it reveal its term, vote and log.
  */
 import { addressedTo, type Scenario, type ScenarioDirector } from '../director.js'
 import { rejectNewerCandidate } from './reactions.js'

@@ -1,7 +1,11 @@
 /**
  * The Raft grader's fuzzing scenario: a weighted random sequence of elections, message deliveries, commands, crashes and
- * snapshots. Each row of `moves` gives the first stage that uses the move, and its weight. `d` is the `ScenarioDirector` that
- * drives the simulated servers.
+ * snapshots. Each row of `moves` gives the first stage that uses the move, and its weight. The simulation's checkers detect
+ * violations.
+ *
+ * `d` drives the simulated servers. `exchange` delivers a request and its reply, and `flow` a server's pending messages. `wake`
+ * runs a server's clock until it sends a request. `install` elects a leader that all follow. `examine` restarts a server to check
+ * what it persisted, and `settle` requires progress on a healthy network.
  */
 import { pick, randomBelow } from '../../../base/random.js'
 import type { CrashPoint, GraderMessage } from '../actions.js'
@@ -9,6 +13,7 @@ import type { Scenario, ScenarioDirector } from '../director.js'
 import { type GraderStage, stages } from '../report.js'
 
 const movesPerRun = 30
+/** A server crashes right after its first effect of the chosen kind. `reply` is listed twice to make it more likely. */
 const crashPoints: readonly CrashPoint[] = ['reply', 'reply', 'call', 'store', 'apply']
 
 /** Whole moves, such as an election by a bare majority, reach deep states far sooner than single random deliveries do. */

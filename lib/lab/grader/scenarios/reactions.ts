@@ -1,6 +1,10 @@
 /**
- * Steps shared by the Raft grader's scenarios, which test whether a server adopts newer terms and resets its election timer. `d`
- * is the `ScenarioDirector` that drives the simulated servers.
+ * Steps shared by the Raft grader's scenarios, which test whether a server adopts newer terms and resets its election timer. They
+ * only cause events; the simulation's checkers detect violations.
+ *
+ * `d` drives the simulated servers. `campaign` starts an election and returns its undelivered requests, and `install` elects a
+ * leader that all follow. `wake` runs a server's clock until it sends a request, and `exchange` delivers a request and its reply.
+ * `d.cast` has two rivals and enough voters for a majority, and `d.round` counts a scenario's repetitions.
  */
 import type { GraderMessage } from '../actions.js'
 import { addressedTo, type ScenarioDirector } from '../director.js'
@@ -36,7 +40,10 @@ export function campaignPast(d: ScenarioDirector, id: number, other: number): Gr
   return requests
 }
 
-/** The voters have long lost their leader, when a candidate with a newer term and an older log asks them. */
+/**
+ * A candidate with a newer term but an older log asks voters that have not heard from their leader for a long time. They must
+ * adopt its term, and refuse their votes.
+ */
 export function rejectNewerCandidate(d: ScenarioDirector): void {
   const { a, b, voters } = d.cast
   d.install(a)

@@ -138,6 +138,8 @@ export const replicationScenarios: readonly Scenario[] = [
       d.loseAll()
       const request = addressedTo(d.wake(b), [a]).at(-1)
       if (request !== undefined && earlier !== undefined && d.round % 3 < 2) {
+        // Deliver the new leader's leaderCommit with the earlier request's entries, which end before the follower's diverged
+        // ones.
         d.perform({ kind: 'deliver', message: request.name, entriesOf: earlier.name })
         d.wait(a, Math.ceil(d.sim.options.timeoutMs / 2)) // it may apply entries from a timer
       }

@@ -162,10 +162,12 @@ export const snapshotScenarios: readonly Scenario[] = [
       for (const request of addressedTo(d.campaign(voters[0]), [b])) d.deliver(request)
       if (d.round < 8) learnFromReply(d, a, b)
       if (stale === undefined) return
+      // `pester` repeats the stale request, which must not delay the receiver's election.
       d.perform({ kind: 'pester', message: stale.name })
       d.install(voters[0])
       d.commit(voters[0], d.allBut(voters[0]))
       d.install(b)
+      // `disturb` delivers it to the new leader, which must not step down.
       d.perform({ kind: 'disturb', message: stale.name })
     },
   },

@@ -14,7 +14,10 @@ export interface ChallengeAttempt {
 /** Checking replays the run, so the result is kept until the run changes. */
 let last: { readonly run: string; readonly result: ChallengeResult } | undefined
 
-/** Evaluates the attempt at the link's current time, with the same checker as `skein lab check`. */
+/**
+ * Evaluates the attempt with the same checker as `skein lab check`. `link` is the parsed URL fragment, which holds the run's
+ * settings, the student's actions and the simulated time on display (`atMs`).
+ */
 export function attemptOf(link: LabLink, challenge: Challenge): ChallengeAttempt {
   const foul = findFoul(link, parseLink(challenge.link), challenge)
   if (foul !== undefined) return { state: 'foul', text: `${foul} Step back and fork, or start again.` }

@@ -8,6 +8,7 @@ import type { LabServer } from '../server.js'
 import type { PlayerProps } from './player.js'
 import { termColour } from './widgets.js'
 
+/** The least and the most log entries to show, in the normal view and in the presenting mode for lectures. */
 const columns = { working: [8, 40], presenting: [4, 5] } as const
 
 export function Logs({ player }: PlayerProps) {

@@ -211,6 +211,7 @@ export class Player {
     this.save()
   }
 
+  /** Discards the actions after the current moment. The original run stays in the browser's history. */
   fork(): void {
     this.save()
     this.timeline.fork()

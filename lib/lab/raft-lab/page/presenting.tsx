@@ -23,8 +23,11 @@ interface Slide {
 export function Presenting({ player }: PlayerProps) {
   const { link, cluster } = player.timeline
   const { lead = '', text, cause = '', isBad } = slideOf(player)
+  // A remark if skein's Raft has deviated from Ongaro's thesis since the previous slide. `epilogue` is 0 during the run, 1 for
+  // the question and 2 for the answer.
   const departure = player.epilogue === 0 ? departureSince(cluster.annotations, player.previousMomentMs) : undefined
   const off = link.off.map((rule) => raftRules[rule].title)
+  // `telling` is the lesson's scripted run. It may lack something that is not among the link's disabled rules, such as pre-vote.
   if (off.length === 0 && player.telling?.hasRule === false) off.push(player.lesson!.rule!)
   return (
     <div class="presenting">

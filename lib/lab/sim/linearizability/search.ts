@@ -1,6 +1,7 @@
 /**
  * The depth-first search of the linearizability checker. To "place" an operation is to append it to the candidate order, and
- * `holds` is the key's value after that order. A `mismatch` is a compare-and-set whose comparison failed.
+ * `holds` is the key's value after that order. A `mismatch` is a compare-and-set (`cas`) that did not find its expected value,
+ * `from`. An operation has an unknown outcome (`ok: null`) if its client never learnt whether it took effect.
  */
 import { assert } from '../../../base/assert.js'
 import type { Operation, Value } from './history.js'
@@ -185,6 +186,10 @@ class Search {
     }
   }
 
+  /**
+   * Returns the state after placing the unknown `writes` and then the `known` operations, both given as indexes. `holds` is the
+   * resulting value. 'same step' extends the last step instead of adding one.
+   */
   #place(
     config: SearchState,
     known: readonly number[],

@@ -1,4 +1,7 @@
-/** Validates `autoscale` against the rest of a spec. */
+/**
+ * Validates `autoscale` against the rest of a service spec. With `min: 0`, an idle service sleeps without replicas until a
+ * request, a connection or a queue job wakes it.
+ */
 
 import { dataOf } from '../../data/volume.js'
 import { hasOwnAddress, isReachable } from '../../traffic/port.js'
@@ -32,6 +35,7 @@ export function checkAutoscale({ autoscale, mode, availability }: ServiceSpec, r
       'is a percentage of the memory reservation, and there is none; set task.resources.reserve.memoryBytes (--reserve-memory)',
       memory,
     )
+  // Waking and counting requests both need traffic to pass through skein's proxy, unless a queue is the only source of work.
   if (needsProxy(autoscale) && !hasOnlyJobs(autoscale, resolved.ports)) rejectUnproxied(autoscale, resolved)
   if (max > 1) rejectSharedData(resolved)
   if (min > 0 && max > min && !hasTarget(autoscale))
@@ -62,6 +66,10 @@ function rejectUnproxied(autoscale: Autoscale, { ports = [], task }: ResolvedSer
   throw invalidSpecError(path, `${lack}: clients reach port ${direct.published} in host mode, without the proxy; ${hint}`, got)
 }
 
+/**
+ * Rejects a volume that several replicas would write. Compares the node-local data of replicas 1 and 2, with 'new' as a
+ * placeholder for the service id.
+ */
 function rejectSharedData(resolved: ResolvedServiceSpec): void {
   const ofSecond = new Set(dataOf(resolved, 'new', 2).map(({ source }) => source))
   const shared = dataOf(resolved, 'new', 1).find(({ source, isWritten }) => isWritten && ofSecond.has(source))
@@ -74,6 +82,7 @@ function rejectSharedData(resolved: ResolvedServiceSpec): void {
   )
 }
 
+/** Rejects a Prometheus gauge that has no port from which it could be read. */
 function rejectUnreadable({ port }: AutoscaleMetric, { ports = [], task }: ResolvedServiceSpec): void {
   // Nodes learn of a gauge through the service catalog, which lists only services that accept connections.
   if (typeof port === 'number' && isReachable(task)) return

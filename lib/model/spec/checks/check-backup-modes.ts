@@ -1,4 +1,7 @@
-/** Validates a spec's `backupModes`, which say how off-site backups read each mount. */
+/**
+ * Validates a spec's `backupModes`, which say how off-site backups read each mount: with the tasks paused (`pause`), while they
+ * run (`live`), from a command's output (`command`), or not at all (`skip`). Each `faultOf…` returns an error text, or undefined.
+ */
 
 import { posix } from 'node:path'
 import { type MountBackup, mountBackupAt } from '../../data/backup-mode.js'
@@ -34,6 +37,7 @@ function faultOfMount({ target, mode }: MountBackup, resolved: ResolvedServiceSp
   const { task } = resolved
   if (runsOnHost(driverOf(task))) return `the ${driverOf(task)} driver has no volumes to back up; remove the backup mode`
   const mount = task.mounts?.find((each) => posix.resolve(each.target) === posix.resolve(target))
+  // If nothing is mounted at the path itself, find the writable mount that contains it.
   const around = mount === undefined ? mountAround(posix.resolve(target), task.mounts) : undefined
   if (around !== undefined) return `it is backed up as a part of ${around.target}; mount a separate volume there`
   if (mount?.type === 'files' && mount.subpath !== undefined)
@@ -41,6 +45,8 @@ function faultOfMount({ target, mode }: MountBackup, resolved: ResolvedServiceSp
   if (mode === 'skip') return undefined
   // Only the nodes know the image's VOLUME paths, so any path without a mount may be one.
   const location = storageLocationsOf(resolved, [target]).find((each) => each.target === posix.resolve(target))
+  // Backups can hold a named volume or a host `directory` that skein creates. They can also hold a replica's own volume (an
+  // image's VOLUME or an anonymous volume), except in a global service.
   const isOfSlot = location?.kind === 'image' || location?.kind === 'anonymous' || location?.kind === 'compose-anonymous'
   if (location === undefined || (isOfSlot ? resolved.mode.isGlobal : location.kind !== 'volume' && location.kind !== 'directory'))
     return 'backups hold only data that is bound to a node; mount a named volume in a replicated service, or use the mode skip'

@@ -16,7 +16,10 @@ export function checkBackup({ backup, backupModes = [] }: ServiceSpec, resolved:
     throw invalidSpecError('backup.before', 'expected a program and its arguments, like ["redis-cli", "save"]', undefined)
   if (resolved.mode.job !== undefined || resolved.mode.isGlobal)
     throw invalidSpecError('backup', 'only the data of a replicated service is copied; remove it', undefined)
+  // Snapshots cover only data that is bound to a node, meaning that the cluster records which node has it. Any off-site backup
+  // mode but `skip` binds its path, even an image's VOLUME that the spec does not mount.
   const isBoundByMode = backupModes.some(({ mode }) => mode !== 'skip')
+  // Otherwise replica 1 must have a bound, writable mount. 'new' is a placeholder for the service id.
   if (!isBoundByMode && !dataOf(resolved, 'new', 1).some(({ binds, isWritten }) => binds && isWritten))
     throw invalidSpecError(
       'backup',

@@ -30,6 +30,7 @@ export function checkContainerTask(task: TaskTemplate): void {
   }
 }
 
+/** The key paths of the container-only settings that the task uses, including the owner and mode of secret and config files. */
 function* containerPaths(task: TaskTemplate): Generator<string> {
   if (task.container !== undefined) yield 'task.container'
   for (const kind of ['secrets', 'configs'] as const) {

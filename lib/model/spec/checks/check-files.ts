@@ -1,4 +1,8 @@
-/** Validates a task's uploaded files (`files`, and mounts of type `files`) and its working directory. */
+/**
+ * Validates a task's uploaded files and its working directory. `files` is the code of a process: a local path until the client
+ * uploads it, and a digest afterwards. A mount of type `files` gives uploaded files to a container. Its `copy` names the writable
+ * copy that the node keeps.
+ */
 
 import { isDigest, unsentPathOf } from '../../data/files.js'
 import { isContainer } from '../../nodes/driver-abilities.js'

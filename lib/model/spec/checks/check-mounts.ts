@@ -20,7 +20,7 @@ const schemas = {
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkMounts(task: TaskTemplate): void {
   const { mounts = [] } = task
-  // Only the nodes know whether another driver mounts anything without an image.
+  // A custom driver's abilities are unknown here (`isAssumed`). Only the nodes know whether it mounts anything without an image.
   if (mounts.length > 0 && !isContainer(task) && !abilitiesOf(driverOf(task)).isAssumed)
     throw invalidSpecError('task.mounts', 'applies only to containers; set task.image, or leave it out', undefined)
   const targets = new Set<string>()

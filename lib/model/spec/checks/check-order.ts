@@ -1,4 +1,4 @@
-/** Validates `dependsOn` and `preDeploy`. */
+/** Validates `dependsOn`, the services that a service waits for, and `preDeploy`, a command that runs before its rollout. */
 
 import { invalidSpecError } from '../../validate.js'
 import { dependencyCycle, namesAwaited, resolveDependency } from '../order.js'
@@ -18,7 +18,10 @@ export function checkOrder({ dependsOn = [], preDeploy, mode }: ServiceSpec): vo
     throw invalidSpecError('preDeploy', 'a job has no rollout; let it depend on another job instead', undefined)
 }
 
-/** Rejects a spec that would close a cycle with the services that `specOf` finds. */
+/**
+ * Rejects a spec that would close a cycle with the services that `specOf` finds. A service waits for those in `dependsOn`, and
+ * for those in `placement.with`, whose node it must share.
+ */
 export function rejectCycle(spec: ServiceSpec, specOf: (name: string) => ServiceSpec | undefined): void {
   const cycle = dependencyCycle(spec.name, (name) => namesAwaited(name === spec.name ? spec : specOf(name)))
   if (cycle === undefined) return

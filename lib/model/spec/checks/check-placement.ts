@@ -1,4 +1,7 @@
-/** Validates the rules of `placement` that name other services. */
+/**
+ * Validates the rules of `placement` that name other services: `with` (run on the same nodes as them) and `apartFrom` (never
+ * share a node with them).
+ */
 
 import { invalidSpecError } from '../../validate.js'
 import type { ServiceSpec } from '../service.js'

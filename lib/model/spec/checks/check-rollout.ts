@@ -32,7 +32,10 @@ export function rejectContradictoryRollout(spec: ServiceSpec): void {
   throw invalidSpecError('availability.minRunning', message, minRunning)
 }
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the service cannot give its canaries the share that they ask for */
+/**
+ * Canaries are the tasks that try a new version first, on `percent` of the HTTP requests.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the service cannot give its canaries that share
+ */
 export function rejectImpossibleCanary(spec: ServiceSpec, resolved: ResolvedServiceSpec): void {
   const { canary } = spec.update ?? {}
   if (canary?.percent === undefined) return
@@ -44,6 +47,7 @@ export function rejectImpossibleCanary(spec: ServiceSpec, resolved: ResolvedServ
       canary.percent,
     )
   const slots = resolved.mode.isGlobal ? Number.POSITIVE_INFINITY : resolved.mode.replicas
+  // With 0 percent, old tasks must serve every request, so at least one of them has to keep running.
   if (canary.percent > 0 || slots === 0 || canaryCountOf(canary, slots) < slots) return
   if (updateOrderOf(spec, resolved) === 'start-first') return
   const message =

@@ -62,6 +62,10 @@ export interface Caches {
 const key = v.pipe(v.string(), v.maxLength(nameCharsMax + 1 + keyBytesMax))
 const id = v.pipe(v.string(), v.maxLength(64))
 const entry = { key, value: v.pipe(bytes, v.maxLength(valueBytesMax)), ttlMs: ttlSchema }
+/**
+ * 'reserve' is a get that returns a ticket on a miss. 'fill' stores a value only if no write to the key has invalidated that
+ * ticket.
+ */
 const op = v.variant('op', [
   v.strictObject({ op: v.picklist(['get', 'reserve', 'delete']), key }),
   v.strictObject({ op: v.literal('set'), ...entry }),
@@ -72,9 +76,20 @@ const op = v.variant('op', [
 const { least, most } = cacheBytesRange
 const sizeMessage = `expected whole bytes from ${least} (2 MiB) to ${most} (1 GiB)`
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise.
+ * - `access`: who may call without an access key. 'operators' have a manager's credentials.
+ * - `keyRole`: the least role that an access key needs.
+ * - `level`: the feature level (cluster-wide API version) that introduced the method.
+ * - `target`: the parameters that a retry with the same request id must repeat.
+ * - `isBrief`: the leader does not cancel the call. `isSentOnce`: it does not recognise a repeat, so only the caller retries.
+ * @internal
+ */
 export const cacheMethods = {
-  /** Runs the operations in order, after a majority has confirmed the leader. It writes nothing to the log. */
+  /**
+   * Runs the operations in order, after a majority has confirmed the leader. It writes nothing to the log. `pass` is a single-use
+   * permit from an earlier response. A 'set' needs one, so that a delayed duplicate stores nothing.
+   */
   'cache.batch': defineMethod({
     params: v.strictObject({
       ops: v.pipe(v.array(op), v.maxLength(batchOpsMax)),

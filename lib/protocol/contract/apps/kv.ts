@@ -225,11 +225,19 @@ const condition = v.optional(v.union([count, v.literal('absent')]))
 const requiredValue = v.custom<Uint8Array>(bytes.check, 'expected a string or a Uint8Array')
 const value = v.optional(requiredValue)
 const check = v.strictObject({ key, version: condition, value })
-/** Without `value`, the key is deleted. */
+/** Without `value`, the key is deleted. `lease` makes it ephemeral: it is deleted when that lease of the writer ends. */
 const write = v.strictObject({ key, value, ttlMs: ttlSchema, lease: v.optional(v.pipe(v.string(), v.maxLength(128))) })
 const requestId = v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax))
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise. Any peer or client may call these (`access`).
+ * - `keyRole`: the least role that an access key needs.
+ * - `level`: the feature level (cluster-wide API version) that introduced the method.
+ * - `target`: the values that a retry with the same request id must repeat.
+ * - `isBrief`: the write goes to Raft at once, and cannot be cancelled. `isPut`: the caller may batch it into `kv.puts`.
+ * - `isQueued`: excess calls wait in the caller. `isList`: the leader serves one such read per event loop turn.
+ * @internal
+ */
 export const kvMethods = {
   'kv.get': defineMethod({
     params: v.strictObject({ key, stale: v.boolean() }),

@@ -233,7 +233,7 @@ export interface ClaimGrant {
   readonly fence: number
   /** The leader asks the holder to hand the duty to a peer that has fewer. */
   readonly shouldYield: boolean
-  /** For a schedule: see `DutyRecord.sinceMs`. */
+  /** For a schedule: when a holder first registered it with these settings. Earlier times do not count as missed. */
   readonly sinceMs?: number
   /** For a schedule: the time of a lost run that is to be repeated. */
   readonly repeatMs?: number
@@ -246,7 +246,10 @@ export interface ClaimGrant {
 /** What the leader adds when it opens or renews a lease. */
 export interface LeaseResponse {
   readonly wallMs: number
-  /** The cluster is at `handBackLevel`, so every manager knows the fields of that level. */
+  /**
+   * The cluster is at the feature level `handBackLevel`, so every manager supports `leases.announceStop` and the other additions
+   * of that level.
+   */
   readonly hasHandBack?: true
 }
 
@@ -265,9 +268,22 @@ const timeMs = integer(0, 8.64e15)
 const claimName = v.custom<string>(isClaimName, claimNameMessage)
 const byLease = v.strictObject({ lease: id })
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise.
+ * - `access`: who may call without an access key. 'operators' have a manager's credentials.
+ * - `keyRole`: the least role that an access key needs.
+ * - `level`: the feature level (cluster-wide API version) that introduced the method.
+ * - `target`: the parameters that a retry with the same request id must repeat.
+ * - `lane`: a class of calls with its own in-flight limit, so that other traffic cannot starve it.
+ * - `isBrief`: the write goes to Raft at once, and cannot be cancelled. `isReopened`: the reader reopens a broken stream.
+ * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
+ * @internal
+ */
 export const leaseMethods = {
-  /** Only a peer sends `epoch`. With `mayExtend`, the leader lengthens a lease that is too short instead of refusing it. */
+  /**
+   * Only a peer sends `epoch`, which rises with each of its starts. With `mayExtend`, the leader lengthens a lease that is too
+   * short instead of refusing it.
+   */
   'leases.open': defineMethod({
     params: v.strictObject({
       nonce: v.pipe(id, v.maxLength(32)),
@@ -396,6 +412,10 @@ export const leaseMethods = {
     level: 3,
     lane: 'claims',
   }),
+  /**
+   * Records scheduled times that passed without a run, because the previous run had not ended ('busy') or no process was ready
+   * ('absent').
+   */
   'runs.skip': defineMethod({
     params: v.strictObject({ ticket: id, fromMs: timeMs, toMs: timeMs, why: v.picklist(['busy', 'absent']) }),
     target: ['ticket'],

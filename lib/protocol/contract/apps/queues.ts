@@ -292,7 +292,10 @@ const within = (option: keyof typeof queueOptionRanges) =>
 const setting = (option: keyof typeof queueOptionRanges) => v.optional(v.nullable(within(option)))
 const ids = v.optional(atMost(name, jobsPerCommand))
 
-/** @internal */
+/**
+ * A key-value transaction that commits together with the addition of jobs, or with the end of an attempt.
+ * @internal
+ */
 export const keyChangesSchema = v.strictObject({
   checks: atMost(
     v.pipe(
@@ -335,9 +338,22 @@ const notes = atMost(
   jobsPerCommand,
 )
 
+/**
+ * Any peer or client may call these. `keyRole` is the least role that an access key needs, and `level` the feature level
+ * (cluster-wide API version) that introduced a method.
+ */
 const appMethodTraits = { access: 'everybody', keyRole: 'coordinator', level: 5 } as const
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise. A worker holds its jobs under a `lease`, which it keeps renewing.
+ * - `target`: the values that a retry with the same request id must repeat.
+ * - `lane`: a class of calls with its own in-flight limit, so that other traffic cannot starve it.
+ * - `isBrief`: the write goes to Raft at once, and cannot be cancelled. `isReopened`: the reader reopens a broken stream.
+ * - `isQueued`: excess calls wait in the caller. `isList`: the leader serves one such read per event loop turn.
+ * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
+ * - `audit`: 'changes' audits each write, and 'refusals' only denied calls.
+ * @internal
+ */
 export const queueMethods = {
   /** Each entry is one command, and gets its own response: which of its jobs are new, or its final rejection. */
   'queues.add': defineMethod({
@@ -380,7 +396,7 @@ export const queueMethods = {
       turn: token,
       ends: atMost(end, jobsPerCommand),
       take: v.pipe(count, v.maxValue(jobsPerCommand)),
-      /** See `Lease.mayBlock`. */
+      /** A job handler may block the event loop, and with it the renewals of the lease. */
       mayBlock: v.optional(v.boolean()),
       /**
        * The turn of the next exchange, which the worker promises to make if this one leaves it spare capacity. The leader may
@@ -413,6 +429,7 @@ export const queueMethods = {
     ...appMethodTraits,
     level: jobSchedulesLevel,
   }),
+  /** A new leader fetches its predecessor's in-memory backlog of events. */
   'queues.handover': handoverMethod,
   /** Streams a queue's events until the leader's term ends. An empty page is a keep-alive. */
   'queues.events': defineMethod({

@@ -61,7 +61,7 @@ const message = v.strictObject({ topic: topicSchema, data: v.pipe(bytes, v.maxLe
 
 /**
  * The leader of `term`, which had applied the log up to `version` when it took over, asks its predecessor for a page of its
- * backlogs. Null if there is no such page.
+ * backlogs. Null if there is no such page. With `stale: 'always'`, the manager that is asked responds itself.
  * @internal
  */
 export const handoverMethod = defineMethod({
@@ -74,7 +74,13 @@ export const handoverMethod = defineMethod({
   level: handoverLevel,
 })
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise.
+ * - `access`: who may call without an access key. `keyRole`: the least role that an access key needs.
+ * - `level`: the feature level (cluster-wide API version) that introduced the method.
+ * - `target`: the parameters that a retry with the same request id must repeat.
+ * @internal
+ */
 export const topicMethods = {
   'topics.handover': handoverMethod,
   'topics.send': defineMethod({

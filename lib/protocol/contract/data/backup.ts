@@ -31,7 +31,11 @@ export const backupKey = { salt: bytesOf(passphraseSaltBytes), key: bytesOf(seal
 
 /** @internal */
 export const backupMethods = {
-  /** The chunks of the backup file, encrypted with this key. */
+  /**
+   * Streams the chunks of the backup file, encrypted with `key`, which never appears in an error (`hidden`). Any manager serves
+   * it from its own state, and every call is audited. The caller needs a manager's credentials (`access`) or a cluster admin's
+   * access key (`keyRole`). `level` is the feature level (cluster-wide API version) that introduced the method.
+   */
   backup: defineMethod({
     params: v.strictObject({ ...backupKey, images: v.exactOptional(v.literal(true)) }),
     result: returns<Uint8Array>(),

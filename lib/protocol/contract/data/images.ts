@@ -132,7 +132,17 @@ const buildSettings = v.strictObject({
 const passwordMessage = `expected a text of at most ${passwordCharsMax} characters`
 const password = v.pipe(v.string(passwordMessage), v.maxLength(passwordCharsMax, passwordMessage))
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise.
+ * - `access`: who may call without an access key. 'operators' have a manager's credentials, and 'agents' are nodes.
+ * - `keyRole`: the least role that an access key needs. 'none' admits no key.
+ * - `level`: the feature level (cluster-wide API version) that introduced the method.
+ * - `target`: the parameters that a retry with the same request id must repeat.
+ * - `audit`: 'always' audits every call, and 'refusals' only denied ones. `hidden`: a parameter that errors never show.
+ * - `stale: 'marked'`: the read works without a quorum, flagged as stale. Other reads then fail.
+ * - `isList`: the leader serves one such read per event loop turn.
+ * @internal
+ */
 export const imageMethods = {
   /** `explain` asks for the `warnings`. Releases before 0.5.0 refuse it with ERR_SKEIN_INVALID_OPTION. */
   'images.pin': defineMethod({
@@ -156,6 +166,7 @@ export const imageMethods = {
     keyRole: 'none',
     level: 3,
   }),
+  /** The node `ref` reports the progress of a pull as text (`words`), for the namespace `tenant`. */
   'images.progress': defineMethod({
     params: v.strictObject({ ref: shortText, image: shortText, words: shortText, tenant: v.exactOptional(shortText) }),
     target: ['ref'],
@@ -163,7 +174,10 @@ export const imageMethods = {
     keyRole: 'none',
     level: 3,
   }),
-  /** `node` is the preferred builder. `registries` are those of the base images. `store` needs level 5. */
+  /**
+   * Starts a build, and returns its node and id. `node` is the preferred builder. `registries` are those of the base images.
+   * `store` keeps the image for the built-in registry, and needs feature level 5.
+   */
   'builds.start': defineMethod({
     params: v.strictObject({
       node: shortText,
@@ -178,6 +192,7 @@ export const imageMethods = {
     audit: 'always',
     level: 3,
   }),
+  /** Uploads the next chunk of the build context. Empty data ends the upload. Returns false if the build is no longer running. */
   'builds.feed': defineMethod({
     params: v.strictObject({ ...ofBuild, offset: count, data: bytes }),
     result: returns<boolean>(),
@@ -187,6 +202,7 @@ export const imageMethods = {
     audit: 'refusals',
     level: 3,
   }),
+  /** Reads the build's output from line `from`, and its result once it has ended. */
   'builds.read': defineMethod({
     params: v.strictObject({ ...ofBuild, from: count }),
     result: returns<BuildOutput>(),
@@ -195,6 +211,7 @@ export const imageMethods = {
     keyRole: 'deployer',
     level: 3,
   }),
+  /** Makes the node drop the build, whether or not it has finished. */
   'builds.end': defineMethod({
     params: v.strictObject(ofBuild),
     target: ['build'],

@@ -1,7 +1,7 @@
 /**
  * The public types and RPC declarations of `cluster.rebuild`, which restores volume data from an off-site backup (a "run") during
- * disaster recovery. A rehearsal is a test restore, in which services stay paused. `../define.ts` explains the fields of a
- * declaration.
+ * disaster recovery. A rehearsal is a test restore, in which services stay paused. A bound path is a host directory whose node
+ * the cluster records, and a slot is one replica of a service. A stack in Compose mode runs on a single node.
  */
 
 import * as v from 'valibot'
@@ -35,7 +35,7 @@ export interface VolumePlacement {
   readonly from: string
   /** The name of the node that gets it. Absent while it waits. */
   readonly to?: string
-  /** Set for sent files that no task had changed. The slot shares the copy that `to` has already. */
+  /** Set for files that a deploy uploaded and no task had changed. The slot shares the copy that `to` has already. */
   readonly isShared?: boolean
   /** Set for a removed slot's directory that fits no node. It stays in the backup, and does not fail the rebuild. */
   readonly isLeftOver?: boolean
@@ -108,10 +108,18 @@ export interface Rebuilds {
   endRehearsal(o?: Call): Promise<void>
 }
 
+/**
+ * The caller needs a manager's credentials (`access`) or a cluster admin's access key (`keyRole`). `level` is the feature level
+ * (cluster-wide API version) that introduced the methods.
+ */
 const forAdmins = { access: 'operators', keyRole: 'clusterAdmin', level: 6 } as const
 const archive = v.strictObject({ binding: v.string(), nodeName: v.string(), sizeBytes: v.number(), isUnchanged: v.boolean() })
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise. `target` lists the parameters that a retry with the same request id must
+ * repeat.
+ * @internal
+ */
 export const rebuildMethods = {
   'rebuild.status': defineMethod({
     ...forAdmins,

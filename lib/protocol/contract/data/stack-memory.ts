@@ -26,12 +26,18 @@ export interface StackMemory {
   readonly unfinished?: number
 }
 
+/**
+ * The caller needs a manager's credentials (`access`), or an access key with at least the role `deployer`. `level` is the feature
+ * level (cluster-wide API version) that introduced the methods.
+ */
 const deployers = { access: 'operators', keyRole: 'deployer', level: retainedServicesLevel } as const
+/** `target` lists the parameters that a retry with the same request id must repeat. */
 const write = { ...deployers, result: returns<null>(), effect: 'write', target: ['stack'] } as const
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.maxLength(retainedServicesMax))
 
 /** @internal */
 export const stackMemoryMethods = {
+  /** Works without a quorum too. The response is then marked as stale. */
   'stacks.memory': defineMethod({
     ...deployers,
     params: v.strictObject({ stack: shortText }),

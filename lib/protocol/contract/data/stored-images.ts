@@ -39,7 +39,16 @@ export interface PushOptions extends TransferOptions {
   readonly platform?: string | undefined
 }
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise.
+ * - `access`: who may call without an access key. 'operators' have a manager's credentials.
+ * - `keyRole`: the least role that an access key needs.
+ * - `level`: the feature level (cluster-wide API version) that introduced the method.
+ * - `target`: the parameters that a retry with the same request id must repeat.
+ * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
+ * - `isList`: the leader serves one such read per event loop turn. `audit: 'refusals'`: only denied calls are audited.
+ * @internal
+ */
 export const storedImageMethods = {
   /** Rejects a platform that no node runs, before anything is sent. */
   'images.fit': defineMethod({
@@ -74,7 +83,10 @@ export const storedImageMethods = {
     keyRole: 'deployer',
     level: 5,
   }),
-  /** Like `blobs.write`, but the leader takes the data from the node that has built the image. */
+  /**
+   * Stores one chunk of a blob, which the leader takes from the node that has built the image. Returns the offset to go on from,
+   * or null once the blob is stored.
+   */
   'builds.send': defineMethod({
     params: v.strictObject({
       node: shortText,

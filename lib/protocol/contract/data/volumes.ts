@@ -113,6 +113,13 @@ export interface Volumes extends VolumeTransfers {
 const name = v.pipe(v.string(), v.nonEmpty('expected at least one character'), v.maxLength(4_400))
 
 const changed = { paths: v.pipe(v.array(v.string()), v.maxLength(reportedPathsMax), v.readonly()), count: v.number() }
+/**
+ * What a node reports about a task's sent files, of which it keeps a writable `copy`.
+ * - 'kept': a new version did not replace these paths.
+ * - 'left': a process wrote these paths into the folder of an earlier version, where they remain.
+ * - 'checked': the result of checking whether the copy holds data.
+ * - 'unchanged': the last task that used the copy has ended, and no task has changed it.
+ */
 const filesReport = v.variant('type', [
   v.strictObject({ type: v.literal('kept'), source: v.string(), ...changed }),
   v.strictObject({ type: v.literal('left'), dir: v.string(), ...changed }),
@@ -120,7 +127,16 @@ const filesReport = v.variant('type', [
   v.strictObject({ type: v.literal('unchanged'), copy: v.string() }),
 ])
 
-/** @internal */
+/**
+ * A method is a write unless `effect` says otherwise.
+ * - `access`: who may call without an access key. 'operators' have a manager's credentials, and 'agents' are nodes.
+ * - `keyRole`: the least role that an access key needs. 'none' admits no key.
+ * - `level`: the feature level (cluster-wide API version) that introduced the method.
+ * - `target`: the values that a retry with the same request id must repeat.
+ * - `stale: 'marked'`: the read works without a quorum, flagged as stale.
+ * - `isList`: the leader serves one such read per event loop turn. `audit: 'refusals'`: only denied calls are audited.
+ * @internal
+ */
 export const volumeMethods = {
   'volumes.list': defineMethod({
     params: v.strictObject({ loose: v.optional(v.boolean()) }),
@@ -213,7 +229,10 @@ export const volumeMethods = {
     audit: 'refusals',
     level: 5,
   }),
-  /** Called by the node `ref` before it creates the container of one of its tasks. */
+  /**
+   * Called by the node `ref` before it creates the container of one of its tasks. The response says whether the task may start
+   * with the data on that node.
+   */
   'volumes.admit': defineMethod({
     params: v.strictObject({ ref: shortText, task: shortText, imagePaths: v.array(name) }),
     result: returns<Admission>(),

@@ -54,7 +54,11 @@ export type PeerReportFetcher = (node: string, address: string) => Promise<PeerR
 
 /** @internal */
 export const bugReportMethods = {
-  /** Any manager asks the node directly. Without `ref`, it reports on itself. */
+  /**
+   * Any manager asks the node `ref` directly, without the leader (`stale: 'always'`). Without `ref`, it reports on itself. The
+   * caller needs a manager's credentials (`access`) or a cluster admin's access key (`keyRole`). `level` is the feature level
+   * (cluster-wide API version) that introduced the method.
+   */
   'nodes.report': defineMethod({
     params: v.strictObject({ ref: v.exactOptional(ref) }),
     result: returns<PeerReport>(),

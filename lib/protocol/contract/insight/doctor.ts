@@ -1,4 +1,4 @@
-/** The public types of `doctor`. */
+/** The public types of `cluster.doctor`, which checks whether a peer can be stopped safely, and what else needs attention. */
 import type { HostProblem } from '../../../model/nodes/host-problem.js'
 import type { FindingReason } from '../../../model/reasons/finding.js'
 import type { Call } from '../call.js'

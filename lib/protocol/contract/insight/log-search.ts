@@ -105,6 +105,8 @@ export class LineMatcher {
     const isMatch = this.#test(text) || (pieces.some(({ bytes }) => bytes) && this.#test(pieces.map(asLatin1).join('')))
     if (!this.#filter.traces) return isMatch ? pieces : []
     const { finder, unsent } = buffered
+    // `reach` is the number of earlier lines that belong to the same stack trace as this one. If this line or one of those
+    // matches, the unsent part of the trace is returned.
     const reach = finder.reach(plainText(text), pieces[0].at.getTime())
     unsent.push(pieces)
     if (isMatch || ++buffered.linesSinceMatch <= reach) {

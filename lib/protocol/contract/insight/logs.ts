@@ -84,7 +84,10 @@ const logRequest = v.strictObject({
   head: v.optional(count),
   traces: v.optional(v.boolean()),
   coverage: v.optional(v.boolean()),
-  /** From the leader to a node: the lines that the node keeps of a service, of one slot, or of one attempt in that slot. */
+  /**
+   * From the leader to a node: the lines that the node keeps of a service, of one slot (replica), or of one attempt
+   * (`generation`) in that slot.
+   */
   kept: v.optional(v.strictObject({ slot: v.optional(count), generation: v.optional(count) })),
 })
 
@@ -107,7 +110,12 @@ export interface NodeLine extends Omit<LogLine, 'task' | 'node' | 'notice'> {
 /** @internal */
 export type LogRequest = Validated<v.InferOutput<typeof logRequest>>
 
-/** @internal */
+/**
+ * Any peer or client may read logs (`access`), but an access key needs at least the role `viewer`. `level` is the feature level
+ * (cluster-wide API version) that introduced the method. `cursor` lets a followed stream resume after a break without repeating
+ * lines.
+ * @internal
+ */
 export const logMethods = {
   logs: defineMethod({
     params: logRequest,

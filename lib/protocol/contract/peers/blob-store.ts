@@ -37,8 +37,8 @@ export type BlobStoreCaller = (node: string, request: BlobStoreRequest, signal: 
 export const blobReadSchema = v.object({ name, offset: count })
 
 /**
- * A fixed ticket, so that every node can read every blob store through the bulk transport. The bytes are encrypted, and the file
- * names cannot be guessed.
+ * A ticket names a source of data that a node offers to others through the bulk transport. This one is fixed, so that every node
+ * can read every blob store. The bytes are encrypted, and the file names cannot be guessed.
  */
 export const blobStoreTicket = 'shelf'
 

@@ -17,7 +17,10 @@ export const dialRequestSchema = v.object({
   /** A manager passes on a request for another node. */
   node: text,
   targets: v.array(v.object({ id: text, address: text })),
-  /** Absent while the node's own address is untried. `except`: the nodes to which it need not open tunnels. */
+  /**
+   * Whether others can dial this node. If not, it opens the tunnels for proxied traffic itself, `except` to the listed nodes.
+   * Absent while its address is untried.
+   */
   own: v.exactOptional(v.object({ isDiallable: v.boolean(), except: v.array(text) })),
   /** The leader's results, for the other managers. */
   dials: v.exactOptional(

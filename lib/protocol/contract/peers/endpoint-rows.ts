@@ -39,7 +39,7 @@ export function networkOf(scope: string): string | undefined {
   return scope.startsWith(scopePrefix) ? scope.slice(scopePrefix.length) : undefined
 }
 
-/** One running task; its key is the task's id, `service.slot.generation`. */
+/** One running task. Its key is the task's id, `service.slot.generation`: the service, the replica number and the attempt. */
 export interface EndpointRow extends InNamespace {
   readonly serviceName: string
   /** The node's host, as the node advertises itself. */
@@ -96,6 +96,7 @@ export function runsOf(tasks: Iterable<Pick<Task, 'slot' | 'generation'>>): read
   const found: [number, number, number, number][] = []
   for (const { slot, generation } of [...tasks].sort((a, b) => a.generation - b.generation || a.slot - b.slot)) {
     const last = found.at(-1)
+    // The second task of a run sets its step. A task that lies one step past the run's end extends it.
     if (last?.[3] === generation && last[2] === 1) last[1] = slot - last[0]
     if (last?.[3] === generation && slot === last[0] + last[1] * last[2]) last[2]++
     else found.push([slot, 0, 1, generation])

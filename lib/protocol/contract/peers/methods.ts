@@ -38,7 +38,8 @@ export const peerMethods: Readonly<Record<string, LinkMethod>> = {
   'join.renew': { scopes: { manager: 'own', worker: 'own', returning: 'own', demoted: 'own' }, lane: 'upkeep' },
   'join.trust': { scopes: { ...peers, returning: 'any', demoted: 'any' }, lane: 'upkeep' },
 
-  // A worker's session with any manager. The node id comes from the link, never from the payload.
+  // A worker's session with any manager, over which it receives tasks and sends heartbeats and reports. The node id comes from
+  // the link, never from the payload.
   'session.open': session,
   'session.beat': session,
   'session.assignments': session,

@@ -5,12 +5,15 @@
 import type { CanaryReport } from '../../../model/tasks/canary.js'
 import type { TaskPort } from '../../../model/traffic/port.js'
 
+/**
+ * 'hold' makes the proxy queue a service's new requests for `forMs`. 'challenge' gives it the response to an ACME HTTP challenge.
+ */
 export type ProxyRequest =
   | { readonly type: 'hold'; readonly service: string; readonly forMs: number }
   | { readonly type: 'challenge'; readonly host: string; readonly token: string; readonly answer: string }
   /** Asks whether the node listens on a port, for routes of that scheme or as a published port of `service`. */
   | { readonly type: 'listener'; readonly port: number; readonly scheme: 'http' | 'https'; readonly service?: string }
-  /** Asks whether the proxy serves these routes on the ports that its node is meant to open. From level 8. */
+  /** Asks whether the proxy serves these routes on the ports that its node is meant to open. From feature level 8. */
   | { readonly type: 'routes'; readonly services: readonly { readonly id: string; readonly digest: string }[] }
   /** Asks for the requests that the node has counted for canaries. */
   | { readonly type: 'canaries' }

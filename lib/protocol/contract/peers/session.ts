@@ -46,7 +46,10 @@ export interface BeatResponse {
   readonly heartbeatMs: number
   /** Milliseconds since a majority last confirmed the sender's leadership. Absent if unconfirmed or not reported. */
   readonly ledAgoMs?: number
-  /** Asks for an `ObservationReport` in the next heartbeat. `fresh`: a monitor period waits for it, so ping the drivers now. From level 8. */
+  /**
+   * Asks for an `ObservationReport` in the next heartbeat. `fresh`: the leader is waiting to confirm that a new task has stayed
+   * up, so ping the drivers now. From feature level 8.
+   */
   readonly observe?: 'fresh' | 'recent'
 }
 
@@ -101,7 +104,7 @@ export interface ManagerAddress {
 
 /** A task as its worker needs it; `spec` is resolved. */
 export interface AssignedTask {
-  /** service.slot.generation */
+  /** `service.slot.generation`: the service's id, the replica number, and the attempt to run that replica. */
   readonly id: string
   readonly service: string
   readonly serviceName: string

@@ -23,7 +23,7 @@ const text = v.pipe(v.string(), v.excludes('\0'))
 
 const command = v.pipe(v.array(text), v.nonEmpty('expected a command'), v.maxLength(1024))
 
-/** Nodes before level 5 would ignore these, so the leader refuses them for such a node. */
+/** Nodes of a release before feature level 5 would ignore these, so the leader refuses them for such a node. */
 const settings = {
   env: v.exactOptional(v.record(v.pipe(v.string(), v.regex(/^[^=\0]+$/, 'expected the name of a variable')), text)),
   workingDir: v.exactOptional(v.pipe(text, v.startsWith('/', 'expected an absolute path'))),

@@ -23,7 +23,7 @@ import { type ClosedPort, closedPortsMax } from '../../../model/traffic/closed-p
 import { type UntrustedProxy, untrustedProxiesMax } from '../../../model/traffic/untrusted-proxy.js'
 import { reportedStates, type TaskReport } from './session.js'
 
-/** The gossip scope that every manager replicates and to which workers send their rows. */
+/** The gossip scope (a set of rows that are replicated together) that every manager holds, and to which workers send their rows. */
 export const managersScope = 'managers'
 export const taskTable = 'tasks'
 export const loadTable = 'load'
@@ -57,7 +57,7 @@ export interface OwnHealth {
   readonly untrustedProxies?: readonly UntrustedProxy[]
   /** True if skein's files were replaced since the peer started. */
   readonly isReplaced?: boolean
-  /** See `NodeLoad` for both. Absent before release 0.7.0. */
+  /** The Node.js version, and below it the MTUs of the host's default route and its Docker bridges. Absent before release 0.7.0. */
   readonly nodeVersion?: string
   readonly mtu?: { readonly host: number; readonly containers: number }
 }

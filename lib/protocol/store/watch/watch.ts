@@ -160,6 +160,8 @@ class Watcher {
     this.#kinds = kinds && new Set(kinds)
     this.#since = since
     const wantsCommon = kinds?.some((kind) => kind === 'node' || kind === 'cluster') ?? true
+    // A caller that sees only one namespace needs only that namespace's window, and the common one for nodes and the cluster
+    // record.
     if (visibility !== undefined && visibility.seesAll === undefined && visibility.node === undefined)
       this.windows = wantsCommon ? [visibility.namespace, commonWindow] : [visibility.namespace]
   }

@@ -210,6 +210,7 @@ export class Appender {
         continue
       }
       const { term, vote, commit, entries, snapshot } = job.message
+      // Term 0 means that the message carries no hard state.
       if (term > 0) this.#hardState = { term, vote, commit: Math.max(commit, this.#hardState.commit) }
       const { term: oldTerm, vote: oldVote } = batches.at(-1)?.hardState ?? this.#durable
       const isVote = this.#hardState.term !== oldTerm || this.#hardState.vote !== oldVote

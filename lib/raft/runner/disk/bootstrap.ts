@@ -1,4 +1,7 @@
-/** Creates a peer's initial log, and aligns the state machine with the log at startup. */
+/**
+ * Creates a Raft peer's initial log, and aligns the state machine with the log at startup. The hard state is the stored term,
+ * vote and commit index.
+ */
 
 import { join } from 'node:path'
 import type { Clock } from '../../../base/clock.js'
@@ -32,6 +35,7 @@ export function bootstrapBatch({
       got: { voters, votersOutgoing },
     })
   }
+  // `v` adds a voter, and `l` adds a learner, which does not vote.
   const members = [...voters.map((id) => ['v', id] as const), ...learners.map((id) => ['l', id] as const)]
   const entries = members.map(([type, nodeId]: readonly ['v' | 'l', RaftId], i) => ({
     ...encodeConfChange({ v1: true, changes: [{ type, nodeId }] }),

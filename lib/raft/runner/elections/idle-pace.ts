@@ -18,6 +18,7 @@ interface Timing {
 interface Parts {
   readonly node: RawNode
   readonly ticker: Ticker
+  /** Counts the voters, and those that have sent a message within this many ticks. */
   quorumWithin(ticks: number): QuorumStatus
 }
 
@@ -57,6 +58,7 @@ export class IdlePace {
     return this.#parts.ticker.rest(this.#gapTicks + 1 + this.#random())
   }
 
+  /** Call on a write or an election. Returns to ticking at the normal rate. */
   busy(): void {
     this.#quietTicks = 0
     this.#parts.ticker.resume()

@@ -23,6 +23,7 @@ export function provesLeadership({ type }: Message): boolean {
 export class StallGrace {
   readonly #electionTicks: number
   #silentTicks = 0
+  /** For how many more ticks the leader counts as having stalled recently. */
   #graceWindowTicks = 0
 
   constructor(electionTicks: number) {

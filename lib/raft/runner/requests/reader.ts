@@ -109,6 +109,8 @@ export class ReadCoordinator {
   #deadlineOf(o: WaitOptions): ReadDeadline {
     const { clock, electionTicks, tickMs } = this.#options
     const { deadlineMs = electionTicks * tickMs * 3 } = o
+    // The read also waits for a number of ticks. None pass while this process is stalled, so a stall is not mistaken for a lost
+    // quorum.
     const ticks = Math.floor(Math.min(deadlineMs / tickMs, electionTicks) / 2)
     return { atMs: clock.now() + deadlineMs, atTick: this.#ticks + ticks }
   }

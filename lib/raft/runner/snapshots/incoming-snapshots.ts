@@ -113,11 +113,13 @@ export class IncomingSnapshots {
     if (index <= position().commit || disk.hasSnapshot(digest)) return this.#reportStored(message)
     this.#partial = await disk.receiveSnapshot(digest)
     this.#offered = { from, message }
+    // Resume after the bytes already stored. `whole` means that the file is complete; otherwise `next` asks for the next offset.
     const next = this.#pieces.begin(digest, this.#partial.sizeBytes)
     return next === 'whole' ? await this.#finish() : next
   }
 
   async #piece({ digest, offset, bytes, isIntact }: Piece): Promise<PieceResponse> {
+    // A damaged or out-of-order piece is not written, and the decision is then the response to its sender.
     const decision = this.#pieces.piece({ digest, offset, sizeBytes: bytes.length, isIntact })
     if (decision !== 'write') return decision
     await this.#partial?.append(bytes)

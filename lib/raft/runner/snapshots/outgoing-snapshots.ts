@@ -60,6 +60,7 @@ interface Sending {
   readonly snapshot: Snapshot
   readonly abort: AbortController
   digest: SnapshotDigest | undefined
+  /** The protocol's state machine, which chooses the next request and counts setbacks. */
   pieces: PieceSender | undefined
 }
 

@@ -21,6 +21,10 @@ const checksumAt = 38
 const headBytes = checksumAt + 4
 const responseHeadBytes = 10
 
+/**
+ * A Raft leader first sends an `offer`, and then the snapshot file in pieces. The digest identifies the file by index, term, size
+ * and checksum.
+ */
 export type PieceRequest = {
   readonly digest: SnapshotDigest
   /** Whether the request matches its checksum. */
@@ -30,6 +34,7 @@ export type PieceRequest = {
   | { readonly type: 'piece'; readonly offset: number; readonly bytes: Uint8Array }
 )
 
+/** `want` accepts the request and `again` rejects it. Both give the offset to send next. */
 const responseKinds = ['want', 'again', 'done', 'refused'] as const
 
 export function encodeOffer(digest: SnapshotDigest, frame: Uint8Array): Buffer {

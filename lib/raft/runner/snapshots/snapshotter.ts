@@ -61,6 +61,7 @@ export interface SnapshotterParts {
  */
 export class Snapshotter {
   readonly #parts: SnapshotterParts
+  /** A snapshot is due at this applied index, or after `#nextBytes` applied bytes. 0 means at once. */
   #nextIndex = 0
   #nextBytes = 0
   #early = { index: 0, atMs: 0 }
@@ -110,6 +111,8 @@ export class Snapshotter {
   /** Begins a snapshot if one is due. The state is captured before this returns, its bytes are written later. */
   startIfDue(): void {
     const { applier, machine, disk, storage, clock, mark } = this.#parts
+    // Also wait while the machine's state does not match the applied index, or its next entry depends on one that the snapshot
+    // would drop (`isMidBatch`).
     if (!this.#isDue() || this.#underWay || this.#stopped || !applier.canSnapshot || machine.isMidBatch) return
     // An installed snapshot has been applied, but the in-memory log has not switched to it yet.
     if (disk.snapshotIndex > storage.snapshot().index) return

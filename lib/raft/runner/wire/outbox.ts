@@ -138,6 +138,7 @@ export class RaftOutbox {
 
   #send(to: RaftId, messages: readonly Message[], lane: RaftLane): void {
     const isQueued = this.#transport.send(to, encodeFrame(this.#head, messages), lane)
+    // An app's `send` may wrongly be async. Turn its rejection into a warning.
     dismissPromise(isQueued, sendRejected)
     if (isQueued) {
       this.framesSent++

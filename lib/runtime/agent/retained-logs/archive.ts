@@ -61,7 +61,10 @@ const newline = 0x0a
 export class LogArchive {
   readonly options: ArchiveOptions
   readonly #byService = new Map<string, ServiceLogs>()
-  /** The segments that may grow. A segment of an earlier process, or one with a failed write, may end in a torn record. */
+  /**
+   * The segments that may grow. A segment of an earlier process, or one with a failed write, may end in an incomplete record. A
+   * long line is stored as several records, and `isInLine` means that the segment ends in the middle of one.
+   */
   readonly #growing = new WeakMap<ArchiveSegment, { isInLine: boolean }>()
   readonly #serially = limitConcurrency(1)
   #usedBytes = 0

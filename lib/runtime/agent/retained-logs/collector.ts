@@ -22,7 +22,7 @@ import { extentsOf, type LineSource, linesAfter } from './unarchived-lines.js'
 export interface ListedTask {
   readonly task: AssignedTask
   readonly source: LineSource
-  /** The unit has `copyOutput`. */
+  /** The unit pushes its output through `copyOutput`, so it is neither streamed nor polled. */
   isHandedOver?: true
   unit?: Pick<Unit, 'unfinishedLines'>
 }

@@ -29,6 +29,7 @@ import { extentsOf, type LineSource, linesAfter, type SegmentExtent } from './un
 /** One task's log. `source` reads from its driver, and is undefined once the task is removed. */
 interface SearchedLog {
   readonly task: string
+  /** The task's segments (chunks of its log) in the archive, each with its size when the request began. */
   readonly extents: readonly SegmentExtent[]
   readonly source: LineSource | undefined
   /** The archive is known to have the task's newest lines. */
@@ -36,6 +37,10 @@ interface SearchedLog {
   readonly unfinished: readonly UnitLogLine[]
 }
 
+/**
+ * Keeps the newest lines (`sign` 1) or the oldest (-1) within a limit. `wants(firstMs, lastMs)` says whether a line of that
+ * period could still be kept. The second argument of `add` is a rank, which orders the lines of one millisecond.
+ */
 type Found = BoundedLines<NodeLine>
 
 /** Outside a search, this much is read of each listed task, and of all other tasks together. */
@@ -58,11 +63,13 @@ export async function* searchRetainedLogs(
   const { clock } = archive.options
   const beganMs = clock.wallMs()
   const marked = (mark: NodeLine['mark'] & string): NodeLine => ({ mark, stream: 'stderr', at: new Date(beganMs), text: '' })
+  // The first marker carries this node's time. A reader that follows gets the earlier lines here, and streams the later ones.
   yield marked('begin')
   if (request.tail === 0) return
   await archive.flush()
   const logs = logsOf(collector, service, request.kept ?? {})
   const listed = logs.filter(({ source }) => source !== undefined)
+  // A search (a request with `grep`, `untilMs` or `head`) has one limit for all tasks. A plain read has one for each group.
   const groups = isSearch(request) ? [logs] : [...listed.map((log) => [log]), logs.filter(({ source }) => source === undefined)]
   const filter = request.follow ? { ...request, untilMs: beganMs - 1 } : request
   for (const group of groups) {
@@ -86,6 +93,7 @@ export async function* searchRetainedLogs(
     if (late.signal.aborted) yield marked('late')
     else if (isCut) yield marked('full')
   }
+  // The closing marker says up to when lines may have been deleted, for their age or to free space.
   yield { ...marked('begin'), agedMs: beganMs - archive.options.keepMs, deletedMs: archive.deletedMs(service) }
 }
 
@@ -104,6 +112,7 @@ function logsOf(
     .map((task) => {
       const { source, unit, isHandedOver = false } = sources.get(task) ?? {}
       const extents = extentsOf(segments.get(task))
+      // `isHandedOver` means that the driver pushes all output to the archive as it is written.
       const isCurrent = isHandedOver && extents.length > 0 && !collector.archive.hasLost(service, task)
       return { task, extents, source, isCurrent, unfinished: unit?.unfinishedLines?.() ?? [] }
     })

@@ -48,7 +48,9 @@ export async function* linesAfter(
     // A source that has lost nothing still has the last kept line.
     if (isNotice(line) || (isFirst && at.getTime() > (sinceMs ?? Infinity) + disorderMs)) onGap?.()
     isFirst = false
+    // If the engine begins to repeat itself, skip again everything up to the position reached.
     if (repeats.beginAt(line)) position.request()
+    // A notice is a line from skein that reports lost output. `isNew` also advances the position.
     if (!isNotice(line) && at.getTime() >= (sinceMs ?? -Infinity) && position.isNew({ task: '', stream, at })) yield line
   }
 }
@@ -82,6 +84,10 @@ class RepeatDetector {
   }
 }
 
+/**
+ * Finds where the archive ends. `sinceMs` is the time from which to ask the driver, and undefined if nothing is archived.
+ * `position.isNew` returns false for the lines that are archived already.
+ */
 async function positionAfter(archive: LogArchive, extents: readonly SegmentExtent[]) {
   /** For each stream, the time of its last line and the number of lines with that time. */
   const last = new Map<string, { readonly at: Date; count: number }>()
@@ -97,6 +103,7 @@ async function positionAfter(archive: LogArchive, extents: readonly SegmentExten
     }
   }
   const position = new LogPosition({})
+  // `isNew` records each line as read. `request` then begins a new read, which skips the recorded lines.
   for (const [stream, { at, count }] of last) for (let line = 0; line < count; line++) position.isNew({ task: '', stream, at })
   position.request()
   return { sinceMs, position }

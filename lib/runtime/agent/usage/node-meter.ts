@@ -45,6 +45,7 @@ export class NodeMeter {
   publish(): void {
     if (this.#cancel === undefined) return
     const [rows, { byId, isBlind }] = [this.#tasks.rows(), this.#deps.traffic()]
+    // Traffic is counted by service id and by task id. Only the services' counts are published.
     for (const [id, traffic] of byId) if (parseTaskId(id) === undefined) rows.set(id, { ...rows.get(id), traffic })
     this.#writer.write(rows, isBlind, this.#deps.clock.now())
   }

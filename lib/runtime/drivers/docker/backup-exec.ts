@@ -34,6 +34,8 @@ function withPipefail(command: readonly string[]): readonly string[] {
  * first.
  */
 export async function execBackup(exec: Exec, key: string, command: readonly string[], options: ExecOptions): Promise<number> {
+  // Kills the processes whose variable begins with `value`. The script exits with 0 once none is left, and with 1 if some
+  // survive.
   const kill = (value: string): Promise<number> =>
     exec(['/bin/sh', '-c', killChildrenFirst, 'sh', `${variable}=${value}`], { signal: AbortSignal.timeout(killWithinMs) })
   const cleared = await kill(`${key}-`)

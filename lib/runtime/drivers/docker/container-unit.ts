@@ -39,6 +39,7 @@ export interface ContainerParts {
   readonly afterMs: number | undefined
   readonly task: Assigned
   readonly imageHealth: HealthCheck | undefined
+  /** The peer cannot reach container addresses, so the engine forwards every port from loopback. */
   readonly forwardsPorts: boolean
   readonly logStore: LogStore
   readonly logger: Logger
@@ -86,6 +87,10 @@ export class ContainerUnit implements Unit {
   #isEngineUnreachable = false
   #isSignalled = false
   #hasExited = false
+  /**
+   * How the container's run has ended, for `release`: `cancelled` before its start, `refused` if the start failed, `exited` by
+   * itself, and otherwise `stopped`.
+   */
   #ending: ContainerEndReason = 'cancelled'
   #forcedAfterMs: number | undefined
   #evictionReason: string | undefined
@@ -246,6 +251,7 @@ export class ContainerUnit implements Unit {
       })
     }
     try {
+      // A concurrent `docker system prune` may remove a container that has not started. It is then created again.
       await retryIfPruned(engine, this.#parts, start)
       this.#attached.resolve(attachment)
       this.adopt(await engine.read<Inspected>(`${this.#path}/json`))
@@ -298,7 +304,8 @@ export class ContainerUnit implements Unit {
         if (lostAtMs === undefined) lost()
         lostAtMs ??= performance.now()
         const waitMs = (await this.#awaitsRestore()) ? liveRestoreWaitMs : containerWaitMs
-        // The container may still run. A self-fencing task must not be replaced on a guess.
+        // The container may still run. A task with `selfFenceAfterMs` must never run twice, so it is not reported as ended on a
+        // guess.
         this.#isEngineUnreachable = performance.now() - lostAtMs >= waitMs && task.spec.selfFenceAfterMs === undefined
         if (this.#isEngineUnreachable) return { code: killedCode, why: engineLost }
       }

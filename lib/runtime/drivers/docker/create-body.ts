@@ -15,7 +15,7 @@ export interface NetworkAttachment {
   readonly id: string
   readonly name: string
   readonly aliases: readonly string[]
-  /** The container's address on a routed network. Elsewhere the engine chooses one. */
+  /** The container's address on a routed network, which spans nodes through WireGuard. Elsewhere the engine chooses one. */
   readonly address?: string
   /** Such as `eth0`. Engines before Docker 28 ignore it. */
   readonly interfaceName?: string

@@ -22,7 +22,8 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
   let driver: DockerDriver | undefined
   let isAttached = false
   const store = new DockerStore(() => attached(), settings.credentialHelpers)
-  // Without a peer, as in the contract suite, the driver owns its containers under a random id.
+  // A peer calls `attach` to give the driver its node id. Without a peer, as in the contract suite, the driver owns its
+  // containers under a random id.
   const attached = (): DockerDriver => {
     driver ??= new DockerDriver(settings, store, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} })
     return driver

@@ -76,8 +76,11 @@ interface ContainerPlan extends ContainerSetup {
 
 /** One instance serves one peer, from its start to its stop. */
 export class DockerDriver {
+  /** Measures volumes, and kills the containers of namespaces that fill the disk. */
   readonly disk: EngineDisk
+  /** Prepares each task's volume and bind mounts. */
   readonly data: TaskData
+  /** Containers that never start. They protect the volumes of stopped services from `docker volume prune`. */
   readonly holders: HolderContainers
   readonly retained: RetainedContainers
   readonly #settings: DockerSettings
@@ -88,7 +91,9 @@ export class DockerDriver {
   readonly #networks: BridgeNetworks
   readonly #defaultBridge: DefaultBridge
   readonly #names: ContainerDns
+  /** The files of the tasks' secrets and configs. */
   readonly #files: PayloadFiles
+  /** A watchdog process that removes the containers registered with it if the peer dies. */
   readonly #guard: ContainerGuard
   readonly #hostCheck: HostChecker
   readonly #dir: string | undefined
@@ -97,6 +102,7 @@ export class DockerDriver {
   readonly #logBounds: LogBounds
   /** By task, the logs that are still in the engine because it was unreachable when their tasks ended. */
   readonly #uncopied = new Map<string, ContainerLog>()
+  /** By task, the logs of the containers that `recover` did not adopt. */
   readonly #unadopted = new Map<string, KeptLog>()
   readonly #limit = limitConcurrency(requestsAtOnceMax)
   /** The tasks whose containers are wanted. Any other container of this node is a leftover, unless it is retained. */
@@ -165,6 +171,7 @@ export class DockerDriver {
     return this.#dir
   }
 
+  /** The code that moves, snapshots and restores volumes. It is loaded on first use. */
   transfers(): Promise<DockerData> {
     const { node, dir } = this.#host
     const { data: host, cluster, nodeName = () => node } = this.#store.host
@@ -206,7 +213,9 @@ export class DockerDriver {
   }
 
   status(): DriverStatus {
+    // Why containers cannot find the services of other nodes by name, if they cannot.
     const blocker = this.#names.blocker ?? this.#hostCheck.blocker
+    // Retained containers that cannot be reused. They are kept for the operator, and never started.
     const setAside = this.retained.ledger.setAside()
     return {
       ...this.#watch.status,
@@ -236,6 +245,7 @@ export class DockerDriver {
     return this.#tracked(this.#prepare(task, signal))
   }
 
+  /** Applies the leader's list of the containers to retain. */
   retain(update: RetentionUpdate, type: 'complete' | 'incremental'): void {
     if (this.retained.retain(update, type)) void this.#tracked(this.#sweep())
   }
@@ -255,6 +265,7 @@ export class DockerDriver {
         await this.data.adopt(task, found)
         this.#uploadedFiles.adopt(task, found.Image, found.Id)
         this.#tasks.add(task.id)
+        // A self-fencing task must never run twice, so its container must not outlive the peer.
         if (task.spec.selfFenceAfterMs !== undefined)
           this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
         this.#files.adopt(task.id, found)
@@ -278,6 +289,7 @@ export class DockerDriver {
     return units
   }
 
+  /** The logs of the tasks that ended before this peer started, by task id. */
   async kept(): Promise<ReadonlyMap<string, KeptLog>> {
     if (this.#dir !== undefined) await mkdir(this.#dir, { recursive: true, mode: 0o700 })
     // A log that an earlier peer has copied already takes precedence.
@@ -343,6 +355,7 @@ export class DockerDriver {
     const sent = await this.#uploadedFiles.mountsOf(task, image, signal)
     await this.#networks.prepareRoutes(task, signal)
     const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.blocker === undefined)
+    // Check that the host's firewall lets containers reach the node's DNS server. Skip that for the check's own test containers.
     if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
     made.files ??= await this.#files.write(task)
     const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
@@ -367,6 +380,8 @@ export class DockerDriver {
   async #createConnected(task: Assigned, made: TaskResources, signal: AbortSignal): Promise<void> {
     const [{ dir }, { networks, ...around }] = [this.#host, made.plan as ContainerPlan]
     made.id = await this.#limit(() => this.#create(task, { ...around, retained: this.retained.ledger.keyOf(task) }, signal))
+    // These containers must not outlive the peer: those of a peer without a data directory, of a self-fencing task (which must
+    // never run twice), and of a task with an attached caller.
     if (dir === undefined || task.spec.selfFenceAfterMs !== undefined || task.spec.attach !== undefined) {
       const own = dir === undefined ? networks.filter(({ bridge }) => bridge !== undefined && !bridge.isShared) : []
       this.#guard.watch(task.id, { container: made.id, networks: own.map((network) => network.id), dir: made.files?.dir })
@@ -401,7 +416,10 @@ export class DockerDriver {
     this.#networks.forget()
   }
 
-  /** The default bridge has no aliases, so it is used only if the node serves names there. */
+  /**
+   * Sets up the task's networks and DNS. The default bridge has no aliases, so it is used only if the node's DNS server works
+   * there.
+   */
   async #join(task: Assigned, info: EngineInfo, mayShare: boolean): Promise<ContainerDnsConfig> {
     const shared = mayShare && !hidesBridges(info) ? await this.#defaultBridge.attachmentOf(task) : undefined
     const naming = shared && (await this.#names.join(task, [shared], info))
@@ -439,12 +457,14 @@ export class DockerDriver {
 
   async #create(task: Assigned, setup: ContainerSetup, signal: AbortSignal): Promise<string> {
     const remove = (id: string) => this.#remove(id, task.id)
+    // Frees the name if another container has it. A retained container is renamed, and any other is removed.
     const vacate = async (id: string) => ((await this.retained.vacate(containerName(task))) ? undefined : await remove(id))
     const create = async (bounds: 'own' | 'engine'): Promise<string> => {
       signal.throwIfAborted()
       const log = { ...setup.log, isLeftToEngine: bounds === 'engine' }
       return await createContainer(this.#engine, task, { ...setup, log }, vacate)
     }
+    // If the spec sets no log size limit, the engine's default applies (`engine`), or skein's if the engine has none (`own`).
     return await (leavesSizeOpen(task, setup.log.driver) ? this.#logBounds.create(create, remove) : create('own'))
   }
 
@@ -505,6 +525,7 @@ export class DockerDriver {
     await this.#leave(task)
   }
 
+  /** Gives up the task's container and mounts. A retained container is released for reuse, and any other is removed. */
   async #discard(task: Assigned, container: string | undefined, ending: ContainerEndReason | undefined): Promise<void> {
     const later = (error: unknown): void => this.#sweepLater(error)
     this.disk.release(task.id)

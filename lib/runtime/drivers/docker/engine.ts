@@ -232,6 +232,7 @@ export class Engine {
 
   #toReadableError(cause: unknown): Error {
     const statusCode = statusOf(cause)
+    // Each request has the `forEngineOnly` header, which skein's own Docker-compatible socket rejects with this status.
     if (statusCode === forEngineOnly.status) {
       const message = `${this.socket} is the socket of \`skein docker-socket\`, not of a Docker engine; name the engine's with --docker`
       return new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address: this.socket }, { cause })

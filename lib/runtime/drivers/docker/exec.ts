@@ -55,6 +55,8 @@ export async function execIn(
     AttachStdout: true,
     AttachStderr: true,
   }
+  // `onDelay` takes the reason to report if the caller times out now. For a probe, undefined clears it once the command has
+  // reached the container.
   options.onDelay?.('the Docker engine does not respond in time')
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, signal })
   const marked = { container, exec: Id, setting: markEnv, user, isPiped }

@@ -62,6 +62,7 @@ export async function mergeInto(
   const next = new Map<string, FileState>()
   for await (const entry of entries()) next.set(entry.path, await fileStateOf(entry))
   const [base, pending] = [new Map(state.base), new Set(state.pending)]
+  // A three-way merge of what skein last wrote (`base`), the new version (`next`) and what the volume holds now.
   const merge = planMerge({ base, next, pending, ...(await listCopy(location, base, next, pending)) })
   const touched = [...merge.write.keys(), ...merge.remove]
   await writeState(location, { serial: state.serial + 1, base: state.base, pending: [...new Set([...pending, ...touched])] })
@@ -93,11 +94,15 @@ export async function isUnchanged(location: CopyLocation, state?: FilesCopyState
   return digest !== undefined && count === base.size
 }
 
+/** The type of the copy's top entry, which is stored in the volume as `rootName`. Undefined if it is missing. */
 export async function rootTypeOf(location: CopyLocation): Promise<FileState['type'] | undefined> {
   for await (const { type } of entriesAt(location, rootName)) return type
   return undefined
 }
 
+/**
+ * Lists what the copy holds now. Beyond `listingLimit`, it reads only the paths that the merge needs, and `isComplete` is false.
+ */
 async function listCopy(
   location: CopyLocation,
   base: FileListing,

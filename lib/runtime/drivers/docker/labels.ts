@@ -8,14 +8,16 @@ export const dockerLabels = {
   service: 'skein.service.id',
   serviceName: 'skein.service.name',
   task: 'skein.task.id',
+  /** The id of the task for which the container was created. */
   taskName: 'skein.task.name',
   /** The container's own name. A container made from a committed image inherits all labels, but has another name. */
   container: 'skein.container.name',
   /**
-   * On a container that outlasts its task (Compose mode): the key by which later tasks reuse it, and its slot. `task` then names
-   * its first task.
+   * On a container that outlasts its task (Compose mode): a digest of its settings, which a later task must match to reuse it.
+   * `task` then names its first task.
    */
   key: 'skein.container.key',
+  /** On such a container: its replica number. */
   slot: 'skein.container.slot',
   /** On a container that only keeps a stopped service's volume in use: the volume's name. */
   holds: 'skein.holds',
@@ -35,6 +37,7 @@ export function ofNode(node: string): string {
   return JSON.stringify({ label: [`${dockerLabels.node}=${node}`] })
 }
 
+/** The labels on volumes. `slotLabels` tie a volume to one replica and to a path in its container. */
 export const volumeLabel = {
   cluster: clusterLabel,
   /** Tells a volume from a later one of the same name. */
@@ -42,7 +45,10 @@ export const volumeLabel = {
   ...slotLabels,
   /** On a volume that holds a read-only version of files uploaded by a deploy: their digest. */
   files: 'skein.files',
-  /** The anonymous volume that has the data. Containers of earlier releases have such volumes, and no label can be added to them. */
+  /**
+   * On an empty placeholder volume: the name of the anonymous volume that has the data. Containers of earlier releases have such
+   * volumes, and no label can be added to them.
+   */
   standsFor: 'skein.slot.volume',
 } as const
 

@@ -59,6 +59,7 @@ export class LogFollower {
     for await (const batch of open(since)) {
       if (batch.lines.length === 0) continue
       const [atMs, receivedMs] = [batch.at.getTime(), wallMs()]
+      // A new request repeats lines that were already yielded. Such an overlap proves that none are missing.
       const isRepeat = since !== undefined && last === undefined && batch.at <= since
       isContiguous ||= isRepeat
       if (isRepeat) continue

@@ -8,7 +8,7 @@ export interface OutputFrame {
   readonly data: Buffer
 }
 
-/** Lines in the form that `LineSplitter` makes and `TaskLog` takes. */
+/** Log lines with one time stamp. Each includes its newline, unless it is unfinished or is one piece of a long line. */
 export interface StampedLines {
   readonly stream: OutputFrame['stream']
   readonly at: Date

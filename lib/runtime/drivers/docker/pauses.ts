@@ -18,7 +18,10 @@ export class PausedContainers {
     this.#guard = guard
   }
 
-  /** Pauses or unpauses a container. A pause is registered with the guard, which cleans up if the peer crashes. */
+  /**
+   * Pauses or unpauses a container. A pause is registered with the guard, a watchdog process that unpauses the container if the
+   * peer crashes or hangs.
+   */
   async set(engine: Engine, container: string, isPaused: boolean): Promise<void> {
     for (const id of this.#endedAtMs.keys()) if (!this.wasWithin(id, rememberedMs)) this.#endedAtMs.delete(id)
     if (isPaused) this.#endedAtMs.set(container, Number.POSITIVE_INFINITY)

@@ -31,9 +31,16 @@ export interface SentFilesParts extends Pick<DriverHost, 'node' | 'logger' | 'bl
 interface Use {
   readonly task: Assigned
   readonly image: string
+  /**
+   * Its `digest` identifies the version of the files. Its `copy` names the writable copy, and is undefined for a read-only
+   * version.
+   */
   readonly mount: FilesMount
   readonly volume: string
-  /** Where the task's container also mounts the whole volume, which protects it from `docker volume prune`. */
+  /**
+   * Where the task's container also mounts the whole volume, which protects it from `docker volume prune`. Undefined for a mount
+   * with a `subpath`.
+   */
   readonly at: string | undefined
   /** Set when the task starts. */
   container?: string
@@ -195,6 +202,10 @@ export class SentFiles {
     return volume
   }
 
+  /**
+   * Merges the task's version of the files into its volume, and reports the paths at which the tasks' changes were kept. With
+   * `if-new`, a copy that already has files is left alone.
+   */
   async #update(use: Use, when: 'if-new' | 'always', signal?: AbortSignal): Promise<void> {
     const { task, mount } = use
     const { source, digest, copy } = mount

@@ -3,8 +3,8 @@
  * `web.2`), and passes to the slot's next container on this engine. Volumes are found by their labels, so they survive a restart
  * of the peer.
  *
- * From feature level 8, the leader chooses and retires these volumes, and anonymous ones too. Below it, the node chooses, and the
- * leader removes them with the slot.
+ * From feature level 8 (the set of features that all managers support), the leader chooses these volumes, and anonymous ones too,
+ * and retires them: it keeps unused ones for a while. Below it, the node chooses, and the leader removes them with the slot.
  */
 
 import type Dockerode from 'dockerode'
@@ -55,6 +55,7 @@ export function chooseVolumes(
   return paths.map((path) => {
     const known = newestFirst.filter((each) => each.path === path && each.name.startsWith(scopeOf(owner)))
     const busy = known.find(({ source }) => isMountedIn(running, source))
+    // A task with `isHeld` starts only after its predecessor has stopped, so it may take a volume that is still in use.
     const taken = busy === undefined ? known[0] : task.isHeld === true ? busy : undefined
     return taken ?? newVolume(task.id, owner, path)
   })
@@ -156,7 +157,10 @@ export async function listSlotVolumes(engine: Engine, cluster: string, signal: A
   })
 }
 
-/** @param slot `SERVICE.SLOT`. Default: all. */
+/**
+ * Describes the slots' volumes for the leader, each with the tasks whose containers mount it.
+ * @param slot `SERVICE.SLOT`. Default: all.
+ */
 export async function findSlotVolumes(
   engine: Engine,
   cluster: string,

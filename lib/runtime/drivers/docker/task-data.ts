@@ -1,7 +1,7 @@
 /**
  * Prepares the volume and bind mounts of one node's containers. A task that may have data first waits for admission: the leader
- * checks that it may use that data on this node. Volumes at an image's VOLUME paths belong to the task's slot, and a container
- * starts only when no other runs with them.
+ * checks that it may use that data on this node. Volumes at an image's VOLUME paths ("image volumes") belong to the task's slot
+ * (a replica, such as `web.2`), and pass to its next container, which starts only when no other runs with them.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -70,6 +70,9 @@ export class TaskData {
     const { host } = this.#parts
     const { mounts = [] } = task.spec
     const paths = imagePathsOf(Object.keys(declared ?? {}), mounts)
+    // The admission lists the host paths that have data and must not be created afresh (`existing`), and the volumes that the
+    // leader has chosen, by container path. `hasSlotVolumes` means that an earlier image may have had a VOLUME that this one
+    // lacks.
     const {
       existing = [],
       isGlobal = false,
@@ -95,11 +98,13 @@ export class TaskData {
     return { ...baseMounts, Mounts: [...baseMounts.Mounts, ...attached.map((each) => mountOf(each, anonymousAt(each.path)))] }
   }
 
+  /** Records the slot's volumes of a container that was started before the peer restarted. */
   async adopt(task: Assigned, container: Dockerode.ContainerInspectInfo): Promise<void> {
     const [{ engine }, owner] = [this.#parts, this.#ownerOf(task, { isGlobal: false })]
     const paths = imagePathsOf(Object.keys(container.Config.Volumes ?? {}), task.spec.mounts)
     const anonymous = anonymousPathsOf(task).filter((path) => !paths.includes(path))
     const attached = paths.length === 0 ? [] : await adoptVolumes(engine, task, owner, paths, container)
+    // With `none`, this only finds the volumes that are already labelled as a slot's. `find` labels the others.
     const labelled = anonymous.length === 0 ? [] : await adoptVolumes(engine, task, owner, anonymous, container, 'none')
     if (labelled.length < anonymous.length) this.#unlabelled.set(task.id, task)
     if (attached.length > 0) this.#attached.set(task.id, attached)
@@ -146,7 +151,10 @@ export class TaskData {
     this.#attached.delete(task)
   }
 
-  /** Called after the task's container was removed. */
+  /**
+   * Called after the task's container was removed. Unless the leader manages them, deletes its image volumes if a running
+   * container of the slot has replaced them with its own.
+   */
   async release(task: string): Promise<void> {
     const attached = this.#attached.get(task)
     this.forget(task)

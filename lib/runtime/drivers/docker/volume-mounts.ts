@@ -30,6 +30,7 @@ export interface MountContext extends Scoped {
 
 /** The engine creates missing volumes together with the container. Pure. */
 export function engineMounts(all: readonly Mount[], context: MountContext): EngineMounts {
+  // A `files` mount holds files that a deploy has uploaded. `SentFiles` translates those.
   const mounts = all.filter((mount) => mount.type !== 'files')
   const createsSource = (mount: Mount): mount is BindMount =>
     mount.type === 'bind' && mount.createSource === true && !context.existing.includes(posix.resolve(mount.source))

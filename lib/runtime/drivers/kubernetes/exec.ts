@@ -34,6 +34,7 @@ export async function execIn(
   // Health checks use version 4, with which an open socket has reached the pod's node. The API server accepts version 5 before it
   // connects to the kubelet.
   const offered = isProbe ? protocols.slice(1) : protocols
+  /** `onDelay` takes the reason to report if the caller times out now. It is cleared once the socket is open. */
   onDelay?.(`the API server or the kubelet of ${pod} does not respond in time`)
   const socket = api.socket(`pods/${pod}/exec`, offered, { query: [...Object.entries(flags), ...commandParams] })
   const closed = deferred<unknown>()

@@ -72,6 +72,7 @@ type Concern = 'watch' | 'delete' | 'budgets'
 
 /** Creates, watches and deletes one peer's pods, until the peer stops. Each task has a unit, the agent's handle on its pod. */
 class Pods {
+  /** Maintains PodDisruptionBudgets, so that `kubectl drain` respects each service's `minRunning`. */
   readonly budgets: DisruptionBudgets
   readonly #settings: KubernetesSettings
   readonly #host: DriverHost
@@ -121,12 +122,14 @@ class Pods {
   }
 
   async prepare(task: Assigned): Promise<Unit> {
+    // Encode the task's secrets and configs as the data of one Kubernetes Secret, then wipe the original secrets.
     const payloads = payloadsOf(task)
     for (const data of task.secrets.values()) data.fill(0)
     if (task.spec.container?.privileged && !this.#settings.allowPrivileged) {
       const reason = 'privileged containers are not allowed; start the peer with --allow-privileged'
       throw new SkeinError('ERR_SKEIN_TASK_REJECTED', reason, { task: task.id })
     }
+    // Gaps are the task's settings that a pod cannot have.
     for (const { path, why } of podGapsOf(task.spec)) {
       if (path in rejections) throw new SkeinError('ERR_SKEIN_TASK_REJECTED', `${path}: ${rejections[path]}`, { task: task.id })
       if (this.#warned.has(`${task.service} ${path}`)) continue
@@ -161,6 +164,7 @@ class Pods {
     return units
   }
 
+  /** The logs of the tasks that ended before this peer started, by task id. */
   async kept(): Promise<ReadonlyMap<string, KeptLog>> {
     if (this.#host.dir !== undefined) await mkdir(this.#host.dir, { recursive: true, mode: 0o700 })
     return await this.#logStore.kept()
@@ -177,6 +181,7 @@ class Pods {
       onTrouble: (reason) => this.#onTrouble('watch', reason),
       changed: (pod, isGone) => this.#changed(pod, isGone),
       listing: () => {
+        // This runs before the list is requested. Only a pod that existed by then counts as gone if the list lacks it.
         const missing = new Map([...this.#units].filter(([, unit]) => unit.isCreated))
         return (pods) => {
           this.#strays.clear()

@@ -40,6 +40,7 @@ export function podOf({ id, service, slot, spec }: Assigned, where: PodContainer
       ...ownedBy(peer, where.pod),
       labels: {
         [peerLabel]: peer.uid,
+        // A pod without health or readiness checks has the label from the start.
         [servingLabel]: (spec.health ?? spec.ready) ? undefined : uniqueName(service),
         'skein.service': where.container,
         'app.kubernetes.io/managed-by': 'skein',

@@ -60,12 +60,15 @@ export class PodUnit implements Unit {
   readonly #logRequested = deferred()
   readonly programExited = this.#leaving.promise
   #creating: Promise<unknown> | undefined
+  /** Undefined until the container has been seen to run. */
   #logCopy: Promise<void> | undefined
   #waitingReason: string | undefined
   #onDelay: ((reason: string) => void) | undefined
+  /** The shortest grace period passed to `stop`. Undefined while skein has not asked the pod to stop. */
   #graceMs: number | undefined
   #isDeleting = false
   #isDeletedByOthers = false
+  /** The reason, if Kubernetes is deleting the pod for a drain, a preemption or a lost node. */
   #eviction: string | undefined
 
   constructor(parts: PodParts) {
@@ -110,6 +113,7 @@ export class PodUnit implements Unit {
       void this.#forceAfter(deletionGracePeriodSeconds * 1_000 + lostAfterMs)
     }
     const { api, where, taskLog } = this.#parts
+    // `refused` means that the container never ran and will not, for example because its image cannot be pulled.
     const state = stateOf(pod, where.container)
     if (state.is === 'waiting') this.#setWaitingReason(state.why)
     else if (state.is === 'refused') void this.#finish({ code: 126, why: state.why })
@@ -166,6 +170,7 @@ export class PodUnit implements Unit {
     }
   }
 
+  /** Reports whether the task is running and healthy, and so counts towards its PodDisruptionBudget. */
   setServing(isServing: boolean): void {
     if (this.isCreated && !this.#exited.signal.aborted) this.#parts.setServing(isServing)
   }

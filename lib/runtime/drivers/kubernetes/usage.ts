@@ -104,5 +104,6 @@ export function cgroupUsageOf(text: string): UnitUsage {
 /** Reads a quantity such as `250m` or `12Ki`. */
 export function quantityOf(text: string): number {
   const [, digits = text, prefix = ' ', binary] = /^([\d.]+)([numkKMGT])(i)?$/.exec(text) ?? []
+  // The prefixes from nano to tera, in order. The space at index 3 stands for no prefix.
   return Number(digits) * (binary ? 1024 : 1000) ** ('num kMGT'.indexOf(prefix.replace('K', 'k')) - 3)
 }

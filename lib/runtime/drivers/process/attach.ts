@@ -17,9 +17,11 @@ export async function relayStreams(
 ): Promise<void> {
   const { stdin, terminal } = started
   const resize = terminal && resizerOf(terminal)
+  // If the peer crashes, a helper kills the process group, so that the task cannot mistake truncated input for the whole.
   if (stdin !== null && input !== undefined && terminal === undefined) guardInput(stdin, groupKiller(group))
   // A terminal without input stays open, as in a container.
   if (stdin !== null && (input !== undefined || terminal === undefined)) pipeline(bytesOf(input, resize), stdin).catch(() => {}) // a command need not read its input
+  // `readAhead` buffers the remaining output once the process exits, so that a slow caller does not lose it.
   const copy = async (stream: 'stdout' | 'stderr'): Promise<void> => {
     for await (const data of readAhead(chunksOf(started[stream]), async () => isRunning())) await onOutput?.(stream, data)
   }

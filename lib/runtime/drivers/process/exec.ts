@@ -26,6 +26,7 @@ export async function execInTaskEnvironment(
     throw execRejection('a terminal for a process needs Linux and the program script on its node; run the command without one')
   if (user !== undefined) throw execRejection('only a container offers another user; run the command without one')
   const [file = '', ...args] = terminal === undefined ? command : onTerminal(command, terminal)
+  // The command must not inherit the peer's ambient Linux capabilities. `wrapped` is undefined if the peer has none.
   const wrapped = withoutCapabilities([file, ...args])
   const child = spawn(wrapped?.file ?? file, wrapped?.args ?? args, {
     cwd: workingDir,
@@ -41,7 +42,9 @@ export async function execInTaskEnvironment(
   const copy = async (stream: 'stdout' | 'stderr'): Promise<void> => {
     for await (const data of child[stream]) await onOutput?.(stream, data as Uint8Array)
   }
+  // The terminal wrapper writes the terminal's device path to descriptor 3.
   const resize = terminal && resizerOf(child.stdio[3] as Readable)
+  // If the peer crashes, a helper kills the group, so that the command cannot mistake truncated input for the whole.
   if (input !== undefined && terminal === undefined) guardInput(child.stdin, groupKiller(child.pid as number))
   pipeline(bytesOf(input, resize), child.stdin).catch(() => {}) // a command need not read its input
   try {

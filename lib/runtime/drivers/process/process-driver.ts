@@ -76,7 +76,7 @@ export function processDriver(options: ProcessDriverOptions = {}): RuntimeDriver
   return new ProcessDriver(dir, logStore)
 }
 
-/** The on-disk record of a running unit. The start time guards against pid reuse. */
+/** The on-disk record of a running task's first process. The start time guards against pid reuse. */
 interface ProcessRecord {
   readonly pid: number
   readonly startedAt: string | undefined
@@ -279,7 +279,8 @@ class ProcessDriver implements RuntimeDriver {
 /** Removes the tasks and files of peers that died together with their guardians, and may never start again. */
 async function cleanUpDeadPeers(): Promise<void> {
   for (const { mark, isSeenHere } of await findDeadPeers()) {
-    // Another container's tasks cannot be killed from here. Keep its liveness socket for a peer that can see them.
+    // `isSeenHere` is false for a peer of another pid namespace, whose tasks cannot be killed from here. Then remove only its
+    // tasks' files, and keep the socket that proves its death for a peer that can see them.
     if (isSeenHere) await killMarked(mark, () => true)
     await removeSharedFiles(mark, isSeenHere ? 'all' : 'tasks')
   }

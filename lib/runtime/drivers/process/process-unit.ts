@@ -26,6 +26,7 @@ import { type ProcessExit, signalName, startProcess, type TaskProcess, type Task
 
 /** The callbacks from a unit to its driver. */
 export interface UnitHost {
+  /** Measures the CPU, memory and disk I/O of each task's processes. */
   readonly trees: ProcessTrees
   /** Reserves pipes for stdout and stderr. Called before the last check that the task is still wanted. */
   preparePipes(): Promise<void>
@@ -58,6 +59,10 @@ export class ProcessUnit implements Unit {
   readonly #partialLines = new Map<UnitLogLine['stream'], { readonly at: Date; readonly rest: Uint8Array }>()
   readonly #log: TaskLog
   readonly #host: UnitHost
+  /**
+   * Keeps a hung disk from hiding the task's exit: `unlessStalled` stops waiting, and resolves with undefined, while the disk is
+   * stalled.
+   */
   readonly #disk = new DiskWaits()
   readonly #ended = deferred<UnitEnd>()
   readonly #exited = deferred()

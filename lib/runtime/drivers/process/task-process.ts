@@ -61,7 +61,8 @@ export async function startProcess(start: TaskStart): Promise<TaskProcess> {
   const reaped = terminal === undefined ? underReaper(command, `${markVariable}=${mark}`) : undefined
   const outputs = pipes?.map(({ taskEnd }) => taskEnd) ?? (['pipe', 'pipe'] as const)
   try {
-    // setpriv looks a name up as `readyCommand` has done, and keeps it as argv[0].
+    // `setpriv` drops the peer's ambient Linux capabilities, if it has any. It searches PATH for the name as `readyCommand` has
+    // done, and keeps it as argv[0].
     const wrapped = withoutCapabilities(reaped ? [reaped.file, ...reaped.args] : [command.name, ...command.args]) ?? reaped
     const child = spawn(wrapped?.file ?? command.file, wrapped?.args ?? command.args, {
       ...(wrapped === undefined && { argv0: command.name }),
@@ -119,7 +120,7 @@ function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Follow
   return { started: once(child, 'spawn'), exited: exited.promise }
 }
 
-/** Reads the helper's reports. `reaper.ts` describes their format. */
+/** Reads the helper's reports on descriptor 3: `started PID` or `failed ERRNO TEXT`, and then `ended STATUS` with a wait status. */
 function followReaper(child: ChildProcess, { spawned }: TaskStart): Followed {
   const [started, exited] = [deferred(), deferred<ProcessExit>()]
   const onReportLine = (line: string): void => {

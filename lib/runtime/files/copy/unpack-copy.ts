@@ -21,6 +21,7 @@ export async function unpackCopy(chunks: AsyncIterable<Uint8Array>, name: string
   for await (const entry of readTar(chunks)) {
     if (entry.type === 'other') leftOut.push(Buffer.from(entry.path, 'latin1').toString())
     else {
+      // Throws if the entry could write outside the destination.
       rules.add(entry)
       await destination.add(entry)
     }

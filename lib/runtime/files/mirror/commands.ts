@@ -19,10 +19,13 @@ export type MoverCommand =
   | { readonly type: 'seal' | 'check' }
   /** Deletes the roots. */
   | { readonly type: 'clear' }
+  /** Responds with the inventory: the roots' files, with a digest for each block. */
   | { readonly type: 'list' }
+  /** Applies a sender's changes to the roots. Fails if the data is larger than `bytesMax`. */
   | { readonly type: 'receive'; readonly bytesMax?: number | undefined }
   /** Reads a receiver's inventory (its response to `list`), so that `send` transmits only the differences. */
   | { readonly type: 'learn' }
+  /** Responds with the changes that make the receiver's files equal to the roots. */
   | ({ readonly type: 'send'; readonly node: string } & MirrorSendOptions)
 
 /** What a node has found at a volume or path before a transfer. */

@@ -45,6 +45,7 @@ export class ReceiverDisk {
     )
   }
 
+  /** Marks a path as needing a sync. */
   touched(path: string): void {
     this.#unsynced.add(path)
   }

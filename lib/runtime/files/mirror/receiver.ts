@@ -86,6 +86,7 @@ export class MirrorReceiver {
           throw new PermanentMirrorError(concurrentImportMessage)
         else if (change.type === 'warning') yield change
         else if (change.type === 'progress') {
+          // The first progress message has the total size, so fail now if the disk cannot hold the growth.
           if (isFirst) this.#disk.demand(change.totalBytes - this.#storedBytes)
           isFirst = false
           yield change
@@ -145,6 +146,7 @@ export class MirrorReceiver {
     if (this.#file === undefined || at + bytes.length > this.#file.entry.sizeBytes)
       throw new PermanentMirrorError('data arrived for no file')
     const { fd, entry } = this.#file
+    // Throws if the disk is running full.
     this.#disk.writes(this.#diskPath(entry.path), bytes.length)
     const present = entry.isSparse ? Buffer.alloc(bytes.length) : undefined
     if (present !== undefined) fs.readSync(fd, present, 0, present.length, at)

@@ -34,6 +34,10 @@ export class RemoteIndex {
   readonly #known = new Map<string, Known>()
   #key = randomBytes(16)
   #pass = 1
+  /**
+   * The current entry. `hadBytes` is its earlier size at the receiver, and `isAnnounced` means that its `entry` message has been
+   * sent.
+   */
   #file: { readonly known: Known; readonly hadBytes: number; isAnnounced: boolean } | undefined
   #changedBytes = 0
 

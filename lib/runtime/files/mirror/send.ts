@@ -20,7 +20,9 @@ export interface MirrorSendOptions {
 }
 
 interface Source {
+  /** Other volumes that are mounted inside a root, by entry path. */
   readonly grafts?: NestedMounts
+  /** ACLs are not copied. This has a warning about that, and mode masks with which nobody gains access without them. */
   readonly attributes?: ExtendedAttributes
 }
 
@@ -33,7 +35,12 @@ const reliableCtimeSystems = new Set([0xef53, 0x58465342, 0x9123683e])
 const ctimeResolutionMs = 2_000
 const progressEveryMs = 250
 
-/** @throws {PermanentMirrorError} */
+/**
+ * Makes one pass.
+ * @param remote The sender's record of the receiver's files. Its methods update the record, and return the changes to send, if
+ * any.
+ * @throws {PermanentMirrorError}
+ */
 export function* sendChanges(
   roots: readonly string[],
   remote: RemoteIndex,
@@ -45,6 +52,7 @@ export function* sendChanges(
   const obsolete = new Set(isEarly ? remote.paths() : [])
   const truncations: MirrorChange[] = []
   let seeksDatabase = options.isLive
+  // A first walk finds the total size, and the receiver's files that must be removed or shortened.
   for (const found of isEarly || withExtents ? walkTrees(roots, grafts) : []) {
     const { entry, usedBytes } = found
     if (seeksDatabase && isOfDatabase(found)) {
@@ -78,10 +86,12 @@ export function* sendChanges(
     const mask = attributes?.masks.get(found.entry.path)
     yield* progress(0)
     const signature = found.entry.type === 'file' ? signatureOf(stats) : undefined
-    // A later entry replaces an earlier one of the same path, for a receiver and for tar alike.
+    // `readings` yields a file again if it was truncated while it was read. A later entry replaces an earlier one of the same
+    // path, for a receiver and for tar alike.
     for (const reading of remote.isUnchanged(found.entry, signature) ? [] : found.readings()) {
       const entry = mask === undefined ? reading.entry : { ...reading.entry, mode: reading.entry.mode & mask }
       const extents = withExtents && entry.isSparse ? { extents: extentsOf(reading) } : undefined
+      // Record the signature, with which the next pass can skip the file, only if any later write is sure to change it.
       const isSettled = isCtimeReliable && Number(stats.ctimeMs) < settledBeforeMs
       for (const change of remote.enter(entry, isSettled ? signature : undefined)) yield { ...change, ...extents }
       for (const [at, bytes] of reading.blocks()) {

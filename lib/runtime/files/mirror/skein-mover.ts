@@ -28,6 +28,7 @@ const end: MirrorChange = { type: 'end', totalBytes: 0, changedBytes: 0 }
 const grafts = new Map(JSON.parse(process.env.GRAFTS ?? '[]') as readonly [string, string][])
 const receiver = new MirrorReceiver(roots, grafts)
 let attributes: ExtendedAttributes | undefined
+/** When this mover sends, its record of the receiver's files. */
 let remote = new RemoteIndex()
 let queueTail: Promise<unknown> = Promise.resolve()
 // The mover lives as long as the peer's `hold` connection. This timer covers a peer that dies before it connects.
@@ -65,6 +66,13 @@ async function* respond(command: MoverCommand, socket: Socket): AsyncGenerator<B
   }
 }
 
+/**
+ * A copy takes two movers. The receiver's `list` of files goes to the sender's `learn`, and then each pass pipes the differences
+ * from `send` to `receive`. `isEarly` means that another pass may follow.
+ *
+ * `look`, `peek` and `survey` report whether the roots hold data, whether they hold a database, and their disk usage. `seal`
+ * writes a snapshot's checksums, `check` verifies them, and `clear` deletes the roots.
+ */
 async function* carryOut(command: MoverCommand, input: AsyncIterable<MirrorChange>): AsyncGenerator<MirrorChange> {
   if (command.type === 'list') return yield* receiver.inventory()
   if (command.type === 'receive') return yield* receiver.receive(input, command.bytesMax)

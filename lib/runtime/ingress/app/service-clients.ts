@@ -29,7 +29,9 @@ export interface ServiceClientsDeps {
   refresh?(): void
   /** The ids of the nodes that are unresponsive. */
   silentNodes(): ReadonlySet<string>
+  /** Opens the loopback port through which the node's proxy connects the app to tasks. */
   openGateway(): Promise<Gateway>
+  /** Tells the proxy how many requests went over reused connections, which it cannot count itself. */
   countRequests(byTask: ReadonlyMap<string, number>): void
   /** Resolves with a port of 127.0.0.1 once it is open. */
   openAddress(address: Omit<LocalAddress, 'localPort'>): Promise<number>
@@ -47,6 +49,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
     this.pool = new ServicePool({ ...deps, balancer: this.#balancer })
   }
 
+  /** Picks an endpoint that is eligible, which means that it should get traffic. Undefined if there is none. */
   pick(name: string): Endpoint | undefined {
     const { listed, clock } = this.#deps
     const service = this.#findService(name)
@@ -94,6 +97,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
     refresh?.()
     this.#balancer.silentNodes = silentNodes()
     const service = catalog.named(name) ?? catalog.service(name)
+    // Only the services of the `default` namespace, whose `namespace` is undefined, can be called.
     return service?.namespace === undefined ? service : undefined
   }
 
@@ -117,6 +121,10 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
   }
 }
 
+/**
+ * Port 80 stands for a URL without a port. It means the HTTP address that the app has announced, or else the endpoint's first
+ * port.
+ */
 function addressOf({ announced, host, ports }: Endpoint, number: number): HostPort | undefined {
   if (number !== 80) return { host, port: number }
   return announced?.http === undefined ? { host, port: ports[0] ?? number } : parseHostPort(announced.http)

@@ -52,7 +52,11 @@ export class ServicePool {
     this.#deps = deps
   }
 
-  /** The socket returns to the pool when it emits `free`, as with Node's own agent. @throws {Error} if no task accepts */
+  /**
+   * Returns a connection to a task. The socket returns to the pool when it emits `free`, as with Node's own agent.
+   * @param wakeMs The extra time to wait if the service is scaled to zero.
+   * @throws {Error} if no task accepts
+   */
   async take(to: ServiceDestination, wakeMs?: number): Promise<Socket> {
     const { balancer, clock } = this.#deps
     const preferred = balancer.pick(to, clock.now())?.id
@@ -113,6 +117,7 @@ export class ServicePool {
     socket.on('timeout', () => connection.isBusy || socket.destroy())
     socket.on('free', () => {
       this.#setBusy(connection, 'idle')
+      // Keep the connection only while its task may still get new requests (`isOffered`).
       if (this.#isStopping || !connection.isReusable || !socket.writable || !this.#deps.balancer.isOffered(task))
         return retire(connection)
       this.#idle.set(key, (this.#idle.get(key) ?? new Set<Connection>()).add(connection))

@@ -49,7 +49,7 @@ export interface IngressDeps extends Pick<NodeNamesDeps, 'listed'> {
   keepsContainers(): boolean
   /** The host:port that this peer advertises. */
   address(): string
-  /** Asks the leader to wake a service, by id. */
+  /** Asks the leader to start a service that is scaled to zero, by id. */
   wake(service: string): Promise<void>
   /** Where the access logs are kept. Undefined: in memory. */
   readonly accessLogDir?: string | undefined
@@ -80,10 +80,12 @@ const takeOverMs = 40_000
 
 export class Ingress implements TaskTraffic {
   readonly catalog = new Catalog()
+  /** The containers to which the proxy serves DNS, and the loopback ports through which processes and the app reach services. */
   readonly names: NodeNames
   readonly traffic = new ProxyTraffic((pid) => [...this.#started].some((proxy) => (proxy.pid ?? process.pid) === pid))
   readonly #deps: IngressDeps
   readonly #ports: TaskPorts
+  /** Issues and fetches the one-time tickets that authenticate tunnels, the connections between two nodes' proxies. */
   readonly #tickets: TunnelTickets
   readonly #accessLogs: AccessLogs
   readonly #tasks = new Map<string, LocalTask>()
@@ -95,7 +97,7 @@ export class Ingress implements TaskTraffic {
   /** Includes proxies that are no longer needed and only finish their connections. */
   readonly #started = new Set<StartedProxy>()
   #proxy: StartedProxy | undefined
-  /** Set if this peer's proxies outlive it. */
+  /** Set if this peer's proxies outlive it. The next peer keeps a proxy only if `build` equals its own. */
   #persistence: { readonly dir: string; readonly build: string } | undefined
   #metrics: ProxyMetrics = {}
   #closedPorts: readonly ClosedPort[] | undefined
@@ -175,6 +177,7 @@ export class Ingress implements TaskTraffic {
     if (update.isComplete || update.removed.length > 0)
       void this.#accessLogs.keepOnly((id) => this.catalog.service(id) !== undefined)
     if (update.services.length > 0) this.#followDrainTimes(update.services)
+    // A public service has an HTTP route or an ingress port, for which every node must listen.
     if (update.services.some(isPublic)) this.#startProxy()
     else this.#retireIfUnused()
   }
@@ -243,11 +246,13 @@ export class Ingress implements TaskTraffic {
 
   /** Handles `agent.proxy`, which only managers may call. */
   async handleLeaderRequest(request: ProxyRequest): Promise<ProxyResponse> {
-    // A retired proxy may hold connections too, and a node without a proxy needs none for this response.
+    // `idle` asks how long services have been unused, for scaling to zero. A retired proxy may hold connections too, and a node
+    // without a proxy needs none for this response.
     if (request.type === 'idle')
       return leastIdle(request, await Promise.all([...this.#started].map((proxy) => proxy.call('answerLeader', request))))
     if (this.catalog.services().length === 0) return { problem: 'no service has a route or a port' }
     if (request.type === 'challenge') this.#challenges.set(request.host, request)
+    // A hold makes a service's new requests wait. Retired proxies still have clients, so they get it too.
     if (request.type === 'hold')
       for (const proxy of this.#started)
         if (proxy !== this.#proxy) void this.#withTimeout(callTimeoutMs, proxy.call('answerLeader', request))
@@ -372,6 +377,7 @@ export class Ingress implements TaskTraffic {
   async #replace(old: StartedProxy, sockets: SocketDir): Promise<boolean> {
     const { logger } = this.#deps.options
     const next = this.#spawn()
+    // The call only tests that the new proxy responds.
     if ((await this.#withTimeout(takeOverMs, next.call('isRetired'))) === undefined) {
       logger.warn({}, 'the proxy of this build does not start, so the earlier proxy keeps running')
       next.kill()
@@ -400,6 +406,10 @@ export class Ingress implements TaskTraffic {
     }
   }
 
+  /**
+   * A task needs the proxy if other nodes cannot connect to this one, so that it must open the tunnels itself, or if the proxy
+   * listens on a host-mode port for the task. An empty address means that the peer only dials out.
+   */
   #needsProxyFor({ ports }: LocalTask): boolean {
     return this.#deps.address() === '' || this.#undiallable !== undefined || ports.some(({ isProxied }) => isProxied)
   }
@@ -502,6 +512,7 @@ export class Ingress implements TaskTraffic {
   }
 
   async #end(proxy: StartedProxy): Promise<void> {
+    // A proxy without a pid runs inside this process.
     const finished = proxy.pid === undefined ? proxy.call('finish') : proxy.call('end').then(() => proxy.ended)
     await this.#withTimeout<unknown>(this.#longestDrainMs, finished)
     proxy.kill()
@@ -549,6 +560,10 @@ function leastIdle({ services }: { readonly services: readonly string[] }, respo
   }
 }
 
+/**
+ * Describes a task to the proxy. `unit` is the driver's handle on it. `pid` is set only for a container that may outlive the
+ * peer, which a self-fencing one must not.
+ */
 function localTaskOf(
   { service, spec, ownPorts = [] }: AssignedTask,
   unit: Pick<Unit, 'host' | 'forwardedPorts' | 'pid'>,

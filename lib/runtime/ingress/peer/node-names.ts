@@ -26,9 +26,10 @@ const responseTimeoutMs = 40_000
 const earlierPeer = 'earlier peer'
 
 export class NodeNames implements TaskNames {
+  /** The HTTP agent and the other clients behind `peer.endpoints`. */
   readonly clients: ServiceClients
   readonly clientsDeps: ServiceClientsDeps
-  /** Closes the app's connections to a task. A peer in a thread replaces this. */
+  /** Closes the app's connections to a task. A peer that runs in a worker thread replaces this function. */
   taskLeft = (task: string): void => this.clients.pool.leave(task)
   readonly #deps: NodeNamesDeps
   readonly #addresses: LocalAddresses
@@ -58,6 +59,7 @@ export class NodeNames implements TaskNames {
     return this.#hasRunContainers || this.#addresses.all().length > 0
   }
 
+  /** Takes over both lists from a proxy that has outlived the previous peer. */
   adopt({ containers, addresses }: ProxyState): void {
     for (const [task, container] of containers) {
       this.#containers.set(task, container)
@@ -88,6 +90,7 @@ export class NodeNames implements TaskNames {
     if (failure !== null) throw new Error(failure ?? 'the proxy of this node did not respond')
   }
 
+  /** Opens the loopback ports for a task, and returns the `SKEIN_SVC_` environment variables that name them. */
   async variablesOf(task: AssignedTask, signal: AbortSignal): Promise<readonly ServiceVariable[] | undefined> {
     const variables = await this.#addresses.variablesOf(task, signal)
     if (variables.length === 0) return undefined

@@ -34,12 +34,14 @@ export class TaskPorts {
 
   /** One number for each port of the task. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
   async choose({ id, spec }: AssignedTask): Promise<readonly number[]> {
+    // First check that the fixed host ports which the task needs (its claims) are free.
     for (const claim of claimsOfTask(spec)) {
       let error = await probe(claim)
       for (const pauseMs of retriesMs) if (isTaken(error)) error = await pause(this.#clock, pauseMs).then(() => probe(claim))
       // Other errors prove nothing: an engine or the task may have privileges that the peer lacks.
       if (isTaken(error)) throw portInUse(describeBindError(claim, this.#nodeName, error), claim.port)
     }
+    // A port without a `target` is passed to the task in an environment variable. Ports with the same variable share a number.
     const byVariable = new Map<string, number>()
     const numbers: number[] = []
     for (const port of spec.ports ?? []) {

@@ -12,6 +12,7 @@ const slowStartTicksMax = 120
 /**
  * Pings the proxy until it exits, and calls `frozen` if it stops responding. It counts ticks rather than time, so that a stall of
  * the peer or the host is not blamed on the proxy.
+ * @param reported Gets each response: the public ports that the proxy has not opened, or undefined if they are unknown.
  * @param isStarting Allows more time for the first response.
  */
 export function watchProxy(

@@ -17,9 +17,13 @@ export interface ProxyContext {
   /** The services and their tasks, as the leader has sent them. */
   readonly catalog: Catalog
   readonly balancer: Balancer
+  /** Picks a task for a client, and connects to it. */
   readonly dialer: Dialer
+  /** Keeps the wanted ports open, and retries those that cannot be bound. */
   readonly listeners: PortListeners
+  /** The bound sockets behind those ports, which can be handed to a new proxy process. */
   readonly sockets: ListeningSockets
+  /** The tasks on this node. */
   readonly local: LocalTasks
   /** Holds the clients of services that are scaled to zero while those wake. */
   readonly sleepers: SleepingServices
@@ -37,7 +41,7 @@ export interface ProxyContext {
 export interface ProxiedConnection extends TaskConnection {
   /** The service as it was when the connection began, because it may be removed meanwhile. */
   readonly service: CatalogService | undefined
-  /** It comes through a tunnel, and the node at the other end counts it as traffic. */
+  /** It comes from another node's proxy, which counts it as traffic. */
   readonly isTunnelled?: true
   /** Set once the task has responded with an upgrade or an event stream. */
   stream?: { readonly task: string; close(): void } | undefined
@@ -49,6 +53,6 @@ export interface ProxyPart {
   refresh(): void
   /** Called when the proxy is about to end. The part closes idle clients, and busy clients once they are served. */
   finish?(): void
-  /** Called when another proxy has taken over the listeners. The part cuts nothing, but asks its clients to reconnect. */
+  /** Called when another proxy has taken over the listeners. The part aborts no request, but asks its clients to reconnect. */
   retire?(): void
 }

@@ -54,6 +54,7 @@ const pauseMs = { first: 10, most: 200 }
 export class Dialer {
   readonly holds = new TrafficHolds()
   readonly traffic = new TrafficCounter(performance.now())
+  /** Counts the outcomes by which the leader judges canaries: the tasks that try a new version on a share of the requests. */
   readonly canaries: CanaryCounter
   readonly #deps: DialerDeps
   readonly #observers = new Set<(task: string) => void>()
@@ -79,12 +80,14 @@ export class Dialer {
       await this.holds.wait(to.service, holdMsMax)
     }
     const beganMs = performance.now()
+    // Only a service that may scale to zero has a wake timeout. `to.task` asks for one particular task, which wakes nothing.
     const wakeMs = to.task === undefined ? catalog.service(to.service)?.wakeTimeoutMs : undefined
     if (wakeMs !== undefined) sleepers.recordUse(to.service, beganMs)
     const untilMs = beganMs + (wakeMs ?? waitForTaskMs)
     let tried: Set<string> | undefined
     let reason = noneReady
     for (let nowMs = beganMs; nowMs < untilMs && client?.destroyed !== true; nowMs = performance.now()) {
+      // `isHeld`: the service is asleep or about to be, so the tasks that still look ready are about to stop.
       const task = wakeMs !== undefined && sleepers.isHeld(to.service) ? undefined : this.#pick(to, nowMs, tried)
       if (task === undefined) {
         const service = catalog.service(to.service)
@@ -100,8 +103,10 @@ export class Dialer {
       }
       try {
         const stream = to.reuse?.(task.id) ?? (await this.#openCounted(task, to))
+        // A retry of a request on the same task is not counted again.
         if (!to.isRepeat || task.id !== to.prefer) this.traffic.arrived(task.id)
         if (to.carries !== 'http') this.traffic.served(to.service)
+        // A task accepts connections, so resume the other clients that wait for the service to wake.
         if (wakeMs !== undefined) sleepers.release(to.service)
         return { task: task.id, stream }
       } catch (error) {
@@ -127,6 +132,8 @@ export class Dialer {
   open({ id, node, address }: TaskLocation, { service, port, carries = 'tcp', isSibling }: ServiceDestination): Promise<Duplex> {
     const { node: self, local, tunnels, balancer, sleepers } = this.#deps
     const beganMs = performance.now()
+    // An avoided task is picked only if no better one is left, and its node then accepts even if it is unhealthy. `isSibling`
+    // marks a client of the same service, which may connect before the task is ready.
     const request = { task: id, port, carries, isLastResort: balancer.isAvoided(id, beganMs), ...(isSibling && { isSibling }) }
     const attempt = new Promise<Duplex>((resolve, reject) => {
       let stream: Duplex | undefined
@@ -179,6 +186,7 @@ export class Dialer {
     const { node, catalog, balancer, local } = this.#deps
     if (to.task === undefined) {
       const choice = to.prefersLocal ? { ...to, near: node } : to
+      // `after` keeps a retry on the version that was tried first, so that retries do not raise a canary's share.
       return balancer.pick(tried === undefined ? choice : { ...choice, after: [...tried][0] }, nowMs, tried)
     }
     if (tried !== undefined) return undefined

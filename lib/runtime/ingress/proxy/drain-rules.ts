@@ -16,7 +16,10 @@ export interface ConnectionDrain {
 export interface ConnectionActivity {
   /** The time since a byte passed in either direction. */
   readonly silentMs: number
-  /** The time in which both ends have begun to send, as for a query and its response. It keeps growing during a one-way transfer. */
+  /**
+   * The time since the direction of traffic changed for the second-last time. It stays small while queries and responses
+   * alternate, and keeps growing during a one-way transfer.
+   */
   readonly exchangeMs: number
 }
 
@@ -30,7 +33,11 @@ const conversationGraceMs = 3_000
 /** Lets a stream that is nearly complete finish. The time adds to the outage. */
 const streamGraceMs = 1_000
 
-/** Whether the drain goes on because of this connection. */
+/**
+ * Whether the drain goes on because of this connection.
+ * @param carries `http` is a request. `session` is TCP from a task or app that called the service by name: mostly a pool or a
+ * subscription, which reconnects. `tcp` is any other connection.
+ */
 export function waitsFor(
   { drainMs, isOutage, elapsedMs }: ConnectionDrain,
   carries: TrafficKind,

@@ -1,6 +1,9 @@
 /**
- * Connection draining in the proxy: waits for open connections before a task or this node stops. `drain-rules.ts` decides which
- * ones to wait for. A passage is a request or connection that passes through this proxy.
+ * Connection draining in the proxy: waits for open connections before a task or this node stops, at most for the service's drain
+ * time. A passage is a request or connection that passes through this proxy.
+ *
+ * A drain during which new clients cannot be served is an outage. Unless the service sets its own drain time, an outage is kept
+ * short: `waitsFor` ignores idle and never-ending connections, and `closesStreams` soon closes WebSockets and event streams.
  */
 import type { ProxiedConnection, ProxyContext } from './context.js'
 import { type ConnectionActivity, type ConnectionDrain, closesStreams, waitsFor } from './drain-rules.js'
@@ -45,6 +48,7 @@ export class ConnectionDrainer {
       const drain = { drainMs: task.drainMs, isOutage, elapsedMs: performance.now() - beganMs }
       if (closesStreams(drain)) this.#closeStreamsEverywhere(id)
       const isProxiedBusy = task.open.all().some(({ carries, socket }) => waitsFor(drain, carries, activityOf(socket)))
+      // Direct connections count as sessions, such as those of a database pool, which never end by themselves.
       if (!isProxiedBusy && (direct === undefined || !waitsFor(drain, 'session', direct))) return
       await task.open.emptied(checkIntervalMs)
     }

@@ -21,6 +21,7 @@ export function forwardTcp(
   first?: Buffer,
 ): void {
   if (client.destroyed) return
+  // Register the connection, so that a stopping node waits for it.
   passages.add(client, { socket: client, carries: to.carries ?? 'tcp', service: catalog.service(to.service) })
   // Reading the client's address is a system call, which only one policy needs.
   dialer.dial(to.balance === 'source' ? { source: client.remoteAddress, ...to } : to, client).then(

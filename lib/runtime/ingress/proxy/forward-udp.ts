@@ -101,6 +101,7 @@ export function forwardUdp(
     session.idle.refresh()
     send(session, datagram)
   })
+  // Called when a task must get no more traffic, for example because it is stopping.
   const unobserve = dialer.onLeave((task) => {
     for (const session of sessions.values()) if (session.connected?.task === task) detach(session)
   })

@@ -120,14 +120,21 @@ export class ProxyLifetime {
   }
 
   #check(): void {
+    // A proxy that was replaced exits once its last connection has closed.
     if (this.#proxy.isDone()) void this.#end()
     if (this.#alone === undefined || this.#isEnding) return
+    // Without a peer, the proxy itself drops the tasks that have exited, and closes the public ports behind which no task is
+    // reachable.
     this.#proxy.forgetEnded()
     this.#proxy.closeDeadPorts(performance.now() - this.#alone.sinceMs)
     // Without its socket no peer can ever reach this proxy again, and its ports would block the next cluster.
     if (!this.#stays() || !existsSync(this.#persistence?.path ?? '')) void this.#end()
   }
 
+  /**
+   * A proxy without a peer runs as long as a container of its node does. On a node that only forwards to other nodes, it runs for
+   * as long as the cluster waits for a peer to restart.
+   */
   #stays(): boolean {
     const { sinceMs = performance.now(), hadContainers = false } = this.#alone ?? {}
     return staysAlone({

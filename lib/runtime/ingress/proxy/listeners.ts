@@ -184,8 +184,11 @@ class PortListener {
     const { signal } = this.#closing
     const lock = new PortLock(this.#deps.cluster, formatClaim(this.wanted))
     while (!signal.aborted) {
+      // A socket inherited from the proxy that this one replaces is already bound. Serve it at once, and take the lock when it is
+      // free.
       const isInherited = this.#deps.sockets.isInherited(this.wanted)
       if (isInherited && this.wanted.isShared) void lock.holdWhenFree(signal)
+      // Undefined if another peer has the lock. `ignoreError` serves as a no-op where no lock is taken.
       const release = this.wanted.isShared && !isInherited ? await lock.take() : ignoreError
       try {
         if (release === undefined) await lock.wait(() => this.#settle({ state: 'shared' }), signal)

@@ -86,6 +86,7 @@ export class LoopbackPorts implements ProxyPart {
       return resetConnection(client)
     }
     if (client.destroyed) return
+    // Register the connection, so that a stopping node waits for it.
     const passage: ProxiedConnection = {
       socket: client,
       carries: 'http',
@@ -96,7 +97,8 @@ export class LoopbackPorts implements ProxyPart {
       const { task, stream } = await this.#connect({ ...request, to: { ...request.to, carries: 'http' } }, client)
       client.write(lineOf({ task }))
       splice(client, stream)
-      // The app parses the responses itself. A head that arrives in pieces is missed, and counts as an open request.
+      // Look for the head of an upgrade or an event stream, which a drain may close early. The app parses the responses itself. A
+      // head that arrives in pieces is missed, and counts as an open request.
       stream.on('data', (chunk: Buffer) => {
         if (passage.stream === undefined && isStreamHead(chunk)) passage.stream = { task, close: () => client.destroy() }
       })
@@ -110,6 +112,10 @@ export class LoopbackPorts implements ProxyPart {
     return timingSafeEqual(Buffer.from(String(request.token)), Buffer.from(this.#token)) ? request : undefined
   }
 
+  /**
+   * Tries the task that the app has picked, if it takes traffic and has not just failed. Otherwise `dial` picks a task, and also
+   * waits while the service's traffic is paused or it is scaled to zero.
+   */
   async #connect({ to, preferred = '' }: GatewayRequest, client: Socket): Promise<DialedTask> {
     const { catalog, balancer, dialer, counters, sleepers } = this.#context
     if (dialer.holds.has(to.service) || sleepers.isHeld(to.service)) return await dialer.dial(to, client)

@@ -59,13 +59,14 @@ export interface ProxyIdentity {
 
 /** The calls that a proxy makes to its peer. */
 export interface PeerCalls {
+  /** Gets a one-time ticket from another node, which authenticates a new tunnel to it. */
   fetchTicket(node: string, address: string): Promise<TunnelTicket>
   /** Passes a listening socket on to the proxy's successor. */
   inherit(key: string, handle: SocketHandle): Promise<void>
   warn(fields: Readonly<Record<string, unknown>>, message: string): void
   /** The app must send this task no more requests. */
   taskLeft(task: string): void
-  /** Asks the leader to wake a sleeping service, by id. */
+  /** Asks the leader to start a service that is scaled to zero, by id. */
   wake(service: string): Promise<void>
   report(metrics: ProxyMetrics): void
   /** By the id of a service or a task. */
@@ -173,6 +174,7 @@ export class NodeProxy {
       if (task.isAway) this.#away.set(task.id, task)
       else this.#away.delete(task.id)
     }
+    // A task whose peer is away counts as ready for as long as this proxy can reach its node.
     this.#context.catalog.apply({ ...update, tasks: withAwayTasks(update.tasks, (node) => this.#reaches(node)) })
     this.#updateUnresponsiveNodes()
     this.#refresh()
@@ -196,10 +198,12 @@ export class NodeProxy {
     return this.#virtual.setContainer(task, container)
   }
 
+  /** Sets the loopback ports through which process tasks and the app reach services. */
   setAddresses(addresses: readonly LocalAddress[]): Promise<void> {
     return this.#loopback.setAddresses(addresses)
   }
 
+  /** Opens the loopback port through which the app's HTTP clients connect to tasks. */
   openGateway(): Promise<Gateway> {
     return this.#loopback.openGateway()
   }
@@ -228,6 +232,7 @@ export class NodeProxy {
     return notServingReasons(this.#context.listeners.shared(), this.#http.unservedReason())
   }
 
+  /** The first ingress port of the service that this node cannot open. */
   findObstacle(service: string): Promise<PortBlocker | undefined> {
     return this.#published.findObstacle(service)
   }
@@ -253,7 +258,8 @@ export class NodeProxy {
 
   async answerLeader(request: ProxyRequest): Promise<ProxyResponse> {
     const response = await handleLeaderRequest(this.#context, this.#http, this.#virtual, request)
-    // connections that bypass the proxy would escape the hold
+    // A hold makes a service's new clients wait. Update iptables first, because connections that bypass the proxy would escape
+    // it.
     if (request.type === 'hold') await this.#virtual.settle()
     return response
   }
@@ -284,6 +290,9 @@ export class NodeProxy {
     return { catalog: catalog.snapshot(), tasks, containers: this.#virtual.containers, addresses: this.#loopback.addresses }
   }
 
+  /**
+   * Reopens the ports that `closeDeadPorts` has closed, and resumes the firewall updates that an unfinished handover has frozen.
+   */
   peerReturned(): void {
     this.#reported = undefined
     this.#context.listeners.suspend(() => false)
@@ -305,8 +314,8 @@ export class NodeProxy {
   }
 
   /**
-   * While the peer is down, closes the public ports behind which no task is reachable; see `closesDeadPorts`. Called repeatedly,
-   * so a port opens again when a tunnel returns.
+   * Once the peer has been down for some time, and if clients have other nodes to try, closes the public ports behind which no
+   * task is reachable. Called repeatedly, so a port opens again when a tunnel returns.
    */
   closeDeadPorts(aloneMs: number): void {
     const { catalog, balancer, local, listeners } = this.#context
@@ -333,10 +342,12 @@ export class NodeProxy {
     this.#context.sockets.inherit(key, handle)
   }
 
+  /** Lets the successor use this proxy's tunnel to `node`, through a local socket (a detour). */
   offerDetour(node: string, socket: Socket): void {
     this.#tunnels.offerDetour(node, socket)
   }
 
+  /** Reaches `node` through the predecessor's tunnel, until this proxy has its own. */
   useDetour(node: string, socket: Socket): void {
     this.#tunnels.useDetour(node, socket)
   }
@@ -410,6 +421,7 @@ export class NodeProxy {
 
   #refresh(): void {
     this.#tunnels.keep(this.#wantedTunnels())
+    // If a route has basic auth, load the password hashing code now. Its files may be replaced while the proxy runs on.
     if (this.#isPersistent && this.#context.catalog.services().some(({ users }) => users !== undefined)) passwordChecks.keep()
     for (const part of this.#parts) part.refresh()
   }
@@ -422,6 +434,7 @@ export class NodeProxy {
     const { local, catalog } = this.#context
     if (this.#otherNodes === undefined || this.#phase !== 'serving') return new Map()
     const { mustDial, addresses } = this.#otherNodes
+    // The nodes in `mustDial` cannot connect to this one, so they reach its tasks only through tunnels that it opens.
     if (local.all.size > 0 && mustDial.size > 0) return mustDial
     if (this.#isPersistent && addresses.size <= meshNodesMax && catalog.services().length > 0) return addresses
     return new Map(
@@ -454,7 +467,9 @@ export class NodeProxy {
   #tunnelUser(node: string): TunnelUser {
     const { catalog, local, passages, counters } = this.#context
     return {
-      // A connection from an older node may carry an open request, which must keep its time.
+      // An older node does not send `carries`. Assume an HTTP request, which a drain never cuts short. An unhealthy task is
+      // connected only if the other node has no better one (`isLastResort`), or the client is a task of the same service
+      // (`isSibling`).
       serve: ({ task, port, isLastResort, isSibling, carries = 'http' }, stream, accept) => {
         const service = catalog.service(local.all.get(task)?.service ?? '')
         if (port.protocol === 'tcp') passages.add(stream, { socket: stream, carries, service, isTunnelled: true })

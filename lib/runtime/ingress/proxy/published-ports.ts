@@ -76,6 +76,8 @@ export class PublishedPorts implements ProxyPart {
   }
 
   #listenerFor({ claim, to, proxyProtocol }: Published): DesiredListener {
+    // `isShared` marks an ingress port, which one peer serves for all peers of the cluster on this host. If the peer stays down,
+    // the proxy may close a port for which `works` is false.
     return {
       ...claim,
       isShared: to.task === undefined,

@@ -11,6 +11,7 @@ import type { SharedPort } from './listeners.js'
  * @param unserved Why the node has no port for the cluster's HTTP routes, if it has none.
  */
 export function notServingReasons(ports: readonly Omit<SharedPort, 'claim'>[], unserved: string | undefined): readonly string[] {
+  // `closed` means that the port is still being opened. The owner `http` marks the ports for HTTP routes.
   const closed = ports.filter(({ status }) => status.state === 'failed' || status.state === 'closed')
   const isNoneOpen = closed.length === ports.length
   const reasons = closed

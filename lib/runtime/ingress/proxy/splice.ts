@@ -46,7 +46,11 @@ export function spliceOnConnect(stream: Duplex, upstream: Duplex, accept: () => 
   })
 }
 
-/** A connection counts as a busy transfer before its splice, and while bytes wait for a slow reader. */
+/**
+ * `silentMs` is the time since the last byte. `exchangeMs` is the time since the second-last change of sender, which keeps
+ * growing during a one-way transfer. A connection counts as a busy transfer before its splice, and while bytes wait for a slow
+ * reader.
+ */
 export function activityOf(stream: Duplex): ConnectionActivity {
   const last = traffic.get(stream)
   if (last === undefined || last.ends.some((end) => end.writableLength > 0)) return { silentMs: 0, exchangeMs: Infinity }

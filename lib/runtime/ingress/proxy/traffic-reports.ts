@@ -38,6 +38,10 @@ export class TrafficReports {
     this.#wasQuiet = report.size === 0
   }
 
+  /**
+   * The requests and connections that are open now. Those that another node's proxy has forwarded (`isTunnelled`) are counted
+   * there.
+   */
   *#open(): Generator<OpenTraffic> {
     for (const { service, carries, isTunnelled } of this.#context.passages.all())
       if (service !== undefined && !isTunnelled)

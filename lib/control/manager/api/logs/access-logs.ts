@@ -27,6 +27,7 @@ export async function* accessLogs(
   const query = request.follow ? request : withExtraLine(request)
   const pumps = new Map<string, Promise<void>>()
   const pump = async (id: string, node: string): Promise<void> => {
+    // Remembers what was read, so that a reconnect repeats no line.
     const position = new LogPosition(query)
     let isReported = false
     do {
@@ -61,6 +62,8 @@ export async function* accessLogs(
     const wanted = Math.min(all.length, request.tail ?? all.length)
     const lineLimit = isSearch(request) ? Math.min(wanted, searchLimit.lines) : wanted
     yield* all.slice(all.length - lineLimit)
+    // End with a notice if lines were left out: by the search limit, or by `tail` if the reader asked for all notices
+    // (`coverage`).
     if (lineLimit < wanted) yield cutLine(request)
     else if (request.coverage && wanted < all.length) yield tailedLine(request)
   } finally {

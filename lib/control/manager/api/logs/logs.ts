@@ -48,6 +48,7 @@ export async function* logs(deps: ControlDeps, query: MethodParams<'logs'>, cont
         ? (preDeployScopeOf(deps, request, context) ?? goneScopeOf(deps, request.task, context))
         : undefined
     if (gone === undefined) throw error
+    // If no node has a line, the task is reported as not found, unless a filter can explain the empty result.
     let isKnown = isSearch(request) || request.service !== undefined
     for await (const line of retainedLogs(deps, gone, { ...request, follow: false }, signal)) {
       isKnown ||= line.notice === undefined || request.sinceMs !== undefined || request.streams !== undefined

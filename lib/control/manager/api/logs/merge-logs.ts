@@ -176,7 +176,10 @@ export function tailedLine({ head, tail }: LogRequest): LogLine {
   )
 }
 
-/** The request for the nodes. With `coverage`, one line more than the reader wants shows whether there are more. */
+/**
+ * The request for the nodes. With `coverage`, the reader wants a notice if `head` or `tail` left lines out. Fetching one line
+ * more shows whether they did.
+ */
 export function withExtraLine({ coverage, ...request }: LogRequest): LogRequest {
   const { head, tail } = request
   const more = (count: number): number => Math.min(count + 1, Number.MAX_SAFE_INTEGER)

@@ -45,8 +45,10 @@ interface NodeLogResponse {
   readonly deletedMs?: number
   /** The node's time when it began to respond. */
   readonly beganMs?: number | undefined
+  /** Why the node stopped early: its response reached the size limit (`full`), or its time ran out (`late`). */
   readonly cut?: NodeLine['mark']
   readonly failure?: string
+  /** The node runs a release that cannot serve this request. */
   readonly isOlder?: boolean
 }
 
@@ -76,6 +78,7 @@ export async function* retainedLogs(
 ): AsyncGenerator<LogLine> {
   const { store, agentLogs: open, clock } = deps
   const requestedMs = clock.wallMs()
+  // A request with `grep`, `until` or `head` is a search. Any other is a plain read.
   const searches = isSearch(request)
   const tasks = scope.tasks()
   const listed = tasks.map((task) => ({ id: taskId(task), node: task.node }))
@@ -198,6 +201,8 @@ async function queryNode(
   let cancel = clock.after(firstMs, abort)
   const totalMs = fullResponseMs[isSearch(request) ? 'search' : 'plain']
   const read = async (): Promise<void> => {
+    // Lines with a `mark` are control messages. The first `begin` has the node's time. A second one says up to when lines may
+    // have been deleted, for disk space (`deletedMs`) or for their age (`agedMs`).
     for await (const { mark, task = '', ...line } of agentLogs(node.id, service, { ...request, kept }, stop.signal)) {
       if (stop.signal.aborted) return
       if (mark === undefined && parseTaskId(task)?.service === service) take({ ...line, task, node: node.name })

@@ -1,6 +1,7 @@
 /**
  * Checks a change of several objects, such as a stack deploy, against a namespace's quotas. It evaluates the final state, so
- * whatever the change removes is credited against what it adds.
+ * whatever the change removes is credited against what it adds. `tenant` is the namespace's record. A demand is the amount of
+ * each quota that services need, and `more` is what one object adds to a quota, or frees if negative.
  */
 
 import type { PayloadKind } from '../../../../model/data/payload.js'
@@ -57,6 +58,7 @@ export function checkEndStateQuotas(view: StoreView, tenant: Namespace, change: 
     for (const { more } of items) peak[quota] += Math.max(0, more)
   }
   const last = written.findLast(({ growth }) => demandNames.some((quota) => growth[quota] > 0))
+  // Also check the peak during the change: all growth on top of the tasks that have not ended yet.
   if (last) rejectSurge(view, tenant.name, `service ${last.name}`, demandIn(view, tenant.name, 'unfinished'), peak)
 }
 

@@ -20,6 +20,7 @@ export function presentRollout(
   const { specVersion, done, total, deadlineAtMs, failedTask, rollback, isDismissed } = record
   const spec = view.spec(service.id, service.specVersion)
   const cause = serviceReasonOf(record.reason)
+  // Untried: no task has run the new version yet.
   const isUntried = cause?.code === 'rollout-untried'
   // Show the rollout as `pending` if it cannot finish before the service gets a task. Clients would otherwise keep waiting for
   // it.
@@ -29,6 +30,7 @@ export function presentRollout(
   const latest = isFrozen ? 'waits until the service is started' : isUntried ? describeServiceReason(cause) : record.reason
   const promotionReason = record.canary?.stage === 'promoted' ? record.canary.reason : undefined
   const reason = [rollback?.failure ?? promotionReason ?? '', latest].filter((text) => text !== '').join('; then ')
+  // Warn of route access rules that the rollback removed or changed, until the service is written again.
   const warnings = rollback && record.startedAtMs >= service.updatedAtMs ? guardWarnings(service.previous, service.spec) : []
   const rollout: Rollout = {
     specVersion,
@@ -49,7 +51,10 @@ export function presentRollout(
   return { rollout, update: { state: swarmState(record), message: reason || `${done} of ${total} slots done` } }
 }
 
-/** Adds the request counts of a canary that is still on trial. */
+/**
+ * Adds the request counts of a canary (the first few tasks of a new version) that has not been promoted yet. Counts from an
+ * earlier counting period, such as before a pause, are ignored.
+ */
 export function withRequests(presented: Service, record: ServiceRecord, traffic: CanaryTraffic | undefined): Service {
   const { rollout } = presented
   if (rollout?.canary === undefined || traffic?.period !== periodOf(record) || openCanaryOf(record) === undefined)
@@ -66,6 +71,7 @@ function presentCanary(service: ServiceRecord, record: RolloutRecord): Pick<Roll
     return record.canary?.stage === 'promoted' ? { canary: { state: 'promoted', reason: record.canary.reason ?? '' } } : {}
   if (canary.stage === 'starting') return { canary: { state: 'starting' } }
   const atMs = promotionAtMs(service, canary)
+  // A manual canary has no promotion time, and waits for an operator.
   if (atMs === undefined) return { canary: { state: 'waiting' } }
   return { canary: { state: 'watching', ...(isUnderWay(record) && !service.stopped && { promoteAt: new Date(atMs) }) } }
 }

@@ -56,8 +56,12 @@ export interface LiveClusterState {
   readonly isSilent?: ((node: NodeRecord) => boolean) | undefined
   /** Why a pending task is not placed; known on the leader. */
   pendingReason(task: TaskRecord): TaskReason | undefined
+  /** Whether the task is up to date with its service's spec. */
   current(view: StoreView, task: TaskRecord): boolean
-  /** How the slot ended, if this task is its final attempt. */
+  /**
+   * How the slot (replica) ended, if this task is its final attempt: it failed and gets no more restarts (`exhausted`), or it
+   * succeeded (`finished`).
+   */
   slotEnd(view: StoreView, task: TaskRecord): 'exhausted' | 'finished' | undefined
 }
 
@@ -96,12 +100,14 @@ export function presentService(view: StoreView, service: ServiceRecord, isSilent
   }
 }
 
+/** Counts the replicas whose task has exited with 0 and is not restarted. */
 function presentCompleted(view: StoreView, { id, spec: { mode, restart } }: ServiceRecord): Pick<Service, 'completed'> {
   if (mode?.job !== undefined || (restart?.when ?? 'any') === 'any') return {}
   const completed = [...view.taskCounts(id).eventful].filter((slot) => slotEnd(view, id, slot)?.kind === 'finished').length
   return completed === 0 ? {} : { completed }
 }
 
+/** Set while the leader waits for the current version to accept its first connection. */
 function presentPortCheck(view: StoreView, service: ServiceRecord): Pick<Service, 'portCheck' | 'why'> {
   const port = portWaitOf(view, service)
   if (port === undefined) return {}
@@ -239,6 +245,7 @@ export function reservationsOf(
   let memoryBytes = 0
   let tasks = 0
   const generic = new Map<string, number>()
+  // Each share counts the node's tasks of one service version.
   for (const { service, specVersion, meantToRun } of view.sharesOfNode(node)) {
     if (!counts(service)) continue
     const reserve = view.spec(service, specVersion)?.task.reserve

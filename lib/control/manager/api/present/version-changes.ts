@@ -30,6 +30,7 @@ function onRollback(
   to: number,
 ): Pick<ServiceVersion, 'changesOnRollback' | 'warningsOnRollback'> {
   const { spec } = restoredSpec(view, service, { to })
+  // Warns of route access rules that the rollback would remove or change.
   const warnings = guardWarnings(service.spec, spec)
   return { changesOnRollback: presentChanges(service.spec, spec), ...(warnings.length > 0 && { warningsOnRollback: warnings }) }
 }

@@ -1,4 +1,7 @@
-/** Reads `x-skein-autoscale`. */
+/**
+ * Reads `x-skein-autoscale` of a Compose service: the bounds of its replica count, and the load targets for each replica. Errors
+ * are recorded in `diagnostics`, and the reader then returns undefined.
+ */
 import type { Autoscale, AutoscaleMetric, AutoscaleQueue } from '../../../../model/spec/autoscale.js'
 import { type Diagnostics, recordError } from '../diagnostics.js'
 import { readCount, readDuration, readText, reportUnexpected, type YamlField } from '../fields.js'

@@ -77,6 +77,8 @@ export function containerKeys(context: FileContext) {
       if (mount?.type !== 'bind') return mount
       const isPlaced = inlineFiles === undefined || /^[/~]/.test(mount.source)
       const placed = isPlaced ? mount : { ...mount, source: resolve(lines.dirOf(field.line), mount.source) }
+      // True if the stack was passed as text with this mount's files, which are then uploaded. Otherwise a relative path needs a
+      // project directory.
       if (recordBind(placed, field, context, diagnostics)) return placed
       return lacksDirectory(mount.source, field, inlineFiles, diagnostics) ? undefined : placed
     }),
@@ -156,6 +158,7 @@ function readSecurityOption(field: YamlField, { lines, contents }: FileContext, 
   if (file === undefined) return option
   const path = resolve(lines.dirOf(field.line), file)
   const content = contents.get(path)
+  // The file is not loaded yet. The loader reads it, and parses the stack again.
   if (content === undefined) return undefined
   if (!('text' in content)) return recordError(field, `${path} ${content.why}`, diagnostics)
   return (

@@ -1,4 +1,7 @@
-/** Reads `deploy:` of a service. */
+/**
+ * Reads `deploy:` of a Compose service, including skein's `x-skein-` keys. Errors and warnings are recorded in `diagnostics`. A
+ * service runs as a container (`runsContainer`) or as a plain process, and a few keys differ between the two.
+ */
 
 import type { Placement, RestartPolicy, ServiceSpec } from '../../../../model/spec/service.js'
 import type { CanaryPolicy } from '../../../../model/tasks/canary.js'

@@ -74,6 +74,7 @@ function readEnvFile(
   if (file === undefined) return []
   const dir = lines.dirOf(at.source.line)
   const content = contents.get(resolve(dir, file))
+  // The file is not loaded yet. The loader reads it, and parses the stack again.
   if (content === undefined) return []
   if (!('text' in content)) return content.isAbsent && !isRequired ? [] : reject(`${resolve(dir, file)} ${content.why}`)
   diagnostics.budget.spend(content.text.length, at)
@@ -107,6 +108,7 @@ function entriesOf(
   return [...variables.values()].flatMap(({ name, line: lineThere, value, problem, unset, caveat }) => {
     diagnostics.budget.spend(valueBytes + (value?.length ?? 0), at)
     if (problem !== undefined) diagnostics.problems.push({ path, line, why: `${file}:${lineThere}: ${name}: ${problem}` })
+    // `ifMissing` names the list that gets an unset variable: `problems` (errors) or `warnings`.
     for (const each of unset) {
       const outcome = ifMissing === 'problems' ? 'pass it in `env`, or write $$ for a dollar sign' : 'the empty text was used'
       diagnostics[ifMissing].push({

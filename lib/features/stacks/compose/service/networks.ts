@@ -32,7 +32,7 @@ interface FileNetwork {
   readonly name: string
   /** The network that the deploy creates. Undefined for an external network. */
   readonly brought: StackNetwork | undefined
-  /** The value of `x-skein-routed`. */
+  /** The value of `x-skein-routed`. On a routed network, containers on different nodes reach each other at their own addresses. */
   readonly routed: boolean | undefined
   readonly driver: string | undefined
   readonly isAttachable: boolean

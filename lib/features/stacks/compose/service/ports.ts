@@ -42,7 +42,8 @@ function readPort(field: YamlField, diagnostics: Diagnostics): readonly Port[] |
   const { source } = field
   if (source.kind === 'scalar') {
     const ports = validateWithModel(field, () => parsePorts(source.text, ''), diagnostics)
-    // A port becomes a map of up to four values.
+    // A range expands to many ports, so charge them against the limit on the files' expanded size. Each becomes a map of up to
+    // four values.
     diagnostics.budget.spend(5 * valueBytes * (ports?.length ?? 0), field)
     return ports
   }

@@ -34,7 +34,7 @@ interface Related {
   }
 }
 
-/** What follows for one service from all services of its stack. */
+/** The settings of a service that can be worked out only once all services of its stack have been read. */
 export interface ServiceRelations {
   readonly dependsOn: NonNullable<ServiceSpec['dependsOn']>[number][]
   /** `deploy.placement`, with the names that the other services have in the cluster. */
@@ -79,6 +79,7 @@ export function withRelations<Service extends Related>(
         dependsOn.push({ service: other.name, condition, ...(!isRequired && { required: false }) })
         other.isAwaited ||= condition === 'service_completed_successfully'
       } else if (isRequired) {
+        // The search for a similar name scans every service, so charge it to the budget that limits the work of parsing.
         diagnostics.budget.spend(valueBytes * byKey.size, at)
         const meant = nearest(key, [...byKey.keys()])
         reportNoEffect(
@@ -100,7 +101,10 @@ export function withRelations<Service extends Related>(
   return [...byKey.values()]
 }
 
-/** A name that is no service of the file is a name in the cluster, such as that of another stack's service. */
+/**
+ * Translates the service names in affinity (`with`) and anti-affinity (`apartFrom`) rules to their names in the cluster. A name
+ * that the file does not define is kept, with a warning: it may be another stack's service.
+ */
 function placementOf(
   { declared, field }: Related,
   names: ReadonlyMap<string, string>,
@@ -120,7 +124,10 @@ function placementOf(
 
 type Ordered = Pick<ServiceSpec, 'name' | 'dependsOn' | 'placement'>
 
-/** Sorts services after their dependencies (Kahn's algorithm). Services in or behind a cycle are left out. */
+/**
+ * Sorts services after their dependencies (Kahn's algorithm), which include the services that they must be placed with. Services
+ * that are in a cycle, or depend on one, are left out.
+ */
 export function inStartOrder<Service extends Ordered>(services: readonly Service[]): readonly Service[] {
   const dependents = new Map(services.map(({ name }) => [name, [] as Service[]]))
   const waiting = new Map(

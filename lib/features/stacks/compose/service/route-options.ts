@@ -32,6 +32,7 @@ const fieldOfKey: Readonly<Record<string, string>> = {
 
 /** A reader for each option, by its YAML key. `fieldsOf` then converts the keys to spec field names. */
 export function routeOptionReaders(readSecret: FieldReader<string>) {
+  // Reads a scalar with `short`, and a map with the readers in `keys`.
   const shortOr = (short: FieldReader<unknown>, keys: Record<string, FieldReader<unknown>>): FieldReader<unknown> => {
     return (field, diagnostics) => (field.source.kind === 'scalar' ? short : section(keys))(field, diagnostics)
   }

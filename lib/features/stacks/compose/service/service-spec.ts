@@ -45,7 +45,8 @@ export function specOf(
     ...omitUndefined({
       driver: declared['x-skein-driver'],
       env: declared.environment,
-      // No spec of a stack that is given as text may name a folder that a client would read.
+      // `x-skein-files` names a local folder to upload. A stack that was passed as a string (`inlineFiles` is set) must never
+      // make the client read its disk.
       files: context.inlineFiles === undefined ? declared['x-skein-files'] : undefined,
       workingDir: declared.working_dir,
       secrets: declared.secrets,
@@ -73,6 +74,8 @@ export function specOf(
       ...deploy.labels,
       ...omitUndefined({
         [imageLabel]: declared.image,
+        // Marks a container whose `build` and command an older client would read as a host process, so that the cluster can
+        // reject such an update.
         [builtContainerLabel]: context.containers?.has(service.key) ? 'true' : undefined,
       }),
       ...(declared['x-skein-reuse-container'] === false && { [reuseLabel]: 'false' }),
@@ -150,6 +153,7 @@ function commandTask(service: FileService, { stack, networks }: FileContext, dia
   return omitUndefined({
     command,
     mounts: mountsOf(declared),
+    // A task without networks joins the cluster's default network, so only a different default has to be listed.
     networks: usual === defaultNetwork.name ? named : (unlessEmpty(named) ?? [usual]),
   })
 }
@@ -224,7 +228,7 @@ function portsOf(
   return reportNoEffect(at, `replicas on one node cannot listen on the same port; ${hint}`, diagnostics)
 }
 
-/** Reports templates that the nodes would not expand. */
+/** Reports Swarm-style templates, such as `{{.Task.Slot}}`, that the nodes would not expand. */
 function checkTemplates({ env = {}, command = [] }: TaskTemplate, { field }: FileService, diagnostics: Diagnostics): void {
   for (const [name, value] of Object.entries(env)) {
     const [unknown] = unknownTemplates(value)

@@ -34,7 +34,11 @@ import { readDependencies } from './relations.js'
 import { routesReader } from './routes.js'
 import { plainTaskReaders } from './task-keys.js'
 
-/** A service's driver, with its capabilities. */
+/**
+ * A service's driver, with a flag for each capability: it runs `images`, supports `mounts`, can `exec` commands, or is `remote`
+ * (runs tasks in another system, such as Kubernetes). `isAssumed` marks a custom driver that declares no capabilities, so that
+ * its flags are only defaults.
+ */
 export interface FileDriver extends Abilities {
   readonly name: string
   /** The service runs an image, so Compose's container keys apply. */
@@ -52,9 +56,10 @@ export interface FileService {
 }
 
 /**
- * Returns the function that chooses the driver for each of a file's services. Releases before 0.3.0 ran `build` with `command`
- * as a process. That meaning stays for the files that they accepted, in which no service needs a container.
- * @param containers The keys of the exceptions, which `built-containers` finds.
+ * Returns the function that chooses the driver for each of a file's services. Releases before 0.3.0 ran `build` with `command` as
+ * a process. That meaning stays for the files that they accepted, in which no service needs a container.
+ * @param declarations The capabilities that each driver declares.
+ * @param containers The keys of the services with `build` and a command that are containers even in such a file.
  */
 export function driverChooser(
   services: readonly SourceNode[],
@@ -102,6 +107,7 @@ export function readService(
     const declared = mapOf({ ...common, ...forContainers }, knownServiceKeys)(field, diagnostics)
     return { key, name: serviceName(context.stack, key), field, driver, declared }
   }
+  // Container keys are accepted, but reported as having no effect, with these reasons.
   const reasons = Object.fromEntries(
     Object.keys(forContainers).map((name) => [name, `the ${driver.name} driver runs \`command\` without it`]),
   )
@@ -126,6 +132,7 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
     environment: (field, diagnostics) => readPairs(field, () => undefined, diagnostics),
     working_dir: (field, diagnostics) => {
       const path = readText(field, diagnostics)
+      // `lacksDirectory` records an error for a relative path in a stack that was passed as a string, without a directory.
       if (path && !driver.runsContainer && lacksDirectory(path, field, inlineFiles, diagnostics)) return undefined
       return path && resolveOnNode(driver.runsContainer ? '/' : lines.dirOf(field.line), path)
     },

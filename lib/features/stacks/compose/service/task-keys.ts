@@ -1,4 +1,7 @@
-/** The keys of a service that each set one field of its task. Such a key needs only its row here. */
+/**
+ * A table of the Compose service keys that map directly to one field of the task template. Each row names that field, and the
+ * parser of the YAML value. Supporting another such key needs only a new row.
+ */
 
 import type { TaskTemplate } from '../../../../model/spec/service.js'
 import type { Diagnostics } from '../diagnostics.js'

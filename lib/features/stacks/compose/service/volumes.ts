@@ -79,6 +79,7 @@ const readMountKeys = mapOf(
     target: readText,
     read_only: readFlag,
     'x-skein-shared': readFlag,
+    // Decides whether the source is uploaded to the nodes. It is accepted here, and read separately.
     'x-skein-send': () => undefined, // see `recordBind`
     bind: mapOf({ propagation: choiceOf(...propagations), create_host_path: readFlag }, knownBindKeys),
     volume: mapOf({

@@ -40,7 +40,7 @@ export class ParseBudget {
   }
 }
 
-/** No reader looks deeper into a service or another definition. Only merging and comparing do. */
+/** The parsers of services and other definitions never look deeper than this. Only merging and comparing do. */
 const readDepth = 8
 
 /** The depth and size of a value once its YAML aliases are expanded. */
@@ -57,12 +57,12 @@ export function depthOf(source: SourceNode): number {
   return source.kind === 'scalar' ? 0 : extentOf(source).depth
 }
 
-/** What it costs to walk the whole value. */
+/** The cost of walking the whole value. Index `readDepth + 1` is the last item of `Extent.sizes`, which has no depth limit. */
 export function totalBytesOf(source: SourceNode): number {
   return sizeAt(source, readDepth + 1)
 }
 
-/** What it costs the readers to walk the value. */
+/** The cost of parsing the value, which visits only its first `readDepth` levels. */
 export function readBytesOf(source: SourceNode): number {
   return sizeAt(source, readDepth)
 }

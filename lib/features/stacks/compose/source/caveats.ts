@@ -14,6 +14,7 @@ import type { SourceEntry, SourceList, SourceMap, SourceNode } from './source-tr
 /** The maps in which values can have a caveat. Elsewhere a number is read as a number. */
 const textMaps =
   /^\.(?:environment|extra_hosts|sysctls|annotations|driver_opts|logging\.options|build\.args|(?:build\.|deploy\.)?labels)$/
+/** The key paths through which `warnOfCaveats` descends. The empty path is the definition itself. */
 const parents = /^(?:|\.build|\.deploy|\.logging|\.depends_on)$/
 const repeatCaveat = 'skein uses this value, and Compose an inherited one, because this one repeats a value that was overridden'
 const dependencyDefaults: Readonly<Record<string, string>> = { condition: 'service_started', required: 'true' }
@@ -49,9 +50,14 @@ export function withHostCaveats(merged: SourceNode, base: SourceNode): SourceNod
   })
 }
 
-/** Compose ignores a `KEY=VALUE` pair that it has seen before, even if another value has overridden that pair since. */
+/**
+ * Compose ignores a `KEY=VALUE` pair that it has seen before, even if another value has overridden that pair since. `listed`
+ * reproduces Compose's list of pairs, including overridden ones. A value gets a caveat if the last pair for its key differs from
+ * skein's result.
+ */
 export function withRepeatCaveats(merged: SourceMap, base: SourceMap, over: SourceMap): SourceMap {
   const textOf = ({ key, value }: SourceEntry): string => (isNothing(value) ? key : `${key}=${scalarText(value)}`)
+  // Keys tagged `!reset` or `!override`, which discard the earlier pairs.
   const tagged = new Set(over.entries.flatMap(({ key, merge }) => (merge === undefined ? [] : key)))
   const earlier = (base.listed ?? base.entries).filter(({ key }) => !tagged.has(key))
   const known = new Set(earlier.map(textOf))
@@ -68,7 +74,10 @@ export function withRepeatCaveats(merged: SourceMap, base: SourceMap, over: Sour
   return { ...merged, entries, listed }
 }
 
-/** Compose likewise ignores a repeated mount or device that was overridden in between. */
+/**
+ * Compose likewise ignores a repeated mount or device that was overridden in between. `replaced` accumulates the overridden
+ * items, and an item that matches one of them is marked `isRepeated`.
+ */
 export function withRepeatedItems(merged: SourceList, base: SourceList): SourceList {
   const [earlier, retained] = [new Set(base.replaced?.map(scalarText)), new Set(merged.items.map(scalarText))]
   const items = merged.items.map((item) =>

@@ -100,6 +100,7 @@ export function readEnvText({ text: input, damaged }: DecodedText, env: Environm
     const end = found?.end ?? endOfLine(text, at)
     const next = line + countLines(text, at, end)
     if (found !== undefined) {
+      // `damaged` holds the numbers of the lines that contain invalid UTF-8.
       const isDamaged = Array.from({ length: next - line }, (_, index) => line + index).some((each) => damaged.has(each))
       inherited = undefined
       const variable = evaluateAssignment(found, isDamaged, { outside: (name) => outside(name) ?? earlierFiles?.(name), lookUp })

@@ -20,6 +20,7 @@ export function withEnvironment(field: Service, reading: ParseContext): SourceMa
   const own = new Map(
     pairs && withShellValues(pairs, pathTo(field.path, 'environment'), reading).entries.map((entry) => [entry.key, entry]),
   )
+  // Resolves the variables that values in an `env_file` refer to. Under Compose's rules, the service's `environment` counts too.
   const outside: LookUp = (name) => {
     const value = reading.dialect === 'compose' ? own.get(name)?.value : undefined
     return reading.variables.lookUp(name) ?? (value?.kind === 'scalar' && !isNothing(value) ? value.text : undefined)

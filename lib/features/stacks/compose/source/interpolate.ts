@@ -124,6 +124,7 @@ function evaluate(parts: readonly Part[], lookUp: LookUp, unset: string[]): stri
 
 function textOf({ name, operator, word }: Exclude<Part, string>, lookUp: LookUp, unset: string[]): string {
   const value = lookUp(name)
+  // `dismissPromise` tests for a promise, and keeps its rejection from being reported as unhandled.
   if (dismissPromise(value)) throw new TypeError('interpolate: variables returned a promise; make it synchronous')
   switch (operator) {
     case undefined:

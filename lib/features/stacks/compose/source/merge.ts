@@ -57,7 +57,12 @@ export function mergeServices(base: SourceNode, over: SourceNode, dialect: Stack
   return mergeMaps(base, over, (key, first, second) => mergeSettings(key, first, second, dialect))
 }
 
-/** Removes the entries tagged `!reset`. Call it after the last merge. */
+/**
+ * Removes the entries tagged `!reset`. Call it after the last merge.
+ *
+ * To detect caveats, merged values remember what was overridden: lists in `replaced`, and key-value maps in `listed`. `endsFile`
+ * drops that history, as Compose does at the end of each file.
+ */
 export function withoutResets(root: SourceMap, { endsFile = false } = {}): SourceMap {
   const done = new Map<SourceMap, SourceMap>() // an anchor is one object, however often it is used
   const settled = (value: SourceNode): SourceNode =>
@@ -91,6 +96,7 @@ function mergeMaps(base: SourceMap, over: SourceMap, merge: Merge): SourceMap {
 }
 
 function mergeEntries(base: SourceEntry, over: SourceEntry, merge: Merge): SourceEntry {
+  // An entry's `merge` field holds its YAML tag, `!reset` or `!override`. Either discards the earlier value.
   if (over.merge !== undefined) return over
   // A reset must still hide the values of earlier files when a later file sets the key again.
   if (base.merge === 'reset') return isNothing(over.value) ? base : { ...over, merge: 'override' }

@@ -25,6 +25,7 @@ interface Origin {
   /** Absolute; relative paths start here. */
   readonly dir: string
   readonly services: SourceNode | undefined
+  /** The services of the files that this one includes. */
   readonly included?: SourceNode | undefined
 }
 

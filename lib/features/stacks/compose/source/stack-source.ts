@@ -182,6 +182,7 @@ function readIncluded(at: YamlField, dir: string, reading: ParseContext, include
   for (const path of envFiles.length === 0 ? [] : dotEnvs) {
     const content = contents.get(path)
     if (content !== undefined && !('text' in content) && content.isAbsent)
+      // `ifMissing` selects the list of errors or that of warnings, as for an unset variable.
       diagnostics[variables.ifMissing].push({ path: at.path, line: at.line, why: `${path} ${content.why}` })
   }
   // The including stack's variables win, then those of the last file. Only for Compose does a file see the earlier ones.

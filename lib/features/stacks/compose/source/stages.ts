@@ -42,9 +42,11 @@ export function readProject(
   const source = withServices(merged, ({ key, line, value }) => {
     if (inactive.has(key)) return value
     const path = pathTo('services', key)
+    // Under Swarm's rules, env files were already merged into `environment`. `env_file` remains only if reading one failed.
     const isResolved = dialect === 'swarm' && entryOf(value, 'env_file') === undefined
     const built = dialect === 'compose' ? withBuildArguments({ path, line, source: value }, reading) : value
     const service = isResolved ? built : withEnvironment({ path, line, source: built }, reading)
+    // Warn of the values for which Docker Compose would get a different result.
     warnOfCaveats({ path, source: service }, diagnostics)
     return service
   })

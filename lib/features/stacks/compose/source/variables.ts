@@ -136,6 +136,7 @@ export class Variables {
     return file && { path: file.path, found: file.variables.get(name) }
   }
 
+  /** The unset variables that the `.env` value of `name` refers to. */
   #unsetIn(name: string): readonly string[] {
     if (this.#lookUpValue(name) === undefined) return this.#find(name, this.#files)?.found?.unset ?? []
     return this.#outside instanceof Variables ? this.#outside.#unsetIn(name) : []

@@ -39,7 +39,10 @@ export function itemsOf(label: TraefikLabel | undefined): readonly string[] {
   return (label?.value.split(',') ?? []).map((item) => item.trim()).filter((item) => item !== '')
 }
 
-/** Reads alternatives of Host, PathPrefix or both. Undefined for any other rule. `count` is called before routes are made. */
+/**
+ * Converts a Traefik rule to routes. Supports `Host`, `PathPrefix` or both, in alternatives joined by `||`, and returns undefined
+ * for any other rule. `count` receives the number of routes before they are created, so that it can throw if there are too many.
+ */
 export function parseRule(rule: string, count: (routes: number) => void): readonly Route[] | undefined {
   const routes: Route[] = []
   for (const alternative of rule.replace(/\s/g, '').split('||')) {

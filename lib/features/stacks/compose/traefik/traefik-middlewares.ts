@@ -88,6 +88,7 @@ export class Middlewares {
     return found
   }
 
+  /** Finds a middleware that other services define. All their definitions must agree. */
   #shared(name: string): Middleware {
     const [first, ...others] = this.#definitions.get(name)?.values() ?? []
     const values = (labels: TraefikLabels) => new Map([...labels].map(([key, { value }]) => [key, value]))
@@ -111,6 +112,7 @@ export class Middlewares {
     const input = kind.read(settings)
     const users = input.basicAuth && this.#usersOf(name, settings)
     if (users?.blocker !== undefined) return unusable(users.blocker)
+    // `unread` holds the settings that the conversion did not use. Only those known not to restrict access may be ignored.
     const unknown = [...settings.unread.keys()].find((key) => !kind.harmless.test(key))
     if (unknown !== undefined) return unusable(`${kindName}.${unknown} of the middleware ${name} may restrict access`)
     const options = { ...input, ...(input.basicAuth && { basicAuth: { ...input.basicAuth, ...users } }) }

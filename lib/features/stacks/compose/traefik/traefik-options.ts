@@ -5,7 +5,10 @@ import { omitUndefined, unlessEmpty } from '../readers.js'
 import { parseDurationMs } from '../values/duration.js'
 import { isOff, itemsOf, type TraefikLabel, type TraefikLabels } from './traefik-labels.js'
 
-/** The labels below one prefix. It remembers which of them were read. */
+/**
+ * The labels below one prefix, keyed without it. The key `''` is the label of the prefix itself, as in `compress=true`. Reading a
+ * label removes it from `unread`, so that the caller can report the rest as unsupported.
+ */
 export class TraefikSettings {
   readonly unread: Map<string, TraefikLabel>
   readonly #all: TraefikLabels

@@ -359,6 +359,7 @@ function portOf(labels: TraefikLabels, router: string): number | undefined {
   return label && Number(label.value)
 }
 
+/** Why the router cannot become a route, or undefined if it can. */
 function blockerOf(
   { driver, declared }: FileService,
   labels: TraefikLabels,

@@ -94,6 +94,10 @@ export function useOutcomes() {
   return [notices, awaitOutcome] as const
 }
 
+/**
+ * The confirmation dialog. `onClose` is called whenever it closes. If the request is still pending then, `onLeave` receives it
+ * first, so that the page can show its outcome.
+ */
 export function Confirm({
   action,
   name,

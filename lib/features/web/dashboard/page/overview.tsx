@@ -49,6 +49,7 @@ export function Overview({ status }: { status: StatusRow | undefined }) {
   )
 }
 
+/** `mayLose` is the number of further managers that can fail without a loss of quorum. */
 function StatCards({ leader, term, reachable, voters, mayLose, why, unknown }: StatusRow) {
   const { nodes, tasks, isOld } = useDashboard()
   const wanted = tasks.filter(({ tone }) => tone !== 'off')

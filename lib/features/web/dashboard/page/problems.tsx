@@ -25,6 +25,7 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
   }
   if (displayed.length === 0 && about !== undefined) return null
   if (displayed.length === 0) {
+    // `isOld` means that the page's data may be stale.
     const isKnown = problems !== undefined && !isOld
     // An alert for a missing task is raised only after a few seconds. Meanwhile, do not claim that all is well while a service
     // shows as failing.
@@ -72,6 +73,7 @@ function LogLinks({
   sinceMs: number | undefined
 }) {
   const { services } = useDashboard()
+  // `crash` is the id of a task, in the form `SERVICE.REPLICA.ATTEMPT`.
   const [crashed, slot, attempt] = crash?.split('.') ?? []
   const [displayed, more] = useShowMore(
     services.filter(({ id }) => id === crashed || about.includes(id)),

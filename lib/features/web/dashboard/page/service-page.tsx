@@ -17,9 +17,11 @@ import { Volumes } from './volumes.js'
 export function ServicePage({ service }: { service: ServiceRow }) {
   const { tasks, events, problems, isOld, identity } = useDashboard()
   const { id, name, stack, mode, policy, targets, rollout, runs, why, labels } = service
+  // Fetch the details again when the service changes, and when the page's data becomes stale (`isOld`) or current again.
   const { answer, fault } = useRead('service', id, { revision: `${service.revision} ${isOld}` })
   const [spec, moreOfSpec] = useShowMore(answer?.spec ?? [], 300)
   const isExplained = problems?.some(({ subject }) => subject === id)
+  // The target of the rollback button: an earlier version that has not failed, and differs from the current one.
   const previous = answer?.versions.find(
     ({ state, tone, changesOnRollback }) => state !== 'current' && tone !== 'bad' && changesOnRollback?.length !== 0,
   )

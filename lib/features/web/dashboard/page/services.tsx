@@ -95,6 +95,7 @@ export function ServiceState({ service: { id, tone, state } }: { service: Servic
   )
 }
 
+/** `reached` counts the running tasks, or a job's completed tasks. */
 export function Replicas({ service: { desired, reached, rollout, state } }: { service: ServiceRow }) {
   if (desired === 0 || state === 'scheduled') return null
   const parts = rollout ? { busy: rollout.done, bad: rollout.failed, ok: Math.max(0, reached - rollout.done) } : { ok: reached }

@@ -76,7 +76,7 @@ async function exec(
   const running = await runningIn(session, ref)
   const { id } = flags.index === undefined ? running[0] : replicaOf(ref, running, flags.index)
   const { tasks } = await session.cluster()
-  // As in Compose, `exec -it … >dump` gets no terminal, which would change the bytes.
+  // As in Compose, `exec -it … >dump` gets no terminal, which would change the bytes. `isTyped` means that stdin is a terminal.
   const hasTerminal = flags.tty !== false && deps.isTyped && deps.stdout.isTTY
   return (await withStreams(session, { hasInput: true, hasTerminal }, (streams) =>
     tasks.exec(id, commandIn(command), { ...streams, ...settingsOf(session, flags), signal }),

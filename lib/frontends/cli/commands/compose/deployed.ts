@@ -7,7 +7,10 @@ import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { CliSession } from '../../session.js'
 import { outlineProject } from './project.js'
 
-/** @param refs The services on the command line. @throws {SkeinError} ERR_SKEIN_NOT_FOUND if neither has one of them */
+/**
+ * @param refs The services on the command line.
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND if one of them is neither in the files nor deployed
+ */
 export async function readDeployed(session: CliSession, refs: readonly string[]) {
   const { stack, files } = await outlineProject(session, refs)
   const list = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
@@ -24,6 +27,7 @@ export async function readDeployed(session: CliSession, refs: readonly string[])
     named,
     /** The named services that are deployed, or else all. */
     selected: services.filter(({ name }) => refs.length === 0 || named.includes(name)),
+    // The deployed services that the files no longer define. Those of inactive profiles (`leftOut`) do not count.
     orphans: deployed.filter((name) => !active.includes(name) && !files?.leftOut.includes(name)),
     version: list.version,
     stale: list.stale,

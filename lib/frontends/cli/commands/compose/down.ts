@@ -52,9 +52,11 @@ async function down(session: CliSession, refs: readonly string[], flags: DownFla
     )
   return await remove(session, stack, {
     services: isEntireStack ? undefined : services.flatMap(({ name }) => (leaving.includes(name) ? name : [])),
+    // The cluster remembers the removed services' specs for the next `up`.
     keepSettings: true,
     keepHistory: !(flags.volumes && isEntireStack),
     volumes: flags.volumes && (declared ?? true),
+    // Prompts only if the cluster comes from a saved context that the command line does not name.
     confirm: () => confirmRemote(session, `remove ${isEntireStack ? stack : leaving.join(', ')}`, flags).then(() => true),
   })
 }
@@ -66,6 +68,7 @@ async function rm(session: CliSession, refs: readonly string[], flags: RmFlags):
     .map(({ name }) => name)
   if (leaving.length === 0) return reportNothingRemoved(session, `${stack} has no stopped service to remove`)
   const action = `remove ${leaving.join(', ')}`
+  // A saved context that the command line does not name needs a confirmation or `--yes`, even with `--force`.
   if (implicitContext(session) !== undefined) await confirmRemote(session, action, flags)
   else if (!flags.force && !flags.yes && !(await isConfirmed(session, `This will ${action}. Continue?`)))
     return reportNothingRemoved(session, 'nothing was removed; --force removes without asking')

@@ -39,6 +39,7 @@ async function compare(session: CliSession, kind: PayloadKind, input: readonly S
       ? await cluster.secrets.matches(id, data, call)
       : Buffer.compare((await cluster.configs.get(id, call)).data, data) === 0
   const { items } = await cluster[`${kind}s`].list({}, call)
+  // A deploy stores each changed content under a new name, as a new "generation". Compare those that the services use.
   for (const payload of input)
     for (const { id, name } of generationsOf(payload, items)) {
       const users = specs.flatMap((spec) => (namesUsed(spec, kind).includes(name) ? spec.name : []))

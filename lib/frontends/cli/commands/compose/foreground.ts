@@ -20,8 +20,10 @@ export async function inForeground(
   deploy: () => Promise<ExitCode>,
 ): Promise<ExitCode> {
   const { deps, output } = session
+  // Ctrl-C leaves the services running if the cluster comes from a saved context that the command line does not name.
   const stopsOnInterrupt = implicitContext(session) === undefined
   const since = new Date(deps.clock.wallMs())
+  // Set after an interrupt. A "repair" is clean-up that the CLI waits for before it exits, and this function ends it.
   let endRepair: (() => void) | undefined
   // A closed pipe or terminal leaves the services running, as in Compose.
   const forget = deps.onSignal((signal) => {

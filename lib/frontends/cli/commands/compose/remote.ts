@@ -26,6 +26,7 @@ export async function confirmRemote(session: CliSession, action: string, { yes }
   const context = implicitContext(session)
   if (context === undefined) return
   output.print(`this will ${action} on the cluster of context ${context}`)
+  // `isTyped` means that stdin is a terminal.
   if (yes || (deps.isTyped && (await isConfirmed(session, 'Continue?')))) return
   const reason = deps.isTyped ? 'not confirmed' : `there is no terminal to ask on; add --yes or --context ${context}`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${reason}; nothing was changed`, { option: 'yes' })

@@ -1,4 +1,7 @@
-/** `skein compose run`. */
+/**
+ * `skein compose run`: runs a one-off command in a new container of one of the project's services, connected to this process's
+ * stdin and output.
+ */
 import type { Command } from 'commander'
 import { addSharedOptions, type WithSession } from '../../command.js'
 import type { ExitCode } from '../../exit-codes.js'
@@ -33,6 +36,7 @@ async function run(session: CliSession, service: string, command: readonly strin
   const { stacks } = await session.cluster()
   const { deps: dependencies, entrypoint, volume: volumes } = flags
   const settings = { ...settingsOf(session, flags), dependencies, entrypoint, volumes, cwd: deps.cwd }
+  // `isTyped` means that stdin is a terminal.
   const hasTerminal = flags.tty ?? (deps.isTyped && deps.stdout.isTTY)
   return await withStreams(session, { hasInput: true, hasTerminal }, async (streams) =>
     printRun(

@@ -56,6 +56,7 @@ async function change(
   const names = requested.filter((name) => !missing.includes(name))
   const isEmpty = !stale && (refs.length > 0 ? names : deployed).length === 0
   if (isEmpty || (subcommand === 'start' && missing.length > 0)) return nothingDeployed(session, subcommand, stack, missing)
+  // Prompts only if the cluster comes from a saved context that the command line does not name.
   if (subcommand === 'stop') await confirmRemote(session, `stop ${names.join(', ') || stack}`, flags)
   else {
     const { warnOfEdits } = await import('./edited-files.js')

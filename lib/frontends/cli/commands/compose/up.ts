@@ -1,4 +1,7 @@
-/** `skein compose up`. */
+/**
+ * `skein compose up`: deploys the project as a stack with Docker Compose's defaults, so stopped services start and existing
+ * images are kept. Without `--detach`, it then follows the logs.
+ */
 
 import { type Command, Option } from 'commander'
 import type { Stack } from '../../../../model/stacks/loaded-stack.js'
@@ -42,6 +45,7 @@ export function addUpCommand(compose: Command, withSession: WithSession): void {
 
 async function up(session: CliSession, named: readonly string[], flags: UpFlags): Promise<ExitCode> {
   const loaded = await readProject(session, named)
+  // Prompts only if the cluster comes from a saved context that the command line does not name.
   await confirmRemote(session, `deploy ${loaded.name}`, flags)
   if (flags.detach || flags.wait) return await deploy(session, loaded, named, flags)
   const all = loaded.services.map(({ name }) => name)
@@ -59,6 +63,7 @@ async function deploy(session: CliSession, loaded: Stack, named: readonly string
         services: named.length > 0 ? named : undefined,
         dependencies: flags.deps,
         start: true,
+        // Stopped or removed services may start even if their data has been deleted since.
         allowEmpty: true,
         recreate: flags.forceRecreate,
         anonymousVolumes: flags.renewAnonVolumes ? 'renew' : 'keep',

@@ -64,6 +64,7 @@ export function addOffSiteCommands(program: Command, withSession: WithSession): 
     .action(withSession(verify))
 }
 
+/** Takes one off-site backup now. Prints the plan, each part as it is saved, and when retention will delete the backup. */
 export async function backUpTo(session: CliSession, url: string, flags: { readonly pin?: true }): Promise<ExitCode> {
   const { output, signal } = session
   const target = { ...targetAt(session.deps, url), passphrase: await passphraseOf(session) }
@@ -200,7 +201,10 @@ export function targetAt({ env }: CliSession['deps'], url: string): BackupTarget
   return { url, s3: s3From(env) }
 }
 
-/** The backup is stored by now, so a failed look-up must not fail the command. */
+/**
+ * Warns that files written inside containers are not backed up, if any service runs with Docker Compose's semantics, under which
+ * containers are reused. The backup is stored by now, so a failed look-up must not fail the command.
+ */
 async function warnOfContainerFiles(session: CliSession): Promise<void> {
   const { services } = await session.cluster()
   const found = await services.list({ labels: { [modeLabels.mode]: 'compose' } }, session.call).catch(() => undefined)

@@ -54,6 +54,7 @@ export async function prepareRebuild(
   return async (peer, ended) => {
     for (let lastPrinted = ''; !ended.aborted; await pause(deps.clock, againMs, ended)) {
       try {
+        // `waiting` counts the volumes and stacks that are not restored yet. If there are none, the passphrase is not needed.
         const source = (await peer.rebuild.status({ signal: ended }))?.waiting ? await sourceOf() : { ...target, passphrase: '' }
         await peer.rebuild.restoreVolumes({
           ...source,
@@ -66,6 +67,7 @@ export async function prepareRebuild(
       } catch (error) {
         if (!ended.aborted && messageOf(error) !== lastPrinted) print(`the data is not restored yet: ${messageOf(error)}`)
         lastPrinted = messageOf(error)
+        // A retry cannot fix a wrong passphrase (ERR_SKEIN_LOCKED) or an invalid option.
         if (isSkeinError(error, 'ERR_SKEIN_LOCKED') || isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return
       }
     }

@@ -71,6 +71,7 @@ export function rebuildPrinter({ clock }: CliDeps, print: (line: string) => void
       print(`  restore it from another backup with ${withNamespaceFlag(command, event.volume.namespace)}`)
     }
     if (event.type !== 'plan') return
+    // A plan maps each stack and volume from its node in the old cluster to its new node. `to` is absent while it waits for one.
     const stacks = (event.stacks ?? []).map((each) => ({ ...each, name: `stack ${each.name}` }))
     for (const each of [...stacks, ...event.volumes])
       print(`${nameOf(each)}: ${each.from} → ${each.to ?? `waits: ${withNamespaceFlag(each.why ?? '', each.namespace)}`}`)

@@ -1,6 +1,7 @@
 /**
  * The `skein volume` commands that move, snapshot, restore, export and import data. The API calls a snapshot a `copy`, and a
- * move, snapshot or restore in progress a "transfer".
+ * move, snapshot or restore in progress a "transfer". A volume or host directory is "bound" to the node that has its data. A
+ * "retired" volume is an anonymous volume, or an image's VOLUME, that is no longer used but can still be restored.
  */
 
 import { open } from 'node:fs/promises'
@@ -116,6 +117,7 @@ interface Flags {
   readonly outsideLinks?: boolean
 }
 
+/** By kind of transfer. A `return` is `move --back`. */
 const doneLabels = { move: 'moved to', return: 'back on', restore: 'restored on', copy: 'snapshot created on' } as const
 
 /** Starts a transfer, shows its progress unless detached, and prints the result with any follow-up hints. */
@@ -146,6 +148,7 @@ async function follow(
   if (kind === 'copy' && !session.output.options.quiet) printRetention(session, transfer)
   if (kind !== 'copy' && phase === 'done') {
     const { items } = await volumes.copies(session.call)
+    // `replaced` is old data that stays on its node after a restore, or after a directory has moved.
     const retained = items.filter(
       (each) => each.kind === 'replaced' && each.volumes.some((name) => transfer.volumes.includes(name)),
     )
@@ -163,6 +166,10 @@ async function follow(
   return exitCodes.done
 }
 
+/**
+ * Prints what else the user should know after a restore. `leg` is its current step, which is `revert` while a cancelled restore
+ * puts the old data back. `undo` is the saved copy of the overwritten data.
+ */
 function printRestoreResult({ output }: CliSession, { leg, reason, undo, untouched }: VolumeTransfer): void {
   if (reason !== '') output.print(reason)
   if (leg === 'revert')

@@ -1,4 +1,7 @@
-/** `skein job …`: the runs and the schedules of jobs. */
+/**
+ * `skein job`: lists, runs, suspends and resumes jobs. A job is a service whose tasks run to completion, once or on a cron
+ * schedule. A "run" is one execution, and restarting the service starts a new one.
+ */
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import type { PastRun, Service } from '../../../../protocol/contract/service-state.js'
@@ -99,6 +102,7 @@ async function runNow(session: CliSession, ref: string, options: WaitFlags & { r
     const run = `the run of ${name} that ${startedAt ? `started at ${timeText(startedAt)}` : 'is in progress'}`
     if (options.ifIdle) {
       session.output.print(`${run} continues; no new run was started`)
+      // The kind `restart` makes `waitFor` wait for the run to finish, even if the job has a schedule.
       return waitFor(session, [service], options, 'restart')
     }
     session.output.warn(`${run} is stopped, and the job starts over; --if-idle lets a run finish`)

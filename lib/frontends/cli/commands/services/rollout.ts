@@ -1,4 +1,7 @@
-/** `skein rollout …` and `skein service rollback`. */
+/**
+ * `skein rollout …` and `skein service rollback`. A rollout is a rolling update, which replaces a service's replicas ("slots")
+ * with a new version. It may begin with a canary: a few tasks that try the version until it is promoted or aborted.
+ */
 
 import type { Command } from 'commander'
 import { commandText } from '../../../../base/text/command-text.js'
@@ -46,6 +49,7 @@ export async function rollBack(
 async function status(session: CliSession, ref: string, { wait }: { readonly wait?: boolean }): Promise<ExitCode> {
   const service = await (await session.cluster()).services.get(ref, session.call)
   if (!wait) return printStatus(session, service)
+  // `nothing` says that this command has changed nothing, so the wait follows whichever rollout is under way.
   await showWait(session, [service], 'nothing')
   return status(session, service.id, {})
 }

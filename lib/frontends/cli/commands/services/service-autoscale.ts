@@ -38,6 +38,7 @@ async function autoscale(session: CliSession, ref: string, options: OptionValues
     const { autoscale: _ended, ...fixed } = spec
     const { mode: _replaced, ...unsized } = spec
     if (options.off) return fixed
+    // Autoscaling replaces a fixed replica count, so a `mode` that sets one is dropped.
     return changeSpec(spec.mode?.replicas === undefined ? spec : unsized, changes)
   }
   const service = await services.update(ref, change, session.call)

@@ -76,6 +76,10 @@ export async function printRun(session: CliSession, run: JobRun): Promise<ExitCo
   return exitCode as ExitCode // the command's own code, as with `docker run`
 }
 
+/**
+ * Prints why the command has not started. A one-off command runs as a temporary service, whose `gate` is set while a dependency
+ * or a pre-deploy task blocks it.
+ */
 async function explainWait(session: CliSession, { id }: JobRun): Promise<void> {
   const { services, tasks } = await session.cluster()
   const { name, gate, why } = await services.get(id, session.call)

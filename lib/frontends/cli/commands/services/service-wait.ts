@@ -10,6 +10,10 @@ export interface WaitFlags {
   readonly detach?: boolean
 }
 
+/**
+ * What was done to the services, which decides what the wait covers. A `scale` does not wait for a paused rollout, a `restart`
+ * waits for a scheduled job's run, and a `stop` waits for the tasks to exit. `nothing` follows any rollout under way.
+ */
 export type AwaitedChange = NonNullable<ServiceWaitOptions['after']>
 
 /** Waits for all services unless `detach` is set. Prints their final state: one service as an object, several as a list. */
@@ -35,6 +39,7 @@ export async function waitFor(
   ]
   const values = outcomes.map(({ service, waited }, index) => {
     if (waited === undefined) return { ...service, converged: false }
+    // `away` names the tasks that should stop but whose nodes are down. `unplaced` says why replicas could not be scheduled.
     const { running, desired, tookMs, away, unplaced } = waited
     return {
       ...service,

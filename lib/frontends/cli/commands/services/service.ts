@@ -175,6 +175,10 @@ async function inspect(session: CliSession, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
+/**
+ * Says whether a task gets new connections (`eligible`), or why not. `failing`: its last health probe failed. `withheld`: it is a
+ * canary with no share of the requests. `away`: its node is not considered alive.
+ */
 function endpointStateText({ state, eligible, failing, withheld }: Endpoint): string {
   if (state !== 'ready') return `○ ${state}`
   if (failing) return '○ failing'
@@ -249,6 +253,7 @@ async function remove(session: CliSession, refs: readonly string[], { detach = f
   const removal = async (ref: string): Promise<void> => {
     // Follow the service by id, because a new service may take over its name.
     const { id, name, spec } = await services.get(ref, session.call)
+    // Look up what will happen to the containers' data while the service still exists.
     const lines = spec.task.image === undefined ? [] : await dataLinesOf(volumes, 'remove', { ...session.call, services: [id] })
     await services.remove(id, session.call)
     for (const line of session.output.options.quiet ? [] : lines) session.output.print(line)

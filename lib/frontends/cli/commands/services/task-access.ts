@@ -94,6 +94,7 @@ async function stats(session: CliSession, refs: readonly string[]): Promise<Exit
   return await printStats(session, chosen, { skipsEnded: refs.length === 0 })
 }
 
+/** `away` means that the task's node is down, so `observed` is only its last reported state. */
 export function isMeasurable({ observed, away }: Task): boolean {
   return observed === 'running' && !away
 }

@@ -81,6 +81,7 @@ async function copyOut(copy: Copy): Promise<void> {
     return
   }
   const destination = await statLocal(resolve(deps.cwd, local), 'follow')
+  // `inside` puts the copy in the destination directory under its own name. With `onto`, the destination is the copy.
   const location = copyModeOf({ ...source, path: remote }, { ...destination, path: local })
   const target = location === 'inside' ? join(destination.path, posix.basename(posix.resolve(remote))) : destination.path
   if ((await statLocal(dirname(target), 'follow')).type !== 'directory') throw missingPathError(dirname(target))

@@ -1,4 +1,7 @@
-/** Shows what `skein deploy` will change, and prompts for confirmation and for the stack's mode. */
+/**
+ * Shows what `skein deploy` will change, and prompts for confirmation and for the stack's mode, which decides whether the file
+ * gets Docker Compose's or Swarm's defaults.
+ */
 
 import { SkeinError } from '../../../../base/errors.js'
 import { commandText } from '../../../../base/text/command-text.js'

@@ -1,4 +1,7 @@
-/** `skein stack deploy` and `skein deploy`. */
+/**
+ * `skein stack deploy` and `skein deploy`: read the Compose files, deploy them and print the result. A stack's mode decides
+ * whether it gets Docker Compose's or Swarm's defaults. A release is the numbered record of one deploy.
+ */
 import { isSkeinError } from '../../../../base/errors.js'
 import type { Stack } from '../../../../model/stacks/loaded-stack.js'
 import type { DeployResult, StackDiff, StackEvent } from '../../../../protocol/contract/stacks.js'
@@ -30,8 +33,10 @@ export async function deployStack(session: CliSession, loaded: Stack, flags: Dep
   const { stacks } = await session.cluster()
   let { mode } = flags
   const ask = async (diff: StackDiff): Promise<boolean> => {
+    // If Swarm mode would run the file differently from Docker Compose, let a user at a terminal choose the mode.
     const differsFromCompose = diff.differences.some(({ from }) => from !== 'swarm')
     if (diff.mode === 'swarm' && differsFromCompose && !flags.yes && session.deps.isTyped) mode = await promptForMode(session)
+    // If the user chose another mode, decline this plan. The catch block below plans again.
     return diff.mode === (mode ?? diff.mode) && (await confirm(session, diff, flags))
   }
   return await showDeploy(session, async (call) => {

@@ -20,8 +20,10 @@ interface ExportFlags extends FileFlags {
   readonly registry?: string
 }
 
+/** A stack to export, read either from Compose files or from the cluster. */
 interface Source {
   readonly input: ExportInput
+  /** Prints the exporter's notes, with file and line if the stack came from files. */
   print(notes: readonly ExportNote[]): void
 }
 
@@ -41,11 +43,16 @@ export async function printExport(session: CliSession, name: string | undefined,
   return exitCodes.done
 }
 
+/**
+ * Reads the stack from its Compose files. The `survey` has the parsed stack, the local paths that it refers to, and where its
+ * secrets and configs come from.
+ */
 async function fromFiles(session: CliSession, name: string | undefined, flags: FileFlags): Promise<Source> {
   const { surveyStack } = await import('../../../../features/stacks/compose/survey.js')
   const survey = await surveyStack(stackInputsOfFlags(session, name, flags), dialectOptionsOf(flags))
   const { stack, configs, exposed } = survey
   const displayPath = (path: string): string => `./${relative(session.deps.cwd, path)}`.replace(/^\.\/(?=\.\.)|\/$/, '')
+  // The mounted local paths that a deploy would upload. They are read so that small ones can become ConfigMaps.
   const sent = new Set(survey.paths.flatMap(({ path, target, send }) => (target === undefined || send === false ? [] : path)))
   const paths = new Map<string, LocalPath>(
     [...sent].map((path) => [path, { displayPath: displayPath(path), files: readLocalFiles(localPath(path)) }]),
@@ -83,6 +90,7 @@ function internalOf(networks: readonly Pick<StackNetwork, 'name' | 'engine'>[]):
   return networks.flatMap(({ name, engine }) => (engine?.internal ? name : []))
 }
 
+/** Reads a deployed stack from the cluster, without the temporary services of one-off commands. */
 async function fromCluster(session: CliSession, stack: string): Promise<Source> {
   const cluster = await session.cluster()
   const { items } = await servicesOf(session, cluster, stack)
@@ -103,6 +111,7 @@ async function fromCluster(session: CliSession, stack: string): Promise<Source> 
   const services = running.map((spec) => withGenerations(withGenerations(spec, 'config', configNames), 'secret', secretNames))
   const configs = new Map(stored.map(({ name, data }) => [configNames.get(name) ?? name, data]))
   const sought = allSecrets.filter(({ name, labels }) => usedSecrets.has(name) || labels[stackLabel] === stack)
+  // Find the secret values that also appear in the specs or configs, so that the exporter can recognise them.
   const holdsSecret = secretDetector(await repeatedSecrets(cluster, sought, { services, configs }, session.call))
   return {
     input: {

@@ -24,6 +24,7 @@ export interface FileFlags extends DialectOptions {
   readonly projectDirectory?: string | undefined
 }
 
+/** Adds the flags that select the files. With `found`, `--compose-file` is optional, and the default file is searched for. */
 export function addFileOptions(command: Command, file: 'required' | 'found'): Command {
   const description = `Compose file${file === 'found' ? ' (default compose.yaml)' : ''}, - for stdin; may be repeated: later files extend and override earlier ones`
   return command
@@ -61,7 +62,10 @@ export async function readStackFiles(
   return stack
 }
 
-/** The stack for a mode that was chosen after its files were read. Prints the notes that are new. */
+/**
+ * Returns the stack as it reads in a mode (Compose's or Swarm's defaults) that the user chose after the files were loaded. Prints
+ * the notes that are new.
+ */
 export async function readInMode(session: CliSession, loaded: Stack, mode: StackMode | undefined): Promise<Stack> {
   const { stackForMode } = await import('../../../../features/stacks/compose/load-project.js')
   const stack = await stackForMode(loaded, mode, findDeployed(session))
@@ -118,6 +122,10 @@ export function clusterLookups(session: CliSession): Pick<StackInputs, 'nodes' |
   }
 }
 
+/**
+ * Picks the flags that choose between Docker Compose's and Swarm's rules. `mode` decides the defaults, and `reading` how
+ * variables are found and files merged.
+ */
 export function dialectOptionsOf({ mode, reading, isCompose }: FileFlags): DialectOptions {
   return { mode, reading, isCompose }
 }

@@ -44,6 +44,7 @@ export async function printStackHistory(session: CliSession, stack: string): Pro
   return exitCodes.done
 }
 
+/** Summarises a release. `isFound` marks one that only records how the stack was before its history began. */
 function changesText({ changes, services, rollbackTo, isFound, reason }: StackRelease): string {
   if (isFound) return 'as found by the first recorded deploy'
   const images = new Map(services.map(({ name, image }) => [name, image]))

@@ -1,4 +1,7 @@
-/** `skein stack move`: moves a stack in Compose mode to another node, with its volumes and project files. */
+/**
+ * `skein stack move`: moves a stack in Compose mode to another node, with its volumes and project files. Such a stack runs on a
+ * single node, as it would under Docker Compose.
+ */
 
 import type { StackMove } from '../../../../protocol/contract/data/stack-moves.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
@@ -30,6 +33,7 @@ export async function moveStack(
   const text =
     move.from === move.to ? `${name} is on ${move.to} already` : detach ? `${name} is moving ${way}` : `✔ ${name}: moved ${way}`
   session.output.value(move, text, name)
+  // Tell the user about old data that stays on the source node, which the API lists as copies of the kind `replaced`.
   if (move.transfer?.phase === 'done') {
     const { items } = await volumes.copies(session.call)
     printRetainedCopies(

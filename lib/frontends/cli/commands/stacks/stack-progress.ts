@@ -28,7 +28,10 @@ export function doneLines(result: DeployResult): readonly string[] {
   return Object.entries(steps).flatMap(([step, line]) => lists[step as keyof typeof steps].map((name) => line.replace('%', name)))
 }
 
-/** @param onFailed Receives what a failed deploy has done. */
+/**
+ * Builds the options of a stack call, with an `onProgress` that prints its events.
+ * @param onFailed Receives what a failed deploy has done.
+ */
 export function stackProgressOptions(session: CliSession, onFailed?: (result: DeployResult) => void): LongCall<StackEvent> {
   const { output } = session
   const call = progressOptions(session)
@@ -37,6 +40,7 @@ export function stackProgressOptions(session: CliSession, onFailed?: (result: De
   const onProgress = (event: StackEvent): void => {
     switch (event.type) {
       case 'submitted':
+        // From here on, the leader completes the deploy even if this command is interrupted.
         session.submittedStack = event.stack
         break
       case 'change':
@@ -55,6 +59,7 @@ export function stackProgressOptions(session: CliSession, onFailed?: (result: De
         break
       }
       case 'restoring':
+        // A failed deploy is restarting the services that it had stopped. The process should not exit until `restored`.
         endRepair = session.beginRepair()
         break
       case 'restored':

@@ -25,11 +25,16 @@ const newKey = {
   fingerprint: string,
   anchor: string,
   namespace: optional(string),
+  /** The key is valid in all namespaces. */
   reachesAll: boolean,
   expiresAtMs: optional(natural),
   createdBy: string,
 }
 
+/**
+ * `level` is the feature level (protocol version) that all managers must support. An `isAnonymous` operation makes no event, so
+ * its command names no requester.
+ */
 export const accessKeyOps = {
   'access.create': operation({ level: 5, fields: newKey }, (draft, op) => {
     const { tables, atMs, version } = draft

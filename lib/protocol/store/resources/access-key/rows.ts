@@ -13,6 +13,10 @@ import { defineResource, kindOfRow } from '../../resource.js'
 
 const holder = { id: text, name: text, role: plain(oneOf(...keyRoles)) }
 
+/**
+ * For each kind of row, `code` identifies it on disk, `form` serialises it, and `backup` converts it for a backup and a restore.
+ * An anchor's private key (`sealed`) is decrypted for the backup, and encrypted again with the new cluster's key.
+ */
 export const accessKeys = defineResource({
   kinds: {
     accessKey: kindOfRow({

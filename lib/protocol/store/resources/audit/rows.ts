@@ -20,6 +20,10 @@ const auditForm = openFields<StoredAudit>({
   detail: text,
 })
 
+/**
+ * `code` identifies the kind of row on disk. With `isFlat`, only the top level of a record is frozen, because there are very
+ * many.
+ */
 export const auditTrail = defineResource({
   kinds: {
     audit: kindOfRow({ code: 22, key: string, form: auditForm, backup: { save: unchanged, restore: unchanged }, isFlat: true }),

@@ -13,6 +13,10 @@ import { isRehearsal } from '../cluster/rebuild.js'
 import { projectChecksums } from '../stack/queries.js'
 import { historyFields, knownBackup, scheduleFields } from './rows.js'
 
+/**
+ * `level` is the feature level (protocol version) that all managers must support, and a last function argument raises it for
+ * newer fields. An `isAnonymous` operation makes no event, so its command names no requester.
+ */
 export const backupOps = {
   'backups.schedule': operation(
     { level: 6, fields: { schedule: object(scheduleFields) } },
@@ -23,6 +27,10 @@ export const backupOps = {
     },
     ({ schedule }) => (schedule.prune === undefined ? undefined : { what: 'a backup schedule without retention', level: 7 }),
   ),
+  /**
+   * Removes the schedule and its outcomes. Keeps what is known of existing backups: the last `good` one, the volumes `saved` in
+   * it, and the `known` list.
+   */
   'backups.unschedule': operation({ level: 6, fields: {} }, (draft) => {
     if (draft.tables.backupSchedule() === undefined) throw noSchedule()
     const { good, saved, known } = draft.tables.backupHistory()
@@ -30,7 +38,10 @@ export const backupOps = {
     const last = good && { good, ...(saved && { saved }) }
     draft.write({ kind: 'backupHistory', key, record: known ? { ...last, known } : last })
   }),
-  /** With `target`, it is skipped unless the schedule still has that target. */
+  /**
+   * Replaces the given fields of the history. With `target`, the id of a storage location, it is skipped unless the schedule
+   * still has that target.
+   */
   'backups.record': operation(
     { level: 6, isAnonymous: true, fields: { target: optional(string), history: object(historyFields) } },
     (draft, { target, history }) => {
@@ -40,6 +51,10 @@ export const backupOps = {
     },
     ({ history }) => ({ what: 'an off-site backup', level: history.withoutPipefail === undefined ? 6 : pipefailLevel }),
   ),
+  /**
+   * Adds a finished backup to the bounded list of known backups. The newest backup of each project file, and from
+   * `lastCopiesLevel` of each volume, stays listed however old it is. Both are identified by checksums of their names.
+   */
   'backups.remember': operation({ level: 7, isAnonymous: true, fields: { backup: knownBackup } }, (draft, { backup }) => {
     const volumes = levelOf(draft.tables.cluster) < lastCopiesLevel ? [] : [...draft.tables.volumes()]
     const needed = [...projectChecksums(draft.tables), ...volumes.map(({ name }) => checksumOf({ binding: name }))]

@@ -9,6 +9,7 @@ import { levelOf } from '../../../../model/level.js'
 import type { StoreView } from '../../view.js'
 import { copiesOf, nodeOfCopy } from '../transfer/queries.js'
 
+/** Whether all managers run a release that records restore points. */
 export function recordsRestorePoints(view: StoreView): boolean {
   return levelOf(view.cluster) >= restorePointsLevel
 }
@@ -35,6 +36,8 @@ export function newestBackupOf(view: StoreView, binding: string): RestorePoint |
 }
 
 function* backupsOf(view: StoreView, binding: string): Generator<RestorePoint> {
+  // A backup's record lists its volumes (`saved`) by the checksums of their names. `pausesMs` says how long each one's tasks were
+  // paused.
   const checksum = checksumOf({ binding })
   for (const { run, atMs, saved, pausesMs } of knownBackups(view.backupHistory())) {
     const at = saved.indexOf(checksum)

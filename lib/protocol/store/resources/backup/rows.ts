@@ -12,6 +12,7 @@ import { defineResource, kindOfRow } from '../../resource.js'
 
 export const scheduleFields = {
   sealed: bytes,
+  /** An opaque id of the storage location. */
   target: string,
   cron: string,
   timezone: string,
@@ -21,6 +22,11 @@ export const scheduleFields = {
   updatedAtMs: number,
 }
 
+/**
+ * `good` is the newest complete backup, and `saved` has the checksums of its volumes' names. `running`, `ended` and `succeeded`
+ * describe scheduled backups. An empty `failure` means success. `withoutPipefail` lists the volumes whose backup script ran a
+ * pipeline without pipefail.
+ */
 export const historyFields = {
   good: optional(object({ run: string, target: string, atMs: number, sizeBytes: natural })),
   saved: optional(array(natural)),
@@ -32,6 +38,10 @@ export const historyFields = {
   withoutPipefail: optional(array(string)),
 }
 
+/**
+ * A finished backup that is not known to be deleted or damaged. `pausesMs` says how long the tasks of each `saved` volume were
+ * paused.
+ */
 export const knownBackup = object({
   run: string,
   target: string,
@@ -41,6 +51,10 @@ export const knownBackup = object({
   isIncomplete: optional(boolean),
 })
 
+/**
+ * For each kind of row, `code` identifies it on disk, `form` serialises it, and `backup` converts it for a backup and a restore.
+ * 'dropped' rows are not backed up.
+ */
 export const backups = defineResource({
   kinds: {
     backupSchedule: kindOfRow({

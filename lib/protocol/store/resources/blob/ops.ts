@@ -22,6 +22,10 @@ const ofBlob = { namespace: optional(string), digest: string }
 const usedReservedMs = 10_000
 const tagsMax = 10_000
 
+/**
+ * `level` is the feature level (protocol version) that all managers must support. A blob's `file` is the hash of its encrypted
+ * bytes, and is set once the upload is complete.
+ */
 export const blobOps = {
   /**
    * Announces an upload to the node `uploadAt`, or extends a stored blob's reservation. An existing record of a stored blob, or
@@ -34,6 +38,8 @@ export const blobOps = {
       const was = draft.tables.blob(digest, namespace)
       if (was === undefined) {
         const { tables } = draft
+        // If the namespace's quota or the cluster's limit is reached, first drop blobs that are unused or that only old releases
+        // need.
         reclaimOwn(
           draft,
           'blobs',
@@ -71,6 +77,7 @@ export const blobOps = {
     const needed = neededBlobs(tables)
     const reserved = [...tables.blobs()].filter(({ reservedUntilMs }) => reservedUntilMs > atMs)
     const retained = new Set(reserved.flatMap(({ digest, namespace }) => withLayers(tables, [digest], namespace)))
+    // Nothing is collected in a namespace that still misses a blob since a restore.
     const paused = canReclaimHistory(tables) ? pausedSinceRestore(tables) : undefined
     for (const blob of tables.blobs())
       if (!needed.has(blob) && !retained.has(blob) && !paused?.has(blob.namespace))
@@ -108,7 +115,10 @@ export const blobOps = {
   }),
 }
 
-/** Call this from each operation that makes blobs needed. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+/**
+ * Checks that the blobs are stored, and shortens their reservations. Call this from each operation that makes blobs needed.
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND
+ */
 export function useBlobs(draft: StoreDraft, digests: readonly string[], namespace: string | undefined): void {
   for (const digest of digests) storedBlob(draft, digest, namespace)
   const reservedUntilMs = draft.atMs + usedReservedMs

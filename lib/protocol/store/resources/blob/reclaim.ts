@@ -30,6 +30,7 @@ const droppers = { blobs: dropBlobs, names: dropNames }
 /** Drops the namespace's history, oldest first, until `hasCapacity` holds. If the command is rejected, all of it is rolled back. */
 export function reclaimOwn(draft: StoreDraft, sort: LimitKind, namespace: string | undefined, hasCapacity: () => boolean): void {
   if (namespace === undefined || !canReclaimHistory(draft.tables)) return
+  // The first pass respects every upload's reservation, which protects it for an hour. The second also drops abandoned uploads.
   for (const reservedMs of [blobReservedMs, abandonedMs])
     if (!hasCapacity()) droppers[sort](draft, namespace, dispensableIn(draft, namespace, reservedMs), hasCapacity)
 }

@@ -16,6 +16,10 @@ export function blobKey(namespace: string | undefined, name: string): string {
   return `${namespace ?? defaultNamespace}/${name}`
 }
 
+/**
+ * For each kind of row, `code` identifies it on disk, `form` serialises it, and `backup` converts it for a backup and a restore.
+ * An unfinished upload has no `file`, and is not backed up. A restored blob has no holders until a node reports a replica.
+ */
 export const blobs = defineResource({
   kinds: {
     blob: kindOfRow({

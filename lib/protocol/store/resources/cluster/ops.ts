@@ -40,6 +40,10 @@ const access: Reader<Access> = object({
   keyring: maybeKeyring,
 })
 
+/**
+ * The feature level is the protocol version that all managers support. An operation's `level` is the lowest at which it may be
+ * written.
+ */
 export const clusterOps = {
   'cluster.found': operation({ level: 1, fields: { id: string, access, settings } }, (draft, { id, access, settings }) => {
     const { cluster } = draft.tables
@@ -114,7 +118,7 @@ export const clusterOps = {
       level: 1,
       fields: {
         level: natural,
-        /** From level 5 on. The number of managers that bootstrapped the cluster. See `ClusterRecord.expect`. */
+        /** From level 5 on. The number of managers that bootstrapped the cluster. */
         expect: optional(natural),
         /** From level 5 on. Fencing tokens start above those of any cluster that ended before this wall time. */
         fencesFromMs: optional(number),
@@ -124,6 +128,8 @@ export const clusterOps = {
       const { cluster, counters } = draft.tables
       if (cluster === undefined || level <= levelOf(cluster)) return
       draft.write({ kind: 'cluster', key: '', record: { ...cluster, level, ...(expect !== undefined && { expect }) } })
+      // From `marksLevel` on, the cluster records which node has the data of host paths, and which services have data in their
+      // image's VOLUMEs. Fill that in for existing services.
       if (levelOf(cluster) < marksLevel && level >= marksLevel) {
         bindPathsInUse(draft)
         assumeImageVolumes(draft)
@@ -154,6 +160,8 @@ export const clusterOps = {
   /** Recovers from a permanent loss of quorum: removes every manager except `keep`, as `node.remove` does. */
   'cluster.recover': operation({ level: 1, fields: { keep: string } }, (draft, { keep }) => {
     keepOneManager(draft, keep)
+    // The surviving log may lack the last entries. Skip past the fencing tokens and cron runs that they may have issued, and
+    // freeze the address blocks of routed networks until every node has caught up.
     recoverLeases(draft)
     freezeBlocks(draft)
   }),

@@ -13,6 +13,7 @@ import type { StoreView } from '../../view.js'
 import { stopOf } from '../service/stopped.js'
 import { dataOfTask, type SlotRef } from '../volume/queries.js'
 
+/** `started` lists the services that an operator has started, and exists only during a rehearsal. */
 export function isRehearsal(view: StoreView): boolean {
   return view.cluster?.rebuild?.started !== undefined
 }
@@ -26,6 +27,7 @@ export function isPaused(view: StoreView, service: Service): boolean {
 function isPausedForRehearsal(view: StoreView, { id, spec }: Service): boolean {
   const started = view.cluster?.rebuild?.started
   if (started === undefined) return false
+  // The job of a pre-deploy command follows the service that it belongs to.
   const parent = spec.labels?.[preDeployLabels.service]
   return (parent !== undefined || !isOneOff(spec)) && !started.includes(parent ?? id)
 }
@@ -56,10 +58,14 @@ export function rebuildHold(view: StoreView, task: SlotRef): string | undefined 
  */
 function lostDataOf(view: StoreView, task: SlotRef): VolumeBinding | undefined {
   const data = dataOfTask(view, task)
+  // First look for the task's own data: by the binding's name, or, if there is no such binding, by its path and replica number
+  // (`keyOf`).
   const own = lostBindings(view).find(({ name }) =>
     data.some((each) => (view.volume(each.name) ? each.name === name : keyOf(each.name) === keyOf(name))),
   )
   const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
+  // Otherwise, look for a source (a volume name or host path) that lies within lost data, unless another binding has restored
+  // that data.
   const all = [...data.map(({ source }) => source), ...mounts.flatMap((mount) => ('source' in mount && mount.source) || [])]
   // Skip sources whose own binding has data. They are not part of another node's directory, even if their paths lie within it.
   const sources = all.filter((source) => !data.some((each) => each.source === source && view.volume(each.name)?.hasData))

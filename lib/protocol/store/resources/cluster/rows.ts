@@ -47,6 +47,7 @@ const clusterForm = openFields<ClusterRecord>({
   level: maybe(count),
 })
 
+/** `code` identifies the row on disk, `form` serialises it, and `events` derives entries of the event history from its changes. */
 export const cluster = defineResource({
   kinds: {
     cluster: kindOfRow({

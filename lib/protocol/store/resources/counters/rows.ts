@@ -13,7 +13,10 @@ export interface StoreCounters {
   readonly nextHandle: number
   /** The number of outcomes recorded so far. The next outcome goes to ring position `requests mod requestsRetained`. */
   readonly requests: number
-  /** Added to the log index to make a fence. Absent until a recovery or a restore. See `protocol/store/fences`. */
+  /**
+   * Added to the log index to make a lock's fencing token. Absent until a recovery or a restore, which raises it above any token
+   * that lost entries may have issued. See `protocol/store/fences`.
+   */
   readonly fenceBase?: number
 }
 
@@ -25,6 +28,7 @@ export function withRequest({ nextHandle, requests: before, fenceBase }: StoreCo
   return fenceBase === undefined ? { nextHandle, requests } : { nextHandle, requests, fenceBase }
 }
 
+/** `code` identifies the row on disk, and `form` serialises it. A backup keeps only `fenceBase`, and resets the other counters. */
 export const counters = defineResource({
   kinds: {
     counters: kindOfRow({

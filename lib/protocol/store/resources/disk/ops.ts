@@ -11,6 +11,10 @@ import { namespaceOfData } from '../volume/queries.js'
 import { writeHolds } from './rows.js'
 
 const dataSizes = array(object({ name: string, sizeBytes: natural }))
+/**
+ * A snapshot: the `names` of its volumes, and the Docker volumes or host paths (`sources`) behind them. `undoUntilMs` marks data
+ * that a restore has overwritten, and says when it expires.
+ */
 const copyFields = {
   names: array(string),
   sources: array(string),
@@ -20,6 +24,10 @@ const copyFields = {
   undoUntilMs: optional(number),
 }
 
+/**
+ * `level` is the feature level (protocol version) that all managers must support. An `isAnonymous` operation makes no event, so
+ * its command names no requester.
+ */
 export const diskOps = {
   /**
    * Sizes that are neither `changed` nor `gone` are kept. `holds` replaces the list of services that are held back on the node

@@ -33,7 +33,7 @@ export function sizesByName(view: StoreView): ReadonlyMap<string, number> {
   return all
 }
 
-/** Data that several bindings share counts once. */
+/** Data that several bindings share counts once: that of the same volume or path (`source`), and a directory inside another. */
 export function volumeBytesIn(view: StoreView, namespace: string, disks: Iterable<NodeSizes> = view.disks()): number {
   let total = 0
   for (const { node, sizes } of disks) {

@@ -11,6 +11,7 @@ import { defineResource, kindOfRow } from '../../resource.js'
 
 export const writeHolds = array(object({ service: string, cause: oneOf('quota', 'disk') }))
 
+/** `code` identifies the kind of row on disk, and `form` serialises it. The rows are not backed up. */
 export const disks = defineResource({
   kinds: {
     disk: kindOfRow({

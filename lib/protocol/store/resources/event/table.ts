@@ -71,6 +71,7 @@ export class EventTable {
   #trim(): void {
     const tenants = [...this.#windows].filter(([namespace]) => namespace !== defaultNamespace)
     const lines = tenants.map(([namespace]) => this.#lines.of(namespace))
+    // A cap on each tenant's lines that brings the total down to the target.
     const cap = fairCap(lines, tenantsEventLinesMax * (1 - trimmedPart))
     for (const [namespace, window] of tenants) {
       // Sorted, because the order of the map differs on a replica that was restored from a snapshot.

@@ -27,6 +27,10 @@ const absentOrVersion: Reader<number | 'absent'> = (value, path) => (value === '
 const put = { key: string, value: bytes, ifVersion: optional(absentOrVersion) }
 const lifetime = { key: string, ttlMs: optional(natural), lease: optional(string) }
 
+/**
+ * `level` is the feature level (protocol version) that all managers must support. An `isAnonymous` operation makes no event, so
+ * its command names no requester. An undefined `namespace` means `default`.
+ */
 export const kvOps = {
   /** Rejects the command unless the key has this version and this value. */
   'kv.check': operationInNamespace(
@@ -117,6 +121,7 @@ function setKeyLifetime(draft: StoreDraft, { key, ttlMs, lease, namespace }: Fie
 }
 
 function checkLease(draft: StoreDraft, { key, namespace }: KeyValue, lease: string): void {
+  /** Throws if the lease has ended. */
   leaseOf(draft, lease, namespace)
   const [size, limit] = [draft.tables.keyLifetimes.countOf(lease) + 1, ephemeralKeysMax]
   if (size <= limit) return

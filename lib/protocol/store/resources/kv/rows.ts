@@ -39,6 +39,7 @@ const tenantForm: Form<KeyValue> = {
   },
 }
 
+/** A key with a lease lasts only as long as its writer's process, so it is not backed up. */
 const backup: BackupRule<string, KeyValue> = {
   save: (record) => (record.lease === undefined ? record : undefined),
   restore: withRaisedVersion,
@@ -49,6 +50,10 @@ function tenantKeyOf(namespace: string, key: string): string {
   return `${namespace}/${key}`
 }
 
+/**
+ * `code` identifies a kind of row on disk. Watchers see the changes of both kinds as 'kv'. With `isFlat`, only the top level of a
+ * record is frozen, because there are very many.
+ */
 export const keys = defineResource({
   kinds: {
     kv: kindOfRow({ code: 7, key: string, form: kvForm, backup, isWatched: true, isFlat: true }),

@@ -35,9 +35,15 @@ export const rowsMax = { lease: 20_000, claim: 20_000 }
 const kind = oneOf(...claimKinds)
 const timetable = object({ expression: string, timezone: string, missed: oneOf('skip', 'run-once') })
 
-/** `wallMs` is the leader's wall clock. A command's own time can run ahead of it (see `protocol/store/leader-time`). */
+/**
+ * `level` is the feature level (protocol version) that all managers must support. `wallMs` is the leader's wall clock. A
+ * command's own time can run ahead of it (see `protocol/store/leader-time`).
+ */
 export const leaseOps = {
-  /** Also ends the leases of the node's earlier processes. The new lease's id is `leaseId(nonce, version)`. */
+  /**
+   * Also ends the leases of the node's earlier processes, which have a lower `epoch`. The new lease's id is
+   * `leaseId(nonce, version)`.
+   */
   'lease.open': operationInNamespace(
     { level: 3, fields: { wallMs: number, nonce: string, node: string, epoch: natural, address: string, ttlMs: natural } },
     (draft, { nonce, node, epoch, address, ttlMs, wallMs, namespace }) => {
@@ -117,6 +123,7 @@ export const leaseOps = {
         ...inNamespace(namespace),
         ...(timetable && { timetable }),
       }
+      // A duty, unlike a lock, needs a record for the history of its runs.
       if (kind !== 'lock') reserveDuty(draft, claim)
       draft.write({ kind: 'claim', key: ticketKey(claim), record: claim })
       grantNext(draft, nameKey(claim), wallMs)
@@ -143,6 +150,7 @@ export function leaseEnded(): SkeinError {
   return new SkeinError('ERR_SKEIN_SESSION_INVALID', 'the lease of this process has ended; try again', { node: '' })
 }
 
+/** Deletes the lease with its ephemeral keys and claims, frees its queue jobs, and grants each name to its next claim. */
 function endLease(draft: StoreDraft, ended: LeaseRecord, wallMs: number, expiry?: JobLeaseExpiry): void {
   const { id: lease, stopping } = ended
   const claims = [...draft.tables.leases.claimsOfLease(lease)]

@@ -20,6 +20,7 @@ import { LeaseTables, type LeaseView } from './tables.js'
 
 const kind = oneOf(...claimKinds)
 const time = plain(number)
+/** One run of a duty. `ticket` identifies its claim, and `fence` is its fencing token. */
 const run = openFields<WorkRun>({
   ticket: text,
   node: text,
@@ -39,8 +40,10 @@ const claimForm = openFields<LeaseClaim>({
   version: count,
   sinceMs: time,
 })
+/** `started` covers every scheduled time that was ever started. */
 const dutyForm = openFields<DutyRecord>({ name: text, kind: plain(kind), sinceMs: time, runs: list(run), started: list(span) })
 
+/** `code` identifies a kind of row on disk, and `form` serialises it. */
 export const leases = defineResource({
   kinds: {
     lease: kindOfRow({ code: 15, key: string, form: leaseForm, backup: 'dropped' }),

@@ -29,7 +29,12 @@ import { quotaOf, rejectOverQuota } from '../namespace/quotas.js'
 export const dutiesMax = 1_000
 export const runsRetained = 20
 
+/** `level` is the feature level (protocol version) that all managers must support. `wallMs` is the leader's wall clock. */
 export const runOps = {
+  /**
+   * Starts the run for the scheduled time `forMs`, if the claim holds the schedule and that time may still start. The duty's
+   * `started` ranges record the times that were started.
+   */
   'run.start': operationInNamespace(
     { level: 3, fields: { wallMs: number, ticket: string, forMs: natural } },
     (draft, { ticket, forMs, wallMs, namespace }) => {
@@ -41,6 +46,7 @@ export const runOps = {
       write(draft, withRun({ ...duty, started }, { ...newRun(draft, claim, wallMs), forMs }))
     },
   ),
+  /** Requests a run outside the schedule. An earlier request that still waits keeps its time. */
   'run.request': operationInNamespace({ level: 5, fields: { wallMs: number, name: string } }, (draft, op) => {
     const [holder] = draft.tables.leases.queue(nameKey(op))
     if (holder?.kind !== 'schedule') {
@@ -118,6 +124,10 @@ export function recordGrant(draft: StoreDraft, claim: LeaseClaim): void {
   write(draft, { ...duty, timetable, sinceMs: isSame ? Math.min(duty.sinceMs, sinceMs) : sinceMs })
 }
 
+/**
+ * Ends the running run of a claim that has ended. 'stopped' is an orderly handover. 'interrupted' means that a stop cut the run
+ * short, and is stored as 'lost' with a flag.
+ */
 export function recordRelease(
   draft: StoreDraft,
   claim: LeaseClaim,

@@ -177,7 +177,7 @@ export class LeaseTables {
   }
 }
 
-/** The keys of all tenants sort before those of `default`. */
+/** A tenant's keys begin with \x01, so they all sort before those of `default`. */
 function valuesIn<Item>(table: SortedTable<Item>, namespace: string): Iterable<Item> {
   return namespace === defaultNamespace ? table.valuesWithPrefix('', '\x02') : table.valuesWithPrefix(keyIn(namespace, ''))
 }

@@ -32,7 +32,11 @@ const pageBytesMax = 256 * 1024
 
 const version = optional(natural)
 
-/** `name` is a `machineKey`, which includes the namespace. The `version` field is that of the app's code. */
+/**
+ * `name` is a `machineKey`, which includes the namespace. The `version` field is that of the app's code, whereas `draft.version`
+ * is the command's log index. A machine's id is the index that created it. `level` is the feature level (protocol version) that
+ * all managers must support.
+ */
 export const machineOps = {
   /** Creates the record unless it exists. */
   'machine.open': operation(

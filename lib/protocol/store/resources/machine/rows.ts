@@ -26,6 +26,7 @@ const machineForm = openFields<MachineRecord>({
 const pageForm = list(openFields<MachineCommand>({ index: count, term: count, data: plain(bytes) }))
 const backup = { save: unchanged, restore: unchanged }
 
+/** `code` identifies a kind of row on disk, and `form` serialises it. */
 export const machines = defineResource({
   kinds: {
     machine: kindOfRow({ code: 18, key: string, form: machineForm, backup }),

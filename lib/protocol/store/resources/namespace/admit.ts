@@ -59,12 +59,14 @@ export function admitService(view: StoreView, write: ServiceWrite): void {
   }
   const tenant = findNamespace(view, namespace)
   const subject = `service ${spec.name}`
+  // Each group of restricted settings that the spec uses must still be allowed in the namespace.
   const guarded = (resolved.groups ?? []).map((group) => ({ path: 'task', group }))
   rejectViolations(namespace, subject, [...closedSettingViolations(tenant, guarded), ...grantViolations(tenant, resolved)])
   if (!isRescue && canReclaimHistory(view)) rejectTooManyVolumes(view, namespace, [write])
   const more = growthOf(view, tenant, id, spec, resolved)
   if (demandNames.every((name) => more[name] <= 0)) return
   if (!isRescue) rejectGrowth(view, tenant, write, more)
+  /** 'unfinished' counts a service in a rollout with its largest version in use, and 'desired' with its current one. */
   rejectSurge(view, namespace, subject, demandIn(view, namespace, isRescue ? 'desired' : 'unfinished'), more)
 }
 
@@ -111,6 +113,7 @@ function rejectGrowth(view: StoreView, tenant: Namespace, write: ServiceWrite, m
   const used = demandIn(view, tenant.name)
   const overlap = overlapFor(view, tenant, write)
   const freed = { ...noDemand }
+  // `leaving` lists the services that the deploy will remove or shrink, each with the usage that it `keeps`.
   for (const { id, keeps } of overlap?.leaving ?? []) {
     const service = view.service(id)
     const current = service && demandOfService(view, tenant, service)
@@ -119,6 +122,7 @@ function rejectGrowth(view: StoreView, tenant: Namespace, write: ServiceWrite, m
   }
   for (const name of demandNames) {
     const end = used[name] + more[name] - freed[name]
+    // Accept a final usage that is within the quota, or no higher than before the deploy.
     if (end <= (overlap?.before[name] ?? 0) || inUnit(name, end) <= (quotaOf(view, tenant.name, name) ?? 0)) continue
     const growth = { subject: `service ${write.spec.name}`, used: inUnit(name, used[name]), more: inUnit(name, more[name]) }
     rejectOverQuota(view, tenant.name, name, growth)

@@ -26,6 +26,7 @@ export function changeSettings(draft: StoreDraft, next: Namespace): void {
   for (const quota of quotaNames) {
     const { used = 0, limit = Number.POSITIVE_INFINITY } = after[quota]
     const { used: usedBefore = 0, limit: limitBefore = Number.POSITIVE_INFINITY } = before[quota]
+    // A namespace that is already over a quota may change, unless the change lowers that quota or raises its usage.
     if (used <= limit || (limit >= limitBefore && used <= usedBefore)) continue
     const [has, most] = [used, limit].map((amount) => amountText(quota, amount))
     const message = `namespace ${namespace}: the quota ${quota} of ${most} would be below its use of ${has}; choose at least that, or let its deployers use less first`
@@ -54,6 +55,7 @@ function rejectWithdrawalInUse(view: StoreView, next: Namespace): void {
   }
   const ranges = portRanges(next.ports)
   for (const { name, engine } of view.networksIn(next.name)) rejectClosed(`network ${name}`, groupsOfNetwork(engine))
+  // A service may still serve routes and ports that are no longer in its spec (`served.held`).
   for (const { spec, served } of view.servicesIn(next.name))
     for (const {
       route,

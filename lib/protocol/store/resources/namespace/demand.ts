@@ -74,6 +74,7 @@ export function demandOf(
   const { canary } = spec.update ?? {}
   // Unlike a rollout's surge, canaries may run beside the old tasks for any time.
   const canaries = canary && updateOrderOf(spec, resolved) === 'start-first' ? canaryCountOf(canary, replicas) : 0
+  // `extra` is the task of the pre-deploy command.
   const [slots, extra] = [replicas + canaries, spec.preDeploy === undefined ? 0 : 1]
   const own = resourcesIn(settings, resolved.task)
   const job = resourcesIn(settings, { reserve: noResources, limit: resolved.task.limit })

@@ -38,6 +38,8 @@ export function lastUsesIn(view: StoreView, namespace: string): ReadonlyMap<stri
     record(needsOfRelease(view, release), endOf(release, view.releasesOf(release)))
   for (const service of view.servicesIn(namespace)) {
     record(needsOfVersion(view, service.id, service.specVersion), stillUsed)
+    // `kept` lists the earlier versions. Until the current one has rolled out and is known to work, the last good one is still
+    // needed for a rollback.
     const fallback = hasEnded(service.rollout) && isProven(service) ? undefined : lastGood(service.kept)
     for (const version of service.kept ?? [])
       record(needsOfVersion(view, service.id, version.specVersion), version === fallback ? stillUsed : version.replacedAtMs)

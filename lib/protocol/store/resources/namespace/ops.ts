@@ -1,6 +1,6 @@
 /**
  * The Raft log operations that create, update, purge and remove namespaces. Every manager applies them deterministically. An
- * operation's `level` is the feature level that it needs.
+ * operation's `level` is the feature level (the feature set that all managers support) that it needs.
  */
 
 import { SkeinError } from '../../../../base/errors.js'
@@ -68,7 +68,10 @@ export const namespaceOps = {
     },
     needOfSettings,
   ),
-  /** Revokes the namespace's keys, and closes it to new objects. `features/namespaces/purge-controller` does the rest. */
+  /**
+   * Revokes the namespace's access keys, and closes it to new objects. `features/namespaces/purge-controller` then deletes its
+   * contents.
+   */
   'namespace.purge': operation({ level: 6, fields: { name: string } }, (draft, { name }) => {
     const was = findNamespace(draft.tables, name)
     if (was.isPurging) return
@@ -85,7 +88,8 @@ export const namespaceOps = {
     rejectContents(draft.tables, name)
     forgetBlobsIn(draft, name)
     dropUndoCopiesIn(draft, name)
-    // Without claims and keys, a lease holds nothing, and a duty's record is only history.
+    // No locks or keys are left, so the leases hold nothing, and the records of duties (singletons and cron jobs) are only
+    // history.
     const { leases } = draft.tables
     for (const lease of leases.ofTenant(name)) draft.write({ kind: 'lease', key: lease.id, record: undefined })
     for (const duty of leases.dutiesIn(name)) draft.write({ kind: 'duty', key: nameKey(duty), record: undefined })
@@ -98,6 +102,7 @@ export const namespaceOps = {
   }),
 }
 
+/** The feature level needed for the settings that are newer than the operations. */
 function needOfSettings({ settings }: { readonly settings?: SettingsChange | undefined }): LevelRequirement | undefined {
   if (settings?.quota?.routedNetworks !== undefined) return { what: 'the quota routedNetworks', level: routedLevel }
   if (settings?.blockMetadata !== undefined) return { what: 'the setting blockMetadata', level: blockMetadataLevel }

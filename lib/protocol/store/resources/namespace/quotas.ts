@@ -35,6 +35,7 @@ const mebibyte = 1024 * 1024
 
 const [oldReleases, completedJobs] = ['old releases', 'completed jobs']
 
+/** Counts a quota by the namespace's demand: what its service specs ask for, whether or not the tasks run. */
 const demanded = (name: keyof QuotaDemand) => (view: StoreView, namespace: string) =>
   inUnit(name, demandIn(view, namespace)[name])
 
@@ -45,10 +46,11 @@ export const quotas: Readonly<Record<keyof Quota, QuotaDefinition>> = {
   limitMemoryBytes: { unit: 'bytes', used: demanded('limitMemoryBytes') },
   tasks: { unit: 'count', default: 1_000, used: demanded('tasks') },
   services: { unit: 'count', default: 200, used: demanded('services') },
-  // A worker also holds five ended tasks of each slot, and all its tasks must fit into 16 MiB.
+  // Each spec counts once per task. A worker also holds five ended tasks of each replica, and all its tasks must fit into 16 MiB.
   specBytes: { unit: 'bytes', default: 2 * mebibyte, used: demanded('specBytes') },
   routes: { unit: 'count', default: 200, used: demanded('routes') },
   ports: { unit: 'count', default: 500, used: demanded('ports') },
+  /** The namespace's own `default` network does not count. */
   networks: { unit: 'count', default: 20, used: (view, name) => sumBy(view.networksIn(name), () => 1) - 1 },
   routedNetworks: {
     unit: 'count',
@@ -164,7 +166,7 @@ export function usageOf(view: StoreView, namespace: string): Readonly<Record<Quo
   return Object.fromEntries(entries) as Record<QuotaName, QuotaUse>
 }
 
-/** Turns a number of a `QuotaDemand` into the unit of its quota. */
+/** Converts CPU from billionths of a core to cores. Other amounts are already in the quota's unit. */
 export function inUnit(name: keyof QuotaDemand, amount: number): number {
   return quotas[name].unit === 'cpus' ? amount / 1e9 : amount
 }

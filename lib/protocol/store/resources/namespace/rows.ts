@@ -1,4 +1,9 @@
-/** Declares the replicated store's table of namespaces, keyed by name. `default` always exists, and has no record. */
+/**
+ * Declares the replicated store's table of namespaces, keyed by name. `default` always exists, and has no record.
+ *
+ * `code` identifies the kind of row on disk, and `form` is its codec. A restore from a backup raises each record's version above
+ * the old cluster's versions.
+ */
 
 import { string } from '../../../../base/wire/decode.js'
 import type { Namespace } from '../../../../model/tenants/namespace.js'

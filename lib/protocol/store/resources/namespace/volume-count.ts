@@ -15,6 +15,7 @@ export function volumeCountIn(view: StoreView, namespace: string): number {
 }
 
 export function unboundVolumesIn(view: StoreView, namespace: string): Set<string> {
+  // Unbound volumes count only from the feature level that also allows reclaiming history.
   const services = canReclaimHistory(view) ? [...view.servicesIn(namespace)] : []
   return new Set(
     services.flatMap(({ id, specVersion, spec }) => unboundVolumesOf(view, id, view.spec(id, specVersion), spec.autoscale?.max)),
@@ -37,11 +38,15 @@ export function unboundVolumesOf(
   slotsMax = 0,
 ): readonly string[] {
   if (spec?.task.mounts === undefined || preDeployLabels.service in spec.labels) return []
+  // At lower feature levels, only the data that will get a binding counts, and only for the current replicas.
   const isRecounted = canReclaimHistory(view)
   const slots = !isRecounted ? spec.mode.replicas : spec.mode.isGlobal ? 1 : Math.max(1, spec.mode.replicas, slotsMax)
   const names = new Set<string>()
+  // A name may contain the slot (replica number). Stop at the first slot that adds no new name.
   for (let slot = 1, before = -1; slot <= Math.min(slots, slotsCountedMax) && names.size > before; slot++) {
     before = names.size
+    // `dataOf` lists the volumes and directories on the node's disk, and `binds` marks those that get a binding. `volumesOf`
+    // lists all named volumes, including shared ones.
     for (const { name, binds } of dataOf(spec, service, slot)) if (binds) names.add(name)
     if (isRecounted) for (const name of volumesOf(spec, service, slot)) names.add(name)
   }

@@ -25,6 +25,7 @@ import { rejectOverQuota } from '../namespace/quotas.js'
 import { withdrawNetwork } from '../routed/ops.js'
 import { rangesOfNetworks, rejectOverlap } from '../routed/subnets.js'
 
+/** `level` is the feature level that all managers must support. The `needOf…` functions raise it if a newer field is used. */
 export const networkOps = {
   'network.create': operation(
     {
@@ -33,6 +34,7 @@ export const networkOps = {
         id: string,
         name: string,
         labels: record(string),
+        // Settings for the Docker network on each node, such as its subnet.
         engine: optional(record(anything) as Reader<EngineNetwork>),
         namespace: optional(string),
         note: optional(string),
@@ -46,6 +48,7 @@ export const networkOps = {
         throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `network id ${id} exists already`, { kind: 'network', name: id })
       rejectTakenName(tables, checkNetworkName(name), namespace)
       const tenant = namespace === undefined ? undefined : tables.namespace(namespace)
+      // The namespace's isolation rules may forbid some Docker network settings.
       if (tenant) rejectViolations(tenant.name, `network ${name}`, networkViolations(tenant, engine))
       rejectOverQuota(tables, namespace, 'networks', { subject: `network ${name}`, more: 1 })
       if (routedSubnet !== undefined) {
@@ -85,6 +88,7 @@ export const networkOps = {
     }
     rejectInUse(draft.tables, 'network', network)
     draft.write({ kind: 'network', key: id, record: undefined })
+    // Take the subnet's address blocks back from the nodes.
     if (network.routedSubnet !== undefined) withdrawNetwork(draft, id)
   }),
 }

@@ -20,6 +20,10 @@ const networkForm = openFields<Network>({
   version: count,
 })
 
+/**
+ * `code` identifies the kind of row on disk, and `form` is its codec. `isWatched` sends changes to the store's watchers. A
+ * restore raises each record's version above the old cluster's versions.
+ */
 export const networks = defineResource({
   kinds: {
     network: kindOfRow({

@@ -49,6 +49,7 @@ const description = transform(anything, checkNodeDescription)
 const raftId: Reader<number | undefined> = (value, path) =>
   value === undefined || value === null ? undefined : natural(value, path)
 
+/** An operation's `level` is the feature level that all managers must support before it can be used. */
 export const nodeOps = {
   'node.create': operation(
     {
@@ -163,8 +164,9 @@ export const nodeOps = {
     },
   ),
   /**
-   * The leader issued a certificate to this node.
-   * Keeps the node's version, so that a renewal never conflicts with an operator's update.
+   * Records the certificate that the leader issued to this node: its `key`, the `root` CA that signed it, and the previous key
+   * (`before`), which stays valid until `node.seen`. Keeps the node's version, so that a renewal never conflicts with an
+   * operator's update.
    */
   'node.certify': operation(
     { level: 1, fields: { id: string, key: string, root: string, notAfterMs: natural, before: optional(string) } },
@@ -203,7 +205,7 @@ export const nodeOps = {
         draft.write({ kind: 'node', key: id, record: { ...record, message: legacyNodeText['description-too-large'] } })
     },
   ),
-  /** Sets or clears `Node.isStalled`. Skips a node that was removed meanwhile. */
+  /** Records whether the node's disk has stopped accepting writes. Skips a node that was removed meanwhile. */
   'node.stalled': operation({ level: stalledLevel, fields: { id: string, isStalled: boolean } }, (draft, { id, isStalled }) => {
     const was = draft.tables.node(id)
     if (was === undefined) return
@@ -360,6 +362,7 @@ function dropNode(draft: StoreDraft, { id, name }: Node, message: string): void 
     draft.write({ kind: 'task', key: task.handle, record })
   }
   draft.write({ kind: 'node', key: id, record: undefined })
+  /** Compose stacks on this node must wait for their mounted files again, and routed networks take back its addresses. */
   loseProjectFiles(draft, name)
   withdrawNode(draft, id)
 }

@@ -51,7 +51,9 @@ export const roleOps = {
       }
     },
   ),
-  /** Sets or clears `Node.isStopping`. Skips a node that was removed meanwhile. */
+  /**
+   * Records that a manager has begun to stop, so that it gets no vote until it restarts. Skips a node that was removed meanwhile.
+   */
   'node.stopping': operation({ level: 7, fields: { id: string, isStopping: boolean } }, (draft, { id, isStopping }) => {
     const was = draft.tables.node(id)
     if (was === undefined || (was.isStopping === true) === isStopping) return

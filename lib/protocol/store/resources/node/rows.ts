@@ -44,13 +44,15 @@ const nodeForm = openFields<Node>({
   isOwnAvailability: maybe(plain(boolean)),
 })
 
+/** `code` identifies the kind of row on disk, and `form` is its codec. `isWatched` sends changes to the store's watchers. */
 export const nodes = defineResource({
   kinds: {
     node: kindOfRow({
       code: 2,
       key: string,
       form: nodeForm,
-      // A restore makes placeholders from these records: see `features/backup/restored-tables`.
+      // The rows are not restored as they are. `features/backup/restored-tables` turns them into placeholders, which pass their
+      // labels and availability to new nodes with the same names.
       backup: { save: operatorFieldsOf, restore: () => undefined },
       isWatched: true,
       events: emitNodeEvents,

@@ -19,10 +19,13 @@ export function evictablePayloads(
   namespace: string,
   kind: PayloadKind,
 ): readonly { readonly id: string; readonly name: string; readonly sizeBytes: number }[] {
+  // Older managers do not evict, so this needs a feature level that all managers support.
   if (!canReclaimHistory(view)) return []
   const all = [...view[`${kind}sIn`](namespace)].filter(({ labels }) => labels[stackLabel] !== undefined)
+  // All generations of one secret or config in a stack have the same lineage.
   const lineageOf = ({ name, labels }: PayloadHead): string => `${labels[stackLabel]} ${labels[generationLabel] ?? name}`
   const newest = new Map(all.sort((a, b) => generationOf(a) - generationOf(b)).map((each) => [lineageOf(each), each]))
+  // By id, when the last deploy or service version that needed the payload was replaced. `stillUsed` if one still needs it.
   const uses = lastUsesIn(view, namespace)
   return all
     .filter((each) => newest.get(lineageOf(each)) !== each && uses.get(each.id) !== stillUsed)

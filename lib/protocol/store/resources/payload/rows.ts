@@ -32,6 +32,10 @@ const configForm = openFields<Config>({
   version: count,
 })
 
+/**
+ * `code` identifies a kind of row on disk, and `form` is its codec. A restore raises each record's version above the old
+ * cluster's versions.
+ */
 export const payloads = defineResource({
   kinds: {
     secret: kindOfRow({

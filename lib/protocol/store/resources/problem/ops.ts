@@ -13,7 +13,12 @@ import { hostFindings } from './rows.js'
 
 const notice = object({ id: string, kind: string, severity: string, title: string, sinceMs: number, namespace: optional(string) })
 
+/** `level` is the feature level that all managers must support. With `isAnonymous`, the log entry does not name the requester. */
 export const problemOps = {
+  /**
+   * `sealed` is the encrypted URL and secret, and `receiver` is an id that changes with the URL. A new receiver starts without
+   * notices, so it is sent all active alerts.
+   */
   'webhook.set': operation({ level: 5, fields: { receiver: string, sealed: bytes } }, (draft, { receiver, sealed }) => {
     if (draft.tables.webhook()?.receiver !== receiver) forgetNotices(draft)
     draft.write({ kind: 'webhook', key: webhookId, record: { id: webhookId, receiver, sealed, updatedAtMs: draft.atMs } })
@@ -23,7 +28,10 @@ export const problemOps = {
     forgetNotices(draft)
     draft.write({ kind: 'webhook', key: webhookId, record: undefined })
   }),
-  /** Records a delivery. It is skipped if the receiver has been replaced since. */
+  /**
+   * Records a delivery of new alerts (`began`) and resolved ones (`ended`). It is skipped if the receiver has been replaced
+   * since.
+   */
   'webhook.delivered': operation(
     { level: 5, isAnonymous: true, fields: { receiver: string, began: array(notice), ended: array(string) } },
     (draft, { receiver, began, ended }) => {

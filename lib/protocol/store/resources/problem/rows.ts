@@ -12,8 +12,11 @@ import { defineResource, kindOfRow } from '../../resource.js'
 
 export const hostFindings = array(object({ check: string, text: string, remedy: string }))
 
+/** `code` identifies a kind of row on disk, and `form` is its codec. Rows with `backup: 'dropped'` are left out of backups. */
 export const problems = defineResource({
   kinds: {
+    // `receiver` is an id that changes with the URL. `sealed` is the encrypted URL and secret; a backup decrypts it, and a
+    // restore encrypts it again.
     webhook: kindOfRow({
       code: 33,
       key: string,

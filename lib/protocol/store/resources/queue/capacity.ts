@@ -47,6 +47,10 @@ export function evictCompletedJobs(draft: StoreDraft, namespace: string | undefi
     (['jobs', 'bytes'] as const).every(
       (unit) => tables.queues.use[unit].of(namespace) + more[unit] <= (quotaOf(tables, namespace, quotaOfUnit[unit]) ?? Infinity),
     )
+  /**
+   * First get within the namespace's own quota. Below the feature level that allows evicting from other namespaces, its own jobs
+   * must free the shared capacity too.
+   */
   dropSpent(draft, namespace, canReclaimHistory(tables) ? fitsOwn : fits)
   if (!canReclaimHistory(tables) || !fitsOwn()) return
   for (const unit of ['jobs', 'bytes'] as const) evictShared(draft, namespace, unit, more[unit])
@@ -60,6 +64,7 @@ function evictShared(draft: StoreDraft, namespace: string | undefined, unit: key
   while (!fits()) {
     const tenant = spent.largestTenant()
     const exceedsTenantsLimit = namespace !== undefined && used.ofTenants + more > tenantsMax[quota]
+    // Evicting from `default` (undefined) does not help with the limit on all tenants together.
     const victimNamespace = exceedsTenantsLimit || spent.of(tenant) > spent.of(undefined) ? tenant : undefined
     const before = spent.of(victimNamespace)
     if (victimNamespace !== undefined || !exceedsTenantsLimit) dropSpent(draft, victimNamespace, fits)
@@ -112,6 +117,7 @@ function evictQueue(draft: StoreDraft, namespace: string | undefined): void {
   if (!isOwnLimit && (namespace === undefined || queues.use.queues.ofTenants < tenantsMax.queues)) return
   const indexOf = (record: QueueRecord) => queues.index(nameKey(record))
   const ageOf = (record: QueueRecord): number => indexOf(record).firstSpent?.atMs ?? 0
+  // Prefer the namespace with the most queues, and then the queue with the oldest spent job.
   const [spent] = (isOwnLimit ? [...queues.allIn(namespace)] : [...queues.all()].filter((each) => each.namespace !== undefined))
     .filter((each) => !each.isPaused && Object.keys(each.settings).length === 0 && indexOf(each).spent === indexOf(each).size)
     .filter((each) => queues.schedules.countOf(nameKey(each)) === 0)
@@ -119,5 +125,6 @@ function evictQueue(draft: StoreDraft, namespace: string | undefined): void {
   if (spent === undefined) return
   for (const state of ['completed', 'cancelled'] as const)
     for (const job of indexOf(spent).slice(state, Infinity)) dropFinished(draft, job)
+  /** This deletes the record, because the queue is now empty. */
   writeQueue(draft, nameKey(spent), spent)
 }

@@ -13,6 +13,10 @@ import {
 } from '../../../../model/apps/queue.js'
 import { OrderedList } from '../../collections/ordered-list.js'
 
+/**
+ * `atMs` is when the job is due, began its attempt or finished, depending on its state. `seq` is the order in which jobs were
+ * added.
+ */
 export type TimePosition = Pick<JobRecord, 'atMs' | 'seq'>
 type GroupPosition = Pick<JobRecord, 'group' | 'seq'>
 export type JobIndexView = Omit<JobIndex, 'put'>
@@ -121,10 +125,12 @@ export class JobIndex {
   #updateIndexes(job: JobRecord, action: 'add' | 'delete'): void {
     const by = action === 'add' ? 1 : -1
     const isSuspect = job.tries.losses >= suspectLosses
+    // A job with a revoked hold is listed as `active`, because its attempt still runs.
     const state = listedState(job)
     this.#states[state][action](job)
     if (job.tries.reservation !== undefined) this.#reserved += by
     if (isRevoked(job)) this.#revoked[action](job)
+    // Only a revoked hold has a `group`: the group that its attempt still blocks.
     if (job.hold?.group) updateGroupMap(this.#revokedByGroup, job.hold.group, job, action)
     if (job.group !== '' && job.tries.lostTurn !== undefined) updateGroupMap(this.#lostByGroup, job.group, job, action)
     if (job.state === 'waiting') (isSuspect ? this.#suspects : this.#ready)[action](job)

@@ -13,7 +13,10 @@ export const noLease = ''
 export const noAttempts: JobAttempts = Object.freeze({ attempt: 0, failures: 0, losses: 0, errors: Object.freeze([]) })
 const triedOnce: JobAttempts = Object.freeze({ ...noAttempts, attempt: 1 })
 
-/** Copies the job with a new state. It lists the fields, because a spread is several times slower on a frozen object. */
+/**
+ * Copies the job with a new state. Its `hold` (the worker that runs it) and `result` are cleared unless they are given. The
+ * fields are listed, because a spread is several times slower on a frozen object.
+ */
 export function withJobState(
   job: JobRecord,
   state: QueueJobState,
@@ -42,6 +45,7 @@ export function withoutReservation({ reservation: _, ...rest }: JobAttempts): Jo
   return rest
 }
 
+/** A policy is `[attemptsMax, backoffMs, backoffMaxMs, timeoutMs]`. */
 let lastPolicy: JobPolicy = [0, 0, 0, 0]
 
 /** Returns the previous policy array if it is equal to this one. Consecutive jobs nearly always have the same policy. */

@@ -42,6 +42,7 @@ export function tryToChangeKeys(
 ): string | undefined {
   let step = ''
   try {
+    // `part` is a nested transaction: if it throws, only its own writes are undone.
     draft.part((part) => {
       for (const check of checks) {
         step = `the check of key ${check.key} failed`

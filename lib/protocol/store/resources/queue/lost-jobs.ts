@@ -29,6 +29,10 @@ const [lossesMin, lossesMax] = [3, 10]
 /** What the expiry of a lease stores in each of its jobs: the minimum lease duration for the retry, and the reservation. */
 export type JobLeaseExpiry = Pick<JobAttempts, 'leaseMsMin' | 'reservation'>
 
+/**
+ * Applies only to a worker whose handlers can block its lease renewals (`mayBlock`). Its jobs are reserved for `reserveMs`, and
+ * their retry needs a longer lease.
+ */
 export function expiryOf(
   { id, node, epoch, ttlMs, mayBlock }: LeaseRecord,
   reserveMs: number | undefined,
@@ -48,10 +52,12 @@ export function freeJobsOf(
 ): void {
   const byQueue = new Map<string, QueueTotalsDelta>()
   for (const job of inOrder(draft.tables.queues.heldBy(id))) {
+    // The job was cancelled or replaced while it ran, so this attempt is not retried.
     if (isRevoked(job)) {
       endRevoked(draft, job)
       continue
     }
+    // The turn is the id of the request that took the job. It begins with the worker's id.
     const lostTurn = job.hold?.turn ?? ''
     // The worker had announced its shutdown before its supervisor killed it, so the loss does not count against the job.
     if (stopping.includes(workerOf(lostTurn))) {
@@ -63,10 +69,12 @@ export function freeJobsOf(
     counts.lost = (counts.lost ?? 0) + 1
     const lost = withError(draft, job, 'lost', 'its worker died, was blocked, or lost contact with the leader')
     const tries = { ...lost, losses: lost.losses + 1, ...(hasJobControl(draft.tables) && { lostTurn }) }
+    // `policy[0]` is `attemptsMax`.
     if (tries.losses < Math.min(Math.max(job.policy[0], lossesMin), lossesMax))
       requeueOrReserve(draft, job, { ...tries, ...expiry })
     else markJobDead(draft, job, tries, counts)
   }
+  // Update each queue's totals, and drop finished jobs that exceed its retention.
   for (const [key, counts] of byQueue) settleQueue(draft, key, counts.dead ?? 0, counts)
 }
 

@@ -39,6 +39,7 @@ import { freeJobsOf, releaseReservedJobs } from './lost-jobs.js'
 import { hasJobHistory } from './queries.js'
 import { cancelJob, dropJob, emptyQueue, endRevoked, entryState, settleQueue, writeJob, writeQueue } from './transitions.js'
 
+/** A new job is the tuple `[id, data, delayMs, priority, group, policy]`. */
 export const newJob: Reader<NewJob> = (value, path) => {
   if (isNewJob(value)) return value
   throw badMessage(path, 'a job', value)
@@ -47,6 +48,11 @@ const naturalOrNull: Reader<number | null> = (value, path) => (value === null ? 
 /** The jobs with these ids, or else the first `count` in the state. */
 const jobSelector = { queue: string, ids: optional(array(string)), count: natural }
 
+/**
+ * `level` is the feature level that all managers must support. With `isAnonymous`, the log entry does not name the requester.
+ * `settleQueue(draft, key, n)` drops up to `n` finished jobs that are past their retention, and deletes the queue if it is
+ * unused.
+ */
 export const queueOps = {
   /**
    * Skips a job whose id already exists, unless `replace` lists its position. If it skips all jobs, it also skips the key-value
@@ -112,6 +118,7 @@ export const queueOps = {
   'queue.configure': operationInNamespace(
     { level: 5, fields: { queue: string, isPaused: optional(boolean), settings: record(naturalOrNull) } },
     (draft, { queue, isPaused, settings: change, namespace }) => {
+      // `starts` lists the recent job starts, which only a rate limit needs.
       const { starts, ...was } = existingOrNewQueue(draft, queue, namespace)
       const merged = settingNames.map((name) => [name, change[name] === undefined ? was.settings[name] : change[name]] as const)
       const settings = Object.fromEntries(merged.filter(([, value]) => typeof value === 'number'))
@@ -157,6 +164,7 @@ export const queueOps = {
     { level: 5, isAnonymous: true, fields: { queue: string, count: natural } },
     (draft, { queue, count, namespace }) => {
       const key = keyIn(namespace, queue)
+      // End the revoked holds that came from a backup, which stores them without a lease.
       freeJobsOf(draft, { id: noLease })
       for (const job of draft.tables.queues.index(key).nextDue(count)) {
         if (job.atMs > draft.atMs) break
@@ -220,6 +228,7 @@ function newRecord(
   [id, data, delayMs, priority, group, policy]: NewJob,
 ): JobRecord {
   const [addedAtMs, atMs] = [draft.atMs, draft.atMs + delayMs]
+  // If the replaced job still runs, the new job takes over its revoked hold, and stays blocked until that attempt ends.
   const hold = draft.tables.queues.index(queue).get(id)?.hold
   return {
     queue,

@@ -30,6 +30,7 @@ export function countStartableJobs(queues: QueueView, key: string, nowMs: number
   const [record, index] = [queues.record(key), queues.index(key)]
   if (record === undefined || record.isPaused) return 0
   const capacity = (record.settings.concurrencyMax ?? Number.POSITIVE_INFINITY) - index.count('active')
+  // `startsLeft` is what the queue's rate limit still allows.
   return Math.max(0, Math.min(index.count('waiting'), capacity, startsLeft(record, nowMs)))
 }
 
@@ -40,7 +41,10 @@ export function nextFor(queues: QueueView, key: string, lease: string): JobRecor
   return queues.countHeldBy(lease) < heldMax ? queues.index(key).nextFor(lease) : undefined
 }
 
-/** The finished job that is dropped next, and when. */
+/**
+ * The finished job that retention deletes next, and when. `atMs: 0` means at once. "Spent" jobs are the completed and cancelled
+ * ones; dead-lettered jobs have their own limit, and do not expire.
+ */
 export function nextToDrop(queues: QueueView, key: string): { readonly job: JobRecord; readonly atMs: number } | undefined {
   const [settings, index] = [queues.record(key)?.settings, queues.index(key)]
   const [dead, job] = [index.first('dead'), index.firstSpent]

@@ -62,6 +62,7 @@ const errorForm = openFields<JobError>({
   message: text,
 })
 const triesForm = openFields<JobAttempts>({ attempt: count, failures: count, losses: count, errors: list(errorForm) })
+/** A hold names the worker that runs a job. `turn` is the id of the request that took the job. */
 const holdForm = maybe(openFields<JobHold>({ lease: text, node: text, turn: text }))
 
 /**
@@ -138,6 +139,10 @@ function withoutLease(job: JobRecord): JobRecord {
   return job.hold === undefined ? job : { ...job, hold: { ...job.hold, lease: noLease } }
 }
 
+/**
+ * `code` identifies a kind of row on disk. Two options speed up very many rows: `isFlat` freezes only a record's top level, and
+ * `keepsEveryWrite` skips deduplication in a command's undo log.
+ */
 export const queues = defineResource({
   kinds: {
     queue: kindOfRow({ code: 36, key: string, form: queueForm, backup: { save: unchanged, restore: unchanged } }),

@@ -59,7 +59,10 @@ export class ScheduleIndex {
   earliest(count: number): readonly JobScheduleRecord[] {
     return this.#byWake.slice(count)
   }
-  /** The highest `plannedAtMs` comes first. */
+  /**
+   * The schedules whose next due time was computed most recently. A `plannedAtMs` in the future shows that the clock was set
+   * back.
+   */
   lastPlanned(count: number): readonly JobScheduleRecord[] {
     return this.#byLatestPlan.slice(count)
   }

@@ -38,6 +38,7 @@ const firing = object({
   version: natural,
   act: oneOf('fire', 'replan', 'postpone'),
   nextMs: optional(natural),
+  /** `nextMs` does not directly follow the last time that fired, so it starts a new span in `used`. */
   isAfterGap: optional(boolean),
 })
 export type ScheduleFiring = Read<typeof firing>
@@ -50,6 +51,10 @@ const spansRetained = 8
 /** If a due job cannot be added, the schedule retries after half of the time by which it is overdue, within these bounds. */
 const [retryMsMin, retryMsMax] = [1_000, 30_000]
 
+/**
+ * `level` is the feature level that all managers must support. `wallMs` is the leader's wall clock, and `dueMs` is when a
+ * schedule fires next.
+ */
 export const scheduleOps = {
   /** `job` has the schedule's id. `dueMs` counts only if the schedule is new, has finished, or changes its timing. The result is 1 if it is new. */
   'queue.schedule': operationInNamespace(
@@ -70,6 +75,8 @@ export const scheduleOps = {
       if (was === undefined || !isSameTiming(was.timing, timing))
         write(draft, { ...fields, ...plan, runs: 0, skipped: 0, used: was?.used ?? [], lastJob: was?.lastJob })
       else {
+        // The timing is unchanged, so keep the next due time, unless the schedule has finished under the old or the new
+        // `runsMax`.
         const keepsPlan = nextDueMs(was) !== undefined && nextDueMs({ ...was, runsMax }) !== undefined
         write(draft, keepsPlan ? { ...was, ...fields } : { ...was, ...fields, ...plan })
       }
@@ -139,6 +146,7 @@ function fire(
   const last = lastJob === undefined ? undefined : index.get(lastJob)
   const hasFired = index.get(id) !== undefined || ('cron' in schedule.timing && spanAround(schedule.used, dueMs) !== undefined)
   const isPurging = namespace !== undefined && tables.namespace(namespace)?.isPurging
+  // Skip this time if it has fired before, the namespace is being removed, or the previous job is unfinished or still runs.
   if (hasFired || isPurging || (last !== undefined && (!isFinished(last) || last.hold !== undefined)))
     return skip(draft, schedule)
   const more = { jobs: 1, bytes: id.length + group.length + data.length }

@@ -41,6 +41,7 @@ export class QueueTables {
       rows: (kind: 'queue') => this.#records.rows(kind),
     },
     queueJob: {
+      // A key is the queue and the job id, separated by NUL. `like` is a record with that key, which saves parsing it.
       get: (key: string, like?: JobRecord) => {
         if (like !== undefined) return this.#indexes.get(like.queue)?.get(like.id)
         const cut = key.indexOf('\0')

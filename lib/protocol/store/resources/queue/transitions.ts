@@ -136,6 +136,7 @@ export function failAttempt(
   const failed = { ...tries, failures: tries.failures + 1 }
   counts.failed = (counts.failed ?? 0) + 1
   const waitMs = backoffOf(job, failed.failures)
+  // `policy[0]` is `attemptsMax`.
   if (next === 'final' || failed.failures >= job.policy[0]) markJobDead(draft, job, failed, counts)
   else writeJob(draft, withJobState(job, waitMs > 0 ? 'delayed' : 'waiting', draft.atMs + waitMs, failed))
 }

@@ -108,7 +108,9 @@ export const workOps = {
 
 function tidyAfter(draft: StoreDraft, key: string, ends: number, namespace: string | undefined, counts: QueueTotalsDelta): void {
   if (ends === 0) return
+  /** Update the queue's totals, and drop up to two finished jobs that are past their retention for each report. */
   settleQueue(draft, key, 2 * ends, counts)
+  /** The new results and errors may have taken the namespace over its limit. */
   evictCompletedJobs(draft, namespace, noGrowth)
 }
 
@@ -138,6 +140,8 @@ function endAttempt(
   counts: QueueTotalsDelta,
 ): void {
   const { outcome } = end
+  // A revoked job was cancelled or replaced during the attempt, so its outcome is ignored. `released` and `unstarted` come from a
+  // worker that is stopping, and are not failures. `final` is a failure that allows no retry.
   if (isRevoked(job)) endRevoked(draft, job)
   else if (outcome === 'released') requeueAtFront(draft, job, job.tries)
   else if (outcome === 'unstarted') requeueAtFront(draft, job, { ...job.tries, attempt: job.tries.attempt - 1 })

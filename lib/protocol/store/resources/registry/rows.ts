@@ -10,6 +10,7 @@ import { SortedTable } from '../../collections/sorted-table.js'
 import { fields, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
 
+/** `code` identifies the kind of row on disk, and `form` is its codec. */
 export const registries = defineResource({
   kinds: {
     registry: kindOfRow({

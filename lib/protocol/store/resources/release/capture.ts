@@ -58,6 +58,7 @@ function attemptedSpecOf({ startedAtMs }: Release, service: Service): Pick<Servi
   return isUndone && previous ? { spec: previous, specVersion: rollout.rollback.from } : service
 }
 
+/** The networks, secrets and configs that this version of the service uses. */
 function definitionsOf(view: StoreView, { id, spec, namespace }: Service, specVersion: number) {
   const { networks = [], secrets = [], configs = [] } = view.spec(id, specVersion)?.task ?? {}
   return [

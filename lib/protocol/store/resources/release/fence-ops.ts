@@ -3,8 +3,9 @@
  * operations. Pure.
  *
  * A deploy's `place` is the Raft log index at which it began, and acts as a fencing token. The stack's "fence" records the
- * highest place that has written or succeeded. A deploy with a lower place is "overtaken", and its writes are rejected. The
- * fence's `room` is node capacity that is reserved for the successors of stopped services.
+ * highest place that has written or succeeded. A deploy with a lower place is "overtaken", and its writes are rejected. The fence
+ * also has the place (`writer`) and log index (`version`) of the last write, and the node capacity reserved for the successors of
+ * stopped services (`room`). A release is the stored record of one deploy.
  */
 
 import { SkeinError } from '../../../../base/errors.js'
@@ -40,7 +41,10 @@ export const fenceOps = {
       writeFence(draft, { ...fence, isAnnounced: true }, draft.tables.stackFence(op)?.room)
     },
   ),
-  /** Precedes the operations of each write of a deploy. */
+  /**
+   * Precedes the operations of each write of a deploy. A write without `release` changes no spec, and overtakes nobody.
+   * `handover` names a service that the write stops, and its successors.
+   */
   'deploy.write': operation(
     { level: 6, fields: { ...ofDeploy, release: optional(string), handover: optional(array(string)) } },
     (draft, op) => {
@@ -102,6 +106,7 @@ export function overtakingOfRemoval(view: StoreView, of: StackIdentity): SkeinEr
   const [fence, release] = [view.stackFence(of), view.releasesOf(of).at(-1)]
   if (fence === undefined) return undefined
   if (fence.kind !== 'removal') return overtakenError('removal', 0, fence)
+  // A removal with `remembers` may keep the stack's history, so only a release that is newer than the removal overtakes it.
   if (release === undefined || (fence.remembers && release.number <= fence.release)) return undefined
   return overtakenError('removal', 0, { ...release, place: 0, writer: 0, release: release.number })
 }
@@ -137,6 +142,7 @@ export function supersededDeployError(view: StoreView, of: StackIdentity): Skein
   })
 }
 
+/** Frees the reserved capacity, by writing the fence without its `room`. */
 export function endHandover(draft: StoreDraft, of: StackIdentity): void {
   const fence = draft.tables.stackFence(of)
   if (fence?.room !== undefined) writeFence(draft, fence)

@@ -30,11 +30,13 @@ export function handoverCapacityAfter(
 ): HandoverCapacity | undefined {
   const [{ namespace, handover }, { room, writer } = {}] = [write, tables.stackFence(write)]
   const untilMs = atMs + retentionMs
+  // Another write of the same deploy (`writer`) extends the reservation. A different deploy inherits it only until it expires.
   const was = room && (writer === write.place ? { ...room, untilMs } : room.untilMs > atMs ? room : undefined)
   if (handover === undefined) return was
   const grown = ({ services = [], nodes = {} }: Partial<HandoverCapacity>): HandoverCapacity => {
     const added = [...new Set(handover)].filter((name) => !services.includes(name))
     const sums = new Map(Object.entries(nodes))
+    // `holding` is the number of the service's unfinished tasks of one version on one node.
     for (const service of added.flatMap((name) => tables.serviceByName(name, namespace) ?? []))
       for (const { node, specVersion, holding } of sharesOf(tables.taskCounts(service.id))) {
         const spec = tables.spec(service.id, specVersion)

@@ -2,8 +2,9 @@
  * The Raft log operations on a stack's history. A release is the stored record of one deploy, and a verdict is its outcome with
  * the reason. Every manager applies these operations. Pure.
  *
- * A deploy's `place` is the log index at which it began. Once a later deploy has written, an earlier one is "overtaken" and may
- * not write again.
+ * A release's `stage` is `writing` while the deploy writes services and blocks other deploys, `partial` if it has stopped with
+ * more to write, and then `written`. A deploy's `place` is the log index at which it began. Once a later deploy has written, an
+ * earlier one is "overtaken" and may not write again.
  */
 
 import { SkeinError } from '../../../../base/errors.js'
@@ -69,6 +70,7 @@ export const releaseOps = {
         /** The version of the store from which the deploy was worked out. */
         since: natural,
         place: optional(natural),
+        // The services whose replica count the stack's files state.
         scaled: array(string),
         rollbackTo: optional(natural),
         request: optional(string),
@@ -79,6 +81,7 @@ export const releaseOps = {
         partial: optional(object({ selection: array(string), isSound: boolean })),
         /** The leader's verdict on what the new release replaces. */
         replaced: verdict,
+        // The quota that the deploy will free by pruning or shrinking services, and may use in advance.
         overlap: optional(object({ before: record(number), leaving: array(object({ id: string, keeps: record(number) })) })),
         /** An estimate of what the release will add to the history once its services are written. */
         comingBytes: optional(natural),
@@ -96,6 +99,7 @@ export const releaseOps = {
       const was = tables.releasesOf(head)
       const newest = was.at(-1)
       if (newest !== undefined && newest.version > since) throw concurrentDeployError(newest, since)
+      // Record the stack's services as they are now.
       const found: Release = { ...captureRelease(draft, { ...blank, stage: 'writing', outcome: 'under-way' }), changes: [] }
       const closed: readonly Release[] = newest
         ? [...was.slice(0, -1), { ...asReplaced(stoppedWriting(draft, newest)), ...replaced }]
@@ -114,6 +118,7 @@ export const releaseOps = {
       const isRetained = (each: Release, at: number): boolean => at >= all.length - releasesRetained || isIndispensable(each, all)
       const { used, more } = writeWithEviction(draft, head, was, all.filter(isRetained), comingBytes)
       rejectOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${fields.stack}`, used, more })
+      // A deploy without a place cannot be ordered, so it overtakes all that have begun.
       if (place === undefined) overtakeAll(draft, head)
     },
     (op) =>
@@ -136,6 +141,7 @@ export const releaseOps = {
       const [own, newest] = [was.find((each) => each.id === id), was.at(-1)]
       if (stage === 'writing' && (own === undefined || own !== newest)) throw supersededDeployError(draft.tables, of)
       if (own === undefined) return
+      // Success frees the node capacity that was reserved for the successors of stopped services.
       if (own === newest && verdict?.outcome === 'succeeded') endHandover(draft, of)
       const isMoved = own === newest && (stage === 'writing' || own.stage === 'writing')
       const moved = isMoved && { stage, stageAtMs: draft.atMs, version: draft.version }
@@ -205,6 +211,7 @@ function resume(draft: StoreDraft, deploy: StackIdentity & { readonly place: num
   rejectOvertaken(draft.tables, deploy)
   const was = draft.tables.releasesOf(deploy)
   const [own, newest] = [was.find((each) => each.id === id), was.at(-1)]
+  // `isClaimed`: the later deploy is still writing, and has reported recently.
   if (own === undefined || newest === undefined || own === newest || isClaimed(newest, draft.atMs)) return
   rejectOutdated(draft.tables, deploy, own.version)
   const outcome = newest.outcome === 'under-way' ? 'superseded' : newest.outcome
@@ -260,6 +267,7 @@ function asReplaced({ overlap: _, staged, ...release }: Release): Release {
   return { ...release, ...(staged && release.run && { staged }) }
 }
 
+/** Ends the stage `writing`, and copies the stack's current services into the release. */
 function stoppedWriting(draft: StoreDraft, release: Release): Release {
   return release.stage === 'writing' ? { ...captureRelease(draft, release), stage: 'partial' } : release
 }

@@ -24,6 +24,7 @@ export function* releasedSpecs(
       seen.add(spec)
       yield { namespace: release.namespace, spec }
     }
+  // A stack also retains the specs of `removed` services, and the images `prepared` for its next deploy.
   for (const { namespace, name, removed, prepared } of view.retainedServices()) {
     if (removed !== undefined) yield { namespace, spec: removed }
     if (prepared !== undefined) yield { namespace, spec: withPin({ name, task: {} }, prepared) }
@@ -33,6 +34,7 @@ export function* releasedSpecs(
 /** The newest release, if the leader still has steps of it to execute and no later deploy or removal has superseded it. */
 export function unfinishedRelease(view: StoreView, of: StackIdentity): Release | undefined {
   const newest = view.releasesOf(of).at(-1)
+  // A `place` is the log index at which a deploy began. The stack's fence has that of the latest deploy or removal.
   const isOvertaken = (view.stackFence(of)?.place ?? 0) > (newest?.run?.place ?? 0)
   return nextStep(newest?.run) && !newest?.run?.isCancelled && !isOvertaken ? newest : undefined
 }
@@ -62,6 +64,8 @@ export function findServiceForPlanner(view: StoreView, name: string, namespace: 
   if (service === undefined) return undefined
   const { id, version, specVersion, spec, rollout, served: { waiting = [], yielded = [] } = {} } = service
   const { ports = [], mode } = view.spec(id, specVersion) ?? {}
+  // `standby` lists the routes and ports that the service declares while another service serves them. `pendingPaths` lists its
+  // paths that another service's wider route (`from`) still serves.
   const standby = [...waiting.flatMap(({ address, from }) => (address === from ? address : [])), ...yielded]
   const pendingPaths = waiting.flatMap(({ address, from }) => (address === from ? [] : address))
   const replicas = mode?.replicas ?? 0

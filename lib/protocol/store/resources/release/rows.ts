@@ -49,6 +49,7 @@ export function releasedSpecKey(of: StackIdentity, digest: string): string {
   return `${prefixOf(of)}${digest}`
 }
 
+/** `code` identifies a kind of row on disk, and `form` is its codec. Rows with `backup: 'dropped'` are left out of backups. */
 export const releases = defineResource({
   kinds: {
     /** A restore drops the leader's progress (`run`), so no deploy resumes. The fences that order deploys are not in the backup. */
@@ -58,8 +59,12 @@ export const releases = defineResource({
       form: releaseForm,
       backup: { save: unchanged, restore: ({ run: _run, ...release }, restoring) => withRaisedVersion(release, restoring) },
     }),
+    // Node ids do not survive a restore, so `withBuilderByName` makes a constraint on the image's build node use its name.
     releasedSpec: kindOfRow({ code: 30, key: string, form: userSpec, backup: { save: unchanged, restore: withBuilderByName } }),
-    /** Key: `prefixOf(stack)`. */
+    /**
+     * Key: `prefixOf(stack)`. `place` is the log index at which the latest deploy began, and `writer` is that of the last deploy
+     * that wrote.
+     */
     stackFence: kindOfRow({
       code: 39,
       key: string,

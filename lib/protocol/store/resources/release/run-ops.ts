@@ -31,7 +31,10 @@ export const releaseRunOps = {
   'release.stage': operation({ level: 7, fields: { ...ref, specs: array(userSpec.unpack) } }, (draft, op) =>
     writeWithinQuota(draft, withStaged(draft, requireUnsubmitted(draft, op), op.specs)),
   ),
-  /** Hands the release to the leader, and keeps the specs that restoring may need. */
+  /**
+   * Hands the release to the leader. Also stores the specs needed to undo it: those of the services as it `found` them, and those
+   * that restart services which a superseded release had stopped (`inherited`).
+   */
   'release.submit': operation({ level: 7, fields: { ...ref, run: trustedRecord<ReleaseRun>() } }, (draft, { run, ...op }) => {
     const { tables } = draft
     const { services, inherited } = run.intent
@@ -57,12 +60,14 @@ export const releaseRunOps = {
         ...release.run,
         results: [...release.run.results, { ...service, ...(error && { error }), ...(warning && { warning }) }],
       }
-      // After the last step, keep only the specs that undo a takeover, because a later release may inherit it.
+      // A takeover stops a service so that its successor can have its volume or port. After the last step, keep only the specs
+      // that undo a takeover, because a later release may inherit it.
       const isRetained = (digest: string) => nextStep(run) !== undefined || run.takeovers.some(({ undo }) => undo === digest)
       replaceRelease(draft, { ...release, run, staged: release.staged?.filter(({ digest }) => isRetained(digest)) ?? [] })
     },
     ({ warning }) => (warning === undefined ? undefined : { what: 'the warnings of a release', level: releaseResultsLevel }),
   ),
+  /** Records that step `failure.at` has failed, and replaces the remaining steps with the `restoring` ones. */
   'release.fail': operation(
     {
       level: 7,

@@ -29,6 +29,7 @@ const outcomeForm: Form<CommandOutcome> = {
   },
 }
 
+/** The first two fields are always encoded. The others are omitted if they are unset. */
 const requestForm = fields<AppliedRequest>(
   { id: text, outcome: outcomeForm, fingerprints: maybe(counts), isRun: maybe(plain(boolean)) },
   2,

@@ -41,6 +41,7 @@ export const retainedServiceOps = {
       for (const { name, pin: prepared } of images) {
         const ref = { stack, ...inNamespace(namespace), name }
         const removed = draft.tables.keptService(ref)?.removed
+        // Remember which image the service had when the new one was prepared.
         const preparedOver = imageText((draft.tables.serviceByName(name, namespace)?.spec ?? removed)?.task ?? {})
         write(draft, { ...ref, removed, ...(prepared && { prepared, ...(preparedOver && { preparedOver }) }) })
       }

@@ -18,6 +18,10 @@ export function retainedServiceKey(of: StackIdentity & { readonly name: string }
   return `${prefixOf(of)}${of.name}`
 }
 
+/**
+ * `code` identifies the kind of row on disk, and `form` is its codec. A restore raises the record's version above the old
+ * cluster's. Node ids do not survive it, so `withBuilderByName` makes a constraint on the image's build node use its name.
+ */
 export const keptServices = defineResource({
   kinds: {
     keptService: kindOfRow({

@@ -34,6 +34,7 @@ export const routedOps = {
     if (cluster !== undefined)
       draft.write({ kind: 'cluster', key: '', record: { ...cluster, routedPool, version: draft.version } })
   }),
+  /** Stores a node's WireGuard status: its key, the nodes that it cannot reach, and the store version that it has confirmed. */
   'routed.report': operation(
     { level: routedLevel, isAnonymous: true, fields: { node: string, report: routedReport } },
     (draft, { node, report }) => {
@@ -103,8 +104,8 @@ export function withdrawNode(draft: StoreDraft, node: string): void {
 }
 
 /**
- * Called when the cluster is recovered from one manager, which may lack the last allocations. The blocks stay frozen until every
- * node has confirmed this version. See `AddressSpace.isFrozen`.
+ * Called when the cluster is recovered from one manager, which may lack the last allocations. No block changes its owner until
+ * every node has confirmed this version.
  */
 export function freezeBlocks(draft: StoreDraft): void {
   for (const record of draft.tables.routedNodes()) writeNode(draft, { ...record, recoveredAt: draft.version })
@@ -145,6 +146,7 @@ function grant(draft: StoreDraft, block: AddressBlock): void {
   draft.write({ kind: 'routedBlock', key: blockKey(block), record: block })
 }
 
+/** Takes empty blocks back from their nodes, but only once the subnet has no spare block left. */
 function withdrawEmptyBlocks(draft: StoreDraft, network: RoutedNetwork): void {
   for (const block of blocksToWithdraw(addressSpaceOf(draft.tables, network))) withdraw(draft, block)
 }

@@ -64,6 +64,7 @@ export function routingBlocker(view: StoreView, node: Node, network: RoutedNetwo
   if (engineDriverOf(node) === undefined) return 'it needs a Docker engine'
   const report = view.routedNode(node.id)?.report
   if (report === undefined) return 'the node has not set up WireGuard yet'
+  // `obstacle` says why WireGuard cannot be set up on the node at all. A clash concerns only one network.
   return report.obstacle || report.clashes.find((clash) => clash.network === network.id)?.why
 }
 
@@ -114,6 +115,10 @@ function membersOf(view: StoreView, blocks: readonly AddressBlock[]): readonly R
   return [...new Set(blocks.map(({ node }) => node))].flatMap((node) => view.routedNode(node) ?? [])
 }
 
+/**
+ * True if the cluster was recovered from older state, and the node has not confirmed that yet. It may use blocks that the store
+ * has forgotten, so allocation of blocks is frozen.
+ */
 function awaitsRecovery({ report, recoveredAt = 0 }: RoutedNode): boolean {
   return report.confirmed < recoveredAt
 }

@@ -14,9 +14,12 @@ import { defineResource, kindOfRow } from '../../resource.js'
 export const routedReport = object({
   publicKey: string,
   port: natural,
+  /** Why WireGuard cannot be set up on the node, or ''. */
   obstacle: string,
   clashes: array(object({ network: string, why: string })),
+  /** The ids of the nodes to which its tunnels do not work. */
   unreachable: array(string),
+  /** The node has dropped its routes to all blocks that were withdrawn up to this store version. */
   confirmed: natural,
 })
 
@@ -28,6 +31,7 @@ export function leaseKey({ network, node, address }: Pick<AddressLease, 'network
   return `${network} ${node} ${address}`
 }
 
+/** `code` identifies a kind of row on disk, and `form` is its codec. */
 export const routed = defineResource({
   kinds: {
     routedNode: kindOfRow({

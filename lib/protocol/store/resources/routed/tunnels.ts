@@ -29,6 +29,7 @@ export function brokenTunnelsOf(view: StoreView, network: string, ended?: string
     return node?.state === 'ready' && (id === ended || view.routedAddresses(network, id).some(isInUse)) ? node : undefined
   }
   const broken = new Map<string, BrokenTunnel>()
+  // The network's members are the nodes that own a block of its addresses.
   const blocks = view.routedBlocks(network).filter(isActive)
   const owners = [...new Set(blocks.map(({ node }) => node))]
   for (const id of owners) {

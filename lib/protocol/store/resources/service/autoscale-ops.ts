@@ -37,14 +37,15 @@ export const autoscaleOps = {
       const { obstacle: _outdated, ...count } =
         from === to ? was.autoscaled : { ...was.autoscaled, replicas: to, atMs, reason, hasGrown: from > 0 && to > from }
       const resolved = withReplicas(present, to)
+      // Throws if the additional replicas exceed the namespace's quotas.
       if (to > from) admitService(tables, { id, spec: was.spec, resolved, isRescue: false })
       draft.write({ kind: 'service', key: id, record: { ...was, autoscaled: { ...count, ...(obstacle && { obstacle }) } } })
       if (from !== to) draft.write({ kind: 'spec', key: specKey(id, was.specVersion), record: resolved })
     },
   ),
   /**
-   * Records the order in which the service's slots are filled, and where each last ran. The list exists while a slot is parked:
-   * scaled away, with its data kept on its node.
+   * Records the order in which the service's slots (replica numbers) are filled, and where each last ran. The list exists while a
+   * slot is parked: scaled away, with its data kept on its node.
    */
   'service.parked': operation(
     { level: 6, fields: { id: string, slots: array(object({ slot: natural, nodeName: string, specVersion: natural })) } },

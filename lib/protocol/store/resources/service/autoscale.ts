@@ -27,6 +27,7 @@ export function countAfterWrite(
   const least = present === 0 && min === 0 && !isNewVersion ? 0 : minReplicasAwake(spec)
   const replicas = Math.min(max, Math.max(least, present ?? 0))
   if (was?.autoscaled?.replicas === replicas) {
+    // The `obstacle` says what keeps the service from following its load. It is dropped if the autoscale settings change.
     const { obstacle: _outdated, ...count } = was.autoscaled
     return isDeepStrictEqual(was.spec.autoscale, spec.autoscale) ? was.autoscaled : count
   }

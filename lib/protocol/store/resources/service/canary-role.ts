@@ -10,10 +10,13 @@ import type { StoreView } from '../../view.js'
 export function canaryRoleOf(view: StoreView, service: Service, specVersion: number): 'current' | 'abandoned' | undefined {
   const { id, rollout } = service
   if (rollout === undefined) return undefined
+  // The canaries are this rollout's versions from `fromVersion` on, and earlier rollouts' canaries that were never promoted.
   const isCovered = rollout.canary !== undefined && specVersion >= rollout.canary.fromVersion
   if (!isCovered && !rollout.formerCanaries?.includes(specVersion)) return undefined
   const [own, current] = [view.spec(id, specVersion), view.spec(id, service.specVersion)]
+  // An older version counts as current if its tasks can keep running under the current spec.
   const isCurrent = specVersion >= rollout.specVersion || (own && current && haveSameProgram(own, current))
+  // No canary awaits promotion. Outdated canaries stay abandoned until the rollout has ended.
   if (openCanaryOf(service) === undefined) return isCurrent || hasEnded(rollout) ? undefined : 'abandoned'
   const hasFailed = rollout.phase === 'paused' && !rollout.isPausedByRequest
   return isCurrent && !hasFailed ? 'current' : 'abandoned'
@@ -24,6 +27,7 @@ export function canaryRoleOf(view: StoreView, service: Service, specVersion: num
  * because that rollout's own canary record covers them.
  */
 export function formerCanariesOf(view: StoreView, was: Service, fromVersion = Number.POSITIVE_INFINITY): readonly number[] {
+  // `cohorts` has an entry for each spec version with unfinished tasks.
   return [...view.taskCounts(was.id).cohorts.keys()]
     .filter((specVersion) => specVersion < fromVersion && canaryRoleOf(view, was, specVersion) !== undefined)
     .sort((a, b) => a - b)

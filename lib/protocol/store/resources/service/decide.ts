@@ -28,6 +28,7 @@ export function resolveServiceOps(view: StoreView, ops: readonly Op[]): readonly
     if (op.op !== 'service.create' && op.op !== 'service.update') return op
     const namespace = op.op === 'service.create' ? op.namespace : view.service(op.id)?.namespace
     rejectCycle(op.spec, (name) => view.serviceByName(name, namespace)?.spec)
+    // A `handover` lets the write declare routes and ports that another service of the stack still has.
     const { handover } = op
     const writes = op.op === 'service.create' ? [decideCreate(view, op)] : decideUpdate(view, op)
     return writes.map((write) => (handover && write.op === 'service.write' ? { ...write, handover } : write))
@@ -39,6 +40,7 @@ function decideCreate(view: StoreView, { id, spec: inputSpec, namespace }: OpOf<
   return { op: 'service.write', id, spec, resolved: packSpec(resolved), isNewSpec: true }
 }
 
+/** Returns no operation if nothing changes. `isNewSpec` in the result means that the write starts a new spec version. */
 function decideUpdate(view: StoreView, op: OpOf<'service.update'>): readonly Op[] {
   const { id, spec: inputSpec, ifVersion, rollback } = op
   const was = view.service(id)
@@ -48,6 +50,7 @@ function decideUpdate(view: StoreView, op: OpOf<'service.update'>): readonly Op[
   if (spec.name !== was.spec.name) throw cannotRenameError(was, spec.name)
   if (rollback !== undefined)
     return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec: true, rollback }]
+  // Even an unchanged spec is written if the service asks to get back routes or ports that it has yielded to a successor.
   const reclaimsAddresses = op.handover !== undefined && was.served?.yielded !== undefined
   if (isDeepStrictEqual(spec, was.spec) && !reclaimsAddresses) return []
   // Compare the variables first. They can be very many, and a difference makes the other comparisons unnecessary.

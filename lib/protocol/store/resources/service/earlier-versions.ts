@@ -20,6 +20,7 @@ export interface EarlierVersion {
  * Newest first. Tasks that can keep running under the current spec count as current, so a change of their routes applies at once.
  */
 export function earlierVersions(view: StoreView, service: Service): readonly EarlierVersion[] {
+  // `kept` lists the versions that are retained for rollbacks.
   const { id, specVersion, kept = [] } = service
   const live = liveVersions(view, service)
   const known = [...new Set([specVersion, ...live, ...kept.map((each) => each.specVersion)])].sort((a, b) => b - a)
@@ -27,6 +28,7 @@ export function earlierVersions(view: StoreView, service: Service): readonly Ear
   for (const own of live) {
     const made = view.spec(id, own)
     if (made === undefined || own === specVersion) continue
+    // Group each running version under the newest version whose spec would not replace its tasks.
     for (const version of known) {
       const spec = view.spec(id, version)
       if (spec === undefined || !haveSameProgram(spec, made)) continue
@@ -45,6 +47,7 @@ export function earlierVersions(view: StoreView, service: Service): readonly Ear
 export function liveVersions(view: StoreView, { id, rollout, kept }: Service): readonly number[] {
   const good = hasEnded(rollout) ? undefined : lastGood(kept)
   const versions = new Set(good && [good.specVersion])
+  // `cohorts` counts the unfinished tasks by spec version, and `shares` splits those counts by node.
   for (const [version, { shares }] of view.taskCounts(id).cohorts)
     if ([...shares.values()].some(({ meantToRun }) => meantToRun > 0)) versions.add(version)
   return [...versions].sort((a, b) => a - b)

@@ -13,6 +13,7 @@ import type { EmitEvent } from '../../resource.js'
 export function emitServiceEvents(was: Service | undefined, now: Service | undefined, emit: EmitEvent): void {
   if (was === undefined || now === undefined) {
     if (now !== undefined) emit('service', 'created', now.spec.name)
+    // A `shortage` is the node capacity that pending tasks lack. Removing the service resolves it.
     if (was?.shortage !== undefined) emit('service', 'has-nodes', was.spec.name)
     if (was !== undefined) emit('service', 'removed', was.spec.name)
     return

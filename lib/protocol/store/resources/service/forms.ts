@@ -1,6 +1,9 @@
 /**
  * The codecs ("forms") with which the store encodes service records and resolved specs. A resolved spec is the user's spec with
  * every default filled in.
+ *
+ * `openFields` packs the listed fields by position, and any others as a trailing map. `listOr` gives a default for rows written
+ * before the field existed, and `free` accepts any value.
  */
 
 import { badMessage, number, oneOf } from '../../../../base/wire/decode.js'
@@ -15,6 +18,7 @@ export const userSpec = plain<ServiceSpec>((value, path) => {
   throw badMessage(path, 'a service spec', value)
 })
 
+/** The first seven fields are always written. Unset fields at the end are omitted. */
 export const serviceForm = openFields<Service>(
   {
     id: text,

@@ -43,7 +43,10 @@ export const jobOps = {
     if (was !== undefined)
       draft.write({ kind: 'service', key: id, record: { ...was, reverted: { specVersion: was.specVersion, isSkipped } } })
   }),
-  /** Begins a scheduled run as the next spec version. `forMs` needs level 5. */
+  /**
+   * Begins a scheduled run as the next spec version. `wallMs` is the leader's wall clock. `forMs` is the time for which the run
+   * was scheduled, and needs feature level 5.
+   */
   'job.start': operation(
     { level: 3, fields: { id: string, specVersion: natural, wallMs: number, forMs: optional(number) } },
     (draft, { id, specVersion: planned, wallMs, forMs }) => {
@@ -51,6 +54,7 @@ export const jobOps = {
       if (was?.specVersion !== planned || was.stopped) return
       const specVersion = planned + 1
       const history = forMs !== undefined && { runs: withNewRun(was, { specVersion, scheduledForMs: forMs }, draft.atMs) }
+      // `restartedVersion` makes the orchestrator replace the earlier tasks, although the template is the same.
       const record = { ...was, specVersion, restartedVersion: specVersion, scheduledAtMs: wallMs, ...history }
       draft.write({ kind: 'service', key: id, record })
       draft.write({ kind: 'spec', key: specKey(id, specVersion), record: draft.tables.spec(id, planned) })

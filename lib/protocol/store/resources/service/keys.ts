@@ -1,4 +1,6 @@
-/** The keys of the rows that belong to a service. */
+/**
+ * The store keys of the rows that belong to a service: one for each version of its spec, and one for each slot (replica number).
+ */
 
 export function specKey(service: string, specVersion: number): string {
   return `${service}/${specVersion}`

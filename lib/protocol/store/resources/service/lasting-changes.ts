@@ -23,10 +23,13 @@ export function withLastingChanges(
   const { id, spec, specVersion, kept } = next
   if (kept === undefined) return next
   const madeVersion = specVersion !== was.specVersion
+  // A change lasts if it made no new version, or made one only to add or remove ports. `cause` is set if this write is a
+  // rollback.
   const isLasting =
     !madeVersion ||
     (!cause && haveSameTemplate(was.spec, spec) && onlyAddsOrRemovesPorts(view.spec(id, was.specVersion), resolved))
   const changes = new Map(lasting.map((change) => [keyOf(change.path), change]))
+  // A path identifies one setting by field and item, such as `['routes', 'example.com/', 'allow']`.
   for (const path of changedSettings(was.spec, spec)) {
     const key = keyOf(path)
     if (isLasting) changes.set(key, { path, specVersion, ...(madeVersion && { madeVersion }) })

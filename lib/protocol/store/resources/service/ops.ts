@@ -66,6 +66,9 @@ const decidedSpec: Reader<ServiceSpec> = (value, path) => {
 const rollback = optional(object({ to: natural, failure: optional(string), failedTask: optional(string) }))
 const handover = optional(object({ keeps: array(string) }))
 
+/**
+ * `level` is the feature level that all managers must support. The function after an operation's body raises it for newer fields.
+ */
 export const serviceOps = {
   'service.create': operation(
     { level: 1, fields: { id: string, spec, namespace: optional(string), handover } },
@@ -145,12 +148,17 @@ export const serviceOps = {
     },
     (draft, op) => {
       const { id, spec, resolved: packed, was: version, isNewSpec, rollback, handover } = op
+      // The replica count of an autoscaled service. Undefined for any other.
       const count = countAfterWrite(draft.tables, draft.tables.service(id), spec, { isNewVersion: isNewSpec, atMs: draft.atMs })
+      // A service in Compose mode is constrained to its stack's current node.
       const wanted = joinStack(draft, withReplicas(unpackSpec(packed, spec), count?.replicas))
+      // Check the namespace's isolation rules and quotas. The automatic rollback of a failed update (`isRescue`) may exceed a
+      // quota.
       admitService(draft.tables, { id, spec, resolved: wanted, isRescue: rollback?.failure !== undefined, atMs: draft.atMs })
       const resolved = claimPorts(draft.tables, id, wanted, handover ? 'handover' : rollback && 'rollback')
       rejectMissing(draft, resolved)
       useBlobs(draft, blobsOfTask(resolved.task), resolved.task.namespace)
+      // Store the spec, and record which of its routes and ports the service serves now and which it must wait for.
       writeAndUpdateServed(draft, { id, resolved, handover, isRollback: rollback !== undefined }, () => {
         if (version === undefined) return addService(draft, id, spec, resolved, count)
         const was = serviceOf(draft, id)
@@ -267,6 +275,7 @@ function replaceSpec(
     updatedAtMs: draft.atMs,
     version: draft.version,
   }
+  // For a new spec version, `withRollout` starts a rolling update, and adds the old version to those `kept` for rollbacks.
   draft.write({ kind: 'service', key: id, record: withCount(withRollout(draft, was, record, rollback, resolved), count) })
   draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
   forgetSpecsOf(draft, was)
@@ -285,8 +294,8 @@ function resetDependencyCheckIfChanged(
 }
 
 /**
- * Carries `imageVolumesVersion` over to the new version. If that version keeps the existing tasks, no node reports the image's
- * VOLUME again.
+ * Carries `imageVolumesVersion`, the last version known to have data in its image's VOLUME, over to the new version. If that
+ * version keeps the existing tasks, no node reports the VOLUME again.
  */
 function inheritedImageVolumes(was: Service, specVersion: number): Pick<Service, 'imageVolumesVersion'> {
   return was.imageVolumesVersion === was.specVersion ? { imageVolumesVersion: specVersion } : {}
@@ -294,12 +303,14 @@ function inheritedImageVolumes(was: Service, specVersion: number): Pick<Service,
 
 function retireService(draft: StoreDraft, { id }: { readonly id: string }): void {
   const was = serviceOf(draft, id)
+  /** Record which replicas had which volumes, in case the service is created again. */
   recordLeftSlots(draft, was)
   draft.write({ kind: 'service', key: id, record: undefined })
   keepRemoved(draft, was)
   leaveStack(draft, was)
   forgetSpecsOf(draft, was)
   forgetSlotsIfUnused(draft, id)
+  // Services that wait for this one's routes or ports can take them now.
   if ((was.spec.routes ?? was.spec.ports ?? was.served) !== undefined) settleServed(draft)
 }
 
@@ -308,7 +319,7 @@ function forgetSpecsOf(draft: StoreDraft, was: Service): void {
   for (const { specVersion } of [was, ...(was.kept ?? [])]) forgetSpecIfUnused(draft, was.id, specVersion)
 }
 
-/** The generations of slots are kept until service and tasks are gone. */
+/** Deletes the counters that number the successive tasks of each slot (replica), once the service and all its tasks are gone. */
 export function forgetSlotsIfUnused(draft: StoreDraft, service: string): void {
   const { tables } = draft
   if (tables.service(service) !== undefined || tables.taskCountOfService(service) > 0) return

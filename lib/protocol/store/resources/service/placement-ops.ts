@@ -50,8 +50,10 @@ export const placementOps = {
       if (service?.rebalance?.state !== 'moving' || service.specVersion !== specVersion) return
       const moves = planned.flatMap(({ task: from, node }) => {
         const [slot, target] = [tables.task(from)?.slot, tables.node(node)]
+        // The task must still be healthy, and be the only unfinished task of its slot (replica).
         if (slot === undefined || steadyTaskOf([...tables.tasksOfSlot(id, slot)])?.handle !== from) return []
         if (target?.state !== 'ready' || target.availability !== 'active') return []
+        // The handle (numeric key) that the new task is about to get.
         const to = tables.counters.nextHandle
         taskOps['tasks.create'].apply(draft, { service: id, specVersion, slotFrom: slot, slotTo: slot, desired })
         taskOps['tasks.assign'].apply(draft, { tasks: [to], nodes: [node] })

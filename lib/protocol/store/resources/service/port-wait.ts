@@ -19,6 +19,7 @@ export interface PortWait extends Partial<Pick<PortCheck, 'task' | 'why'>> {
 /** Undefined if the current version has passed its port check, or needs none. */
 export function portWaitOf(view: StoreView, service: Service): PortWait | undefined {
   const { rollout, portCheck } = service
+  // Port checks need feature level 6. A proven version has already run healthy for `monitorMs`.
   if (levelOf(view.cluster) < 6 || isProven(service)) return undefined
   if (service.spec.update?.skipPortCheck || routedPortsOf(view, service).length === 0) return undefined
   if (portCheck === undefined || portCheck.specVersion < (rollout?.specVersion ?? 1)) return { hasFailed: false }
@@ -30,8 +31,10 @@ export function portWaitOf(view: StoreView, service: Service): PortWait | undefi
 
 /** The task ports that must accept a connection. */
 export function routedPortsOf(view: StoreView, service: Service): readonly TaskPort[] {
+  // `kept` lists the earlier versions, oldest first. `isProbed` marks those whose ports were checked.
   const { id, specVersion, rollout, kept } = service
   const ports = routeTargetPortsOf(view.spec(id, specVersion))
+  // An ordinary update checks all routed ports. The code below handles a rollback to a good version.
   if (!restoresGood(service)) return ports.length === 0 || keepsGoodTasks(view, service) ? [] : ports
   // A rollback from a version that is not good skips the check. If the replaced version is good too, its tasks keep serving until
   // the restored version listens on its former ports again.

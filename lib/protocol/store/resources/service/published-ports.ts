@@ -62,6 +62,10 @@ function poolOf(view: Services, namespace: string | undefined): Pool {
   return { ranges: portRanges(view.namespace(namespace)?.ports), hint, reserved: () => [] }
 }
 
+/**
+ * Throws if another service has one of the spec's addresses, and may not share it. Ports have a `claim`, and routes have none. An
+ * address is `proxied` unless tasks bind it on their nodes.
+ */
 function rejectTaken(
   view: Services,
   id: string,
@@ -80,8 +84,11 @@ function rejectTaken(
     const had = before.find(({ key, proxied }) => key === address.key && !proxied === !address.proxied)
     const mayShare = (rival: OwnedAddress): boolean => {
       if (!isInStackOf(rival.service, spec)) return false
+      // A handover between the two is already under way.
       if (had !== undefined && (had.state !== 'serving' || rival.state !== 'serving')) return true
+      // At most two services may declare one address.
       if (rival.service !== rivals[0]?.service) return false
+      // `held`: the rival no longer declares the address, and only serves it until a successor comes.
       return sharing === 'handover' || rival.state === 'held' || (sharing === 'rollback' && address.proxied !== undefined)
     }
     return rivals.filter((rival) => !mayShare(rival)).map((rival) => ({ address, rival }))

@@ -33,6 +33,10 @@ import { specKey } from './keys.js'
 import { withLastingChanges } from './lasting-changes.js'
 import { verdictOnReplaced } from './version-verdict.js'
 
+/**
+ * The leader's progress report. `done` and `total` count slots (replicas), and `failed` lists the slots that have failed since
+ * the last report.
+ */
 const rolloutStep = object({
   specVersion: natural,
   phase: oneOf(...rolloutPhases),
@@ -86,7 +90,10 @@ export const rolloutOps = {
       failedAgain: [...new Set([...was.failedAgain, ...step.failed.filter((slot) => known.has(slot))])],
     })
   }),
-  /** Records which slots try the version. Skips a rollout that was superseded meanwhile. */
+  /**
+   * Records the slots that are updated first, to try the version until it has passed in one of them. Skips a rollout that was
+   * superseded meanwhile.
+   */
   'rollout.trial': operation(
     { level: trialSlotsLevel, fields: { id: string, specVersion: natural, slots: array(natural) } },
     (draft, { id, specVersion, slots }) => {
@@ -94,7 +101,10 @@ export const rolloutOps = {
       if (service?.rollout?.specVersion === specVersion) writeRollout(draft, service, { ...service.rollout, trialSlots: slots })
     },
   ),
-  /** Advances a canary. Skips a canary that was promoted or superseded meanwhile. */
+  /**
+   * Advances a canary to `watching` (all its tasks have run for `monitorMs`) or `promoted`. Skips a canary that was promoted or
+   * superseded meanwhile.
+   */
   'rollout.canary': operation(
     {
       level: 5,
@@ -117,7 +127,10 @@ export const rolloutOps = {
       })
     },
   ),
-  /** Pausing a paused rollout and resuming a running rollout change nothing. */
+  /**
+   * Pausing a paused rollout and resuming a running rollout change nothing. `dismiss` stops a finished rollback from being
+   * reported.
+   */
   'rollout.steer': operation(
     { level: 3, fields: { id: string, action: oneOf('pause', 'resume', 'dismiss') } },
     (draft, { id, action }) => {
@@ -144,7 +157,10 @@ export const rolloutOps = {
   ),
 }
 
-/** Completes the record of a changed service. A new spec version begins a rollout, and the replaced version is kept. */
+/**
+ * Completes the record of a changed service. A new spec version begins a rollout, and the replaced version is kept.
+ * @param cause Set if the change is a rollback.
+ */
 export function withRollout(
   draft: StoreDraft,
   was: Service,
@@ -156,6 +172,7 @@ export function withRollout(
   if (level < 3 || !hasRollouts(next.spec)) return next
   const isSameVersion = next.specVersion === was.specVersion
   const record = isSameVersion ? promotedIfDropped(next, was) : withNewVersion(draft, was, next, cause, resolved)
+  // Record the settings that a later rollback must keep. Below feature level 6, that is only the scale.
   if (level >= 6) return withLastingChanges(draft.tables, was, record, cause, resolved)
   const isScaled = isSameVersion && !isDeepStrictEqual([was.spec.mode, was.spec.autoscale], [next.spec.mode, next.spec.autoscale])
   return isScaled ? { ...record, scaledVersion: next.specVersion } : record
@@ -170,6 +187,7 @@ function withNewVersion(
 ): Service {
   const { tables, atMs } = draft
   const { specVersion } = next
+  // `isTracked`: later changes that must survive a rollback to this version are recorded. `isProbed`: its ports were checked.
   const tracked =
     levelOf(tables.cluster) >= 6 && ({ isTracked: true, ...(was.portCheck && { isProbed: true as const }) } as const)
   const replaced = tables.spec(was.id, was.specVersion)
@@ -196,7 +214,11 @@ function withNewVersion(
   return { ...next, kept, ensured: ensuredAfterRollback(was, next.spec), ...rolledBack(was, rollout, cause) }
 }
 
-/** @param tried The new spec version, if it begins with a canary. */
+/**
+ * The canary record of the new rollout. A canary that still awaits promotion is continued if the new version is a canary too, and
+ * is aborted otherwise.
+ * @param tried The new spec version, if it begins with a canary.
+ */
 function canaryAfter(was: Service, tried: number | undefined): CanaryRecord | undefined {
   const fromVersion = openCanaryOf(was)?.fromVersion ?? tried
   return fromVersion === undefined ? undefined : { stage: tried === undefined ? 'aborted' : 'starting', fromVersion }

@@ -15,6 +15,7 @@ import { emitServiceEvents } from './events.js'
 import { serviceForm, specForm } from './forms.js'
 import { specKey } from './keys.js'
 
+/** `code` identifies a kind of row on disk, and `form` is its codec. `isWatched` sends changes to the store's watchers. */
 export const services = defineResource({
   kinds: {
     service: kindOfRow({
@@ -63,6 +64,7 @@ function saveService(
   const { id, spec, runs, kept = [] } = service
   if (isOneOff(spec)) return undefined
   needed.add(id)
+  // `needed` selects the dependent rows for the backup: here the current spec, and those `kept` for rollbacks.
   for (const { specVersion } of [service, ...kept]) needed.add(specKey(id, specVersion))
   return {
     ...service,
@@ -71,6 +73,10 @@ function saveService(
   }
 }
 
+/**
+ * Raises the version above the old cluster's. Node ids do not survive a restore, so a constraint on the image's build node is
+ * rewritten to use its name.
+ */
 function restoreService(service: Service, restoring: RestoreRuleContext): Service {
   const { spec, previous } = service
   return withRaisedVersion(

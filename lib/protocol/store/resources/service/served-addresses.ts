@@ -16,7 +16,9 @@ type Services = Pick<StoreView, 'services' | 'spec'>
 
 /** A route, an ingress port, or a port that tasks bind on their nodes. */
 export interface ServiceAddress {
+  /** Such as `example.com/api` or `8080/tcp`. */
   readonly key: string
+  /** The port that is occupied. Absent for a route. */
   readonly claim?: PortClaim
   /** What the proxies serve. Absent for a port that tasks bind, which no proxy can hand over. */
   readonly proxied?: HeldAddress
@@ -126,6 +128,7 @@ export function displacedBy<Entry extends ResolvedRoute>(
 export function pendingSwitches(view: Services, service: Service): readonly PendingSwitch[] {
   if (service.served?.waiting === undefined) return []
   const [own, others] = [ownedAddresses(view, service), addressesOfOtherServices(view, service.id).filter(isServed)]
+  // `from` is the address that gets the requests meanwhile: the same one, or a wider route.
   return service.served.waiting.flatMap(({ address, from }) => {
     const wanted = own.find(({ key }) => key === address)
     const rivals = others.filter((other) => wanted !== undefined && addressesClash(wanted, other))

@@ -69,6 +69,10 @@ export const servedOps = {
 interface ServiceWrite {
   readonly id: string
   readonly resolved: ResolvedServiceSpec
+  /**
+   * Set if the write may take over addresses from another service of its stack. `keeps` lists the dropped addresses that it holds
+   * for a successor.
+   */
   readonly handover: AddressHandover | undefined
   readonly isRollback: boolean
 }
@@ -82,6 +86,7 @@ export function writeAndUpdateServed(draft: StoreDraft, change: ServiceWrite, wr
   write()
   if (served === undefined) return
   writeServed(draft, id, served)
+  /** Ports that tasks bind on their nodes (not `proxied`) cannot wait for a switch, so the service takes them at once. */
   takeFromOthers(
     draft,
     id,
@@ -124,6 +129,8 @@ function servedAfter(view: StoreView, { id, resolved, handover, isRollback }: Se
     if (proxied === undefined) continue
     const state = before.find((each) => each.key === key)?.state
     const rival = others.find((other) => isServed(other) && addressesClash(address, other))
+    // An address that was waiting keeps waiting. If a rival serves it, the service waits for it only in a handover or if the
+    // rival merely holds it. A new route with new tasks also waits while another service's wider route serves its path.
     if (state === 'waiting') waiting.push(...(was?.served?.waiting?.filter((each) => each.address === key) ?? []))
     else if (rival?.state === 'serving' && handover === undefined) yielded.push(key)
     else if (rival !== undefined) waiting.push({ address: key, from: rival.key })
@@ -139,6 +146,7 @@ function servedAfter(view: StoreView, { id, resolved, handover, isRollback }: Se
   ]
   // Scaling or rolling back does not release an address that is already held.
   const keepsHeld = isRollback || (!handover && isDeepStrictEqual([old?.routes, old?.ports], [resolved.routes, resolved.ports]))
+  // Hold a dropped address if a successor waits for it or will follow, unless a former owner takes it back.
   const held = before
     .filter((each) => isServed(each) && !clashesWith(declared, each) && !clashesWith(returning, each))
     .filter((each) => clashesWith(wanted, each) || handover?.keeps.includes(each.key) || (each.state === 'held' && keepsHeld))
@@ -162,7 +170,11 @@ function interimOf(service: Service | undefined, host: string): InterimCertifica
   return service?.served?.certificates?.find((each) => each.host === host)
 }
 
-/** @param routes Those that serve the host before the write, the most specific first. */
+/**
+ * Chooses how the host is served until ACME has issued its certificate: with the certificate of the route `source`, or over plain
+ * HTTP if the result has no `source`.
+ * @param routes Those that serve the host before the write, the most specific first.
+ */
 function interimCertificate(
   view: StoreView,
   host: string,

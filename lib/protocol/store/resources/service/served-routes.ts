@@ -53,6 +53,8 @@ export function servedSpecOf(view: StoreView, service: Service): ServedSpec {
   for (const { route, port } of service.served.held ?? []) {
     if (route === undefined) ports.push(port)
     else {
+      // Send a held route to the same task port if the spec still has it, or else to the port of the declared route that covers
+      // it. Failing both, add its old port back.
       const same = ports.findIndex(
         ({ name, target, protocol }) => protocol === 'tcp' && name === port.name && target === port.target,
       )
@@ -90,6 +92,8 @@ export function servedRoutes(view: StoreView, services: readonly Service[] = [..
     changing.flatMap((service) => ownedAddresses(view, service)).filter(({ state }) => state === 'waiting'),
   )
   const desired = new RouteIndex<ServedRoute>([...pending, ...table.values()])
+  // For each pending route with access rules, apply those rules to the routes that get its requests for now. Shorter paths go
+  // first.
   for (const route of pending.filter(isGuarded).sort((a, b) => a.path.length - b.path.length))
     for (const serving of displacedBy(new RouteIndex([...table.values()]), route)) {
       const both = standInRoute(serving, route)

@@ -65,6 +65,8 @@ export const stopOps = {
       ...was,
       ...wokenCount(draft, was),
       ...(rollout && isUnderWay(rollout) && { rollout: { ...rollout, phaseAtMs: atMs } }),
+      // `starting` makes the tasks wait for dependencies. With `changed`, they also wait until the new version may start, so that
+      // the old one does not run.
       ...((spec.dependsOn ?? spec.preDeploy) && { starting: isChanged ? 'changed' : (was.starting ?? 'unchanged') }),
       startedAtMs: atMs,
       // A schedule counts from this time, so the times that it has missed are skipped.
@@ -87,6 +89,7 @@ function cancelRelease(draft: StoreDraft, { spec: { name, labels }, namespace, s
   const stack = labels?.[stackLabel]
   for (const release of stack === undefined ? [] : draft.tables.releasesOf({ stack, ...inNamespace(namespace) })) {
     const { run } = release
+    // `run` is the leader's plan for the deploy. Without a next step, it has finished.
     if (run === undefined || nextStep(run) === undefined) continue
     if (stopped === undefined || run.intent.services.some((each) => each.name === name && each.starts))
       replaceRelease(draft, { ...release, run: { ...run, isCancelled: true, stoppedService: name } })
@@ -125,6 +128,7 @@ function asCancelled(service: Service, why: string, atMs: number): Service {
 function cancelledRun({ spec, runs = [], restartedVersion }: Service, atMs: number): Partial<Service> {
   const last = runs.at(-1)
   const isOpen = last?.state === 'running'
+  // Starting a scheduled run sets `restartedVersion`, so a mismatch means that the requested run is not recorded yet.
   const isUnfinished = isOpen || last?.specVersion !== restartedVersion
   return {
     ...(isOpen && { runs: runs.with(-1, { ...last, state: 'stopped', why: 'the job was stopped', endedAtMs: atMs }) }),

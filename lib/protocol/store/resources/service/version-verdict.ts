@@ -29,12 +29,18 @@ type VersionVerdict = RetainedVersion['verdict']
 export function verdictOnReplaced(view: StoreView, service: Service, atMs: number): VersionVerdict {
   if (levelOf(view.cluster) < 5) return verdictBelowLevel5(view, service)
   const { id, rollout } = service
+  // `failed` lists the slots (replicas) in which the version failed, and `done` counts those in which it ran for `monitorMs`. A
+  // finished rollout counts as failed only if the failures outnumber those.
   if (rollout !== undefined && rollout.failed.length > (hasEnded(rollout) ? rollout.done : 0)) return 'failed'
+  // A canary still awaits promotion.
   if (openCanaryOf(service) !== undefined) return 'unproven'
+  // The leader has recorded that the version ran for `monitorMs`.
   if (isProven(service)) return 'good'
+  // A task's node has a broken WireGuard tunnel, so the tasks' state is no evidence.
   if (isCutOff(view, service)) return 'unproven'
   const first = rollout?.specVersion ?? 0
   const taskCounts = view.taskCounts(id)
+  // Tasks of older versions are still meant to run.
   if ([...sharesOf(taskCounts)].some((share) => share.specVersion < first && share.meantToRun > 0)) return 'unproven'
   const hasFailed = [...taskCounts.failures].some(
     (task) => task.specVersion >= first && !endedByNodeDeathOrStop(task) && !wasDisplaced(task),
@@ -43,12 +49,14 @@ export function verdictOnReplaced(view: StoreView, service: Service, atMs: numbe
   // an earlier version was good, because a rollback would prefer this version to it.
   const needsFullMonitorPeriod = hasFailed || lastGood(service.kept) !== undefined
   const latestMs = needsFullMonitorPeriod ? atMs - requiredUptimeMs(view, service) : Number.POSITIVE_INFINITY
+  // The version's routed ports have not accepted a connection yet.
   const port = portWaitOf(view, service)
   if (port !== undefined) return hasFailed || port.hasFailed ? 'failed' : 'unproven'
   // Only the leader knows whether a node has reported on the whole monitor period. It counts such slots as done.
   const isUnreported =
     (levelOf(view.cluster) >= 7 && needsFullMonitorPeriod && isUnderWay(rollout) && rollout?.done === 0) ||
     (wasUnobserved(service) && !rollout?.done)
+  // The monitor period starts no earlier than the first accepted connection, so that must have happened by `latestMs` too.
   if (!isUnreported && trialFromMs(service, latestMs) === latestMs && runsHealthy(view, id, first, latestMs)) return 'good'
   if (hasFailed) return 'failed'
   return rollout === undefined && hasCompleted(view, id) ? 'good' : 'unproven'
@@ -65,6 +73,7 @@ function requiredUptimeMs({ cluster }: StoreView, { spec, rollout }: Service): n
 
 /** True if a task of version `first` or later passes its probes on a node that responds, and began to run by `latestMs`. */
 function runsHealthy(view: StoreView, service: string, first: number, latestMs: number): boolean {
+  // For each spec version, `steadySince` has the start times of its healthy tasks, and `shares` has those tasks by node.
   return [...view.taskCounts(service).cohorts].some(
     ([specVersion, { shares, steadySince }]) =>
       specVersion >= first &&

@@ -13,7 +13,9 @@ import { membersOf, stackNodeOf } from './queries.js'
 
 /** The bindings of the services that run on the stack's node, wherever their data is. */
 export function bindingsOfStack(view: StoreView, of: StackRef): readonly string[] {
+  // Leave out the services to which the Compose file gives their own placement.
   const ids = new Set(membersOf(view, of).flatMap(({ id, spec }) => (stackConstraintOf(spec) === undefined ? [] : id)))
+  // For each slot (replica): the data that its spec mounts, and the volumes that skein created for it, such as an image's VOLUME.
   const names = slotsWithData(view)
     .filter(({ service }) => ids.has(service))
     .flatMap((slot) => [...boundVolumesOfTask(view, slot), ...movableVolumesOfTask(view, slot).map(({ name }) => name)])
@@ -25,6 +27,7 @@ export function bindingsMovingWithStack(view: StoreView, stack: StackNode): read
   const node = view.nodeByName(stack.node)?.id
   if (node === undefined) return []
   const here = bindingsOfStack(view, stack).filter((name) => volumeOwnerOf(view, name)?.node === node)
+  // Add the bindings that cannot be separated from these, because their paths overlap or one task uses both.
   return groupOf(view, here, node)
 }
 

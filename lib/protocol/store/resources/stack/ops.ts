@@ -116,6 +116,8 @@ export function followTransfer(draft: StoreDraft, { kind, names, to, stack: move
   const { tables } = draft
   for (const stack of stacksMayMove(tables) ? composeStacks(tables) : []) {
     if (stack.node === to.nodeName) continue
+    // A stack follows if the move was its own. It also follows its data if its node has left the cluster, or if the reversal of a
+    // move (`return`) leaves no data on its node.
     if (moved !== undefined && stackKey(moved) === stackKey(stack)) relocate(draft, stack, to.nodeName, moved.has)
     else if (!bindingsOfStack(tables, stack).some((name) => names.includes(name))) continue
     else if (hasLostItsNode(tables, stack)) relocate(draft, stack, to.nodeName)
@@ -123,6 +125,7 @@ export function followTransfer(draft: StoreDraft, { kind, names, to, stack: move
   }
 }
 
+/** Puts the stack on `node`, and marks all project files except `has` as awaited there. */
 function relocate(draft: StoreDraft, was: StackNode, node: string, has: readonly string[] = []): void {
   const awaited = projectPathsOf(draft.tables, was).flatMap(({ path }) => (has.includes(path) ? [] : path))
   writeAwaited(draft, { ...was, node }, awaited)

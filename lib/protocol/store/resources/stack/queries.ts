@@ -110,6 +110,7 @@ export function projectPathsOf(view: StoreView, of: StackRef): readonly ProjectP
     const spec = view.spec(service.id, service.specVersion)
     return spec === undefined ? [] : { service, spec }
   })
+  // The host directories that get a binding, as each service's first replica mounts them.
   const bound = specs.flatMap(({ service, spec }) =>
     dataOf(spec, service.id, 1).flatMap(({ source, binds }) => (binds && isPath(source) ? source : [])),
   )
@@ -139,6 +140,7 @@ function stackWaitReason(view: StoreView, { service, specVersion }: SlotRef): st
   if (spec === undefined || record === undefined) return undefined
   const lacking = (paths: readonly string[] = []) =>
     paths.find((path) => projectFilesOf(spec).some(({ source }) => isWithin(source, path)))
+  // `inBackup` lists the project files that a rebuild has yet to restore, and `awaited` those not yet seen on the stack's node.
   const coming = lacking(record.inBackup)
   if (coming !== undefined) return `waits for its project files at ${coming} to return from the backup`
   if (stackConstraintOf(spec) === undefined) return undefined

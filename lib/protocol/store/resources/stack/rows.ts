@@ -15,12 +15,14 @@ export function stackKey(of: StackRef): string {
   return `${namespaceOf(of)}/${of.stack}`
 }
 
+/** `code` identifies the kind of row on disk, and `form` is its codec. */
 export const stackNodes = defineResource({
   kinds: {
     stackNode: kindOfRow({
       code: 42,
       key: string,
       form: openFields<StackNode>({ stack: text, node: text, awaited: texts, unsaved: list(fields({ path: text, why: text })) }),
+      // `inBackup` lists the files that a disaster recovery has yet to restore, and is left out of new backups.
       backup: { save: ({ inBackup: _, ...record }) => record, restore: unchanged },
     }),
   },

@@ -108,6 +108,8 @@ export const taskOps = {
       if (task === undefined || task.observed !== 'pending' || taskStateRank(task.desired) > taskStateRank('running')) continue
       if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
       const [owner] = volumeOwnersOfTask(draft.tables, task)
+      // Skip the task if the node has no free address on its routed networks. Otherwise `claimVolumes` binds its volumes to the
+      // node, or returns false if they are elsewhere or being moved.
       if (!canClaimAddresses(draft, task, node.id) || !claimVolumes(draft, task, node)) continue
       const message = legacyTaskText({ code: 'placed', node: node.name, ...(owner && { data: describeData(owner.volume) }) })
       writeObservedState(draft, claimAddresses(draft, task, node.id), { state: 'assigned', message }, node.id)
@@ -200,6 +202,7 @@ function writeObservedState(draft: StoreDraft, task: Task, update: Omit<TaskObse
     version: draft.version,
   })
   draft.write({ kind: 'task', key: task.handle, record })
+  // Record that the task's volumes now have data, or unbind empty ones if it never ran.
   if (draft.tables.hasVolumes) settleVolumes(draft, record)
   if (record.addresses !== undefined && isTerminal(record.observed)) releaseAddresses(draft, record)
 }

@@ -11,6 +11,7 @@ import { defineResource, kindOfRow, type RowOf } from '../../resource.js'
 import { slotKey, splitKey } from '../service/keys.js'
 import { TaskIndex } from './task-index.js'
 
+/** The first 14 fields are always encoded, and `pinnedNode` only if needed. */
 const taskForm = openFields<Task>(
   {
     handle: count,
@@ -32,6 +33,11 @@ const taskForm = openFields<Task>(
   14,
 )
 
+/**
+ * `code` identifies a kind of row on disk, and `form` is its codec. `isWatched` sends changes to the store's watchers, and
+ * `isFlat` freezes only a record's top level. Backups leave tasks out, and keep the slots of the services that they contain
+ * (`needed`).
+ */
 export const tasks = defineResource({
   kinds: {
     /** The last generation of a slot, kept after its tasks are gone. Key: `slotKey(service, slot)`. */

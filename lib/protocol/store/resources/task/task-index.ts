@@ -41,6 +41,7 @@ export class TaskIndex {
   readonly #byHandle = new Map<number, Task>()
   readonly #byService = new SortedTable<ServiceSlots>()
   readonly #byNode = new Map<string, NodeTasks>()
+  /** By node id, the counts of its unfinished tasks for each service and spec version. The `TaskCounter`s maintain it. */
   readonly #shares = new Map<string, Set<NodeVersionTasks>>()
   /** The ids of the services that have tasks. */
   readonly #byNamespace = new Map<string, Set<string>>()

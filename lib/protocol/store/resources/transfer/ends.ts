@@ -1,9 +1,9 @@
 /**
- * Fails or cancels transfers (moves, snapshots and restores of volume data), and checks that other volume operations do not
- * conflict with them. Every manager applies these changes. Pure.
+ * Fails or cancels transfers of volume data, and checks that other volume operations do not conflict with them. A transfer is a
+ * `move`, its reversal (`return`), a snapshot (`copy`) or a `restore`. Every manager applies these changes. Pure.
  *
- * A binding records which node has a volume's data. A `DataCopy` is data that no task uses, such as a snapshot or a move's
- * source; `isDropped` tells its node to delete it.
+ * A binding records which node has a volume's data, and `names` are binding names. A `DataCopy`, stored as a `spare` row, is data
+ * that no task uses, such as a snapshot or a move's source; `isDropped` tells its node to delete it.
  */
 
 import { SkeinError } from '../../../../base/errors.js'
@@ -23,6 +23,7 @@ export function writeDataCopy(draft: StoreDraft, record: DataCopy): void {
   draft.write({ kind: 'spare', key: record.id, record })
 }
 
+/** Also raises the number of the current copy pass, so that a pass from the previous phase can no longer end the transfer. */
 export function enterPhase(draft: StoreDraft, was: Transfer, phase: Transfer['phase'], reason = ''): void {
   writeTransfer(draft, { ...was, phase, pass: was.pass + 1, reason, phaseAtMs: draft.atMs })
 }
@@ -83,6 +84,7 @@ export function beforeRebinding(draft: StoreDraft, name: string, node?: string):
   // An upload that is being written under the volume's own name on another node must not become the bound data later.
   for (const copy of [...draft.tables.dataCopies()])
     if (copy.isInPlace && copy.node !== node && copy.names.includes(name)) writeDataCopy(draft, { ...copy, isDropped: true })
+  // A transfer (which has a `phase`) or a data copy may occupy that volume or path on the node.
   const occupant = node === undefined ? undefined : occupantOf(draft.tables, node, sourceOf(name))
   if (occupant === undefined) return
   if ('phase' in occupant) throw transferBusyError(occupant)
@@ -94,10 +96,14 @@ export function beforeRebinding(draft: StoreDraft, name: string, node?: string):
     const message = `the ${describeData(name)} on ${occupant.nodeName} is incomplete or outdated, and is being deleted; choose another copy`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is being deleted', reason: 'data-unavailable' })
   }
+  // The copy becomes the bound data, so only its record is deleted.
   draft.write({ kind: 'spare', key: occupant.id, record: undefined })
 }
 
-/** A later namespace of the same name must not see these copies. */
+/**
+ * Drops the data copies that do not block a namespace's removal: the undo copies of restores, replicas' former (retired) volumes,
+ * and copies made for backups. A later namespace of the same name must not see them.
+ */
 export function dropUndoCopiesIn(draft: StoreDraft, namespace: string): void {
   for (const copy of [...draft.tables.dataCopies()])
     if ((copy.isUndo || copy.retired || isBackupCopy(copy)) && copy.namespace === namespace)

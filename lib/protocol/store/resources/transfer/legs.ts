@@ -3,7 +3,8 @@
  *
  * `fetch` brings the snapshot to the target node, `save` copies the current data into an undo copy, `write` overwrites the data,
  * and `revert` puts the undo copy back after a failure. The data is overwritten only once its undo copy is recorded, or has been
- * skipped.
+ * skipped. In `safeguards`, `isStaged` means that there is a `fetch`, and `saved` lists what the undo copy holds. Tasks still run
+ * in the phase `copying`, and are stopped in `syncing`.
  */
 
 import { canRevert, firstLegOf, isMidway, legIdOf, undoRetentionMs } from '../../../../model/data/restore.js'
@@ -24,6 +25,7 @@ export function endLeg(draft: StoreDraft, was: Transfer, sizeBytes: number): voi
     markOverwritten(draft, was)
     enterPhase(draft, { ...was, leg: 'write' }, phase)
   }
+  // Only a `revert` has an `outcome`. The old data is back, so let its tasks start, and end the restore as failed or cancelled.
   if (outcome === undefined) return
   for (const binding of namesIn(was, saved).flatMap((name) => draft.tables.volume(name) ?? []))
     writeBinding(draft, { ...binding, awaits: undefined })
@@ -42,13 +44,15 @@ export function skipUndoCopy(draft: StoreDraft, was: Transfer, warning: string):
 /** Fails or cancels an unfinished restore. Half-written data that is still wanted is first replaced by the undo copy. */
 export function abandonRestore(draft: StoreDraft, was: Transfer, phase: 'failed' | 'cancelled', reason: string): void {
   const isWanted = draft.tables.node(was.to.node) !== undefined && !draft.tables.namespace(was.namespace ?? '')?.isPurging
-  // Giving up midway leaves the tasks waiting, so a cancellation counts only if the restore is held up anyway.
+  // Without an undo copy to put back, giving up on half-written data leaves the tasks waiting. So a cancellation then counts only
+  // if the restore is blocked anyway, which its `reason` shows.
   const mayGiveUp = phase === 'cancelled' ? was.reason !== '' : was.leg === 'write'
   if (isWanted && isMidway(was) && !canRevert(was) && !mayGiveUp) return
   if (was.safeguards?.isStaged && was.leg !== 'revert') dropCopy(draft, was, 'fetch')
   if (was.leg === 'save') dropCopy(draft, was, 'save')
   if (isWanted && canRevert(was)) {
     // A full disk may be the cause, and the revert needs space.
+    // `spare` is the id of the snapshot or upload that is being restored.
     const used = draft.tables.dataCopy(was.spare ?? '')
     if (used?.kind === 'upload') writeDataCopy(draft, { ...used, isDropped: true })
     enterPhase(draft, { ...was, leg: 'revert', outcome: { phase, reason } }, 'syncing')

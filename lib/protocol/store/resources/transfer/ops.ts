@@ -2,8 +2,9 @@
  * The Raft log operations on transfers: moves, restores and snapshots (kind `copy`) of volume data. Every manager applies them,
  * and skips a step that the leader planned from an outdated record. Pure.
  *
- * A transfer copies in numbered passes. A move or restore then switches the bindings, which record which node has the data. A
- * data copy (`spare`) is data that no task uses, such as a snapshot, an upload or a move's source.
+ * A transfer copies in numbered passes, first while the tasks run (phase `copying`), and then a last time (`syncing`). A move or
+ * restore then switches the bindings, which record which node has the data. A data copy (`spare`) is data that no task uses, such
+ * as a snapshot, an upload or a move's source; `isDropped` tells its node to delete it.
  */
 
 import { SkeinError } from '../../../../base/errors.js'
@@ -49,15 +50,18 @@ export const transferOps = {
       fields: {
         id: string,
         kind: transferKind,
+        // The bindings' names. `parts` lists the volumes and directories that are copied for them.
         names: array(string),
         parts: transferParts,
         from: nodeRef,
         to: nodeRef,
         spare: optional(string),
         task: optional(string),
+        // For a snapshot: how many snapshots to retain.
         keep: optional(natural),
         scheduledAtMs: optional(number),
         failure: optional(string),
+        // For a restore over existing data: whether the snapshot is fetched first, and what is saved in an undo copy.
         safeguards: optional(object({ isStaged: boolean, saved: array(string) })),
         warnings: optional(array(string)),
         stack: optional(object({ stack: string, namespace: optional(string), has: array(string) })),
@@ -78,6 +82,7 @@ export const transferOps = {
       if (failure === undefined) checkPlan(tables, plan)
       if (kind !== 'copy') cancelDependentTransfers(draft, names)
       if (kind !== 'copy') holdForTransfer(draft, names)
+      // Delete the records of earlier, finished attempts of the same kind for this data.
       for (const old of [...tables.transfers()]) {
         const isAlike = old.kind === kind && (old.scheduledAtMs === undefined) === (scheduledAtMs === undefined)
         if (isBackupCopy(old) || isBackupCopy(plan)) continue
@@ -119,6 +124,7 @@ export const transferOps = {
       if (was?.phase !== from) return
       const isBack = to === 'copying' && from !== 'preparing'
       enterPhase(draft, isBack ? { ...was, isCaughtUp: false, interruptions: was.interruptions + 1 } : was, to)
+      // A restore now begins to overwrite the data, unless it first saves an undo copy.
       if (to === 'syncing' && was.leg !== 'save') markOverwritten(draft, was)
     },
   ),
@@ -147,10 +153,12 @@ export const transferOps = {
       writeTransfer(draft, { ...was, copiedBytes, totalBytes, isCaughtUp, reason, ...(failedTask && { failedTask }) })
     },
   ),
+  /** Records the paths that the tasks can see, but that the last pass did not copy. */
   'transfer.omit': operation({ level: 6, fields: { id: string, omissions: array(string) } }, (draft, { id, omissions }) => {
     const was = draft.tables.transfer(id)
     if (was !== undefined) writeTransfer(draft, { ...was, omissions })
   }),
+  /** Records the longest time for which a snapshot has paused the tasks. */
   'transfer.paused': operation({ level: 7, fields: { id: string, pausedMs: natural } }, (draft, { id, pausedMs }) => {
     const was = draft.tables.transfer(id)
     if (was !== undefined) writeTransfer(draft, { ...was, pausedMs: Math.max(pausedMs, was.pausedMs ?? 0) })
@@ -167,6 +175,7 @@ export const transferOps = {
   'transfer.endLeg': operation({ level: 6, fields: { id: string, pass: natural, sizeBytes: natural } }, (draft, op) => {
     endLeg(draft, requireAtPass(draft.tables, op.id, op.pass), op.sizeBytes)
   }),
+  /** Continues a restore without an undo copy, because the disk has no space for one. */
   'transfer.forgoUndo': operation({ level: 6, fields: { id: string, pass: natural, warning: string } }, (draft, op) => {
     skipUndoCopy(draft, requireAtPass(draft.tables, op.id, op.pass), op.warning)
   }),
@@ -198,6 +207,7 @@ export const transferOps = {
       const was = tables.dataCopy(id)
       checkNamespace(tables, namespace)
       if (was === undefined ? sizeBytes !== undefined : was.isDropped || isInUse(tables, was)) throw staleTransferError(id)
+      // After disaster recovery, data that exists only in the backup is uploaded directly under its usual name.
       const isInPlace = was === undefined ? isLost(tables.volume(name)) : was.isInPlace
       if (was === undefined && isInPlace) rejectTaken(tables, to, sourceOf(name))
       else if (was === undefined) rejectOverQuota(tables, namespace, 'volumeCopies', { subject: describeData(name), more: 1 })

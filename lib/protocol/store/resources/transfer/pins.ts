@@ -13,6 +13,7 @@ import { copiesDisplacedBy, isRetainedSnapshot } from './queries.js'
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_OVER_QUOTA */
 export function pinCopy(draft: StoreDraft, id: string, isPinned: boolean): void {
   const { tables } = draft
+  // The snapshots that are being taken. Only their transfers have a retention count (`keep`).
   const running = [...tables.transfers()].filter((each) => isActive(each) && each.keep !== undefined)
   const [copy, transfer] = [tables.dataCopy(id), running.find((each) => each.id === id)]
   const pinned = transfer ?? (copy !== undefined && isRetainedSnapshot(copy) ? copy : undefined)
@@ -25,6 +26,7 @@ export function pinCopy(draft: StoreDraft, id: string, isPinned: boolean): void 
   const affected = running.filter((each) => sharesName(each, pinned) && copiesDisplacedBy(tables, each).length > 0)
   if (isPinned && !pinned.isPinned && affected.length > 0)
     rejectOverQuota(tables, pinned.namespace, 'volumeCopies', { subject: `the pinned snapshot ${id}`, more: 1 })
+  // Only a transfer has a `phase`. A finished snapshot is a data copy.
   if ('phase' in pinned) writeTransfer(draft, { ...pinned, isPinned })
   else writeDataCopy(draft, { ...pinned, isPinned })
 }

@@ -38,6 +38,7 @@ export function slotsWithData(view: StoreView): readonly SlotRef[] {
     const record = view.service(service)
     const { specVersion = 0, spec, previous, parked = [] } = record ?? {}
     if (record && (spec?.task.mounts ?? previous?.task.mounts) === undefined && slotVolumesOf(view, record).length === 0) continue
+    // Parked slots were scaled away, but still have data.
     const numbers = new Set(spec === undefined ? [] : [1, ...parked.map(({ slot }) => slot)])
     for (const task of view.tasksOfService(service)) {
       if (!isTerminal(task.observed) && task.specVersion !== specVersion) slots.push(task)
@@ -76,7 +77,10 @@ export function groupOf(view: StoreView, names: readonly string[], node: string)
   )
 }
 
-/** What has to be copied of these bindings. */
+/**
+ * The volumes and outermost directories that have to be copied for these bindings. Those that are empty, or are to be created
+ * afresh, are left out.
+ */
 export function sourcesWithData(view: StoreView, names: readonly string[]): readonly string[] {
   return outermostOf(names.filter((name) => view.volume(name)?.hasData && view.volume(name)?.awaits !== 'creation'))
 }
@@ -89,7 +93,10 @@ export function leftBehindBy(view: StoreView, { names, parts, from }: Transfer):
   )
 }
 
-/** A task that only reads a path has no binding, but follows the same slot of the service that has one. */
+/**
+ * True if the task uses the data of one of these bindings. A task that only reads a path has no binding of its own (`binds` is
+ * false). It matches by path and slot until it has a node, and then by overlapping paths on that node.
+ */
 export function usesData(
   view: StoreView,
   task: SlotRef & { readonly node?: string | undefined },
@@ -149,6 +156,8 @@ export function occupantOf(view: StoreView, node: string, source: string): Trans
     const { kind, from, to, parts } = transfer
     if (!isActive(transfer) || kind === 'copy') continue
     const isHeld = blocksTaskStarts(transfer)
+    // A transfer always occupies what it creates on the target. It occupies data that it overwrites, and a move's source, only
+    // while it keeps the tasks stopped.
     const isHere = (overwrites = false) =>
       node === to.node ? isHeld || !overwrites : isHeld && kind === 'move' && node === from.node
     if (parts.some((part) => sourcesOverlap(part.source, source) && isHere(part.overwrites))) return transfer
@@ -199,6 +208,7 @@ export function copiesDisplacedBy(view: StoreView, newest: Pick<Transfer, 'names
   const all = [...new Set(names.flatMap((name) => copiesOf(view, name)))]
     .filter(({ isPinned }) => !isPinned)
     .sort((a, b) => b.atMs - a.atMs)
+  // Below the feature level that records disk usage, retention simply keeps the newest snapshots.
   if (!knowsDisks(view)) return all.filter((copy) => coversNames({ names }, copy)).slice(keep - 1)
   return all.filter((copy, index) => {
     // Workers are not trusted, so a copy that a node has only reported never displaces one that the cluster took.

@@ -21,7 +21,9 @@ import { count, fields, openFields, plain, text, texts } from '../../forms.js'
 import { defineResource, type EmitEvent, kindOfRow } from '../../resource.js'
 
 export const transferKind = oneOf('move', 'return', 'restore', 'copy')
+/** Tasks keep running during `copying`. `syncing` is the last copy pass, and `starting` waits for healthy tasks on the target. */
 export const transferPhase = oneOf('preparing', 'copying', 'stopping', 'syncing', 'starting', 'done', 'failed', 'cancelled')
+/** The volumes and directories that a transfer copies. */
 export const transferParts = array(
   object({
     source: string,
@@ -33,6 +35,7 @@ export const transferParts = array(
 )
 const nodeRef = fields<NodeRef>({ node: text, nodeName: text })
 
+/** `code` identifies a kind of row on disk, and `form` is its codec. Rows with `backup: 'dropped'` are left out of backups. */
 export const transfers = defineResource({
   kinds: {
     transfer: kindOfRow({
@@ -73,6 +76,7 @@ export const transfers = defineResource({
         atMs: plain(number),
       }),
       backup: {
+        // A backup keeps the records of snapshots, uploads and replicas' former (retired) volumes, unless they are being deleted.
         save: (copy) => ((isStoredSeparately(copy) || copy.retired) && !copy.isDropped ? copy : undefined),
         restore: unchanged,
       },
@@ -94,6 +98,7 @@ export const transfers = defineResource({
 
 const switchActions = { move: 'moved', return: 'returned', restore: 'restored', copy: 'copied' } as const
 
+/** Emits an event when a transfer begins, and when it stops copying because it has succeeded, failed or been cancelled. */
 function eventsOf(was: Transfer | undefined, now: Transfer | undefined, emit: EmitEvent): void {
   if (now === undefined || (was !== undefined && (isActive(now) || !isActive(was)))) return
   const { kind, names, from, to, phase, reason } = now

@@ -1,7 +1,9 @@
 /**
  * Completes a volume transfer in one log entry, on every manager. A snapshot is recorded, and older ones are dropped by
- * retention. For a move or restore, the leader's checks are repeated, and the bindings (the records of which node has the data)
- * switch to the target node. Pure.
+ * retention. For a move, its reversal (`return`) or a restore, the leader's checks are repeated, and the bindings (the records of
+ * which node has the data) switch to the target node. Pure.
+ *
+ * A data copy (`spare`) is data that no task uses, such as a snapshot or an upload; `isDropped` tells its node to delete it.
  */
 
 import { SkeinError } from '../../../../base/errors.js'
@@ -30,6 +32,8 @@ export function recordFinishedSnapshot(draft: StoreDraft, transfer: Transfer): v
   const { atMs } = draft
   const displaced = copiesDisplacedBy(draft.tables, transfer)
   for (const old of displaced) writeDataCopy(draft, { ...old, isDropped: true })
+  // A snapshot without a retention count (`keep`) serves one export. `knowsDisks` and `recordsRestorePoints` check that the
+  // cluster's feature level supports those fields.
   const rest = {
     ...(keep === undefined ? { expiresAtMs: atMs + exportRetentionMs } : knowsDisks(draft.tables) && { keep }),
     ...(recordsRestorePoints(draft.tables) && { isScheduled: transfer.scheduledAtMs !== undefined }),
@@ -54,20 +58,26 @@ export function switchBindings(draft: StoreDraft, transfer: Transfer, marks: Rea
   const blocker = blockerFor(draft, transfer)
   if (blocker !== undefined)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', blocker, { what: 'switch', reason: 'transfer-refused' })
+  // Dispose of the copy that the data came from. If it has itself become the bound data, only its record goes. An upload is
+  // deleted, and a replica's former volume begins to expire.
   const used = tables.dataCopy(transfer.spare ?? '')
   if (kind === 'return' || used?.isInPlace) draft.write({ kind: 'spare', key: transfer.spare ?? '', record: undefined })
   else if (used?.kind === 'upload') writeDataCopy(draft, { ...used, isDropped: true })
   else releaseRetired(draft, used)
+  // The bound data no longer derives from the sources of earlier moves, so those must not be deleted automatically.
   if (kind !== 'move') keepSources(draft, names)
+  /** Drop a restore's staging copy, and restart the retention of its undo copy. */
   settleCopies(draft, transfer)
   leaveBehind(draft, transfer)
   for (const name of names) {
     const [was, source] = [tables.volume(name), sourceOf(name)]
     const isCopied = parts.some((part) => isWithin(source, part.source)) && (kind !== 'move' || was?.hasData === true)
     const mark = Object.hasOwn(marks, source) ? marks[source] : undefined
+    // Copied data gets a fresh binding. A binding that had nothing to copy only changes its node.
     if (isCopied && (kind !== 'move' || was?.awaits !== 'creation')) writeBinding(draft, { name, ...to, hasData: true, mark })
     else if (was !== undefined) writeBinding(draft, { ...was, ...to })
   }
+  /** Stacks in Compose mode may change their node with the data. */
   followTransfer(draft, transfer)
   enterPhase(draft, transfer, 'starting')
 }
@@ -79,6 +89,7 @@ function blockerFor({ tables }: StoreDraft, transfer: Transfer): string | undefi
   if (kind === 'return' && (tables.dataCopy(spare)?.isDropped ?? tables.dataCopy(spare) === undefined))
     return 'the source is gone'
   if (kind !== 'move') return undefined
+  // A binding that would now have to move too, or that has left the source node since the move began.
   const stray =
     leftBehindBy(tables, transfer) ??
     leftBehindWithStack(tables, transfer) ??
@@ -86,7 +97,10 @@ function blockerFor({ tables }: StoreDraft, transfer: Transfer): string | undefi
   return stray && `the ${describeData(stray)} has changed`
 }
 
-/** Records what stays on the nodes that lose the bindings. */
+/**
+ * Records what stays on the nodes that lose the bindings. A move's `source` is kept until the tasks are healthy, and `replaced`
+ * data until an operator discards it.
+ */
 function leaveBehind(draft: StoreDraft, { id, kind, names: all, to, namespace, totalBytes }: Transfer): void {
   const { tables, atMs } = draft
   const owners = all.flatMap((name) => (tables.volume(name)?.hasData && volumeOwnerOf(tables, name)) || [])

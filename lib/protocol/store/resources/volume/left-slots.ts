@@ -46,6 +46,7 @@ function leftFor(view: StoreView, spec: ResolvedServiceSpec, id: string): readon
 
 /** The bindings that this slot writes, and shares with no other slot. */
 function ownData(spec: ResolvedServiceSpec, id: string, slot: number): readonly string[] {
+  // Data that the next slot mounts too is not specific to a slot.
   const shared = dataOf(spec, id, slot + 1).map(({ name }) => name)
   return dataOf(spec, id, slot).flatMap(({ name, isWritten }) => (isWritten && !shared.includes(name) ? name : []))
 }

@@ -9,7 +9,10 @@ import type { Service } from '../../../../model/spec/service.js'
 import type { StoreView } from '../../view.js'
 import { ownVolumesOfTask, pathOf, pinsSlotToNode, type SlotRef } from './slot-queries.js'
 
-/** @param declared The image's VOLUME paths. The paths of the slot's recorded volumes count too. */
+/**
+ * @param declared The image's VOLUME paths, or `unknown` if no node has reported them. The paths of the slot's recorded volumes
+ * count too.
+ */
 export function locationsOfSlot(
   view: StoreView,
   task: SlotRef,
@@ -17,6 +20,7 @@ export function locationsOfSlot(
 ): readonly StorageLocation[] {
   const spec = view.spec(task.service, task.specVersion)
   if (spec === undefined) return []
+  // The volumes that skein created for this slot, for the image's VOLUMEs and for anonymous volumes.
   const own = ownVolumesOfTask(view, task)
   const recorded = own.flatMap(({ name, automatic }) => ((automatic?.kind ?? 'image') === 'image' ? pathOf(name) : []))
   const declaredPaths = declared ?? declaredPathsOf(view.service(task.service))
@@ -25,6 +29,7 @@ export function locationsOfSlot(
       ? declaredPaths
       : [...(declaredPaths === 'unknown' ? [] : declaredPaths), ...recorded]
   return storageLocationsOf(spec, paths, task).map((location) => {
+    // A location has `data` if the spec names its volume or directory. Otherwise look for the slot's own volume at that path.
     const binding = location.data
       ? view.volume(location.data.name)
       : currentAmong(own.filter(({ name }) => pathOf(name) === location.target))
@@ -43,6 +48,10 @@ export function currentAmong(bindings: readonly VolumeBinding[]): VolumeBinding 
   return bindings.find(pinsSlotToNode) ?? bindings.toSorted((a, b) => usedAtMs(b) - usedAtMs(a))[0]
 }
 
+/**
+ * Refines a location's kind by its binding. A binding without a node is network storage. A slot's own volume counts as a named
+ * volume once its binding is no longer `automatic`, and as `database` if database files keep the slot on its node.
+ */
 function withBinding(location: StorageLocation, binding: VolumeBinding): StorageLocation {
   const { name, node, automatic } = binding
   if (location.data !== undefined) return node === undefined ? { ...location, kind: 'network' } : location

@@ -19,6 +19,10 @@ import { beforeRebinding } from '../transfer/ends.js'
 import { isReleasable, transferHolding } from '../transfer/queries.js'
 import { boundDataOfTask, boundVolumesOfTask, hasMarks, lastRunOf, volumeOwnerOf } from './queries.js'
 
+/**
+ * `level` is the feature level that all managers must support. `beforeRebinding` cancels running snapshots of the data, and
+ * throws if it is being moved or restored.
+ */
 export const volumeOps = {
   /** Records a volume that an engine already has, unless the name is known. Without `node` the volume is network storage. */
   'volume.adopt': operation({ level: 3, fields: { name: string, node: optional(string) } }, (draft, { name, node }) => {
@@ -101,9 +105,13 @@ export function claimVolumes(draft: StoreDraft, task: Task, { id, name: nodeName
   return true
 }
 
-/** Called after a task's state changed. An empty volume must not tie a service to a node that cannot run it. */
+/**
+ * Called after a task's state changed. Records that its volumes have data once it has created them. If it never ran, its empty
+ * volumes are unbound, so that they do not tie the service to a node that cannot run it.
+ */
 export function settleVolumes(draft: StoreDraft, task: Task): void {
   const { tables } = draft
+  // A displaced task was rejected because its node no longer suits it, so it may have run.
   const neverRan = task.observed === 'rejected' ? !wasDisplaced(task) : hasReason(task, 'never-started')
   for (const { name, isWritten } of boundDataOfTask(tables, task)) {
     const binding = tables.volume(name)
@@ -118,7 +126,7 @@ export function settleVolumes(draft: StoreDraft, task: Task): void {
   }
 }
 
-/** The rule below level 5. A report can skip `starting` and `running`. */
+/** Replaces `hasCreated` below feature level 5, where `hasMarks` is false. A report can skip `starting` and `running`. */
 function mayHaveRun(task: Task): boolean {
   return wasDisplaced(task) || ['starting', 'running', 'complete', 'shutdown', 'failed'].includes(task.observed)
 }
@@ -169,7 +177,10 @@ export function assumeImageVolumes(draft: StoreDraft): void {
 type Optional = 'acceptsWriters' | 'automatic' | 'mark' | 'awaits' | 'isUnchanged' | 'leftBy'
 type BindingInput = Omit<VolumeBinding, Optional> & { readonly [Key in Optional]?: VolumeBinding[Key] | undefined }
 
-/** Gives the record the keys of a decoded row, in their order. `leftBy` and `automatic` outlast a move or a restore, unless they are given. */
+/**
+ * Writes a binding with its keys in the order of a decoded row. `leftBy` (the replica that had the data when its service was
+ * removed) and `automatic` (set for volumes that skein created) keep their values unless they are given.
+ */
 export function writeBinding(draft: StoreDraft, input: BindingInput): void {
   const { name, node, nodeName, hasData, awaits, mark, isUnchanged, acceptsWriters } = input
   const { leftBy, automatic } = { ...draft.tables.volume(name), ...input }

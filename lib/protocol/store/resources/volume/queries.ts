@@ -41,7 +41,7 @@ export function hasMarks(view: StoreView): boolean {
   return levelOf(view.cluster) >= marksLevel
 }
 
-/** The data that the task's spec names, and then the slot's own volumes. */
+/** The data that the task's spec names, and then the slot's own volumes. Entries with `binds` tie the task to the data's node. */
 export function dataOfTask(view: StoreView, task: SlotRef): readonly SlotData[] {
   const spec = view.spec(task.service, task.specVersion)
   const [named, own] = [spec === undefined ? [] : dataOf(spec, task.service, task.slot), ownVolumesOfTask(view, task)]

@@ -11,6 +11,7 @@ import { SortedTable } from '../../collections/sorted-table.js'
 import { maybe, openFields, plain, text } from '../../forms.js'
 import { defineResource, kindOfRow } from '../../resource.js'
 
+/** `code` identifies the kind of row on disk, and `form` is its codec. */
 export const volumes = defineResource({
   kinds: {
     volume: kindOfRow({
@@ -26,6 +27,8 @@ export const volumes = defineResource({
     const [ordinary, automatic] = [new SortedTable<VolumeBinding>(), new SortedTable<VolumeBinding>()]
     /** The number of ordinary bindings, by namespace id. */
     const counts = new Map<string, number>()
+    // The volumes that skein created for slots (replicas): by slot, by service, and by service for those that pin their slot to a
+    // node. A scoped service is the service's name with its namespace prefix.
     const ofSlots = new Groups()
     const ofServices = new Groups()
     const holding = new Groups()

@@ -20,6 +20,7 @@ import { activeTransferOf, isInUse, nodeOfCopy } from '../transfer/queries.js'
 import { writeBinding } from './ops.js'
 import { namespaceOfData } from './queries.js'
 
+/** `level` is the feature level that all managers must support. With `isAnonymous`, the log entry does not name the requester. */
 export const slotVolumeOps = {
   /**
    * Records that these tasks have the volume on this node. A volume that the slot had left there is no longer retired. `isFound`
@@ -57,7 +58,10 @@ export const slotVolumeOps = {
       writeBinding(draft, { ...was, name, node, nodeName, hasData: true, automatic })
     },
   ),
-  /** Changes the hold of an automatic binding, or makes the binding ordinary. Skipped if a transfer has begun since the plan. */
+  /**
+   * Changes the hold of an automatic binding, or makes the binding ordinary, like that of a named volume. Releasing the hold is
+   * skipped if a transfer has begun since the plan.
+   */
   'slotVolume.hold': operation(
     { level: 8, isAnonymous: true, fields: { name: string, hold: oneOf(...bindingHoldKinds, 'ordinary') } },
     (draft, { name, hold }) => {
@@ -72,7 +76,10 @@ export const slotVolumeOps = {
     const was = draft.tables.volume(op.name)
     if (was?.automatic !== undefined) writeBinding(draft, { ...was, automatic: { ...was.automatic, isEmpty: op.isEmpty } })
   }),
-  /** Turns an automatic binding into the data copy `id`. Skipped if a task has been given the volume since `usedAtMs`. */
+  /**
+   * Turns an automatic binding into the data copy `id`. `isMissed` means that a single replica has started without this data.
+   * Skipped if a task has been given the volume since `usedAtMs`.
+   */
   'slotVolume.retire': operation(
     { level: 8, isAnonymous: true, fields: { name: string, usedAtMs: number, id: string, expires: boolean, isMissed: boolean } },
     (draft, { name, usedAtMs, id, expires, isMissed }) => {

@@ -89,7 +89,10 @@ function belongsTo({ automatic }: VolumeBinding, service: string): boolean {
   return automatic === undefined || automatic.service === service
 }
 
-/** True if a slot may have data that passes to its next task, and that only the slot's history locates. */
+/**
+ * True if a slot should return to its last node, because it may have data there that no binding ties it to: an image's VOLUME
+ * (`imageVolumesVersion` is set), or an unbound mount.
+ */
 export function returnsToItsNode({ imageVolumesVersion }: Service, spec: ResolvedServiceSpec): boolean {
   return imageVolumesVersion !== undefined || hasUnboundMounts(spec)
 }
@@ -112,6 +115,7 @@ function mountInfoOf(spec: ResolvedServiceSpec) {
   const anonymous = locations.filter(({ kind }) => kind === 'anonymous' || kind === 'compose-anonymous')
   // A job's task and a global one begin anew wherever they run.
   const isReplica = spec.mode.job === undefined && !spec.mode.isGlobal
+  // An anonymous volume in Compose mode, or data that a move would leave behind (the fate `named`), such as a plain bind mount.
   const isUnbound = (location: StorageLocation): boolean =>
     location.kind === 'compose-anonymous' || (isReplica && fateOf(location, 'move') === 'named')
   const fields = { anonymousPaths: anonymous.map(({ target }) => target), hasUnbound: locations.some(isUnbound) }

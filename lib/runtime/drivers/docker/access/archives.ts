@@ -8,7 +8,7 @@ import { EntryRules } from '../../../files/copy/entry-rules.js'
 import type { UnitFiles } from '../../driver.js'
 import { type Engine, ignoreStatuses } from '../engine.js'
 
-/** The type bits of Go's `fs.DeclaredBackupMode`. */
+/** The type bits of Go's `fs.FileMode`. */
 const goMode = { directory: 2 ** 31, link: 2 ** 27 }
 const kernelMounts = ['/dev', '/proc', '/sys']
 

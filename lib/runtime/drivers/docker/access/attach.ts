@@ -26,6 +26,7 @@ export async function attachTo(
   const socket = await engine.hijack(`${path}/attach`, { query })
   socket.on('error', () => {}) // `copyOutput` sees the error
   ignoreWriteErrors(socket)
+  // If the peer crashes before piped input is complete, the container is killed, so that it cannot mistake a part for the whole.
   if (input !== undefined && terminal === undefined) guardInput(socket, containerKiller(engine, container))
   // Resizing fails once the container has ended, and then it no longer matters.
   const resize = ({ rows, columns }: TerminalSize): Promise<unknown> =>

@@ -58,7 +58,8 @@ export async function fetchSkippedLayers(ledger: ImageLedger, job: Job, image: s
       }
       yield archiveEnd
     }
-    // The layers outlive this tag, because the base image refers to the same manifest.
+    // Load the layers as an OCI archive under a temporary tag. They outlive that tag, because the base image refers to the same
+    // manifest.
     await ledger.withOwnTag(engine, async (tag) => {
       const file = Readable.from(archive(tag), { objectMode: false }).on('error', () => undefined) // reported below
       try {

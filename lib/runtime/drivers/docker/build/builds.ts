@@ -58,6 +58,10 @@ class Build {
     return this.#stages
   }
 
+  /**
+   * Adds a piece of the context. An empty piece ends it, and a repeated piece is ignored. Resolves with false once the build has
+   * ended.
+   */
   async feed(offset: number, data: Uint8Array): Promise<boolean> {
     if (offset > this.#receivedBytes)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', 'a part of the build context was lost; build again', {
@@ -104,6 +108,8 @@ class Build {
     const [{ engine, ledger }, { signal }] = [deps, this.#cancelled]
     try {
       const order = await withHelperCredentials(deps, input, signal)
+      // The ledger is the node's garbage collector for images. `withOwnTag` provides a temporary tag that no other build has.
+      // `bring` runs the work, records the image as this cluster's, and protects it from pruning for `undeployedMs`.
       const { id, ...end } = await ledger.withOwnTag(engine, async (tag) => {
         const image = scopedImage(order, order.settings.image)
         await ledger.bring(engine, image, undeployedMs, signal, () => this.#build(deps, order, tag), tag)
@@ -123,6 +129,7 @@ class Build {
     const [image, { signal }] = [scopedImage(order, order.settings.image), this.#cancelled]
     await giveName(engine, tag, image, signal)
     const { Id: id = '', RepoTags, RepoDigests } = (await inspectImage(engine, tag, signal)) ?? {}
+    // An extra tag records that this image was built or pushed under this name. If it is there already, the image is unchanged.
     const marker = markerTagOf(cluster, order.push ? 'pushed' : 'built', id, image)
     const pushed = RepoTags?.includes(marker) ? RepoDigests : undefined
     const push = () => this.#push(engine, order, pushed ?? [])
@@ -134,7 +141,10 @@ class Build {
     return { id, ...end }
   }
 
-  /** Also gives the image the name under which this node's tasks look for it, so that they need not load it. */
+  /**
+   * Saves the image's layers for the cluster's image store, unless it equals the image stored last. Also gives it the name under
+   * which this node's tasks look for it, so that they need not load it.
+   */
   async #save(deps: BuildDeps, order: StartBuildParams, id: string): Promise<SavedBuild> {
     const [{ engine }, { signal }, last] = [deps, this.#cancelled, order.store?.last]
     const nameOf = ({ digest }: SavedBuild): string => engineNameOf(order, { name: order.settings.image, stored: digest })
@@ -144,6 +154,10 @@ class Build {
     return { digest: this.#saved.digest, blobs: this.#saved.blobs.map(({ digest, sizeBytes }) => ({ digest, sizeBytes })) }
   }
 
+  /**
+   * Lets the tenant use the image by adding namespace-scoped tags (`lendImage`), and pushes it if asked. It has its unscoped name
+   * only during the push.
+   */
   async #handToTenant(
     deps: BuildDeps,
     order: StartBuildParams,
@@ -202,6 +216,7 @@ class Build {
   }
 }
 
+/** Adds logins from this node's credential helpers, for the registries in `order.helped`. */
 async function withHelperCredentials(
   { helpers }: BuildDeps,
   order: StartBuildParams,

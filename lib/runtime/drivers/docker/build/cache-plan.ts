@@ -47,6 +47,7 @@ export function planCache(
   const isSince = (time: string | null | undefined): boolean => Date.parse(time ?? '') >= build.startedAtMs
   const touched = records.filter(({ ID, CreatedAt, LastUsedAt }) => isSince(CreatedAt) || (known.has(ID) && isSince(LastUsedAt)))
   const latest = { ...build, records: touched.map(({ ID }) => ID) }
+  // What this build has reused moves from its earlier generation to the latest.
   const moved = new Set([...latest.records, ...latest.stages])
   const generations = [
     ...earlier.map((each) => ({

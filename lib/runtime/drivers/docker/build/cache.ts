@@ -30,6 +30,7 @@ export class BuildCache {
       await this.#save(generations)
       // The filter takes one value, which is a regular expression. `all` includes the records that share a layer with an image.
       const filters = JSON.stringify({ id: [`^(${records.join('|')})$`] })
+      // With containerd's image store, any prune makes BuildKit forget all its results, so wait until enough has accumulated.
       const isDue = records.length > 0 && (isWorthAFlush(records, listed ?? []) || !(await hasContainerdStore(engine, signal)))
       if (isDue) await engine.call('POST', '/build/prune', { query: { filters, all: true }, signal })
       const gone = new Set<string>()

@@ -138,7 +138,7 @@ async function* sendDirectory(
   yield encodeProtobuf([packet.type, packetTypes.finish])
 }
 
-/** Go's `DeclaredBackupMode` has its own bits for the type, and for setuid, setgid and sticky. */
+/** Go's `FileMode` has its own bits for the type, and for setuid, setgid and sticky. */
 const typeBits = { file: 0, directory: 2 ** 31, link: 2 ** 27 } as const
 const specialBits = [
   [0o4000, 2 ** 23],

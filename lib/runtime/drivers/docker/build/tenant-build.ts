@@ -37,6 +37,7 @@ export async function buildForTenant(deps: TenantDeps, job: BuildJob): Promise<v
   const info = readDockerfile(original, settings.args, settings.target)
   const openArgs = ['BUILD', 'TARGET'].flatMap((side) => ['PLATFORM', 'OS', 'ARCH', 'VARIANT'].map((part) => side + part))
   const args = { ...platformArgs({ ...info, openArgs }, settings, await engine.version(signal)), ...settings.args }
+  // Rewrite the Dockerfile so that it refers to images only by this namespace's scoped names.
   const { text, bases } = confineDockerfile(original, { ...settings, args }, job)
   for (const base of bases) await fetchBase(deps, job, base)
   // The context cannot hold a file of this name. The engine removes both files before it builds, because the ignore file lists them.
@@ -51,6 +52,7 @@ export async function buildForTenant(deps: TenantDeps, job: BuildJob): Promise<v
   await (network === 'default' ? deps.withNetwork(job, build) : build(network))
 }
 
+/** Makes a base image available under its namespace-scoped name, and protects it from pruning for `baseRetentionMs`. */
 async function fetchBase({ cluster, ledger }: TenantDeps, job: BuildJob, { image, platform }: BaseImage): Promise<void> {
   const { engine, settings, logins, signal, print } = job
   let found = settings.pull ? undefined : await inspectImage(engine, scopedImage(job, image), signal)
@@ -58,6 +60,7 @@ async function fetchBase({ cluster, ledger }: TenantDeps, job: BuildJob, { image
     if (found === undefined) {
       print(`pulling ${image}`)
       const credentials = logins[parseImage(image).registry]
+      // Check that the tenant's own credentials give access to the image, and resolve its digest, so that the pull moves no tag.
       const pinned = await pinForTenant(engine, image, credentials, signal)
       const host = {
         credentials: async () => credentials,

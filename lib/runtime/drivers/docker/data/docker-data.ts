@@ -33,7 +33,7 @@ type Calls = {
 
 export class DockerData {
   readonly #deps: DataSessionDeps
-  /** By id and role. */
+  /** By the transfer's id and this node's role: `ID out` sends, `ID in` receives, and `ID up` takes a client's upload. */
   readonly #sessions = new Map<string, TransferSession>()
 
   readonly calls: Calls = {
@@ -42,7 +42,9 @@ export class DockerData {
     checkCopy: ({ places }, signal) => this.#check(places, signal),
     offerPass: async ({ id, places, pass, stillness }) => {
       const session = this.#session(`${id} out`, () => new OutgoingTransfer(this.#deps, places))
+      // `stillness` says whether the containers that write the data are running, paused or stopped during the pass.
       session.allow(pass, stillness)
+      // The offer is the address and access token with which the receiving node reads the pass.
       return session.offer
     },
     startPass: async (order) => {
@@ -92,6 +94,10 @@ export class DockerData {
     return session
   }
 
+  /**
+   * Finds whether each location is missing, is empty or holds data. A whole volume that exists counts as data without being
+   * opened.
+   */
   async #inspect(locations: readonly DataPlace[], signal: AbortSignal): Promise<readonly RootLook[]> {
     const own = locations.find(({ source }) => isWithin(this.#deps.dir ?? '', source))
     if (own !== undefined) throw new Error(`${own.source} holds the peer's own directory, and cannot be moved or replaced`)
@@ -106,6 +112,10 @@ export class DockerData {
     )
   }
 
+  /**
+   * Measures the locations and their disks before a restore. `stranger` is a running container that mounts one of them and is not
+   * a task of this node. `startBytes` is the free space, beyond the disk's reserve, below which the node starts no task.
+   */
   async #survey(locations: readonly DataPlace[], signal: AbortSignal): Promise<DataSurvey> {
     const { engine, node } = this.#deps
     await requireVolumes(engine, locations)
@@ -117,6 +127,7 @@ export class DockerData {
     return { ...found, engineDisk, startBytes, ...(stranger && { stranger: nameOf(stranger) }) }
   }
 
+  /** Verifies a snapshot against its checksums. Resolves with what is wrong, or with null. */
   async #check(locations: readonly DataPlace[], signal: AbortSignal): Promise<string | null> {
     try {
       await requireVolumes(this.#deps.engine, locations)
@@ -128,9 +139,11 @@ export class DockerData {
     }
   }
 
+  /** Deletes the volumes and paths. With `onlyOwn`, a volume is deleted only if it was created under this id. */
   async #discard({ id, places, onlyOwn }: DataCalls['discardData'][0], signal: AbortSignal): Promise<null> {
     const { engine, host } = this.#deps
     await this.close(`${id} `)
+    // Ask the current leader, because the request may have come from a former one.
     if (!(await host.confirm(id, undefined, signal))) throw new Error('the deletion is no longer wanted')
     const [user] = await containersAt(engine, places, 'any')
     if (user !== undefined) throw new Error(`the container ${nameOf(user)} uses it`)

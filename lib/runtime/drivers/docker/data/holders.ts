@@ -15,7 +15,7 @@ export class HolderContainers {
   readonly #held = new Set<string>()
   readonly #serially = limitConcurrency(1)
 
-  /** @param wanted The tasks whose containers the driver's sweep leaves alone. */
+  /** @param wanted The task labels whose containers the driver's sweep, which removes leftover containers, leaves alone. */
   constructor(engine: Engine, node: string, wanted: Set<string>) {
     this.#engine = engine
     this.#node = node

@@ -49,8 +49,13 @@ export class IncomingTransfer extends TransferSession {
     return this.#passes.get(pass) ?? this.#current
   }
 
+  /**
+   * Runs one pass. `from` is the sender's address with its access token (`ticket`). With `seals`, checksums are written at the
+   * end, which completes a snapshot.
+   */
   async #pass({ id, pass, from, bytesMax, seals }: Order): Promise<Partial<PassReport>> {
     const { host, engine } = this.deps
+    // Ask the current leader, because the order may have come from a former one.
     if (!(await host.confirm(id, pass, this.ended))) return { failure: { why: 'the pass is no longer wanted', isFinal: false } }
     const [user] = (await containersAt(engine, this.places, 'any')).filter((each) => !nameOf(each).startsWith('skein-mover-'))
     if (user !== undefined)

@@ -62,7 +62,7 @@ export class DataMover {
     const close = (): Promise<void> => {
       held?.destroy()
       const removal = (): Promise<unknown> => engine.call('DELETE', `/containers/${name}`, { query: { force: true } })
-      // The driver's next sweep removes what the engine refuses now.
+      // If the engine refuses now, the driver's next clean-up of leftover containers removes it.
       closed ??= removal().then(release, release)
       return closed
     }
@@ -82,6 +82,7 @@ export class DataMover {
       })
       await engine.call('POST', `/containers/${name}/start`)
       held = await firstConnection(engine, name, `${dir}/s`)
+      // `hold` makes the mover exit when this connection closes, so that it cannot outlive the peer.
       held.write(lineOf({ type: 'hold' }))
       return new DataMover(`${dir}/s`, close)
     } catch (error) {
@@ -146,6 +147,8 @@ async function bodyOf(
   const sources = [...new Set([...locations.map(({ source }) => source), ...inner.values()])]
   const targetOf = (source: string): string => `/skein/data/${sources.indexOf(source)}`
   const paths = sources.filter((source) => volumeAt(source) === undefined)
+  // Each location's path in the container. `part` numbers a directory in a snapshot's volume, and `folder` selects a
+  // subdirectory.
   const roots = locations.map(
     ({ source, part, folder }) =>
       `${targetOf(source)}/${paths.includes(source) ? posix.join(posix.basename(source), folder ?? '') : (part ?? folder ?? '')}`,

@@ -16,6 +16,7 @@ import { type DataSessionDeps, TransferSession } from './session.js'
 const pausedMaxMs = 60_000
 
 export class OutgoingTransfer extends TransferSession {
+  /** The address and access token with which the receiver calls this session. */
   readonly offer
   /** By pass. The leader sets it through `allow`; it is not taken from the reader, which may be a worker. */
   readonly #stillness = new Map<number, Stillness>()
@@ -51,7 +52,10 @@ export class OutgoingTransfer extends TransferSession {
     }
   }
 
-  /** With `have`, the pass is an export. */
+  /**
+   * Streams one pass, and pauses the writing containers meanwhile if its stillness says so. If the reader sends `have`, the pass
+   * is an export, and its changes are sent as a tar archive.
+   */
   async *#read(params: unknown, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const { pass = -1, have } = (params ?? {}) as { readonly pass?: number; readonly have?: unknown }
     const stillness = this.#stillness.get(pass)
@@ -79,8 +83,11 @@ export class OutgoingTransfer extends TransferSession {
         await this.deps.setPaused(Id, true).catch(ignoreStatuses(404, 409))
       }
       await this.#rejectActiveWriters(stillness)
-      // Only the locations of a snapshot have a `part`, and nothing writes those.
+      // In a live export tasks may write meanwhile, so a database among the files gets a warning. Only the locations of a
+      // snapshot have a `part`, and nothing writes those.
       const isLive = isExport && stillness === 'running' && this.places.some(({ part }) => part === undefined)
+      // `isEarly` tells the mover that another pass may follow. `withExtents` lists the data ranges of sparse files, which tar
+      // needs.
       const frames = this.run(
         {
           type: 'send',

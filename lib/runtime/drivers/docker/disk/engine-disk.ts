@@ -29,18 +29,26 @@ interface DiskDeps extends Pick<GuardDeps, 'logger' | 'root'>, DiskCheckDeps {
 
 export class EngineDisk {
   readonly inspector: VolumeInspector
+  /** The former volumes of replicas, which are kept for a while. `relieve` deletes them when the disk runs low. */
   readonly retired: RetiredVolumes
   readonly #deps: DiskDeps
   readonly #closing = new AbortController()
   readonly #meter: DiskMeter
+  /**
+   * Each guard stops the tasks that exhaust one resource: the bytes of the engine's disk, those of a separate disk for layers, or
+   * inodes, which only root can count.
+   */
   readonly #guards: readonly DiskGuard[]
+  /** Finds the containers that mount a growing volume but did not write to it ("idle"), so that they are not blamed. */
   readonly #idleWriters = new WriterDetector()
+  /** A ballast file, which is deleted when the disk is nearly full so that the Raft log still has space. */
   readonly #reserve: DiskReserve | undefined
   /** By task. */
   readonly #writers = new Map<string, DiskWriter>()
 
   readonly calls: ReturnType<NonNullable<EngineStore['disk']>> = {
     measureData: async (question) => {
+      // By source, which is a volume or host path, the containers that mount it.
       const writers = new Map<string, DiskWriter[]>()
       for (const writer of this.#writers.values())
         for (const { source } of writer.trees) if (!writers.get(source)?.push(writer)) writers.set(source, [writer])
@@ -59,6 +67,7 @@ export class EngineDisk {
       return { data, fillers: this.#guards.flatMap(({ fillers }) => fillers) }
     },
     noteCopy: async ({ id, note }, signal) => {
+      // Store a snapshot's metadata (`note`) as a label on an empty volume.
       const body = { Name: metadataVolumeOf(id), Labels: { [volumeLabel.cluster]: this.#deps.cluster(), [metadataLabel]: note } }
       await this.#deps.engine.call('POST', '/volumes/create', { body, signal })
       return null

@@ -16,9 +16,14 @@ import { WriterDetector } from './writer-detector.js'
 import type { DiskWriter } from './writers.js'
 
 export interface GuardDeps {
+  /** Measures either bytes, or inodes converted to bytes. */
   readonly gauge: DiskGauge
   readonly logger: Logger
   readonly closing: AbortSignal
+  /**
+   * A ballast file in the peer's directory. `take` writes it while space is low, and `releaseIfNeeded` deletes it if the disk is
+   * nearly full, so that the Raft log can still be written.
+   */
   readonly reserve?: DiskReserve | undefined
   /** Deletes expendable data before a task is killed. Resolves with true if that has freed some space. */
   relieve?(): Promise<boolean>
@@ -40,8 +45,13 @@ export class DiskGuard {
   readonly #writers = new Set<DiskWriter>()
   /** By service id: what the killed task ran, and the free space at which such a task may start again. */
   readonly #blockedServices = new Map<string, { readonly program: string; resumeBytes: number }>()
+  /**
+   * The previous sample. `sizes` is by source: a volume's name, a host path or a container's id. Undefined while space is ample.
+   */
   #last: (DiskSample & { readonly sizes: Map<string, number> }) | undefined
+  /** Knows which containers share a growing volume without writing to it, so that they are not blamed. */
   readonly #idleWriters = new WriterDetector()
+  /** By source, its growth over the consecutive samples in which its writers were suspects. */
   #blamedBytes: DataSizes = new Map()
   #loop: Promise<void> | undefined
 
@@ -49,6 +59,7 @@ export class DiskGuard {
     this.#deps = deps
   }
 
+  /** The ids of the blocked services. */
   get fillers(): readonly string[] {
     return [...this.#blockedServices.keys()]
   }
@@ -85,6 +96,7 @@ export class DiskGuard {
     this.#last ??= { ...space, atMs: performance.now(), sizes: new Map() }
     const { sizes } = this.#last
     if (state === 'new') sizes.set(writer.container, 0)
+    // `guarded` lists the container's writable volumes and paths on the engine's disk.
     const unknown = writer.guarded.filter(({ source }) => !sizes.has(source))
     for (const [source, sizeBytes] of await gauge.measure(unknown, state === 'new' ? [] : [writer])) sizes.set(source, sizeBytes)
     await reserve?.take()
@@ -100,6 +112,7 @@ export class DiskGuard {
       if (space !== undefined)
         for (const [service, { resumeBytes }] of this.#blockedServices)
           if (space.freeBytes >= resumeBytes) this.#blockedServices.delete(service)
+      // While space is low, a new sample is due whenever the free space has changed by an eighth.
       if (space === undefined || hasAmpleSpace(space)) {
         this.#last = undefined
         this.#blamedBytes = new Map()
@@ -108,6 +121,7 @@ export class DiskGuard {
     }
   }
 
+  /** Takes a sample, kills the fillers and blocks their services. */
   async #evaluate(before: DiskSpace): Promise<void> {
     const { gauge, reserve } = this.#deps
     const writers = [...this.#writers]
@@ -127,6 +141,7 @@ export class DiskGuard {
     await reserve?.take()
   }
 
+  /** A filler is among the fastest-growing writers, and has recently consumed more space than is about to be left. */
   #fillersAmong(writers: readonly DiskWriter[], now: DiskSample): readonly DiskWriter[] {
     this.#idleWriters.update(now.sizes, writers)
     const active = writers.map((each) => ({

@@ -12,8 +12,16 @@ import { readVolumes } from '../volume-mounts.js'
 import { pausesAfter } from './rules.js'
 import { canWalk, type DataSizes, type DataTree, sizeOfTree, sizesByEngine } from './sizes.js'
 
+/**
+ * Asks for the named `sources`, and for all volumes of `clusters`, whose first id is the present cluster's. `isAwaited` means
+ * that tasks are waiting for a size to fall.
+ */
 type SizeRequest = DiskCalls['measureData'][0]
 
+/**
+ * A repeated measurement, with its last result. `costMs` estimates its duration; the higher it is, the longer the pause before
+ * the next.
+ */
 interface Job {
   readonly measure: () => Promise<DataSizes>
   sizes: DataSizes
@@ -59,7 +67,7 @@ export class DiskMeter {
     return new Map(this.#listed.sources.map((source) => [source, sizeOf(source)]))
   }
 
-  /** Makes the next request measure these sources at once, if the leader is waiting for sizes (`isAwaited`). */
+  /** Makes the next request measure these sources at once, if tasks are waiting for a size to fall (`isAwaited`). */
   expire(sources: readonly string[]): void {
     for (const source of this.#isAwaited ? sources : []) {
       const job = this.#jobs.get(source) ?? this.#jobs.get(engineJob)
@@ -104,7 +112,8 @@ export class DiskMeter {
 async function treesOf(engine: Engine, { sources, clusters }: SizeRequest, signal: AbortSignal): Promise<readonly DataTree[]> {
   const named = new Set(sources)
   const volumes = (await readVolumes(engine, [], signal)).filter(({ Name, Labels, Driver, Options }) => {
-    // No command removes the volume of an earlier cluster's slot, so it counts only while a task names it.
+    // No command removes a per-replica volume (one with a slot label) of an earlier cluster, so it counts only while a task names
+    // it.
     const owners = Labels?.[volumeLabel.slot] === undefined ? clusters : clusters.slice(0, 1)
     const isOurs = owners.includes(Labels?.[volumeLabel.cluster] ?? '') && !isCopyVolume(Name) && !Labels[volumeLabel.files]
     return (isOurs || named.has(Name)) && isOnNodeDisk({ driver: Driver, driverOptions: Options ?? {} })

@@ -79,10 +79,12 @@ export function blameAmong<Writer extends { readonly sources: readonly string[] 
   const [floor, lostBytes] = [floorOf(now), last.freeBytes - now.freeBytes]
   const grown = (source: string): number =>
     Math.max(0, (now.sizes.get(source) ?? 0) - (last.sizes.get(source) ?? Number.POSITIVE_INFINITY))
+  // Blame nobody unless the writers' growth explains at least a third of the lost space.
   if (lostBytes <= 0 || sumOf(writers, grown) < lostBytes / 3) return { fillers: [], taken: new Map() }
   const most = Math.max(...writers.map((writer) => sumOf([writer], grown)))
   const suspects = writers.filter((writer) => sumOf([writer], grown) >= most / 2)
   const takenBy = (source: string): number => (takenBefore.get(source) ?? 0) + grown(source)
+  // The space that would be lost at the present rate before a kill takes effect.
   const aheadBytes = (lostBytes * reactionMs) / Math.max(1, now.atMs - last.atMs)
   const isFiller = (writer: Writer): boolean => {
     const limitBytes = Math.min(floor, sumOf([writer], takenBy))

@@ -31,6 +31,10 @@ export class VolumeInspector {
     this.#deps = deps
   }
 
+  /**
+   * Returns one result for each volume in `names`. With the depth `routine`, a result that needs a helper container may come from
+   * the cache. `fresh` always inspects again, and `full` also measures sizes.
+   */
   async at({ names, depth }: SlotCalls['lookAtVolumes'][0], signal: AbortSignal): Promise<readonly VolumeLook[]> {
     const { engine } = this.#deps
     const [trees, unreadable, peeks] = [[] as DataTree[], [] as string[], new Map<string, DirectorySummary | undefined>()]

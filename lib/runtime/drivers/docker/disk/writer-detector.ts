@@ -11,7 +11,7 @@ type Sharer = Pick<DiskWriter, 'container' | 'sources' | 'writtenBytes'> & { rea
 /** A source at the last change of its size. */
 interface Change {
   readonly sizeBytes: number
-  /** By container. */
+  /** By container, its write counter in bytes. Undefined if it could not be read. */
   readonly written: ReadonlyMap<string, number | undefined>
   readonly idle: ReadonlySet<string>
   /** No container was seen to write, so the growth was put down to an earlier writer. */
@@ -64,6 +64,8 @@ function changeOf(was: Change | undefined, sizeBytes: number, sharers: readonly 
     ({ container }) => (written.get(container) ?? Number.POSITIVE_INFINITY) - (was?.written.get(container) ?? 0) < leastBytes,
   )
   const isSeen = quiet.length < sharers.length
+  // If no counter explains the growth, a container is still idle if it was idle last time, or if a container of another service
+  // has exited since.
   const isExcused = ({ container, task }: Sharer): boolean =>
     was !== undefined &&
     (!was.isPresumed || grownBytes <= lateBytesMax) &&

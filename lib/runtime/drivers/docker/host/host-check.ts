@@ -81,6 +81,7 @@ export class HostChecker {
       return this.#lastCheck.done
     const done = this.#serially(async () => {
       if (this.#closing.signal.aborted) return
+      // Suspects are the nftables chains that may drop packets from containers to this host.
       const suspects = findSuspects(await ruleset(), 'input')
       if (suspects.rules === this.#rules) return
       try {
@@ -125,6 +126,7 @@ export class HostChecker {
         ...unchecked('no container can start'),
       ]
     }
+    // The peer cannot reach the bridges of Podman, Docker Desktop or a rootless engine, so it cannot serve DNS there.
     const hidden = hiddenBridgesReason(info)
     if (hidden !== undefined) return [...rights, ...onlyLocalNames(hidden, 'use Docker Engine, run by root on Linux')]
     try {
@@ -139,6 +141,10 @@ export class HostChecker {
     }
   }
 
+  /**
+   * `result` names the probe's first failed step: the query to the node's DNS server (`no-answer`), the connection to the node
+   * (`no-connection`), or the query for a public name (`no-outside`).
+   */
   async #problemsOf(result: NetworkProbeResult): Promise<readonly HostProblem[]> {
     const rules = await ruleset()
     const suspects = findSuspects(rules, 'input')
@@ -168,6 +174,7 @@ function onlyLocalNames(why: string, remedy: string): readonly HostProblem[] {
   ]
 }
 
+/** Reports that DNS and the firewall could not be checked. */
 function unchecked(reason: string): readonly HostProblem[] {
   return uncheckedHost(reason, 'fix the cause, and ask again').filter(({ check }) => check !== 'rights')
 }

@@ -1,3 +1,7 @@
+/**
+ * Cleans up the containers of a peer that no longer runs. "Retained" containers are those of Compose mode, which are kept with
+ * their files so that a later task can start them again.
+ */
 import type Dockerode from 'dockerode'
 import { driverDirOf } from '../../driver-dir.js'
 import { ownContainers } from '../create-container.js'
@@ -47,6 +51,7 @@ export async function listLeftoverContainers(node: string, socket: string, dir: 
 
 async function containersOf(engine: Engine, node: string, dir: string): Promise<readonly LeftoverContainer[]> {
   const records = await new RecordFile(driverDirOf(dir, 'docker')).read()
+  // A retained container has a reuse key. If the peer's records cannot be read, the container's label decides.
   const isRetained = (container: Dockerode.ContainerInfo): boolean =>
     records?.some(({ name, key, isDiscarded }) => name === nameOf(container) && key !== undefined && !isDiscarded) ??
     dockerLabels.key in container.Labels

@@ -1,4 +1,7 @@
-/** Lists a service's containers by their slot. A container may outlast the task that its labels name. */
+/**
+ * Lists a service's containers on this node, each with its slot (replica number). A container may outlast the task that its
+ * labels name.
+ */
 
 import type Dockerode from 'dockerode'
 import type { EngineContainer } from '../../../../model/tasks/engine-container.js'
@@ -19,6 +22,7 @@ export async function listContainers(
   })
   // The engine lists the newest first.
   const listed = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query: { all: true, filters }, signal })
+  // A container made from a committed image inherits skein's labels, but its name does not match them.
   const own = listed.filter(({ Names, Labels }) => Names.includes(`/${Labels[dockerLabels.container]}`))
   const sizes = new Map<string, number | undefined>()
   for (const image of new Set(own.map(({ ImageID }) => ImageID)))

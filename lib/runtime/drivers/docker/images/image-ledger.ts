@@ -95,12 +95,17 @@ export class ImageLedger {
     for (const [id, untilMs] of this.#heldUntilMs) if (untilMs <= performance.now()) this.#heldUntilMs.delete(id)
     let isDone = true
     for (const image of await listImages(engine, signal)) {
+      // How the leader's list names the image: by id, digest or tag. Undefined if the image is not needed.
       const reason = keep.reasonFor(image)
+      // Tag a user's image that is needed by its id. Otherwise a rebuild or `docker image prune` could remove it.
       if (reason === 'id' && marksOf(this.#cluster(), image).length === 0)
         await tagImage(engine, image.Id, markerTagOf(this.#cluster(), 'held', image.Id), signal).catch(ignoreStatuses(404))
       if (reason === 'id' || reason === 'digest') this.#heldUntilMs.delete(image.Id)
+      // An image that stays loses the tags through which deleted namespaces had access to it.
       if (reason !== undefined && namespaces !== undefined)
         for (const name of namesOfRemoved(this.#cluster(), image, namespaces)) await untag(engine, image.Id, name, signal)
+      // The marks of the clusters that this one was restored from count as its own. If a user or another cluster has named the
+      // image too, only the marks are deleted.
       const names = reason === undefined ? namesToDelete(this.#cluster(), image, restoredFrom) : []
       if (names.length === 0) continue
       const isBuilding = names.some((name) => this.#ownTags.has(name))

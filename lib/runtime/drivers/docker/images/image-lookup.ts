@@ -20,6 +20,10 @@ import { markerTagOf } from './image-marks.js'
 import { authHeader, failureOf, inspectImage, serverOf } from './image-requests.js'
 import type { RegistryAccess } from './registry-client.js'
 
+/**
+ * Looks an image up in the local engine, under the name that it has for the namespace `owner`. Returns `{}` if it is absent.
+ * `digest` is its digest in the registry; Podman gives locally built images one too, hence `isUnproven`.
+ */
 export async function findImage(
   engine: Engine,
   cluster: string,
@@ -35,6 +39,7 @@ export async function findImage(
   const digest = (RepoDigests ?? [])
     .map(readImage)
     .find((each) => each?.registry === registry && each.repository === repository)?.digest
+  // A `built` marker tag shows that this cluster built the image here, so a digest does not prove that a registry has it.
   if (digest === undefined || RepoTags?.includes(markerTagOf(cluster, 'built', id, scopedImage(owner, image)))) return local
   // An image need not have a date.
   const createdAtMs = Date.parse(Created) || 0

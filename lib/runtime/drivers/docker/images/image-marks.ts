@@ -63,6 +63,7 @@ export function spellingOf(name: string): string {
 
 /** True for a named image that no skein cluster pulled or built. */
 export function isForeign(image: ListedImage): boolean {
+  // Only the marks of `markOf`, whose tag is a bare hash, show that a cluster added a name.
   const names = namesOf(image).filter((name) => !(isMark(name) && /:building-|@/.test(name)))
   return names.length > 0 && !names.some((name) => isMark(name) && /:[0-9a-f]{16}$/.test(name))
 }
@@ -102,6 +103,7 @@ export function namesToDelete(cluster: string, image: ListedImage, restoredFrom:
   const tags = image.RepoTags ?? []
   const markers = ids.flatMap((id) => marksOf(id, image))
   if (markers.length === 0) return []
+  // The tags that this cluster added to give namespaces access to the image are deleted together with its marks.
   const marks = [
     ...tags.filter((name) => isScopedImage(name) && ids.some((id) => markers.includes(markerTagOf(id, 'lent', image.Id, name)))),
     ...markers,

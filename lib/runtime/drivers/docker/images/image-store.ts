@@ -85,6 +85,10 @@ export class DockerStore implements EngineStore {
     credentials: async () => undefined,
     progress: () => undefined,
   }
+  /**
+   * Garbage-collects images. `bring` runs a pull or load and tags the result as this cluster's, `hold` protects an image for a
+   * time, and `settled` resolves when no removal is under way.
+   */
   readonly #ledger = new ImageLedger(() => this.#host.cluster)
   readonly #builds = new Builds()
   readonly #cache = new BuildCache(() => this.#driver().dir)
@@ -99,6 +103,7 @@ export class DockerStore implements EngineStore {
     checkLogin: async (login, signal) => checkLogin(this.#engine(), login, signal),
     askRegistry: async (question, signal) => {
       try {
+        // With `isHelped`, the leader allows this node's Docker credential helpers.
         const helped =
           question.isHelped && (await queryCredentialHelper(this.#helpers, parseImage(question.image).registry, signal))
         return await queryRegistry(this.#engine(), { ...question, ...(helped && { credentials: helped }) }, signal)
@@ -140,6 +145,7 @@ export class DockerStore implements EngineStore {
     },
   }
 
+  /** The calls that move, snapshot and restore volumes. */
   readonly data: NonNullable<EngineStore['data']> = async () => ({
     ...(await this.#driver().transfers()).calls,
     fetchImage: async ({ task, spec, withVolumes }, signal) => {
@@ -150,6 +156,7 @@ export class DockerStore implements EngineStore {
 
   readonly disk: NonNullable<EngineStore['disk']> = () => this.#driver().disk.calls
 
+  /** The calls about volumes that belong to one replica: anonymous volumes, and those for an image's VOLUME paths. */
   readonly slots: NonNullable<EngineStore['slots']> = () => ({
     findSlotVolumes: ({ slot }, signal) => this.#driver().data.find(slot, signal),
     lookAtVolumes: (question, signal) => this.#driver().disk.inspector.at(question, signal),
@@ -189,6 +196,8 @@ export class DockerStore implements EngineStore {
       await abortable(this.#ledger.settled, signal, 'pull')
       const { Os, Arch } = await engine.version(signal)
       const wanted = platform ?? `${Os}/${Arch}`
+      // Without `localImage`, the image comes from a registry. With `stored`, a digest, it comes from the cluster's blob store.
+      // Otherwise it must already be in this engine.
       const ready =
         localImage === undefined
           ? await this.#fetchFor(spec, engine, image, platform, `${Os}/${Arch}`, signal)
@@ -201,6 +210,7 @@ export class DockerStore implements EngineStore {
                 signal,
               )
       this.#ledger.hold(ready.info.Id, untilCreatedMs)
+      // The fit is `exact`, `runs` (a 32-bit image on its 64-bit platform) or `none`.
       if (fitOf(ready.info, wanted) !== 'none') return ready
       const hint = 'use an image for that platform, or set the task’s platform on a node that emulates it'
       throw new Error(
@@ -266,6 +276,7 @@ export class DockerStore implements EngineStore {
     return ready
   }
 
+  /** Gets a registry image, and pulls it only if the engine has no suitable one. `platform` is set if the task's spec names one. */
   async #fetch(
     requester: Requester,
     engine: Engine,
@@ -399,6 +410,7 @@ async function findLocal(
   signal: AbortSignal,
 ): Promise<ReadyImage> {
   const name = scopedImage(owner, inputName)
+  // `ids` has the image's id on each node at deploy time, or '' where the node lacked it.
   const pinned = new Set(Object.values(ids).filter((id) => id !== ''))
   const tagged = await inspectImage(engine, name, signal)
   if (tagged !== undefined && pinned.has(tagged.Id)) return { name, info: tagged }

@@ -36,20 +36,23 @@ export class ContainerDns {
     const host = await hostDns()
     const { servers = [], options = [] } = task.spec.container?.dns ?? {}
     const isInternal = task.spec.networks.every(({ engine }) => engine?.internal === true)
-    // The default bridge lacks Docker's embedded resolver, so no fallback server may be listed there: musl queries all servers at
-    // once and takes the first response.
+    // For names outside the cluster, the container queries the `next` servers itself, and the node forwards to `forwardTo`. The
+    // default bridge (`isShared`) lacks Docker's embedded resolver, so no fallback server may be listed there: musl queries all
+    // servers at once and takes the first response.
     const { next, forwardTo } = bridges[0].isShared
       ? { next: [], forwardTo: host.servers }
       : planServers(servers, isInternal, host)
     const container = { service: task.service, bridges, forwardTo }
     try {
+      // The peer cannot reach the bridges of Podman, Docker Desktop or a rootless engine.
       const hidden = hiddenBridgesReason(info)
       if (hidden !== undefined) throw new Error(hidden)
       await names.setContainer(task.id, container)
     } catch (cause) {
       await this.#set(task.id, undefined)
       // Falling back on aliases is no option in two cases. Registered containers have no aliases, so this one would not even find
-      // those. And on a routed network, clustered software that finds only this node's members would form a cluster of its own.
+      // those. And on a routed network, where each task has an `address` that works across nodes, clustered software that finds
+      // only this node's members would form a cluster of its own.
       if (this.#joined.size > 0 || networks.some(({ address }) => address !== undefined))
         throw new Error(`service names cannot be set up: ${messageOf(cause)}`, { cause })
       this.#report(messageOf(cause))

@@ -154,6 +154,7 @@ export class BridgeNetworks {
     const known = this.#bridges.get(network.id)
     if (known !== undefined) return known
     const listed = await this.#engine.read<Listed[]>('/networks')
+    // `existing` names a Docker network that the operator has created. skein only joins it.
     const existing = network.engine?.existing
     if (existing !== undefined) {
       const found = listed.find(({ Name }) => Name === existing)
@@ -222,6 +223,10 @@ export class BridgeNetworks {
   }
 }
 
+/**
+ * Describes a bridge that this node has created, for its DNS server and proxy. `isWalled` turns on namespace isolation.
+ * `separatesContainers` means that the engine drops packets between the bridge's containers.
+ */
 function ownBridge(
   { id, engine }: NetworkRef,
   owner: Scoped,

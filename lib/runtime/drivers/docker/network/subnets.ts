@@ -7,8 +7,10 @@ export const defaultPools = ['10.208.0.0/12', '198.18.0.0/15']
 export const subnetSize = 1024
 
 /**
- * The engine assigns addresses of the lower half only. The upper half stays free for virtual addresses of services.
- * @param rangeSize On a routed network, the engine gets only the first block.
+ * Docker's IPAM settings for a subnet. The engine assigns addresses of the lower half only. The upper half stays free for virtual
+ * addresses of services.
+ * @param rangeSize How many addresses the engine may assign. On a routed network, where the cluster assigns the tasks' addresses,
+ * the engine gets only the first block.
  */
 export function addressPlan({ first, size }: Subnet, rangeSize = size / 2): { Subnet: string; IPRange: string; Gateway: string } {
   return {

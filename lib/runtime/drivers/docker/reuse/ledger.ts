@@ -1,7 +1,7 @@
 /**
  * A node's in-memory bookkeeping of retained containers. In Compose mode, a container is kept when its task ends, and a later
- * task with the same service, slot and key claims it and starts it again. The leader assigns the keys, and sends a retention list
- * of what to keep for each service. No I/O.
+ * task with the same service, slot (replica number) and key (a digest of the container's settings) claims it and starts it again.
+ * The leader assigns the keys, and sends a retention list of what to keep for each service. No I/O.
  */
 
 import { type Deferred, deferred } from '../../../../base/async/deferred.js'
@@ -75,7 +75,10 @@ export class ContainerLedger {
     return found && { slot: found.slot, key: found.key, taskAtMs: found.createdAtMs }
   }
 
-  /** The container that the task would reuse. A task that starts while its predecessor keeps running gets none. */
+  /**
+   * The container that the task would reuse. A task that starts while its predecessor keeps running gets none. That does not
+   * apply with `isHeld`, which means that the task waits for its predecessor to stop.
+   */
   candidateFor(task: TaskRef): ContainerRecord | undefined {
     const key = this.keyOf(task)
     if (key === undefined) return undefined
@@ -93,6 +96,7 @@ export class ContainerLedger {
     for (const retention of set) this.#retentions.set(retention.service, retention)
     this.#hasList = true
     const before = this.all
+    // A container may have started before the leader sent its key. Fill those keys in.
     for (const { name, service, task, key } of before) {
       const arrived = key === undefined ? this.keyOf({ id: task, service }) : undefined
       if (arrived !== undefined) this.change(name, arrived)
@@ -100,6 +104,8 @@ export class ContainerLedger {
     for (const record of this.all.filter(({ isDiscarded }) => !isDiscarded)) {
       const { name, service } = record
       const listing = { retention: this.retentionOf(service), isDropped: drop.includes(service), isFirst: !known.has(service) }
+      // `unknown` means that the leader may never have known the container, as after a restore from a backup, so its files are
+      // kept.
       const decision = decideRemoval(record, listing, this.#node)
       if (decision === 'remove') this.change(name, { isDiscarded: true })
       if (decision === 'unknown') this.change(name, { setAside: { reason: 'unknown', atMs: nowMs } })
@@ -120,6 +126,7 @@ export class ContainerLedger {
 
   /** The networks that reusable containers still need, by cluster network id. */
   networks(): ReadonlyMap<string, RetainedNetwork> {
+    // A record matches itself if it has a key, and is neither discarded nor set aside.
     const wanted = this.all.filter((record) => canReuseContainer(record, record))
     return new Map(wanted.flatMap(({ networks = {} }) => Object.entries(networks)))
   }

@@ -1,6 +1,6 @@
 /**
  * Reads and writes `containers.json`, in which a node records its retained containers. In Compose mode, a container is kept when
- * its task ends, so that the slot's next task can start it again.
+ * its task ends, so that the next task of the same slot (replica) can start it again.
  */
 
 import { mkdir, readFile } from 'node:fs/promises'
@@ -17,8 +17,8 @@ export interface ContainerRecord {
   readonly service: string
   readonly slot: number
   /**
-   * Only a task with the same key may reuse the container. If the container was started without one, it is absent until the
-   * leader sends it.
+   * A digest of the container's settings. Only a task with the same key may reuse the container. If the container was started
+   * without one, it is absent until the leader sends it.
    */
   readonly key?: string
   /** The last task that has claimed the container. */
@@ -29,6 +29,7 @@ export interface ContainerRecord {
   readonly previous?: { readonly startedAt: string; readonly logEndMs: number }
   /** By the id of a cluster network. The container's DNS address lies in its first subnet. */
   readonly networks?: Readonly<Record<string, RetainedNetwork>>
+  /** The ids of the generic resources, such as GPUs, with which the container was created. */
   readonly genericIds?: GenericIds
   readonly history?: RunHistory
   /** The container is removed as soon as no task has it. */

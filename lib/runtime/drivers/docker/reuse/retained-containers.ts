@@ -1,8 +1,8 @@
 /**
  * Reuses containers in Compose mode, so that their files survive a restart, as with Docker Compose. When a task ends, its
- * container is stopped and retained on the node. The next task with the same slot and key (assigned by the leader) claims it and
- * starts it again. It is removed when the leader's retention list drops it. A container that cannot be reused is set aside: kept
- * and reported, but never started.
+ * container is stopped and retained on the node. The next task with the same slot (replica number) and key (the leader's digest
+ * of the container's settings) claims it and starts it again. It is removed when the leader's retention list drops it. A
+ * container that cannot be reused is set aside: kept and reported, but never started.
  *
  * `rules.ts` makes the decisions; this class calls the engine and saves the records.
  */
@@ -42,6 +42,10 @@ interface RetainedParts extends Pick<DriverHost, 'node' | 'dir' | 'statusChanged
 const missingReportedMs = 86_400_000
 
 export class RetainedContainers {
+  /**
+   * The records and claims, in memory. Its `released(name)` returns a promise while the container is claimed, and undefined if it
+   * is free.
+   */
   readonly ledger: ContainerLedger
   readonly #parts: RetainedParts
   /** A peer without a directory retains nothing. */
@@ -70,6 +74,7 @@ export class RetainedContainers {
       this.#reported = JSON.stringify(this.ledger.setAside())
     })
     await this.#opened
+    // `mayGetKey` guesses from the spec that a task is in Compose mode. Only the leader knows for certain.
     for (const task of this.#file === undefined ? [] : tasks.filter(mayGetKey))
       if (!this.ledger.all.some((each) => each.task === task.id || each.name === containerName(task)))
         this.ledger.put(newRecord(task))
@@ -89,6 +94,8 @@ export class RetainedContainers {
   async findStarted(task: Assigned): Promise<InspectedContainer | undefined> {
     const name = this.sourceOf(task)?.id
     const found = name === undefined ? undefined : await ownContainer(this.#parts.engine, this.#parts.node, name)
+    // `previous` describes a reused container's run under its last task. An unchanged `StartedAt` means that this task has not
+    // started it.
     const isUnstarted = found?.State.Status === 'created' || found?.State.StartedAt === this.ledger.get(name)?.previous?.startedAt
     return isUnstarted ? undefined : found
   }
@@ -116,6 +123,8 @@ export class RetainedContainers {
     if (this.#needsRebuild && ledger.keyOf(task)) await this.listOthers()
     for (;;) {
       signal.throwIfAborted()
+      // The task is about to start, so it no longer waits for its predecessor (`isHeld`). If that one is to keep running, there
+      // is no candidate.
       const record = ledger.candidateFor({ ...task, isHeld: false })
       if (record === undefined) return undefined
       const busy = ledger.released(record.name) ?? this.#cleanups.get(record.name)
@@ -155,10 +164,12 @@ export class RetainedContainers {
       return ledger.change(name, { history: historyAfter(history, { ending: 'stopped', exitCode: 255, lastedMs: 0 }) })
     await this.#exclusively(name, async () => {
       const found = await ensureStopped(this.#parts.engine, name)
+      // A new container that never ran is not kept. `cancelled` means that the start was not attempted, and `refused` that it
+      // failed.
       const isUnused =
         previous === undefined && (found ? found.State.Status === 'created' : ending === 'cancelled' || ending === 'refused')
       if (isUnused || ledger.isUnwanted(ledger.get(name) ?? record)) return await this.#remove(name)
-      // The record stays, so that the next task reports the loss.
+      // An evicted container was killed for filling the disk. The record stays, so that the next task reports the loss.
       if (ending === 'evicted') await this.#removeFromEngine(name)
       else if (found !== undefined) ledger.change(name, { history: historyAfter(history, runOf(ending, found)) })
     })
@@ -185,6 +196,7 @@ export class RetainedContainers {
     if (this.ledger.all.length === 0) return
     const query = { all: true, filters: JSON.stringify({ volume: [volume] }) }
     const users = await this.#parts.engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
+    // Ignore the containers with a `holds` label, which exist only to protect the volume from a prune.
     const names = users.flatMap(({ Names, Labels }) => (dockerLabels.holds in Labels ? [] : (Names[0]?.slice(1) ?? '')))
     const isIdle = (name: string): boolean => {
       const record = this.ledger.get(name)
@@ -214,6 +226,11 @@ export class RetainedContainers {
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
   }
 
+  /**
+   * Claims the container for the task. Resolves with undefined instead, and sets it aside or discards it, if it is gone
+   * (`missing`), has other volumes or generic resources than the task needs (`changed`), or has failed too often in a row
+   * (`failing`).
+   */
   async #take(record: ContainerRecord, task: Assigned, { mounts }: ContainerSetup): Promise<InspectedContainer | undefined> {
     const [{ ledger }, { engine, copyLog }, { name, service, slot }] = [this, this.#parts, record]
     const found = await ensureStopped(engine, name)

@@ -1,7 +1,8 @@
 /**
  * The rules for reusing containers in Compose mode, where a stopped container is started again by the next task with the same
- * slot and key. The leader assigns the keys, and lists what to retain. A container that cannot be reused is either removed or set
- * aside: kept with its files, but never started. Pure.
+ * slot (replica number) and key (a digest of the container's settings). The leader assigns the keys, and lists the keys and slots
+ * to retain for each service. A container that cannot be reused is either removed or set aside: kept with its files, but never
+ * started. Pure.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -34,9 +35,12 @@ export function decideRemoval(record: ContainerRecord, listing: RetentionListing
   if (record.setAside !== undefined || record.key === undefined) return 'keep'
   if (retention === undefined) return 'unknown'
   const slot = retention.slots.find((each) => each.slot === record.slot)
+  // The slot or key is no longer listed. In a session's first list, that is evidence only if the service changed after the
+  // container's last task was created.
   if (slot === undefined || !retention.keys.includes(record.key))
     return !isFirst || retention.changedAtMs > (record.taskAtMs ?? Number.POSITIVE_INFINITY) ? 'remove' : 'unknown'
   const { lastRun } = slot
+  // A later task of the slot has run on another node. `generation` orders a slot's tasks.
   const hasMoved = lastRun && lastRun.node !== node && lastRun.generation > (parseTaskId(record.task)?.generation ?? 0)
   // A task that still runs here takes its slot back if the other one fails.
   return hasMoved && !keyedTaskOf(retention, record.task)?.isMeantToRun ? 'remove' : 'keep'
@@ -68,7 +72,10 @@ export function mayGetKey({ spec: { health, container, selfFenceAfterMs, attach 
   return hasSetting && container?.labels?.[stackLabel] !== undefined && selfFenceAfterMs === undefined && attach === undefined
 }
 
-/** `stopped`: by skein, or with its engine. `refused`: the start failed. `cancelled`: the start was not attempted. */
+/**
+ * `exited`: by itself. `stopped`: by skein, or with its engine. `evicted`: killed for filling the disk. `refused`: the start
+ * failed. `cancelled`: the start was not attempted.
+ */
 export type ContainerEndReason = 'exited' | 'stopped' | 'evicted' | 'refused' | 'cancelled'
 
 export interface ContainerRun {
@@ -88,6 +95,10 @@ export function historyAfter(history: RunHistory, run: ContainerRun): RunHistory
   return { failures: 0, hasWorked: true, hasCrashed: run.exitCode !== 0 }
 }
 
+/**
+ * A run has failed if it could not start, or exited with an error within `settledMs`. After a crash, an early exit with 0 counts
+ * too.
+ */
 export function isFailedRun({ hasCrashed }: RunHistory, { ending, exitCode, lastedMs }: ContainerRun): boolean {
   if (ending !== 'exited') return ending === 'refused'
   // Apache exits with 0 when it finds its PID file.
@@ -98,7 +109,9 @@ export interface ContainerStartInfo {
   /** The names of the container's volumes. Undefined if the engine no longer has the container. */
   readonly volumes: readonly string[] | undefined
   readonly wantedVolumes: readonly string[]
+  /** The ids of the generic resources, such as GPUs, that the task has reserved. */
   readonly wantedIds: ContainerRecord['genericIds']
+  /** After this many failed runs in a row, the container is no longer reused. Undefined for no limit. */
   readonly failuresMax: number | undefined
   /** The slot has set a failing container aside before. */
   readonly hasSetAside: boolean

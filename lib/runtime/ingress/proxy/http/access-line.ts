@@ -10,7 +10,10 @@ const plain = /^[ !#-[\]-~]*$/
 
 let latest = { atMs: 0, text: '' }
 
-/** A record as `TaskLog` stores it. A request that the proxy has answered or broken off counts as `stderr`. */
+/**
+ * One log record: `TIME STREAM JSON`. The stream is `stderr` if the request has a `cause`, which says why the proxy responded by
+ * itself or aborted the response.
+ */
 export function accessRecord(request: RequestContext, atMs: number): string {
   const { id, client, method, target, status, durationMs, sentBytes, task, cause, grpcStatus, downstream } = request
   const agent = request.header('user-agent')

@@ -38,6 +38,7 @@ import { isAsset, taskOfOtherVersion, type Upstream } from './versions.js'
 
 export interface ExchangeDeps extends Pick<ProxyContext, 'dialer' | 'balancer' | 'counters' | 'catalog' | 'passages'> {
   readonly pool: IdlePool
+  /** The memory that all exchanges share for buffering request bodies for a retry. */
   readonly copies: CopyBudget
 }
 
@@ -51,6 +52,7 @@ export interface ExchangeRoute extends RouteOptions {
   upstreamFor(target: RequestTarget, version: number | undefined): Upstream | undefined
 }
 
+/** By status: the counter to increment, and the text for the client. */
 const failures = {
   413: ['large_bodies', 'the request body is too large'],
   502: ['failed_requests', 'the service did not respond to the request'],
@@ -75,6 +77,7 @@ export class HttpExchange implements ResponseReceiver {
   readonly #deps: ExchangeDeps
   readonly #request: RequestContext
   readonly #route: ExchangeRoute
+  /** This request's entry in `passages`, the list of open requests for which a stopping node waits. */
   readonly #proxiedConnection: ProxiedConnection
   /** The request headers after the route's options were applied. */
   readonly #headers: string[]
@@ -86,7 +89,7 @@ export class HttpExchange implements ResponseReceiver {
   /** Runs while the client waits for status 100. */
   #continueTimer: NodeJS.Timeout | undefined
   #responseTimer: NodeJS.Timeout | undefined
-  /** Undefined once the pool or a splice owns the connection. */
+  /** Undefined once the connection has returned to the pool, or is piped to the client after an upgrade. */
   #connected: DialedTask | undefined
   /** The pool key for connections with this HTTP client and port. */
   #poolKey = ''
@@ -95,7 +98,10 @@ export class HttpExchange implements ResponseReceiver {
   #copy: BodyCopy | undefined
   /** The task of each refusal. */
   readonly #refusedBy: string[] = []
-  /** Set while a request to a canary awaits its response. Calling it stops counting the request as pending. */
+  /**
+   * Set while a request to a canary (a task that tries a new version) awaits its response. Calling it stops counting the request
+   * as pending.
+   */
   #uncount: (() => void) | undefined
   #hasSent = false
   #interimBytes = 0
@@ -119,6 +125,7 @@ export class HttpExchange implements ResponseReceiver {
 
   start(): void {
     const { downstream, silenceMs } = this.#request
+    // `sink` takes the response's body. `carrier` is the client's socket, or its HTTP/2 stream.
     const { head, sink } = downstream
     const { bodyBytesMax = Number.POSITIVE_INFINITY } = this.#route
     if (downstream.carrier.destroyed) return
@@ -127,6 +134,8 @@ export class HttpExchange implements ResponseReceiver {
     sink
       .on('timeout', () => (this.#retry ?? this).#fail(504, 'no byte passed for too long'))
       .on('close', () => (this.#retry ?? this).#end())
+    // A short body that is still `coming` gets until the end of this event loop turn to arrive, because only a complete request
+    // can use the faster undici client.
     if (Number(head.headers['content-length']) > bodyBytesMax) this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
     else if (smallBodyOf(downstream) === 'coming') afterReads(() => void this.#attempt('pooled'))
     else void this.#attempt('pooled')
@@ -249,6 +258,8 @@ export class HttpExchange implements ResponseReceiver {
     const { method, target, downstream } = request
     const isRead = (method === 'GET' || method === 'HEAD') && downstream.body === undefined && !wantsUpgrade(downstream.head)
     if (!isRead || request.isOnOtherVersion || !isAsset(this.#route, target)) return false
+    // The current version is undefined, and `versions` is set only while several may serve. Without either, there is no other
+    // version.
     if ((this.#version ?? this.#deps.catalog.service(service)?.versions) === undefined) return false
     // The file may exist in a moment, so no cache may remember that it is missing.
     request.onResponse(({ status, headers }) => status === 404 && setHeader(headers, 'Cache-Control', 'no-store'))
@@ -287,6 +298,8 @@ export class HttpExchange implements ResponseReceiver {
     const sender = (): keyof typeof senders => (wantsUpgrade(head) ? 'node' : this.#upstream?.h2c ? 'h2c' : plain)
     const chosenPort = () => this.#upstream?.port ?? port
     this.#isReused = false
+    // The dialer calls this with the task that it has picked. It records the settings of that task's version, and returns an idle
+    // connection to it, if there is one.
     const reuse = (task: string): Duplex | undefined => {
       this.#version = catalog.task(task)?.version
       this.#upstream = this.#route.upstreamFor(request.target, this.#version)

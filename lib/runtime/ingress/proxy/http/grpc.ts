@@ -3,7 +3,10 @@
  * status. Pure.
  */
 
-/** gRPC status codes by HTTP status. */
+/**
+ * gRPC status codes by HTTP status: 4 DEADLINE_EXCEEDED, 7 PERMISSION_DENIED, 8 RESOURCE_EXHAUSTED, 12 UNIMPLEMENTED, 13 INTERNAL
+ * and 16 UNAUTHENTICATED.
+ */
 const codes: Readonly<Record<number, number>> = {
   308: 12,
   400: 13,

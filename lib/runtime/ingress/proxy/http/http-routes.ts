@@ -48,6 +48,7 @@ export class HttpRoutes implements ProxyPart {
   readonly #context: ProxyContext
   readonly #exchanges: ExchangeDeps
   readonly #trace: RequestTrace
+  /** Reports load balancers in front of this node that are not configured as trusted proxies. */
   readonly #proxies: ProxyWatch
   readonly #rateLimits: RateLimits
   /** The latest ACME challenge of each host (RFC 8555 §8.3). */
@@ -173,6 +174,8 @@ export class HttpRoutes implements ProxyPart {
       isTrusted: this.#context.isTrusted,
       serve: (downstream, origin) => this.#serve(downstream, origin),
     })
+    // `isShared` marks a public port. If the peer stays down, the proxy may close a port for which `works` is false, so that
+    // clients try another node.
     return {
       ...this.claimOf(scheme),
       isShared: true,
@@ -273,6 +276,8 @@ export class HttpRoutes implements ProxyPart {
     traffic.ended(request.service, request)
     if (request.task === undefined) return
     traffic.ended(request.task, request)
+    // Count the response towards the verdict on a canary (a task that tries a new version). Skip a request that the task refused
+    // unread, and a stream that was counted when it began, unless it then failed.
     if (!request.isRefused && (!request.isCounted || request.isBrokenOff)) canaries.countResponse(request.task, request)
   }
 

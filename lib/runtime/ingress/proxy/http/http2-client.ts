@@ -85,6 +85,7 @@ export class Http2Client {
       this.#countReset()
       return
     }
+    // Send a push by git 2.39, which can hang over HTTP/2, back to HTTP/1.1.
     if (this.#session.encrypted === true && needsHttp1(fields)) {
       stream.close(http2.constants.NGHTTP2_HTTP_1_1_REQUIRED)
       this.#countReset()

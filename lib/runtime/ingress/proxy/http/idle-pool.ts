@@ -38,6 +38,7 @@ export class IdlePool {
 
   keep({ task, stream }: DialedTask, kind: string): void {
     const { balancer } = this.#context
+    // `isOffered` is false for a task that must get no new requests.
     const list = balancer.isOffered(task) ? this.#listOf(task, kind) : undefined
     if (list === undefined || list.length >= idlePerKindMax || !stream.readable || !stream.writable) {
       stream.destroy()

@@ -39,6 +39,7 @@ export async function handleLeaderRequest(
     case 'canaries':
       return { canaries: context.dialer.canaries.reports() }
     case 'idle':
+      // With `holdMs`, the leader is about to scale these services to zero, so their new clients must wait.
       for (const service of request.services) context.sleepers.hold(service, request.holdMs ?? 0)
       return { idleMs: await idleMsOf(context, virtual, request.services) }
     case 'addresses':
@@ -50,6 +51,10 @@ export async function handleLeaderRequest(
   }
 }
 
+/**
+ * Checks that this node listens on a service's published port, or else on the port for HTTP routes. Also returns the addresses
+ * for that port.
+ */
 async function checkListener(context: ProxyContext, http: HttpRoutes, request: RequestOf<'listener'>): Promise<ProxyResponse> {
   const { port, scheme, service } = request
   const published = context.catalog
@@ -69,6 +74,7 @@ async function checkListener(context: ProxyContext, http: HttpRoutes, request: R
   return { addresses, problem: http.closedReason(scheme) ?? `it serves ${scheme} routes on port ${http.ports[scheme]}` }
 }
 
+/** Checks that the proxy has the same routes for these services as the leader, and listens for them. */
 async function checkRoutes(context: ProxyContext, http: HttpRoutes, { services }: RequestOf<'routes'>): Promise<ProxyResponse> {
   const { catalog, listeners } = context
   if (http.ports.http === 0 && http.ports.https === 0) return {}
@@ -84,6 +90,7 @@ async function checkRoutes(context: ProxyContext, http: HttpRoutes, { services }
   return {}
 }
 
+/** Checks that this node can connect to a task, through the proxy of the task's node. */
 async function probeTunnel({ catalog, dialer }: ProxyContext, { task: id, port }: RequestOf<'tunnel'>): Promise<ProxyResponse> {
   const task = catalog.task(id)
   if (task === undefined) throw new Error('it does not know the task yet')
@@ -98,6 +105,7 @@ async function probeTunnel({ catalog, dialer }: ProxyContext, { task: id, port }
   }
 }
 
+/** Checks that a task on this node accepts connections on the port. */
 async function probe({ local }: ProxyContext, { task, port }: RequestOf<'probe'>): Promise<ProxyResponse> {
   const { ports = [], ownHost } = local.all.get(task) ?? {}
   const number = findPort(ports, port)?.at.port ?? port.target ?? 0

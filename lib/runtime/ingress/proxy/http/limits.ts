@@ -22,7 +22,9 @@ export const httpLimits = {
   /** All copies together. Each may have `ownCopyBytes` besides, so that large uploads cannot take the space of small calls. */
   allCopiesBytes: 64 * 1024 * 1024,
   ownCopyBytes: 16 * 1024,
+  /** The timeout for a client's TLS handshake. */
   handshakeMs: 10_000,
+  /** The timeout for a request's headers to arrive. */
   headMs: 30_000,
   /** Longer than the 60 s after which load balancers and most clients close an idle connection themselves. */
   keepAliveMs: 75_000,

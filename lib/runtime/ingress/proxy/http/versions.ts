@@ -27,7 +27,10 @@ export function upstreamOf(route: UpstreamRoute, ports: readonly ResolvedPort[])
   return { ...route, port: portRefOf(ports[route.portIndex] as ResolvedPort, ports), prefix }
 }
 
-/** Undefined if the version has no settings of its own for this request. The served route's settings apply then. */
+/**
+ * The settings of one version for this request; an undefined `version` is the current one. Returns undefined if the version has
+ * none of its own. The matched route's settings apply then.
+ */
 export function upstreamOfVersion(
   { versions }: CatalogService,
   version: number | undefined,
@@ -40,11 +43,15 @@ export function upstreamOfVersion(
   return index.find(host, path)
 }
 
+/** Whether the path lies below the route's `assets` prefix. After a 404 for such a file, the proxy tries another version. */
 export function isAsset({ assets }: Pick<RouteOptions, 'assets'>, { path }: HostAndPath): boolean {
   return assets !== undefined && isBelow(path, assets.replace(/(?<=.)\/$/, ''))
 }
 
-/** The id of a ready task of another version. A withheld canary is not ready, and a failed one is left out. */
+/**
+ * The id of a ready task of another version. Canaries (tasks that try a new version) are left out if their share of the traffic
+ * is 0, or their version has failed or was superseded.
+ */
 export function taskOfOtherVersion(
   { catalog, balancer }: { readonly catalog: Catalog; readonly balancer: Balancer },
   { service, version }: { readonly service: string; readonly version?: number | undefined },

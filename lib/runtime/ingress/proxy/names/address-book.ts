@@ -14,7 +14,8 @@ export class AddressBook {
 
   /** @param owners By address, as an earlier proxy handed them out. Containers may still hold those addresses. */
   constructor(range: Subnet, owners: ReadonlyMap<string, string> = new Map()) {
-    // The range begins with the source of direct connections and the DNS server, and ends with the broadcast address.
+    // Skip the first address, which is the source of connections that bypass the proxy, the second, which is the DNS server, and
+    // the broadcast address.
     this.#first = range.first + 2
     this.#count = range.size - 3
     this.#owners = new Map(owners)

@@ -78,6 +78,7 @@ export class DirectPaths {
   async activityOf(task: string): Promise<ConnectionActivity | undefined> {
     const { running, bridges = [] } = this.#containers.all.get(task) ?? {}
     if (running === undefined) return undefined
+    // iptables gives the direct connections of each bridge one reserved source address, by which they are recognised.
     const sources = bridges.map(directSourceOf)
     const isConnected = (await socketsOf(running.pid)).some(({ state, remote }) => state === 'open' && sources.includes(remote))
     return isConnected ? { silentMs: await this.#idleMs(task), exchangeMs: 0 } : undefined

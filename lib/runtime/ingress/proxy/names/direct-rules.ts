@@ -11,6 +11,7 @@ export interface DirectDeps {
   readonly catalog: Pick<Catalog, 'tasksOf' | 'service'>
   readonly balancer: Pick<Balancer, 'isOffered'>
   readonly local: { readonly all: ReadonlyMap<string, LocalTask> }
+  /** A hold is the leader's order to make a service's new clients wait, which only the proxy can do. */
   readonly dialer: { readonly holds: { has(service: string): boolean } }
 }
 
@@ -21,8 +22,11 @@ const portsMax = 32
 export function directTaskOf({ catalog, balancer, local, dialer }: DirectDeps, service: string): string | undefined {
   const [only, second] = catalog.tasksOf(service)
   if (only === undefined || second !== undefined || dialer.holds.has(service)) return undefined
+  // The proxy must see all traffic of a service that scales on requests or to zero.
   if (catalog.service(service)?.isAlwaysProxied) return undefined
   const task = local.all.get(only.id)
+  // `ownHost` is a container's own address. `isUnhealthy` is this node's view of its health, and `isFailing` the leader's.
+  // `isOffered` is false unless it is ready and not draining.
   const takesTraffic = task?.ownHost !== undefined && task.isUnhealthy !== true && !only.isFailing && balancer.isOffered(only.id)
   return takesTraffic ? only.id : undefined
 }

@@ -53,6 +53,9 @@ export function isolationScript(node: string, plan: IsolationPlan, saved: string
 }
 
 function rulesOf(node: string, { isolated, others, nodes, open, taskRange }: IsolationPlan): readonly string[] {
+  // `arriving` sends an isolated bridge's new connections to `out`. That passes those addressed to a node to `toNode`, which
+  // allows only the open ports and ICMP. `passing` drops forwarded packets into an isolated bridge, and `toOthers` those from one
+  // to the bridges of `default`.
   const [arriving, passing, out, toNode, toOthers] = parts.map((part) => chainOf(node, part))
   const opened = (['tcp', 'udp'] as const).flatMap((protocol) => {
     const ports = [...new Set(open.flatMap((each) => (each.protocol === protocol && each.port > 0 ? each.port : [])))]
@@ -77,7 +80,7 @@ function rulesOf(node: string, { isolated, others, nodes, open, taskRange }: Iso
     `-A ${toNode} -j DROP`,
     // The engine translates the ports that are published in host mode.
     `-A ${passing} -m conntrack --ctstate ESTABLISHED,RELATED,DNAT -j RETURN`,
-    // The rules of routed networks admit only packets from the same network.
+    // A routed network spans nodes through tunnel interfaces. Its own rules admit only packets from the same network.
     ...isolated.flatMap(({ device }) =>
       isRoutedBridge(device) ? `-A ${passing} -i ${tunnelPrefix}+ -o ${device} -j RETURN` : [],
     ),

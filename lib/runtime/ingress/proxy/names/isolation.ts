@@ -34,7 +34,7 @@ export class NetworkIsolation {
   readonly #deps: IsolationDeps
   /** The bridges that an earlier proxy isolated, and that the peer has not reported since. Their containers may still run. */
   #inherited: readonly IsolatedBridge[] | undefined
-  /** The bridges as they were last confined. Unlike `#installed`, they outlast a reload of the firewall. */
+  /** The isolated bridges at the last update. Unlike `#installed`, they outlast a reload of the firewall. */
   #last: readonly IsolatedBridge[] | undefined
   #installed: IsolationPlan | undefined
   #isUp = false
@@ -70,6 +70,10 @@ export class NetworkIsolation {
     this.#isUp = isolated.length > 0
   }
 
+  /**
+   * Describes a tenant's bridge for the rules: the range to which its service names resolve, which stays reachable, and whether
+   * its namespace blocks the cloud's metadata service.
+   */
   #confined(bridge: NetworkBridge): IsolatedBridge {
     const { device, network } = bridge
     const was = this.#last?.find((each) => each.device === device)

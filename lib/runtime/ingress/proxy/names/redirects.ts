@@ -40,6 +40,10 @@ export class PortRedirects {
   /**
    * Opens the listeners for `matches`, installs the bridge's rules, and closes all other listeners. Skips iptables if nothing has
    * changed. Calls must not overlap.
+   * @param matches Each is one address and port, or only a protocol, which catches all its other ports.
+   * @param owners The service or task behind each address. They are stored as rule comments for the next proxy.
+   * @param direct The ports that the kernel forwards straight to a container.
+   * @param admitted Other bridges whose containers may use the addresses.
    */
   async set(
     matches: readonly PortMatch[],
@@ -47,6 +51,7 @@ export class PortRedirects {
     direct: BridgeRules['direct'],
     admitted?: BridgeRules['admitted'],
   ): Promise<void> {
+    // Add the route that makes the host accept packets for the virtual addresses.
     if (this.#installed === undefined) await claimRange(this.#bridge)
     const wanted = new Map(matches.map((match) => [keyOf(match), match]))
     for (const [key, match] of wanted) if (!this.#open.has(key)) await this.#listen(match)

@@ -56,7 +56,8 @@ function resolveContainerName(name: string, client: DnsClient, catalog: Catalog)
   const candidates = ofOwnStack.length > 0 ? ofOwnStack : found
   const { network } = candidates[0] as (typeof found)[number]
   const tasks = candidates.filter((each) => each.network === network).map(({ task }) => task)
-  // The name may belong to a service of the client's stack that has no task now, or to one that needs the proxy.
+  // The name may belong to a service of the client's stack that has no task now, or to one that needs the proxy because it scales
+  // on requests or to zero (`isAlwaysProxied`).
   const services = (servicesNamed(name, client, catalog) ?? slotNamed(name, client, catalog))?.services ?? []
   const isOfService = services.some(({ id, isAlwaysProxied }) => isAlwaysProxied || tasks.every(({ service }) => service !== id))
   if (isOfService || network.routed?.isServiceName(name)) return undefined
@@ -68,8 +69,8 @@ function resolveServiceName(name: string, client: DnsClient, catalog: Catalog): 
   const meant = servicesNamed(name, client, catalog)
   if (meant === undefined) return undefined
   const { network, services } = meant
-  // The host name of a routed container that currently has no task must not resolve to a virtual address, which clustered
-  // software would remember.
+  // Return the tasks' own addresses for a service with DNS round robin (`isDnsrr`), and for a container's host name. Even while
+  // it has no task, such a name must not resolve to a virtual address, which clustered software would remember.
   const listsTasks = (service: CatalogService): boolean =>
     isDirect(service, network) && (service.isDnsrr === true || network.routed?.isServiceName(name) === false)
   const addresses = services.flatMap(
@@ -104,6 +105,7 @@ function resolveSlotName(name: string, client: DnsClient, catalog: Catalog): Dns
   return { addresses, ttlSeconds: ttlSeconds.task }
 }
 
+/** Tries each number in the name as the slot (replica number). In the index of host names, `#` stands for the slot. */
 function slotNamed(name: string, client: DnsClient, catalog: Catalog) {
   for (const { 0: slot, index } of name.matchAll(/[1-9]\d*/g)) {
     const meant = servicesNamed(`${name.slice(0, index)}#${name.slice(index + slot.length)}`, client, catalog)
@@ -132,6 +134,7 @@ function isReady({ state, isAway, routed }: CatalogTask): boolean {
   return state === 'ready' || (isAway === true && routed !== undefined)
 }
 
+/** Leaves out a task that still waits for its predecessor or a restart delay (`isHeld`). */
 function isStarting({ state, routed }: CatalogTask): boolean {
   return state === 'starting' && !routed?.isHeld
 }
@@ -173,7 +176,7 @@ function ownAddress(service: CatalogService, { task }: DnsClient, network: Netwo
 
 function taskAddresses(service: CatalogService, client: DnsClient, network: NetworkView, catalog: Catalog): readonly string[] {
   const tasks = isDirect(service, network) ? routedMembers(service, client, catalog) : catalog.ready(service.id)
-  // A client of `tasks.NAME` wakes a sleeping service through the service's own address.
+  // A service that is scaled to zero has no tasks to list. Return its virtual address, because a connection to that wakes it.
   if (tasks.length === 0 && service.wakeTimeoutMs !== undefined) return [network.virtualAddressOf(service.name) ?? []].flat()
   return tasks.flatMap((task) => addressOf(task, network, catalog) ?? [])
 }
@@ -186,6 +189,7 @@ function routedMembers({ id }: CatalogService, client: DnsClient, catalog: Catal
   const tasks = catalog.tasksOf(id)
   const [ready, starting] = [tasks.filter(isReady), tasks.filter((task) => task.routed && isStarting(task))]
   if (client.task?.service === id) return [...ready, ...starting]
+  // `isWithheld` marks a task of a new version whose share of the traffic is 0.
   return ready.length > 0 ? preferHealthy(ready, ({ isFailing }) => isFailing) : starting.filter(({ isWithheld }) => !isWithheld)
 }
 

@@ -18,6 +18,7 @@ const tenantShares = { each: taskAddressesMax / 4, all: (taskAddressesMax * 3) /
  * takes its own range. The range is much larger than `taskAddressesMax`, so a task nearly always gets the address of its hash.
  */
 export function taskRangeOf(node: string): NetworkBridge {
+  // The result has the shape of a bridge, of whose subnet only the upper half holds virtual addresses. So the subnet is a /15.
   const [hash, size] = [mixBits(hashText(node)), 2 ** 17]
   // The last /8 holds the broadcast address.
   const first = 240 * 2 ** 24 + (hash % (15 * 128)) * size
@@ -63,7 +64,9 @@ export function bridgeOfClient(client: string, bridges: readonly NetworkBridge[]
 
 /**
  * A container reaches the tasks that share a network with it, as it does by name.
- * @param own The bridges of a task's container. Undefined for a container that skein did not start.
+ * @param from The bridge on which the client is.
+ * @param own The bridges of a task's container. Undefined for a container that skein did not start, which has only the network of
+ * `from`, and none on Docker's default bridge (`isShared`).
  */
 export function sharesNetwork(from: NetworkBridge, own: readonly NetworkBridge[] | undefined, service: CatalogService): boolean {
   return (own ?? (from.isShared ? [] : [from])).some(({ network }) => service.networks.some(({ id }) => id === network))

@@ -35,7 +35,12 @@ const catalogMs = { step: 20, most: 1_000 }
 /** Calls of `assign`, `sync` and `close` must not overlap. */
 export class TaskRange {
   readonly #deps: RangeDeps
+  /** An empty bridge device, which only holds the route for the range. */
   readonly #bridge: NetworkBridge
+  /**
+   * Set while the range is served. Its `book` maps each address to its task (the owner), and its `redirects` are the listeners
+   * and iptables rules.
+   */
   #ports: VirtualPorts | undefined
   /** An earlier proxy has left the range, and clients may still hold its addresses. */
   #isInherited: boolean
@@ -69,7 +74,11 @@ export class TaskRange {
     for (let ms = 0; ms < catalogMs.most && tasks.some(isMissing); ms += catalogMs.step) await sleep(catalogMs.step)
   }
 
-  /** The addresses work when this resolves. @throws {Error} with the reason why this node cannot serve the range */
+  /**
+   * Gives each task an address, or '' if the task is unknown or its namespace has used its share. The addresses work when this
+   * resolves.
+   * @throws {Error} with the reason why this node cannot serve the range
+   */
   async assign(tasks: readonly string[]): Promise<ProxyResponse> {
     const wasInUse = this.isInUse
     const ports = await this.#open()
@@ -109,7 +118,9 @@ export class TaskRange {
       await addDevice(this.#bridge.device)
       ports.redirects.forget()
     }
+    // One catch-all listener for each protocol, and one for each port that clients have used.
     const matches = [{ protocol: 'tcp' } as const, { protocol: 'udp' } as const, ...ports.used()]
+    // No port bypasses the proxy (`undefined`), and the containers of all bridges are admitted.
     await ports.redirects.set(matches, ports.book.owners, undefined, this.#deps.bridges())
   }
 

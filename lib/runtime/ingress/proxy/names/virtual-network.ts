@@ -36,6 +36,7 @@ export class VirtualNetwork implements NetworkView {
   readonly redirects: PortRedirects
   names: NetworkView['names'] = new Map()
   readonly #deps: NetworkDeps
+  /** Maps each virtual address to its owner: a service's name or a task's id. */
   readonly #book: AddressBook
   readonly #ports: VirtualPorts
   /** By name. */
@@ -62,7 +63,10 @@ export class VirtualNetwork implements NetworkView {
     this.#isTakingOver = this.#ports.isInherited
   }
 
-  /** Built at the first query after a change, because tasks may change far more often than anyone asks. */
+  /**
+   * The names of the individual containers, if the network is routed: its containers' addresses work across nodes. Built at the
+   * first query after a change, because tasks may change far more often than anyone asks.
+   */
   get routed(): RoutedNames | undefined {
     if (!isRoutedBridge(this.bridge.device)) return undefined
     this.#routed ??= new RoutedNames(this.bridge, [...this.#services.values()], this.#deps.context.catalog)
@@ -83,6 +87,7 @@ export class VirtualNetwork implements NetworkView {
     this.#book.reserve(this.#services.keys())
   }
 
+  /** Assigns an address on first use. Undefined if none is free, or for a task whose node is unresponsive. */
   virtualAddressOf(owner: string): string | undefined {
     const { catalog, balancer } = this.#deps.context
     if (balancer.silentNodes.has(catalog.task(owner)?.node ?? '')) return undefined
@@ -108,6 +113,7 @@ export class VirtualNetwork implements NetworkView {
   async sync(): Promise<void> {
     // A restarted peer has containers before it has the catalog.
     if (this.#services.size > 0) this.#ports.prune()
+    // For each protocol, the DNS server and a catch-all for the ports without a rule of their own.
     const always = protocols.flatMap((protocol) => [{ protocol, address: dnsAddressOf(this.bridge), port: 53 }, { protocol }])
     const direct = await this.#directRules()
     const matches = [...always, ...this.#declaredUdp(), ...this.#ports.used()]
@@ -154,6 +160,10 @@ export class VirtualNetwork implements NetworkView {
     return declared.slice(0, rulesMax)
   }
 
+  /**
+   * Whether a client may use this bridge's virtual addresses. On Docker's default bridge (`isShared`), only skein's own
+   * containers may.
+   */
   async #admits(address: string): Promise<boolean> {
     const { containers } = this.#deps
     if (this.bridge.isShared) await containers.waitFor(address)

@@ -31,6 +31,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   readonly #context: ProxyContext
   readonly #isolation: NetworkIsolation
   readonly #containers = new LocalContainers()
+  /** Tracks direct connections, which the kernel forwards to a service's only container without the proxy. */
   readonly #direct: DirectPaths
   readonly #range: TaskRange
   /** By device. */
@@ -106,6 +107,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     return this.#inBackground(() => this.#sync(this.#bridges().values()))
   }
 
+  /** Called for a draining task. Resolves when no rule forwards new connections straight to it. */
   async closeDirect(task: string): Promise<void> {
     if (this.#direct.isWatched(task)) await this.settle()
   }
@@ -219,6 +221,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
    * default bridge.
    */
   #resolve(name: string, client: string, requested: NetworkBridge): DnsResolution {
+    // The test containers of the host's network check ask for this name.
     if (name === probeName) return { addresses: [dnsAddressOf(requested)], ttlSeconds: 0 }
     const task = this.#containers.at(client)
     if (task !== undefined && !isOn(task, requested)) return { forwardTo: [] }

@@ -44,6 +44,7 @@ export interface PortsDeps {
 export const rulesMax = 512
 
 export class VirtualPorts {
+  /** Maps each virtual address to its owner: a service's name or id, or a task's id. */
   readonly book: AddressBook
   readonly redirects: PortRedirects
   /** An earlier proxy has served this range. */
@@ -76,6 +77,7 @@ export class VirtualPorts {
     return this.#used.values()
   }
 
+  /** A `match` without a port is the catch-all for its protocol. A listener with `send` is a UDP socket. */
   #serve(listener: RedirectListener, match: PortMatch): void {
     const { context } = this.#deps
     const dns = 'port' in match && match.address === dnsAddressOf(this.#bridge) ? this.#deps.dns : undefined
@@ -98,6 +100,10 @@ export class VirtualPorts {
     else forwardUdp(context, listener, ({ address, port }) => destinationOf(address, port))
   }
 
+  /**
+   * Finds the address and port that a client has dialled: in the kernel's conntrack table, or else among the sockets of the
+   * client's network namespace.
+   */
   async #lookUp(from: VirtualPort, listener: AddressInfo): Promise<VirtualPort | undefined> {
     const { context, containers } = this.#deps
     context.counters.add('port_lookups')
@@ -126,6 +132,7 @@ export class VirtualPorts {
     if (to.protocol === 'tcp') this.#deps.proxied?.(service.id)
     const task = owner === service.name || owner === service.id ? undefined : owner
     const number = this.#deps.targetOf?.(service, to) ?? to.port
+    // A task of the same service may connect before the target is ready.
     const isSibling = task !== undefined && this.#deps.containers.at(client)?.service === service.id
     return { ...destinationAt(service, portByNumber(service, to.protocol, number)), task, isSibling }
   }

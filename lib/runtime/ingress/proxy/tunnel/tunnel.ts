@@ -14,7 +14,9 @@ import { ReceiveWindow, TunnelPath } from './window.js'
 export interface OpenRequest {
   readonly task: string
   readonly port: PortRef
-  /** Nodes of releases before 0.5.0 do not send it. */
+  /**
+   * The kind of traffic, which decides how long a drain waits for the connection. Nodes of releases before 0.5.0 do not send it.
+   */
   readonly carries?: TrafficKind | undefined
   /** The opening node has no better task, and takes this one even if it is unhealthy. */
   readonly isLastResort: boolean
@@ -54,6 +56,7 @@ export class Tunnel {
   readonly #socket: Duplex
   readonly #user: TunnelUser
   readonly #streams = new Map<number, TunnelStream>()
+  /** The round-trip time and the memory budget, from which the streams size their flow-control windows. */
   readonly #path = new TunnelPath()
   /** The dialler uses odd ids and the listener even ids. */
   #nextId: number

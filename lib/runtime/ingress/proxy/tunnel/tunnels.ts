@@ -9,7 +9,9 @@ import { acceptTunnel, dialTunnel } from './handshake.js'
 import { Tunnel, type TunnelNotice, type TunnelUser } from './tunnel.js'
 
 export interface TunnelsDeps {
+  /** Gets a one-time ticket from the other node, which authenticates a new tunnel. */
   fetchTicket(node: string, address: string): Promise<TunnelTicket>
+  /** The handlers for the connections and notices that arrive from this node. */
   userFor(node: string): TunnelUser
   /** Whether the failure detector suspects the node. */
   isSilent(node: string): boolean

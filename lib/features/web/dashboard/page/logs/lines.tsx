@@ -12,6 +12,10 @@ import type { LogReader } from './reader.js'
 /** Enough for several screens. More rows would slow down rendering when logs arrive quickly. */
 const drawnRows = 500
 
+/**
+ * `reader.reading` is the row that is kept in place. While it is undefined, the list follows the end of the log. `earlierMs` and
+ * `laterMs` are set if there are more lines to load on that side.
+ */
 export function Lines(props: { reader: LogReader; context: LineContext; redraw: () => void; children?: ComponentChildren }) {
   const { reader, context, redraw, children } = props
   const box = useRef<HTMLDivElement>(null)

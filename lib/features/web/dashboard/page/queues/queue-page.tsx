@@ -81,6 +81,7 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
 function Rates({ throughput }: { throughput: Throughput | undefined }) {
   const { isOld } = useDashboard()
   const latest = useRef(throughput)
+  // While the page's data may be stale (`isOld`), leave a gap in the graphs.
   latest.current = isOld ? undefined : throughput
   const sample = () => ({ atMs: Date.now(), ...latest.current })
   const [samples, setSamples] = useState([sample()])

@@ -33,6 +33,7 @@ export function basicAuth({ basicAuth: options }: RouteOptions, service: Catalog
     const digest = createHmac('sha256', key).update(credentials).digest('base64')
     const known = checks.get(digest)
     if (known !== undefined) return known
+    // The hash is checked on a worker thread, where owners take turns. Undefined if too many checks are queued.
     const check = passwordChecks
       .check({ owner: service.namespace ?? service.id, client, password, hash: hashes.get(user) ?? decoy })
       ?.then((isRight) => isRight && hashes.has(user))

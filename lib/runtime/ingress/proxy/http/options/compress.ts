@@ -35,6 +35,7 @@ export function compress({ compress: options }: RouteOptions): RouteStep | undef
     })
 }
 
+/** `task` is undefined for a response from the proxy itself, which is never compressed. */
 function isWorthwhile({ status, headers, task }: PendingResponse, { minBytes = 1024, types, exceptTypes }: Compression): boolean {
   if (task === undefined || status < 200 || [204, 205, 206, 304].includes(status)) return false
   if ((headerOf(headers, 'content-encoding') ?? headerOf(headers, 'content-range')) !== undefined) return false

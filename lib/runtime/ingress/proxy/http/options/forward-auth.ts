@@ -151,6 +151,7 @@ export function findService(catalog: Catalog, requester: CatalogService, name: s
 }
 
 async function queryExternal(url: URL, options: RequestOptions, { namespace }: CatalogService): Promise<AuthResponse> {
+  // Only the `default` namespace, which is undefined here, may use a server outside the cluster.
   if (namespace !== undefined) throw new Error(`${url.host} is not a service of namespace ${namespace}`)
   const [send, trust] = url.protocol === 'https:' ? [(await import('node:https')).request, await extraTrust()] : [httpRequest, {}]
   const first = send(url, { ...options, ...trust })

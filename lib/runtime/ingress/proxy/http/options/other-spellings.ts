@@ -30,6 +30,7 @@ export function otherSpellings(own: ResolvedRoute, all: readonly Guarded[]): Rou
     const [path, hosts] = [loosePath(request.target.path), hostPatterns(request.target.host)]
     for (const { route, guards, prefix } of others) {
       if (!mayMean(path, ownPrefix, prefix, route) || !hosts.includes(route.host)) continue
+      // The protected route redirects to HTTPS, so do not ask for its credentials over plain HTTP.
       if (route.redirect && route.tls && hasLogin(route) && request.client.scheme === 'http')
         return request.respond(403, { cause: `authentication for ${route.path} needs HTTPS`, body: 'this path needs HTTPS\n' })
       for (const guard of guards) {
@@ -61,7 +62,7 @@ function mayMean(path: string | undefined, ownPrefix: string, prefix: string, ro
   return path === undefined || (prefix.length > ownPrefix.length && begins(path, prefix, route))
 }
 
-/** `/admin.json` counts as `/admin`, but `/administrator` does not. */
+/** `/admin.json` counts as `/admin`, but `/administrator` does not, unless the route sets `guardPrefix`. */
 function begins(path: string, prefix: string, { guardPrefix }: ResolvedRoute): boolean {
   return path.startsWith(prefix) && (guardPrefix === true || !/[-\w]/.test(path.charAt(prefix.length)))
 }

@@ -40,6 +40,8 @@ export function stepsOf(
     const logins = [basicAuth(route, service), forwardAuth(route, service, context)]
     return { route, addresses, limit, logins, guards: [addresses, limit, ...logins].filter((step) => step !== undefined) }
   })
+  // `otherSpellings` also runs another route's `guards` on a path that a server could read as that route's, such as `/ADMIN` for
+  // `/admin`.
   const steps = guarded.map(({ route, addresses, limit, logins }) =>
     [
       responseHeaders(route), // first, so that refusals and redirects have them too

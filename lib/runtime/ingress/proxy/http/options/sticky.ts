@@ -42,6 +42,7 @@ export function sticky(
     request.preferredTask = preferred
     if (engineIo.test(request.target.query)) request.balance = 'source'
     request.onResponse(({ task, headers }) => {
+      // A missing asset that was fetched from a task of another version must not move the client to that task.
       if (task === undefined || task === preferred || request.isOnOtherVersion) return
       const isSecure = secure ?? request.client.scheme === 'https'
       headers.push('Set-Cookie', `${name}=${digestOf(task)}${attributes}${isSecure ? '; Secure' : ''}`)

@@ -1,4 +1,7 @@
-/** Gives a request the route's time limits. */
+/**
+ * The `timeouts` option of an HTTP route, as middleware. `responseMs` limits the wait for the response's headers, and `idleMs`
+ * the time without a byte in either direction.
+ */
 import type { RouteOptions } from '../../../../../model/traffic/route-options.js'
 import type { RouteStep } from '../request-context.js'
 
