@@ -114,7 +114,7 @@ t.test('imports only point to lower layers, and keep the rule of their folder', 
     'the pages were read too',
   )
   const violations = imports.filter((each) => !allowed(each)).map(({ from, to, line }) => `lib/${from}:${line} imports lib/${to}`)
-  t.strictSame(violations, [], 'no climb')
+  t.strictSame(violations, [], 'no forbidden import')
 })
 
 t.test('no folder holds many more than 30 files', async (t) => {

@@ -10,7 +10,6 @@ import t from 'tap'
 import { documents } from './documents.js'
 import { loadedBytes } from './support/loaded-bytes.js'
 
-/** The tests run the compiled modules one by one; this one looks at what is published: bundles of them. */
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const { exports, bin, version, files, peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
   readonly exports: Readonly<Record<string, string | { readonly types: string; readonly default: string }>>
@@ -36,6 +35,8 @@ for (const [loader, copies, flags] of [
   ['a loader that cannot require ES modules', 2, ['--no-experimental-require-module']],
 ] as const) {
   t.test(`a process imports and requires skein under ${loader}`, { timeout: 120_000 }, async (t) => {
+    // The program starts a peer through `import` and uses its queue, session store and errors through `require`, and then the
+    // reverse. It prints those `results`, the entry points whose exports differ, and how many `copies` of skein were loaded.
     const program = join(root, 'test/data/toolchains/both-ways.mjs')
     const result = { job: 42, user: 'ann', isInstance: true }
     const seen = JSON.parse(execFileSync(process.execPath, [...flags, program], { encoding: 'utf8', timeout: 100_000 }))
@@ -172,7 +173,7 @@ t.test('no module is bundled twice', async (t) => {
   t.same(
     [...locations].filter(([, inFiles]) => inFiles.size > 1),
     [],
-    'bundled twice, a class would be two',
+    'a class that is bundled twice would break instanceof',
   )
 })
 

@@ -33,7 +33,7 @@ t.test('metrics.md lists exactly the existing metrics, with both names of each R
   t.same(
     Object.keys(renamed).map(withoutTotal),
     rows.flatMap(([, , other]) => (other === undefined ? [] : [withoutTotal(other)])),
-    'the names of a line belong together',
+    'both names in a row refer to the same metric',
   )
 })
 

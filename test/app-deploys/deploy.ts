@@ -19,6 +19,7 @@ export class Deploy {
   /** The app's instances that the platform has started and not told to stop. */
   wanted: readonly Instance[] = []
   readonly #pattern: Pattern
+  /** What the seed selects: whether old instances are killed, whether new ones keep `expect`, and whether faults are injected. */
   readonly #variant: ReturnType<typeof variantOf>
   readonly #graceMs: number
 
@@ -30,9 +31,12 @@ export class Deploy {
     this.#graceMs = this.sim.oneOf(5_000, 5_000, 10_000, 30_000)
   }
 
+  /** Bootstraps a cluster, deploys, heals the network and returns the outcome. Throws if a safety or recovery check fails. */
   play(): Outcome {
     const [{ sim }, { hasFaults, keepsExpect }] = [this, this.#variant]
+    // Slow disk writes during the bootstrap only.
     sim.saveMs = sim.oneOf(5, 5, 50, 500, 3_500)
+    // Some runs start on an older release, whose managers cannot announce a stop in order to give up their Raft vote.
     const cluster = this.#install(hasFaults && sim.oneOf(true, false) ? { level: resignLevel - 1 } : {})
     sim.saveMs = 5
     const faultsEndAtMs = hasFaults ? this.#planFaults() : 0
@@ -50,6 +54,7 @@ export class Deploy {
       () =>
         sim.now >= faultsEndAtMs && sim.instances.every((each) => !each.isUp || !['draining', 'departing'].includes(each.phase)),
     )
+    // `network` is a bit mask, and instances that share a bit can connect. This reconnects all of them.
     for (const each of sim.instances) each.network = 1
     sim.until(40_000, () => this.wanted.every(({ isUp, phase }) => !isUp || phase !== 'joining'))
     const inOtherCluster = this.wanted.filter(({ replica }) => replica !== undefined && replica.cluster !== cluster)
@@ -111,7 +116,10 @@ export class Deploy {
     return this.#leader().cluster
   }
 
-  /** Pauses and partitions of single instances. Returns the time at which all have ended. */
+  /**
+   * Schedules pauses and partitions of single instances. A partition moves its victim to network bit 4, away from the healthy
+   * instances. Returns the time at which all have ended.
+   */
   #planFaults(): number {
     const { sim } = this
     for (let count = 0; count < 3; count++) {
@@ -149,6 +157,7 @@ export class Deploy {
     const survivors = this.wanted.filter(({ isUp, phase }) => isUp && phase !== 'joining')
     if (survivors.length === 0) return this.#reset()
     if (this.writes()) return this.#intact(cluster, this.wanted.some(({ failure }) => failure !== undefined) ? 'refused' : 'ok')
+    // `loss` is an instance's logged report of the lost quorum, with the missing voters and the suggested recovery steps.
     sim.until(30_000, () => survivors.every(({ loss }) => loss !== undefined))
     const steps = survivors.flatMap(({ loss }) => loss?.steps ?? [])
     if (steps.includes('restart') && this.setup === 'Kept disks') {
@@ -162,6 +171,7 @@ export class Deploy {
     return this.#reset()
   }
 
+  /** Asserts that the original cluster still has every acknowledged write, and returns `outcome`. */
   #intact(cluster: Cluster, outcome: Outcome): Outcome {
     const { writes, cluster: own } = this.#leader()
     assert(own === cluster && cluster.acknowledged.every((index) => writes.has(index)), 'an acknowledged write was lost')

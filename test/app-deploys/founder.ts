@@ -16,6 +16,7 @@ import { Cluster } from './replica.js'
 
 export class Founder {
   readonly #host: Instance
+  /** The number of managers that are expected to bootstrap the cluster together. */
   readonly #expect: number
   readonly #core: FoundingCore<Cluster>
   readonly #probes = new JoinProbes()
@@ -29,6 +30,9 @@ export class Founder {
     this.#core = new FoundingCore(attendeeOf(host), expect, host.sim.random, host.disk.memory)
   }
 
+  /**
+   * Probes every other address in DNS, and advances Paxos. A bootstrap waits while an address may belong to an existing cluster.
+   */
   tick(): void {
     const { sim, id } = this.#host
     this.#probes.list(
@@ -61,6 +65,7 @@ export class Founder {
     }
     const deadlineMs = sim.now + this.#core.callMs
     this.#calls.set(call, deadlineMs)
+    // An address that accepts the connection counts as unresponsive until its reply arrives.
     if (sim.reach(host, id) !== undefined) this.#probes.saw(address, 'unresponsive', sim.now)
     else host.after(unreachableMs, () => this.#probes.saw(address, 'unreachable', sim.now))
     sim.send(host, id, (to) => {
@@ -70,6 +75,7 @@ export class Founder {
           this.#calls.delete(call)
           this.#onResponse(to, response)
         })
+      // An instance that already runs Raft replies with its cluster instead of taking part in Paxos.
       if (to.replica === undefined) to.founder?.handleRequest(question, reply)
       else reply({ type: 'decided', value: to.replica.cluster })
     })
@@ -80,6 +86,10 @@ export class Founder {
     this.#carryOut(this.#core.onResponse(attendeeOf(from), response, from.sim.now))
   }
 
+  /**
+   * Executes the Paxos core's output. First `memory`, the acceptor state, is saved. Then `request` is sent, a decided `outcome`
+   * is reported, and for `make` a new cluster with the given members is built as the value to propose.
+   */
   #carryOut({ memory, request, make, outcome }: PaxosEffects<Cluster>): void {
     const { sim } = this.#host
     this.#save(memory, () => {

@@ -13,9 +13,10 @@ import { type Cluster, Replica, recordOf } from './replica.js'
 import { type Disk, type PlatformSimulation, tickMs } from './simulation.js'
 
 export interface Options {
+  /** If set, an instance without a Raft log may bootstrap a cluster of this many managers. Otherwise it can only join one. */
   readonly expect?: number | undefined
   readonly isClient?: boolean
-  /** The feature level of its release. */
+  /** The feature level of its skein release: a number that rises as releases add cluster features. */
   readonly level?: number
   /** A bit for each network that it is attached to. */
   readonly network?: number
@@ -28,6 +29,7 @@ export class Instance {
   readonly disk: Disk
   readonly id: number
   readonly level: number
+  /** Tracks reachable managers that belong to another cluster, which can fail this instance's readiness check. */
   readonly duplicates = new DuplicatePeers()
   network: number
   /**
@@ -37,18 +39,22 @@ export class Instance {
   phase: 'joining' | 'settling' | 'running' | 'draining' | 'departing' = 'joining'
   exitedAtMs = Number.POSITIVE_INFINITY
   pausedUntilMs = 0
+  /** Why it failed to start: a running instance has locked its disk, or its join timed out. */
   failure: 'locked' | 'not admitted' | undefined
   /** What it last logged about a lost quorum. */
   loss: QuorumLoss | undefined
   /** When its latest acknowledged write began. */
   wroteAtMs = -1
+  /** Its part in bootstrapping a cluster, until one is chosen. */
   founder: Founder | undefined
+  /** Its Raft node and copy of the cluster state, once it is a member. A client has none. */
   replica: Replica | undefined
   readonly #isClient: boolean
   #phaseAtMs: number
   #leaderSeenAtMs: number
   #probeAtMs = 0
   #writeAtMs = 0
+  /** The applied log index at which it first saw itself as a voter. */
   #promotedAt: number | undefined
 
   constructor(sim: PlatformSimulation, disk: Disk, { expect, isClient = false, level = releaseLevel, network = 1 }: Options) {
@@ -80,6 +86,7 @@ export class Instance {
     return this.isUp && this.phase === 'running' && this.leader !== undefined && !this.duplicates.failsReadiness
   }
 
+  /** Whether it tells the leader that it is stopping, so that it can be demoted. Every manager's release must support that. */
   get isStopping(): boolean {
     if (this.replica === undefined || (this.phase !== 'draining' && this.phase !== 'departing')) return false
     const levels = [...this.replica.records.keys()].map((id) => this.sim.hosts.get(id)?.level ?? releaseLevel)
@@ -104,7 +111,7 @@ export class Instance {
     if (this.isUp) this.exitedAtMs = this.sim.now
   }
 
-  /** SIGTERM now, and SIGKILL after the grace period. */
+  /** SIGTERM now, and SIGKILL after the grace period. The app needs `jobMs` to finish its jobs. */
   stop(jobMs: number, graceMs: number): void {
     if (this.replica === undefined) {
       this.kill()
@@ -172,6 +179,7 @@ export class Instance {
     })
   }
 
+  /** One tick of a manager: drives Raft, updates its own node record through the leader, and looks for a second cluster. */
   #manage(replica: Replica): void {
     replica.tick()
     const [{ leader }, { now }, { isStopping }] = [replica, this.sim, this]
@@ -201,6 +209,10 @@ export class Instance {
     this.#leaderSeenAtMs = this.sim.now
   }
 
+  /**
+   * Starts running once this manager is a voter and any voters that it replaces are demoted, or after a timeout. `floor` is the
+   * number of voters above which absent managers lose their vote.
+   */
   #settle({ leader, conf, floor, applied, records }: Replica): void {
     if (leader === undefined || !records.has(this.id)) {
       this.#begin('settling')
@@ -222,6 +234,8 @@ export class Instance {
       .map((record) => ({ ...record, node: record.id }))
     const view = { ...status, self, staying, responsive: new Set(status.quorum.answering) }
     const linked = conf.voters.filter((id) => sim.reach(this, id) !== undefined).length
+    // A manager without a disk cannot return, so it waits to be removed. One with a disk waits only for a demotion that is due,
+    // or to hand over leadership.
     const waits = this.disk.isEphemeral
       ? staying.length > 0 && (leader ?? replica).records.has(self)
       : awaitsDemotion({ ...view, linked, floor, isSingle: replica.cluster.expect === 1 }) ||

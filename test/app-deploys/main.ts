@@ -1,5 +1,7 @@
 /**
- * Runs the seeded simulation of platforms redeploying an app that embeds skein. A cell is one deploy pattern with one disk setup.
+ * Runs the seeded simulation of platforms redeploying an app that embeds skein. A cell is one deploy pattern (such as rolling)
+ * with one disk setup (such as empty disks). A run fails if it violates Raft's safety, or if its outcome, such as "nothing lost",
+ * is not the expected one.
  *
  * Usage: npm run app-deploys -- [--seeds N] [--from SEED] [--bail] [--write]
  * `--write` regenerates the table in docs/guides/app-deploys.md.

@@ -15,6 +15,7 @@ export type Outcome = 'ok' | 'wait' | 'refused' | 'recover' | 'reset' | 'empty'
 
 export interface Pattern {
   readonly name: string
+  /** The number of app instances. */
   readonly count: 1 | 3
   /**
    * The expected outcomes with kept, empty and no disks. `a/b` means `a` after a clean stop and `b` after a kill. A trailing `*`
@@ -34,6 +35,10 @@ function rolling(deploy: Deploy): void {
   }
 }
 
+/**
+ * Starts all new instances, and stops the old ones once the new are ready. If `network` isolates the new ones, the old keep
+ * running.
+ */
 function startFirst(deploy: Deploy, options?: Parameters<Deploy['replace']>[1]): void {
   const old = deploy.wanted
   // The old instances' event loops may be blocked just when the new ones look for them.
@@ -80,7 +85,10 @@ export const patterns: readonly Pattern[] = [
   { name: 'Single instance, stop first', count: 1, outcomes: ['ok', 'reset*', 'reset*'], run: stopFirst },
 ]
 
-/** Any 20 consecutive seeds cover every combination. */
+/**
+ * What a seed selects: whether old instances are killed, whether new ones keep the bootstrap option `expect`, and whether pauses
+ * and partitions are injected. Any 20 consecutive seeds cover every combination.
+ */
 export function variantOf(seed: number) {
   return { isKill: seed % 2 === 1, keepsExpect: seed % 4 >= 2, hasFaults: seed % 5 === 4 }
 }

@@ -34,13 +34,18 @@ type Command = (replica: Replica) => void
 
 /** A cluster's initial state, and what the simulation has observed of it. */
 export class Cluster {
+  /** The disks of the initial voters. */
   readonly founders: readonly Disk[]
+  /** The number of managers that the cluster was bootstrapped for. */
   readonly expect: number
   readonly createdAtMs: number
   /** A log entry holds an index into this list. */
   readonly commands: Command[] = []
+  /** By log index, the first entry that any replica applied there. */
   readonly committed: string[] = []
+  /** The leader's id in each term. */
   readonly leaders = new Map<number, number>()
+  /** The log indexes of the writes that were acknowledged to the app. */
   readonly acknowledged: number[] = []
 
   constructor(founders: readonly Disk[], expect: number, nowMs: number) {
@@ -72,6 +77,7 @@ const decode = (data: Uint8Array): number => (data[0] ?? 0) * 256 + (data[1] ?? 
 
 export class Replica {
   readonly cluster: Cluster
+  /** The number of voters above which absent managers lose their vote. */
   readonly floor: number
   readonly records = new Map<number, ManagerRecord>()
   readonly writes = new Set<number>()
@@ -148,6 +154,7 @@ export class Replica {
     })
   }
 
+  /** Proposes marking a manager as ready or down, unless it already is. */
   mark(id: number, reason: 'ready' | 'stopped' | 'died'): void {
     const [state, stateAtMs] = [reason === 'ready' ? 'ready' : 'down', this.#host.sim.now] as const
     if (this.records.get(id)?.state !== state)
@@ -169,6 +176,9 @@ export class Replica {
     })
   }
 
+  /**
+   * Executes a planned membership step: a leadership transfer, a Raft configuration change, or the removal of a manager's record.
+   */
   carryOut(step: VotesStep | undefined): void {
     if (step === undefined || this.applied < this.#stepIndex) return
     if (step.type === 'hand-over') {
@@ -180,6 +190,7 @@ export class Replica {
     this.#stepIndex = this.#node.lastIndex()
   }
 
+  /** On the leader, marks managers that refuse connections as down, and takes the next step to promote, demote or remove one. */
   #reconcileMembers(): void {
     const host = this.#host
     if (!this.isLeading || host.phase === 'departing') return
@@ -205,6 +216,7 @@ export class Replica {
     })
   }
 
+  /** Feeds one input to Raft and processes its output, after a simulated fsync where Raft requires one. */
   #drive(input: () => void): void {
     try {
       input()

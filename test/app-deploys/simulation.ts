@@ -13,6 +13,7 @@ export interface Disk {
   /** The node's id, which is also its Raft id. */
   readonly id: number
   readonly isEphemeral: boolean
+  /** The saved state of the Paxos round in which new managers agree on a cluster's initial members. */
   memory?: AcceptorState<Cluster>
   log?: { readonly cluster: Cluster; readonly storage: MemoryStorage }
 }
@@ -24,6 +25,7 @@ export class PlatformSimulation {
   readonly instances: Instance[] = []
   /** Whether the address of an exited instance refuses connections. Otherwise they time out. */
   readonly refuses: boolean
+  /** The duration of an fsync of the Raft log. */
   readonly syncMs: number
   /** The time that it takes to save one Paxos step to disk during a bootstrap. */
   saveMs = 5
@@ -58,7 +60,9 @@ export class PlatformSimulation {
     return [...listed.map(({ id }) => id), ...this.#deadAddresses]
   }
 
-  /** The running instance at this address, if a connection to it succeeds. */
+  /**
+   * The running instance at this address, if a connection to it succeeds. `network` is a bit mask, and the two must share a bit.
+   */
   reach(from: Instance, id: number): Instance | undefined {
     const to = this.hosts.get(id)
     return to?.isUp && (to.network & from.network) !== 0 ? to : undefined

@@ -1,3 +1,4 @@
+/** Tests the default logger, and the warnings for options that a restarted peer ignores in favour of its stored node record. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
@@ -17,6 +18,7 @@ t.test('the default logger writes warnings and errors to stderr, one line each, 
   logger.error({ error: 'refused' }, 'it was refused')
   t.strictSame(lines.splice(0), ['skein: a part did not close: refused by b\n', 'skein: it was refused\n'])
   for (let at = 0; at < 100; at++) logger.warn({}, `line ${at}`)
+  // The limit allows a burst of 10 lines, of which 2 were used above.
   t.equal(lines.splice(0).length, 8)
   nowMs = 10_000
   logger.warn({}, 'later')
@@ -46,6 +48,8 @@ t.test('a warning to a closed stderr does not crash the app', async (t) => {
 })
 
 t.test('a restart applies changed labels and names the ignored options', (t) => {
+  // Both functions take the requested settings, then the stored node. `isNamed` and `isAvailabilityExplicit` mean that the user
+  // passed that option.
   t.strictSame(missingLabels({ zone: 'eu', disk: 'ssd' }, { labels: { zone: 'us', disk: 'ssd', own: 'x' } }), { zone: 'eu' })
   const options = { name: 'm2', isNamed: true, labels: {}, availability: 'drain', isAvailabilityExplicit: true } as const
   t.match(

@@ -1,3 +1,7 @@
+/**
+ * Tests the retry loop and the classification of RPC errors. `unknown` means that the request may have been executed, `refused`
+ * that it was rejected before any write, and undefined that the error is final.
+ */
 import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
 import { isDisconnect, retry, retryClassOf } from '../../lib/base/retry.js'

@@ -1,7 +1,12 @@
 /**
- * Tests how the SWIM membership benchmark plans its runs and builds its result table. T1 to T17 are its numbered targets, and a
- * bar is a pass threshold. A cell is one measurement at one cluster size. The form is the short or full version of the benchmark.
- * "Peaceful" runs count false failure detections and traffic.
+ * Tests how the benchmark of SWIM, the gossip protocol that detects failed members, plans its runs and builds its result table.
+ *
+ * T1 to T17 are its targets. T8 to T10 count live members declared dead under packet loss, pauses and event loop stalls. T11 to
+ * T13 measure packets, bytes and CPU. These six are "peaceful", as no member dies. The others time an event, such as detecting a
+ * crash (T1), spreading a message under loss (T7) or healing a partition (T14).
+ *
+ * A cell is one scenario at one cluster size, and `form` selects the short or full benchmark. In a result row, `figure` is the
+ * metric's name, `skein` its measured value and `bar` its pass threshold.
  */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -17,6 +22,7 @@ import { rowsOrFault } from '../../bench/report.js'
 import { resolveSwimOptions, suspicionBounds } from '../../lib/overlay/swim/index.js'
 import type { SteadyStateStats } from '../lab/sim/overlay/index.js'
 
+/** Empty sets select all targets and sizes. */
 const short: Wanted = { form: 'short', targets: new Set(), sizes: new Set(), seeds: undefined }
 const steady: SteadyStateStats = {
   falseDead: 0,
@@ -36,6 +42,7 @@ t.test('every run lasts at least twice the longest suspicion, and T8 covers ten 
   }
   const full = cellsToRun({ ...short, form: 'full', targets: new Set(['T8']) })
   const kinds = kindsOf('T8')
+  // Four cluster sizes at two loss rates.
   t.equal(full.length, 8)
   for (const [at, { cell, seeds }] of full.entries()) {
     const hours = (cell.members * (kinds[at]?.lastingMs ?? 0) * seeds.length) / 3_600_000
@@ -89,14 +96,17 @@ t.test('each timed figure reports its spread, with a bar of 1.5 where that appli
   t.equal(spread.length * 2, rows.length)
   for (const { figure, skein, bar, ok } of spread) {
     t.ok((skein ?? 0) >= 1, `${figure}: ${skein}`)
-    if (/^T(7|14) /.test(figure)) t.match(bar, /^– \(.+\)$/, 'the reason stands in the place of the bar')
+    if (/^T(7|14) /.test(figure)) t.match(bar, /^– \(.+\)$/, 'an exempt target shows the reason instead of a threshold')
     else t.match({ bar, ok }, { bar: '≤ 1.5 (3 seeds)', ok: (skein ?? 0) <= 1.5 })
   }
   const ofOne = simulatorRows({ ...options, seeds: [1] }, () => undefined)
   for (const { figure, ok } of ofOne) if (figure.endsWith('p99 / median')) t.equal(ok, null, 'one seed says nothing of a spread')
 })
 
-/** Two members that send 3 datagrams of 100 bytes and one message of 50 between two samples. */
+/**
+ * Two members that send 3 datagrams of 100 bytes and one message of 50 between two samples. `scores` gives their health scores: 0
+ * is healthy, and a member with a higher score throttles itself.
+ */
 function groupOf(scores: (sample: number) => readonly [number, number]): Parameters<typeof countTraffic>[0] {
   const members = [0, 1].map((number): Member => ({ number, node: `member${number}`, address: '', pid: 0 }))
   const samples = [0, 0]
@@ -137,6 +147,7 @@ t.test('traffic counts datagrams and messages with their headers, and the worst 
 })
 
 t.test('a seed that never finishes is a miss, regardless of the median', async (t) => {
+  // The arguments are the metric, the cluster size, each seed's time in ms, and the threshold.
   const [row, ...more] = rowsOf({ name: 'T5 all know', bars: {} }, 3, [10, 10, Number.POSITIVE_INFINITY], 100)
   t.match(row, { skein: null, ok: false, bar: '≤ 100 ms (1 of 3 seeds never came to it)' })
   t.same(more, [])

@@ -1,6 +1,6 @@
 /**
  * Tests the benchmark that compares this build (`ours`) with a released one. `compared` turns the samples of both sides into a
- * result row.
+ * result row, in which `skein` is this build's median and `rival` the release's.
  */
 import t from 'tap'
 import { alternate, compared } from '../../bench/releases/comparison.js'

@@ -96,6 +96,7 @@ export class Disk {
     await this.#run(`cp --sparse=always "$2" "$2.cut" && ${unmount} && mv "$2.cut" "$2" && ${mount}`)
   }
 
+  /** Runs a shell script with the mount point as `$1`, the image as `$2`, and then `args`. */
   async #run(script: string, args: readonly string[] = []): Promise<void> {
     const done = this.#last.then(() => run(this.#mounts, script, [this.#mountPoint, this.#image, ...args]))
     this.#last = done.catch(() => undefined)

@@ -1,6 +1,7 @@
 /**
  * Unit tests of the chaos test's own helpers: seeded fault plans, partition shapes and the comparison of managers' state.
- * `cutsOf` lists the [from, to] pairs of machines between which packets are dropped.
+ * `cutsOf` lists the [from, to] pairs of machines between which packets are dropped. `unheard`, `deaf` and `alone` cut the
+ * outgoing, incoming and all packets of the first machine in `order`.
  */
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
@@ -40,6 +41,7 @@ t.test('the shapes of a partition lose packets in the directions that they name'
 })
 
 t.test('table differences between managers are reported by kind of row', async (t) => {
+  // For each kind of row in the cluster state, a manager reports the count and a digest.
   const same = { appliedIndex: 9, rows: { kv: '3 rows, aa', node: '5 rows, bb' } }
   t.same(
     differences(

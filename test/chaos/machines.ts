@@ -40,7 +40,10 @@ export interface Machine {
 
 export interface MachinesOptions {
   readonly peer: PeerOptions
-  /** With log limits set, the machines also report their table contents. */
+  /**
+   * Limits on the length of the Raft log. If set, the machines also report digests of their tables (the replicated cluster
+   * state).
+   */
   readonly log?: LogLimits
   /** Gives each machine a disk of its own. @param root An empty directory for them. */
   readonly openDisks?: ((root: string) => Promise<Disks>) | undefined

@@ -5,6 +5,7 @@ import type { Machine, Machines } from './machines.js'
 
 export interface ManagersDeps {
   readonly machines: Machines
+  /** The join string for new managers: `skein://TOKEN@host:port`. */
   readonly invite: string
   /** A client that talks only to this machine. */
   clientOf(machine: Machine): Cluster

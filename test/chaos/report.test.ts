@@ -1,6 +1,10 @@
 /**
  * Tests how the chaos test computes availability and recovery times, and decides whether it passed, using hand-written histories
- * of client operations. A client is "served" once it has both written and read after the faults were healed.
+ * of client operations. `ok: null` is an unknown outcome.
+ *
+ * A run alternates fault periods with quiet (fault-free) ones. A gap of over 1 s between acknowledged writes is an outage, and
+ * `share` is the fraction of time outside outages. After the faults are healed, a write must succeed within 25 s. Within 45 s,
+ * all managers must be Raft voters, and every client must be "served": it has both written and read.
  */
 import t from 'tap'
 import { checkHistory, type Operation } from '../../lib/lab/sim/linearizability/index.js'

@@ -25,7 +25,9 @@ export interface ChaosReport {
   readonly snapshots: number
   readonly operations: {
     readonly acknowledged: number
+    /** Compare-and-sets that found another value. */
     readonly mismatched: number
+    /** Operations that failed with an error and certainly had no effect. */
     readonly refused: number
     readonly unknown: number
   }

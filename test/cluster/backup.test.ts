@@ -24,7 +24,7 @@ async function firstLine(peer: Peer, service: string): Promise<string | undefine
 }
 
 t.test(
-  'a backup from a follower under writes founds a new cluster: services run, nodes get their labels back, versions only rise',
+  'a backup taken during writes bootstraps a new cluster: services run, nodes regain their labels, versions only rise',
   { timeout: 180_000 },
   async (t) => {
     const m1 = await startPeer(t, { name: 'm1', dir: freshDir(t) })
@@ -68,7 +68,7 @@ t.test(
     const aborted = writeBackup(file, m1.backup({ passphrase, signal: AbortSignal.abort() }))
     await t.rejects(aborted, { code: 'ERR_SKEIN_ABORTED' })
     t.equal((await stat(file)).size, size, 'a failed backup leaves the previous file intact')
-    t.same(await readdir(join(file, '..')), ['cluster.backup'], 'and nothing beside it')
+    t.same(await readdir(join(file, '..')), ['cluster.backup'], 'no temporary file is left')
 
     const dir = join(freshDir(t), 'new')
     const restored = await restoreBackup(file, { dir, passphrase, name: 'm1' })
@@ -85,7 +85,7 @@ t.test(
     t.equal(restoredPeer.name, 'm1')
     const entry = await restoredPeer.kv.get('count')
     t.ok(Number(Buffer.from(entry?.value ?? '').toString()) >= acknowledged, 'the backup includes earlier acknowledged writes')
-    t.ok((entry?.version ?? 0) > lastVersion, 'a version that is read is above all before')
+    t.ok((entry?.version ?? 0) > lastVersion, 'restored versions exceed all those of the old cluster')
     t.ok((await restoredPeer.kv.put('count', 'new')) > (entry?.version ?? 0), 'and so is the next')
     t.match(await restoredPeer.nodes.get('w1'), { state: 'down', labels: { zone: 'eu' } })
 
@@ -103,7 +103,7 @@ t.test(
 
     await restoredPeer.stop()
     const again = await startPeer(t, { dir })
-    t.equal(Buffer.from((await again.kv.get('count'))?.value ?? '').toString(), 'new', 'it comes back as any manager')
+    t.equal(Buffer.from((await again.kv.get('count'))?.value ?? '').toString(), 'new', 'the restored manager restarts normally')
   },
 )
 
@@ -138,7 +138,7 @@ t.test('a restore that cannot be done names the reason and the remedy, and chang
   t.same((await readdir(home)).sort(), ['a.backup', 'cut.backup'], 'no directory was made')
 
   const empty = t.testdir({ empty: {} })
-  t.equal((await restore(file, join(empty, 'empty'))).keys, 1, 'an empty directory may be there')
+  t.equal((await restore(file, join(empty, 'empty'))).keys, 1, 'an existing empty directory is accepted')
   await t.rejects(restore(file, join(empty, 'empty')), { code: 'ERR_SKEIN_PRECONDITION' }, 'but not twice')
 
   const missing = writeBackup(join(home, 'no', 'a.backup'), peer.backup({ passphrase }))

@@ -50,6 +50,7 @@ export class ChildProcessPeer {
     this.#child.kill('SIGKILL')
   }
 
+  /** Suspends the process until `goOn`. */
   stop(): void {
     this.#child.kill('SIGSTOP')
   }

@@ -1,4 +1,7 @@
-/** Plays the interactive demo, with its five real processes, on a terminal in memory. */
+/**
+ * Plays the interactive `skein demo`, with three manager and two worker processes, on a terminal in memory. The keys: `w` kills a
+ * worker, `k` kills the leader, `r` restarts a dead peer, `+` scales up, `b` rolls out a broken release and `q` quits.
+ */
 import { PassThrough } from 'node:stream'
 import { stripVTControlCharacters } from 'node:util'
 import t from 'tap'

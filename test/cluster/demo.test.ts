@@ -7,6 +7,7 @@ import t from 'tap'
 import { freshDir } from './support.js'
 
 const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
+/** The steps whose duration the demo must report. */
 const metrics = [
   'leader',
   'allRunning',
@@ -70,7 +71,7 @@ t.test('an interrupted demo stops at once and cleans up', { timeout: 180_000 }, 
   })
   const [code] = await once(child, 'close')
   t.equal(code, 130, output)
-  t.equal((JSON.parse(out) as { checks: { failed: number } }).checks.failed, 1, 'the check it was at')
+  t.equal((JSON.parse(out) as { checks: { failed: number } }).checks.failed, 1, 'only the interrupted check fails')
   t.match(output, /interrupted by SIGINT/)
   t.same(readdirSync(temporary), [], 'no directory is left')
 })

@@ -54,6 +54,7 @@ t.test('a client that first reaches a follower needs at most 2.3 round trips for
   const leaderLast = peers.toSorted((a, b) => Number(a.status().leading) - Number(b.status().leading))
   await using client = await connect(`${join?.replace(/@.*/, '')}@${leaderLast.map(({ address }) => address).join(',')}`)
   const put = () => client.kv.put('key', 'value')
+  // A put takes one round trip to the leader and one for replication. Forwarding by a follower adds a third.
   const detourMs = await fastestMs(put, 2)
   const directMs = await fastestMs(put, 40)
   const tripMs = await fastestMs(() => client.clusterStatus(), 10)

@@ -173,7 +173,7 @@ t.test('a watch shows each role only the kinds of object that it may read, and h
     if (role !== viewer) continue
     const own = (await client.tasks.list()).items.filter(({ desired, node }) => desired === 'running' && node).length
     const { tasks, load } = await client.nodes.get(peer.id)
-    t.strictSame([tasks, load], [own, undefined], 'a node counts the own tasks only')
+    t.strictSame([tasks, load], [own, undefined], 'a node counts only the tasks of this namespace')
   }
 })
 
@@ -204,6 +204,8 @@ t.test('each role may call exactly its methods, and learns and changes nothing o
     await request('shop', '*')
     // Testing the least privileged role is enough, because the others reach the same handler.
     if (role !== allowed[0]) return
+    // A foreign name or id in `refs` must get the same error as `none`, which does not exist, so that its existence is not
+    // revealed.
     const expectSameAsMissing = async (none: string, refs: readonly string[]) => {
       const [expected, ...codes] = await Promise.all([none, ...refs].map((ref) => request(ref)))
       if (codes.some((code) => code !== expected))
@@ -231,6 +233,7 @@ t.test('each role may call exactly its methods, and learns and changes nothing o
 
 t.test('a cluster-wide admin key is authorised for every method except those reserved for peers', async (t) => {
   const caller = await callerOf(await keyOf(admin, undefined))
+  // The parameters are invalid, so an authorised call fails validation and changes nothing.
   const codes = await Promise.all(
     methodNames.map(async (method) => (await attempt(caller, method, { no: 'sense' }, 'rival')).code),
   )

@@ -1,6 +1,7 @@
 /**
- * Tests that this build reads the data that release 0.7.0 wrote. Each of `sources` creates a manager's data directory from a
- * checked-in directory or backup.
+ * Tests that this build reads the data that release 0.7.0 wrote. `storedFormat(format, passphrase)` locates the checked-in
+ * fixtures, whose contents are the values expected below. Each of `sources` creates a manager's data directory from one of them,
+ * a directory or a backup.
  */
 import { join } from 'node:path'
 import t from 'tap'
@@ -25,6 +26,7 @@ for (const [source, restore] of Object.entries(sources))
     t.match((await peer.services.get('notes')).spec, { backupModes: [{ target: '/notes', mode: 'live' }] })
     t.match((await peer.services.get('shop_web')).spec, { routes: [{ assets: '/assets' }] })
     t.match((await peer.stacks.history('shop')).items, [{ number: 1 }])
+    // The directory remembers the request ids that deduplicate retries, so reusing one for a different write is rejected.
     if (source === 'directory')
       await t.rejects(peer.kv.put('other', '', { requestId: 'put-0' }), { code: 'ERR_SKEIN_INVALID_OPTION' })
   })

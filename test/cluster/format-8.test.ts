@@ -1,6 +1,7 @@
 /**
- * Tests that this build reads the data that release 0.8.0 wrote, and that 0.7.0 rejects it. Each of `sources` creates a manager's
- * data directory from a checked-in directory or backup. `ReleaseYard` unpacks the older release.
+ * Tests that this build reads the data that release 0.8.0 wrote, and that 0.7.0 rejects it. `storedFormat(format, passphrase)`
+ * locates the checked-in fixtures, whose contents are the values expected below. Each of `sources` creates a manager's data
+ * directory from one of them, a directory or a backup. `ReleaseYard` unpacks the older release.
  */
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -21,8 +22,8 @@ const timeout = 120_000
 t.setTimeout(4 * timeout)
 
 /**
- * Starts a peer whose wall clock is by default in the hour after the fixture was written, so that its retired volume has not
- * expired.
+ * Starts a peer whose wall clock is `sinceMs` behind. The default is the hour after the fixture was written, so that its retired
+ * volume, which is out of use and kept only for a limited time, has not expired.
  */
 function open(dir: string, sinceMs = Date.now() - Date.parse('2027-01-01T07:51:00Z')) {
   return createPeerOver(realNetwork({ ...systemClock, wallMs: () => Date.now() - sinceMs }), { dir, logger: silentLogger })
@@ -51,7 +52,7 @@ t.test("the off-site backup's volume and project file verify", async (t) => {
 })
 
 t.test(
-  'release 0.7.0 refuses the directory by name, and changes no data',
+  'release 0.7.0 rejects the directory as too new, and changes no data',
   { skip: lacksRelease('0.7.0'), timeout },
   async (t) => {
     const yard = new ReleaseYard('0.7.0')

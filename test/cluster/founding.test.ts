@@ -158,7 +158,8 @@ t.test(
       logger: silentLogger,
       signal: gone.signal,
     })
-    // The greeter may learn from the late peer that the cluster exists before being aborted.
+    // `hold()` runs the bootstrap protocol. The greeter may learn from the late peer that the cluster exists before being
+    // aborted.
     const greeting = greeter.hold().catch((error: unknown) => t.match(error, { code: 'ERR_SKEIN_ABORTED' }))
     const peer = await late
     gone.abort()
@@ -193,13 +194,17 @@ t.test(
   },
 )
 
-t.test('a peer that expects a different count does not block the bootstrap, and joins afterwards', { timeout: 180_000 }, async (t) => {
-  const ports = await freePorts(3)
-  const join = joinString(ports)
-  const start = (at: number, expect: number): Promise<Peer> => startPeer(t, { join, expect, listen: `127.0.0.1:${ports[at]}` })
-  const peers = await Promise.all([start(0, 2), start(1, 3), start(2, 2)])
-  t.equal(new Set(peers.map((peer) => peer.status().cluster)).size, 1)
-})
+t.test(
+  'a peer that expects a different count does not block the bootstrap, and joins afterwards',
+  { timeout: 180_000 },
+  async (t) => {
+    const ports = await freePorts(3)
+    const join = joinString(ports)
+    const start = (at: number, expect: number): Promise<Peer> => startPeer(t, { join, expect, listen: `127.0.0.1:${ports[at]}` })
+    const peers = await Promise.all([start(0, 2), start(1, 3), start(2, 2)])
+    t.equal(new Set(peers.map((peer) => peer.status().cluster)).size, 1)
+  },
+)
 
 t.test(
   'two founders with the same name do not found a cluster, and the error asks for distinct names',
@@ -225,10 +230,10 @@ t.test(
     t.same(
       ends.map(({ status }) => status),
       ['rejected', 'rejected'],
-      'and none of them founded alone',
+      'neither bootstrapped a cluster alone',
     )
     const names = (await Promise.all([start(0), start(1, 'web2')])).map(({ name }) => name)
-    t.same(names, ['web', 'web2'], 'on the same directories, as they were told')
+    t.same(names, ['web', 'web2'], 'with distinct names, both start on the same directories')
   },
 )
 

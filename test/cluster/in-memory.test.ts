@@ -1,4 +1,8 @@
-/** A manager without a directory is a new node on every start, so a stopped one must not remain as a dead voter. */
+/**
+ * Tests replacing managers that have no data directory. Such a manager is a new node on every start, so a stopped one must not
+ * remain as a dead Raft voter. `expect: 3` makes three peers with the same token bootstrap a cluster together, and `managers`
+ * sets how many of them vote.
+ */
 import t from 'tap'
 import { connect, createPeer, makeFoundingToken, type Peer } from '../../lib/index.js'
 import { freePorts } from '../support/ports.js'
@@ -29,7 +33,7 @@ for (const managers of [undefined, 1]) {
     const last = peers[0] as Peer
     t.equal(Buffer.from((await last.kv.get('kept'))?.value ?? []).toString(), 'yes')
     t.same((await last.nodes.list()).items.map(({ name }) => name).sort(), ['n0', 'n1', 'n2'], 'names are used again')
-    await eventually('only living ones vote', async () => {
+    await eventually('only running managers vote', async () => {
       const { voters, reachable } = last.status().quorum
       return voters === (managers ?? 3) && reachable === voters
     })

@@ -71,32 +71,28 @@ t.test('killing the leader marks no worker down and restarts no task', { timeout
   await watched
 })
 
-t.test(
-  'a manager that does not lead is stopped: the workers whose sessions it passed on go on',
-  { timeout: 180_000 },
-  async (t) => {
-    const leader = await startPeer(t, { availability: 'drain' })
-    const [asManager, asWorker] = [await leader.invite('manager'), await leader.invite('worker')]
-    const others = await Promise.all([2, 3].map(() => startPeer(t, { join: asManager, availability: 'drain' })))
-    await eventually('three voters', async () => (await leader.clusterStatus()).quorum.voters === 3)
-    let starts = 0
-    const driver = () =>
-      inlineDriver({
-        functions: {
-          web: async ({ signal }) => {
-            starts++
-            if (!signal.aborted) await once(signal, 'abort')
-          },
+t.test('stopping a follower does not disturb the workers whose sessions it relayed', { timeout: 180_000 }, async (t) => {
+  const leader = await startPeer(t, { availability: 'drain' })
+  const [asManager, asWorker] = [await leader.invite('manager'), await leader.invite('worker')]
+  const others = await Promise.all([2, 3].map(() => startPeer(t, { join: asManager, availability: 'drain' })))
+  await eventually('three voters', async () => (await leader.clusterStatus()).quorum.voters === 3)
+  let starts = 0
+  const driver = () =>
+    inlineDriver({
+      functions: {
+        web: async ({ signal }) => {
+          starts++
+          if (!signal.aborted) await once(signal, 'abort')
         },
-      })
-    for (let at = 0; at < workersTotal; at++) await startPeer(t, { join: asWorker, drivers: [driver()] })
-    await leader.services.create({ name: 'web', mode: { replicas: workersTotal }, task: { driver: 'inline', command: ['web'] } })
-    await eventually('all run', async () => (await leader.services.get('web')).running === workersTotal)
-    await others[0]?.stop()
-    await eventually('it has a quorum', () => leader.services.scale('web', 2 * workersTotal))
-    await eventually('all run', async () => (await leader.services.get('web')).running === 2 * workersTotal)
-    t.equal(starts, 2 * workersTotal)
-    const states = (await leader.nodes.list()).items.filter(({ role }) => role === 'worker').map(({ state }) => state)
-    t.same(new Set(states), new Set(['ready']))
-  },
-)
+      },
+    })
+  for (let at = 0; at < workersTotal; at++) await startPeer(t, { join: asWorker, drivers: [driver()] })
+  await leader.services.create({ name: 'web', mode: { replicas: workersTotal }, task: { driver: 'inline', command: ['web'] } })
+  await eventually('all run', async () => (await leader.services.get('web')).running === workersTotal)
+  await others[0]?.stop()
+  await eventually('it has a quorum', () => leader.services.scale('web', 2 * workersTotal))
+  await eventually('all run', async () => (await leader.services.get('web')).running === 2 * workersTotal)
+  t.equal(starts, 2 * workersTotal)
+  const states = (await leader.nodes.list()).items.filter(({ role }) => role === 'worker').map(({ state }) => state)
+  t.same(new Set(states), new Set(['ready']))
+})

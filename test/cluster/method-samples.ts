@@ -36,6 +36,7 @@ const overrides: { readonly [M in AnyMethod]?: (ref: string) => object } = {
   'claims.ask': () => ({ kind: 'lock' }),
   'registries.login': () => ({ registry: `127.0.0.1:${(registry.address() as AddressInfo).port}` }),
   'webhook.set': () => ({ url: `http://127.0.0.1:${(registry.address() as AddressInfo).port}/` }),
+  /** A job is sent as a tuple: its id, its encoded data, and then its options. */
   'queues.add': (ref) => ({ entries: [{ requestId: ref, jobs: [[ref, Buffer.from([1]), 0, 0, '', [1, 0, 0, 0]]] }] }),
   'caches.configure': () => ({ cacheBytes: 64 * 1024 ** 2 }),
   'queues.schedule': (ref) => ({
@@ -53,6 +54,7 @@ export function sampleOf(method: AnyMethod, ref: string): unknown {
   return readParams(method, { ...(exampleOf(traitsOf(method).params, ref, '') as object), ...overrides[method]?.(ref) })
 }
 
+/** Builds a minimal value for a valibot schema. Optional fields are omitted, and a scalar is the first candidate that validates. */
 function exampleOf(schema: Schema, ref: string, field: string): unknown {
   const { type, entries, item, items, options, literal } = schema
   if (type.includes('optional') || type === 'nullish') return undefined

@@ -39,7 +39,10 @@ async function upgrade(t: Test, earlier: EarlierRelease, level: number): Promise
     for (const { id } of (await newClient.services.list()).items) await newClient.services.remove(id)
     await Promise.all([checkFailures(t, newClient, 'old-worker', stage), checkFailures(t, oldClient, 'new-worker', stage)])
   }
-  /** Each call increments each client's counter once, and repeats all earlier requests. */
+  /**
+   * Increments each client's counter once, and repeats all earlier requests through both clients. A repeated request id must
+   * return its first result without being applied again.
+   */
   const requests: string[] = []
   const checkRetries = async (t: Test, request: string) => {
     requests.push(request)
@@ -147,6 +150,7 @@ async function checkFailures(t: Test, { services, tasks }: Cluster, node: string
   t.match((await services.versions(name)).slice(1), [{ verdict: 'failed' }, { verdict: 'good' }])
 }
 
+/** Renames a stack's service, and checks that its HTTP route moves to the new name. */
 async function checkRename(t: Test, { stacks }: Cluster): Promise<void> {
   const deploy = '{ update_config: { monitor: 200ms, x-skein-skip-port-check: true } }'
   const fileOf = (name: string) => ({

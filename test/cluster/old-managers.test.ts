@@ -1,6 +1,7 @@
 /**
- * Tests that managers of release 0.1.0 are rejected once an upgrade has raised the cluster's feature level, and that holding the
- * level keeps a downgrade possible. `ReleaseYard` runs peers as processes of that release, or of this build (`this`), on the same
+ * Tests that managers of release 0.1.0 are rejected once an upgrade has raised the cluster's feature level, which numbers the
+ * features that all managers support. It rises when the last manager is upgraded, unless the node label `holdLabel` pins it,
+ * which keeps a downgrade possible. `ReleaseYard` runs peers as processes of that release, or of this build (`this`), on the same
  * directories.
  */
 import { once } from 'node:events'
@@ -16,7 +17,7 @@ import { eventually } from './support.js'
 const withoutRelease = lacksRelease('0.1.0')
 
 t.test(
-  'a manager of the first release is refused with the remedy once the cluster has moved on',
+  'a 0.1.0 manager is rejected with the remedy once the feature level has risen',
   { skip: withoutRelease, timeout: 200_000 },
   async (t) => {
     const yard = new ReleaseYard('0.1.0')
@@ -41,12 +42,20 @@ t.test(
     await last.end('SIGTERM')
     const own = yard.spawn('0.1.0', 'm1')
     await once(own.child, 'exit')
-    t.match(own.stderr(), `start it with skein ${firstReleaseOf(releaseLevel)} or newer`, 'its own directory says so')
+    t.match(
+      own.stderr(),
+      `start it with skein ${firstReleaseOf(releaseLevel)} or newer`,
+      'the old release refuses an upgraded directory',
+    )
     await yard.start('this', 'm1')
 
     const newcomer = yard.spawn('0.1.0', 'm4', ...join)
     await once(newcomer.child, 'exit')
-    t.match(newcomer.stderr(), /start it with the release that the other managers run/, 'a newcomer hears it')
+    t.match(
+      newcomer.stderr(),
+      /start it with the release that the other managers run/,
+      'a manager of the old release cannot join',
+    )
 
     await upgraded.end('SIGTERM')
     const copy = yard.spawn('0.1.0', 'old-copy')
@@ -56,7 +65,7 @@ t.test(
 )
 
 t.test(
-  'while the level is held the first release can be put back on its directory',
+  'a manager can be downgraded to 0.1.0 while the feature level is pinned',
   { skip: withoutRelease, timeout: 200_000 },
   async (t) => {
     const yard = new ReleaseYard('0.1.0')

@@ -84,7 +84,7 @@ t.test(
     await t.rejects(
       worker.services.create(spec),
       { code: 'ERR_SKEIN_FORBIDDEN', message: /manager/ },
-      'a worker does not operate',
+      'a worker may not create services',
     )
     await first.services.create(spec)
     const phases: string[] = []
@@ -100,7 +100,7 @@ t.test(
       const now = items.filter(({ observed, desired }) => observed === 'running' && desired === 'running')
       return now.length === 4 && now.every(({ nodeName }) => nodeName !== 'w1')
     })
-    await eventually('it is known how the task of the stopped node ended', async () => {
+    await eventually('the task of the stopped node is reported as shut down', async () => {
       const { items } = await first.tasks.list({ service: 'web' })
       return items.some(
         ({ nodeName, observed, why }) => nodeName === 'w1' && observed === 'shutdown' && why === 'the peer stopped',
@@ -140,7 +140,7 @@ t.test('without a quorum, reads are marked stale and writes fail with ERR_SKEIN_
   await Promise.all([second.stop(), third.stop()])
   await eventually('it no longer leads', async () => !first.leading)
   await t.rejects(first.kv.put('b', '2'), { code: 'ERR_SKEIN_NO_QUORUM', detail: { voters: 3, reachable: 1 } })
-  await t.rejects(first.kv.get('a'), { code: 'ERR_SKEIN_NO_QUORUM' }, 'a key is never silently old')
+  await t.rejects(first.kv.get('a'), { code: 'ERR_SKEIN_NO_QUORUM' }, 'a key read fails unless stale data is requested')
   t.equal(Buffer.from((await first.kv.get('a', { stale: true }))?.value ?? []).toString(), '1')
   t.equal((await first.nodes.get('m1')).stale, true)
   const list = await first.nodes.list()
@@ -184,20 +184,16 @@ t.test(
   },
 )
 
-t.test(
-  'a peer whose directory was replaced ends, and writes nothing where another one lives now',
-  { timeout: 180_000 },
-  async (t) => {
-    const dir = freshDir(t)
-    const peer = await startPeer(t, { dir, name: 'before' })
-    rmSync(dir, { recursive: true })
-    mkdirSync(dir)
-    writeFileSync(join(dir, 'control.json'), '{"url":"of another peer"}')
-    t.match(await peer.ended, { code: 'ERR_SKEIN_DIR_UNUSABLE', message: /replaced by another/ })
-    await peer.stop()
-    t.same(readdirSync(dir), ['control.json'])
-  },
-)
+t.test('a peer whose directory was replaced stops, and writes nothing to the new directory', { timeout: 180_000 }, async (t) => {
+  const dir = freshDir(t)
+  const peer = await startPeer(t, { dir, name: 'before' })
+  rmSync(dir, { recursive: true })
+  mkdirSync(dir)
+  writeFileSync(join(dir, 'control.json'), '{"url":"of another peer"}')
+  t.match(await peer.ended, { code: 'ERR_SKEIN_DIR_UNUSABLE', message: /replaced by another/ })
+  await peer.stop()
+  t.same(readdirSync(dir), ['control.json'])
+})
 
 t.test('bad options are refused by name', async (t) => {
   await t.rejects(createPeer({ timing: { tickMs: 1 } }), {
@@ -215,7 +211,7 @@ t.test('bad options are refused by name', async (t) => {
   await t.rejects(changes[Symbol.asyncIterator]().next(), /did you mean service/)
   await t.rejects(peer.stop({ drian: true } as object), /did you mean drain/)
   t.ok(peer.live())
-  await t.resolves(peer.stop('SIGTERM' as never), 'stop can be a listener')
+  await t.resolves(peer.stop('SIGTERM' as never), 'stop can be used as a signal handler')
 })
 
 t.test(

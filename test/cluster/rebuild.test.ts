@@ -57,34 +57,38 @@ const newest = await old.backups.run(source)
 await worker.stop()
 await old.stop()
 
-t.test('a test restore starts only the services that are requested, and contacts nothing outside until it ends', { timeout: 120_000 }, async (t) => {
-  const dir = freshDir(t)
-  started.length = 0
-  requests.length = 0
-  await restoreRun({ ...source, dir, name: 'n1', rehearse: true })
-  const peer = await startPeer(t, { dir, drivers: drivers(), acme: { directory: `${outside}/acme` }, ...noPorts })
-  t.strictSame(await peer.rebuild.restoreVolumes(source), [])
-  t.strictSame(await peer.rebuild.status(), { run: newest.name, waiting: 0, isRehearsal: true })
-  t.equal(await orderOf(peer), 'second')
-  t.match(await titles(peer), [/test restore/])
-  const task = await eventually('web has a task', async () => (await peer.tasks.list({ service: 'web' })).items[0])
-  t.match(JSON.stringify(await peer.tasks.why(task.id)), 'skein rehearsal start web')
+t.test(
+  'a test restore starts only the services that are requested, and contacts nothing outside until it ends',
+  { timeout: 120_000 },
+  async (t) => {
+    const dir = freshDir(t)
+    started.length = 0
+    requests.length = 0
+    await restoreRun({ ...source, dir, name: 'n1', rehearse: true })
+    const peer = await startPeer(t, { dir, drivers: drivers(), acme: { directory: `${outside}/acme` }, ...noPorts })
+    t.strictSame(await peer.rebuild.restoreVolumes(source), [])
+    t.strictSame(await peer.rebuild.status(), { run: newest.name, waiting: 0, isRehearsal: true })
+    t.equal(await orderOf(peer), 'second')
+    t.match(await titles(peer), [/test restore/])
+    const task = await eventually('web has a task', async () => (await peer.tasks.list({ service: 'web' })).items[0])
+    t.match(JSON.stringify(await peer.tasks.why(task.id)), 'skein rehearsal start web')
 
-  await peer.rebuild.start('db')
-  // The update's monitoring period spans several scheduled times of the job, and several webhook checks.
-  await peer.services.update(
-    'db',
-    (spec) => ({ ...spec, task: { ...spec.task, env: { A: '1' } }, update: { monitorMs: 2_500 } }),
-    { wait: true },
-  )
-  t.strictSame([[...new Set(started)], requests], [['db'], []])
+    await peer.rebuild.start('db')
+    // The update's monitoring period spans several scheduled times of the job, and several webhook checks.
+    await peer.services.update(
+      'db',
+      (spec) => ({ ...spec, task: { ...spec.task, env: { A: '1' } }, update: { monitorMs: 2_500 } }),
+      { wait: true },
+    )
+    t.strictSame([[...new Set(started)], requests], [['db'], []])
 
-  await peer.rebuild.endRehearsal()
-  await eventually('all has started', async () => ['web', 'tick'].every((name) => started.includes(name)))
-  await eventually('the authority is asked', async () => requests.includes('/acme'))
-  await t.rejects(peer.rebuild.endRehearsal(), { code: 'ERR_SKEIN_PRECONDITION' })
-  t.notMatch((await titles(peer)).join(), /test restore|w1/)
-})
+    await peer.rebuild.endRehearsal()
+    await eventually('all has started', async () => ['web', 'tick'].every((name) => started.includes(name)))
+    await eventually('the ACME server is contacted', async () => requests.includes('/acme'))
+    await t.rejects(peer.rebuild.endRehearsal(), { code: 'ERR_SKEIN_PRECONDITION' })
+    t.notMatch((await titles(peer)).join(), /test restore|w1/)
+  },
+)
 
 t.test('old nodes are not listed, and a node with an old name gets its labels once', { timeout: 120_000 }, async (t) => {
   const dir = freshDir(t)

@@ -19,7 +19,7 @@ async function votersOf(cluster: Cluster): Promise<readonly string[]> {
 }
 
 t.test(
-  'two of three managers lost for ever: the third goes on alone, keeps everything, and takes in new ones; a lost one stays out',
+  'the last of three managers recovers with all data, admits new managers and rejects a lost one',
   { timeout: 180_000 },
   async (t) => {
     const fleet = await openFleet()
@@ -74,7 +74,7 @@ t.test(
     const { term } = await again.clusterStatus()
     await t.rejects(fleet.start(fleet.peer('m2')), { message: /was removed from this cluster/ })
     await again.kv.put('colour', 'red')
-    t.equal((await again.clusterStatus()).term, term, 'the one that came back disturbed nobody')
+    t.equal((await again.clusterStatus()).term, term, 'the rejected manager caused no election')
     t.equal((await votersOf(again)).length, 3)
   },
 )

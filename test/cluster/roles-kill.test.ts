@@ -45,7 +45,7 @@ t.test(
     await changeRole('promote', 'w2')
     await killAndRestart(await leader()) // before or after the leader issues the certificate
     await changeRole('promote', first)
-    await eventually('it is called', async () => (await cluster.nodes.get(first)).role === 'manager')
+    await eventually('its record says manager', async () => (await cluster.nodes.get(first)).role === 'manager')
     await changeRole('demote', first)
     await eventually('its record says worker', async () => (await cluster.nodes.get(first)).role === 'worker')
     await killAndRestart(first) // before it learns of the demotion, or while it discards its state

@@ -82,45 +82,41 @@ t.test(
   },
 )
 
-t.test(
-  'the leader is demoted: another leads, its tasks go on, and it operates nothing any more',
-  { timeout: 180_000 },
-  async (t) => {
-    const { peers, dirs } = await startManagers(t)
-    const leader = peers.find((peer) => peer.leading) as Peer
-    const others = peers.filter((peer) => peer !== leader) as [Peer, Peer]
-    const task = await startPinnedTask(t, leader, leader.name)
-    await leader.kv.put('colour', 'blue')
-    t.match(await leader.nodes.demote(leader.name), { becoming: 'worker' })
-    await eventually('it is a worker', async () => leader.role === 'worker')
-    await waitForRaftRoles(
-      others[0],
-      others
-        .map(({ name }) => name)
-        .sort()
-        .join(),
-      ['leader', 'voter'],
-    )
-    t.match(await others[0].nodes.get(leader.id), { role: 'worker', becoming: undefined, raft: undefined })
-    await eventually('its raft directory is gone', async () => !existsSync(join(dirs[peers.indexOf(leader)] as string, 'raft')))
-    await eventually('it reads and writes keys', async () => (await leader.kv.get('colour')) !== undefined)
-    // The demoted node's old links close when it switches certificates, or shortly after from the other end.
-    const drained = (): Promise<unknown> => leader.nodes.drain(others[0].id).catch((error: unknown) => error)
-    await eventually('it operates nothing', async () => isSkeinError(await drained(), 'ERR_SKEIN_FORBIDDEN'))
-    await eventually('its node is ready', async () => (await others[0].nodes.get(leader.id)).state === 'ready')
-    t.ok(task.alive())
-  },
-)
+t.test('a demoted leader hands over, keeps its tasks and loses its operator permissions', { timeout: 180_000 }, async (t) => {
+  const { peers, dirs } = await startManagers(t)
+  const leader = peers.find((peer) => peer.leading) as Peer
+  const others = peers.filter((peer) => peer !== leader) as [Peer, Peer]
+  const task = await startPinnedTask(t, leader, leader.name)
+  await leader.kv.put('colour', 'blue')
+  t.match(await leader.nodes.demote(leader.name), { becoming: 'worker' })
+  await eventually('it is a worker', async () => leader.role === 'worker')
+  await waitForRaftRoles(
+    others[0],
+    others
+      .map(({ name }) => name)
+      .sort()
+      .join(),
+    ['leader', 'voter'],
+  )
+  t.match(await others[0].nodes.get(leader.id), { role: 'worker', becoming: undefined, raft: undefined })
+  await eventually('its raft directory is gone', async () => !existsSync(join(dirs[peers.indexOf(leader)] as string, 'raft')))
+  await eventually('it reads and writes keys', async () => (await leader.kv.get('colour')) !== undefined)
+  // The demoted node's old links close when it switches certificates, or shortly after from the other end.
+  const drained = (): Promise<unknown> => leader.nodes.drain(others[0].id).catch((error: unknown) => error)
+  await eventually('its operator calls are forbidden', async () => isSkeinError(await drained(), 'ERR_SKEIN_FORBIDDEN'))
+  await eventually('its node is ready', async () => (await others[0].nodes.get(leader.id)).state === 'ready')
+  t.ok(task.alive())
+})
 
 t.test('a demotion that would cost the quorum is refused with the counts, and so is that of the last manager', async (t) => {
   const { peers } = await startManagers(t)
   const [m1, m2, m3] = peers as [Peer, Peer, Peer]
   const [stopped, stays] = m3.leading ? [m2, m3] : [m3, m2]
   await stopped.stop()
-  await eventually('it is missed', async () => (await m1.clusterStatus()).quorum.reachable === 2)
+  await eventually('the stopped manager is unreachable', async () => (await m1.clusterStatus()).quorum.reachable === 2)
   await t.rejects(m1.nodes.demote(stays.id), { code: 'ERR_SKEIN_PRECONDITION', message: /2 voters that stay only 1 respond/ })
   await m1.nodes.demote(stopped.id)
-  await eventually('the dead one may go', async () => (await m1.nodes.get(stopped.id)).role === 'worker')
+  await eventually('the stopped manager is demoted', async () => (await m1.nodes.get(stopped.id)).role === 'worker')
   await eventually('its node is down', async () => (await m1.nodes.get(stopped.id)).state === 'down')
   await t.rejects(m1.nodes.promote(stopped.id), { code: 'ERR_SKEIN_PRECONDITION', message: /down/ })
   await m1.nodes.demote(stays.id)
@@ -139,7 +135,7 @@ t.test('a manager demoted while offline continues as a worker', { timeout: 180_0
   await eventually('it is a worker on record', async () => (await queried.nodes.get(away.id)).role === 'worker')
   const back = await createPeer({ dir })
   t.teardown(() => back.stop())
-  await eventually('it knows', async () => back.role === 'worker')
+  await eventually('the peer runs as a worker', async () => back.role === 'worker')
   await eventually('its raft directory is gone', async () => !existsSync(join(dir, 'raft')))
   t.notOk(existsSync(join(dir, 'raft')))
   await eventually('its node is ready', async () => (await queried.nodes.get(away.id)).state === 'ready')
@@ -159,7 +155,7 @@ t.test('a node repeatedly demoted and promoted at once ends as a voter, and noth
     await queried.nodes.promote(moved.id)
   }
   await waitForRaftRoles(queried, 'm1,m2,m3', ['leader', 'voter'])
-  await eventually('it knows', async () => moved.role === 'manager')
+  await eventually('the peer runs as a manager', async () => moved.role === 'manager')
   const value = await eventually('it reads', async () => await moved.kv.get('round'))
   t.equal(Buffer.from(value.value).toString(), '4')
   t.ok(task.alive())
@@ -174,6 +170,7 @@ t.test('managers and workers reject calls made with the old certificate of a dem
   const old = await new KeyStore(dirs[at] as string).read(undefined)
   if (old?.certificate === undefined) throw new Error('it had a certificate')
   const own = { certificate: old.certificate, keys: old.keys }
+  // Makes raw peer-to-peer calls with the stopped manager's certificate, as someone who copied it could.
   const thief = LinkPool.client(
     {
       node: demoted.id,
@@ -190,7 +187,7 @@ t.test('managers and workers reject calls made with the old certificate of a dem
     return await link.call(method, params, { deadlineMs: 5_000 }).finally(() => link.close('asked'))
   }
   const envelope = { params: {}, requestId: 'r', deadlineMs: 1_000, forwarded: false }
-  await eventually('before, it may', () => request(queried, 'control.nodes.list', envelope))
+  await eventually('the certificate works before the demotion', () => request(queried, 'control.nodes.list', envelope))
   const held = await thief.dial(queried.address, { purpose: 'bulk' })
   await queried.nodes.demote(demoted.id)
   const isRejected = (peer: Peer, method: string, params: unknown) => async () => {
@@ -198,7 +195,7 @@ t.test('managers and workers reject calls made with the old certificate of a dem
     return isSkeinError(rejection, 'ERR_SKEIN_FORBIDDEN') && rejection.detail.role === 'demoted'
   }
   await eventually('managers refuse it', isRejected(queried, 'control.nodes.list', envelope))
-  await eventually('what it held before is closed', async () => !held.isUp)
+  await eventually('its existing connection is closed', async () => !held.isUp)
   await eventually('workers refuse it', isRejected(worker, 'agent.logs', { task: 'x', request: { follow: false } }))
 })
 

@@ -2,6 +2,9 @@
  * Tests what a shell script can rely on from the CLI: exit codes, JSON output and argument passing, against a real peer.
  * `skein()` spawns the CLI, `json()` returns a command's parsed output with its exit code, and `stack()` runs a stack command on
  * the given Compose services.
+ *
+ * The exit codes: 2 for bad usage, 3 for a rollback, 4 for a rollout or job that failed or cannot proceed, 6 for a plan (a dry
+ * run) that has changes, and 124 for a timeout.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -90,6 +93,7 @@ await t.test('a paused rollout stays paused, and a scale succeeds once its tasks
 
 await t.test('a task whose program has exited does not count as converged while its driver is still cleaning up', async (t) => {
   const cleaned = deferred<{ code: number }>()
+  // A fake driver's handle for one task: its program has exited, but `wait` does not resolve until the task is stopped.
   const unit = { programExited: Promise.resolve(), wait: () => cleaned.promise, stop: async () => cleaned.resolve({ code: 1 }) }
   const prepare = async () => ({ ...unit, start: async () => {}, remove: async () => {}, async *logs() {} })
   const alone = await startPeer(t, {
@@ -105,7 +109,7 @@ await t.test('an update without replicas ends at once, and is not called complet
   t.match(await json('service update box --env-add A=3'), { code: 0, rollout: { phase: 'pending' } })
 })
 
-await t.test('an update ends with its rollout although a slot has lost its node', async (t) => {
+await t.test('an update finishes with a warning when one replica has no node to run on', async (t) => {
   const worker = await startPeer(t, { dir: freshDir(t), join: await peer.invite('worker'), drivers: [processDriver()] })
   await sleeper('spread', { mode: { replicas: 2 }, placement: { maxPerNode: 1 } })
   await worker.stop()

@@ -1,6 +1,6 @@
 // Tests upgrading a running cluster of release 0.4.0, and that workers still on that release receive nothing that they would
 // misinterpret. `ReleaseYard` runs peers as processes of that release, or of this build (`this`). A tenant is the user of a
-// namespace other than `default`.
+// namespace other than `default`. The level numbers the features that all managers support, and rises once the last is upgraded.
 import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
 import { connect, processDriver } from '../../lib/index.js'
@@ -66,53 +66,58 @@ t.test(
   },
 )
 
-t.test("a worker of 0.4.0 gets no tenant's task, and takes no tenant's service for one of default", testOptions, async (t) => {
-  const yard = new ReleaseYard('0.4.0')
-  t.teardown(() => yard.close())
-  const peer = await startPeer(t, { name: 'new', drivers: [processDriver()], publishAddress: '127.0.0.1' })
-  await yard.start('0.4.0', 'old', '--join', await peer.invite('worker'), '--no-docker', '--publish-address', '127.0.0.2')
-  const [port = 0] = await freePorts(1)
-  await peer.namespaces.create({ name: 'shop', allow: ['process'], ports: [String(port)] })
-  const shop = peer.namespace('shop')
-  const node = (script: string) => ({ command: [process.execPath, '-e', script] })
-  const web = (text: string) => ({
-    name: 'web',
-    task: node(`http.createServer((_, response) => response.end('${text}')).listen(process.env.PORT)`),
-    update: { monitorMs: 100 },
-  })
-  await peer.services.create({ ...web('default'), ports: [{}] }, { wait: true })
-  await shop.services.create({ ...web('shop'), mode: { replicas: 2 }, ports: [{ published: port }] }, { wait: true })
-  t.strictSame(
-    (await shop.tasks.list()).items.map(({ nodeName }) => nodeName),
-    ['new', 'new'],
-  )
-  const textAt = (address: string) => fetch(`http://${address}`).then((response) => response.text(), String)
-  await eventually('the old worker serves the published port', async () => (await textAt(`127.0.0.2:${port}`)) === 'shop')
+t.test(
+  'a 0.4.0 worker runs no tenant task, and does not confuse services of the same name in different namespaces',
+  testOptions,
+  async (t) => {
+    const yard = new ReleaseYard('0.4.0')
+    t.teardown(() => yard.close())
+    const peer = await startPeer(t, { name: 'new', drivers: [processDriver()], publishAddress: '127.0.0.1' })
+    await yard.start('0.4.0', 'old', '--join', await peer.invite('worker'), '--no-docker', '--publish-address', '127.0.0.2')
+    const [port = 0] = await freePorts(1)
+    await peer.namespaces.create({ name: 'shop', allow: ['process'], ports: [String(port)] })
+    const shop = peer.namespace('shop')
+    const node = (script: string) => ({ command: [process.execPath, '-e', script] })
+    const web = (text: string) => ({
+      name: 'web',
+      task: node(`http.createServer((_, response) => response.end('${text}')).listen(process.env.PORT)`),
+      update: { monitorMs: 100 },
+    })
+    await peer.services.create({ ...web('default'), ports: [{}] }, { wait: true })
+    await shop.services.create({ ...web('shop'), mode: { replicas: 2 }, ports: [{ published: port }] }, { wait: true })
+    t.strictSame(
+      (await shop.tasks.list()).items.map(({ nodeName }) => nodeName),
+      ['new', 'new'],
+    )
+    const textAt = (address: string) => fetch(`http://${address}`).then((response) => response.text(), String)
+    await eventually('the old worker serves the published port', async () => (await textAt(`127.0.0.2:${port}`)) === 'shop')
 
-  const caller = node(`(function ask() {
+    const caller = node(`(function ask() {
     fetch('http://' + process.env.SKEIN_SVC_WEB.replace('http://', '')).then((r) => r.text()).then(console.log, () => setTimeout(ask, 50))
   })(); setInterval(() => {}, 1e6)`)
-  const callers = [
-    [peer, 'old', 'default'],
-    [peer, 'new', 'default'],
-    [shop, 'new', 'shop'],
-  ] as const
-  for (const [cluster, name] of callers)
-    await cluster.services.create({ name, task: caller, placement: { constraints: [`node.name==${name}`] } })
-  for (const [cluster, name, expected] of callers) {
-    const lines: string[] = []
-    await eventually(`${name} has called web`, async () => {
-      for await (const { text } of cluster.services.logs(name)) lines.push(text)
-      return lines.length > 0
-    })
-    t.equal(lines[0], expected, `on ${name}`)
-  }
-  await eventually("the tenant's endpoints are known", async () => (await shop.services.endpoints('web')).items.length === 2)
-  const { host, port: local } = await peer.endpoints.address('web')
-  t.equal(await textAt(`${host}:${local}`), 'default')
-  const { id } = await shop.services.get('web')
-  t.strictSame([peer.endpoints.list().filter(({ service }) => service === id), peer.endpoints.pick(id)], [[], undefined])
-})
+    // Columns: the caller's namespace, its node, and the namespace whose `web` must respond.
+    const callers = [
+      [peer, 'old', 'default'],
+      [peer, 'new', 'default'],
+      [shop, 'new', 'shop'],
+    ] as const
+    for (const [cluster, name] of callers)
+      await cluster.services.create({ name, task: caller, placement: { constraints: [`node.name==${name}`] } })
+    for (const [cluster, name, expected] of callers) {
+      const lines: string[] = []
+      await eventually(`${name} has called web`, async () => {
+        for await (const { text } of cluster.services.logs(name)) lines.push(text)
+        return lines.length > 0
+      })
+      t.equal(lines[0], expected, `on ${name}`)
+    }
+    await eventually("the tenant's endpoints are known", async () => (await shop.services.endpoints('web')).items.length === 2)
+    const { host, port: local } = await peer.endpoints.address('web')
+    t.equal(await textAt(`${host}:${local}`), 'default')
+    const { id } = await shop.services.get('web')
+    t.strictSame([peer.endpoints.list().filter(({ service }) => service === id), peer.endpoints.pick(id)], [[], undefined])
+  },
+)
 
 t.test(
   'a worker of 0.4.0 does not serve a route with an access rule, even under another spelling of its path',
@@ -138,6 +143,7 @@ t.test(
     const responses = ['127.0.0.1', '127.0.0.2'].flatMap((node) =>
       ['a.test/admin', 'a.test/ADMIN'].map((target) => request(node, target)),
     )
+    // The new node enforces the IP allow list. The old one cannot, so it must not serve the route at all.
     t.same(
       (await Promise.all(responses)).map((response) => response?.status),
       [403, 403, 503, 503],

@@ -1,6 +1,10 @@
 /**
  * Backward compatibility tests: this build must open the data directories and backups that earlier releases wrote, which are
- * checked in under test/data. `format-N` holds the kinds of data that feature level N introduced.
+ * checked in under test/data. The expected values are what those fixtures contain. A feature level numbers the features that all
+ * managers support, and `format-N` holds the kinds of data that level N introduced.
+ *
+ * A duty is a lock, singleton or cron job, and its `fence` is a fencing token, which must keep rising after an upgrade. `Ledger`
+ * is a replicated state machine of account balances.
  */
 import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -21,6 +25,7 @@ const stored = fileURLToPath(new URL('../../../test/data', import.meta.url))
 
 t.setTimeout(600_000)
 
+// Columns: the fixture, its manager's node id, and the start of the line that its tasks print.
 for (const [format, id, expected] of [
   ['format-1', '9qe6zucrk7ca', 'release-1 '],
   ['format-2', 'hnkllaet8d2d', 'release-2 '],
@@ -38,7 +43,7 @@ for (const [format, id, expected] of [
     const { spec, specVersion } = await peer.services.get('web')
     t.match(spec, { mode: { replicas: 3 }, task: { secrets: ['db-password'], configs: ['motd'], networks: ['front'] } })
     for await (const _ of peer.services.converge('web', { monitorMs: 100 }));
-    t.equal((await peer.services.get('web')).specVersion, specVersion, 'nothing was taken for a change')
+    t.equal((await peer.services.get('web')).specVersion, specVersion, 'the upgrade created no new spec version')
     const lines: string[] = []
     await eventually('a task has printed its line', async () => {
       for await (const { text } of peer.services.logs('web')) lines.push(text)
@@ -46,7 +51,7 @@ for (const [format, id, expected] of [
     })
     t.ok(
       lines.some((text) => text.startsWith(expected)),
-      'the secret was opened',
+      'a task that uses the secret has run',
     )
   })
 }
@@ -71,15 +76,19 @@ t.test('a directory of format-3 keeps the data introduced by feature level 3', {
   t.ok(events.includes('rollout completed web'))
 })
 
-t.test('a directory of format-4 keeps a state machine: its checkpoint, results and later commands', { timeout: 120_000 }, async (t) => {
-  const dir = join(freshDir(t), 'm1')
-  cpSync(join(stored, 'format-4'), dir, { recursive: true })
-  const [peer, machine] = [await startPeer(t, { dir }), new Ledger()]
-  const ledger = await peer.replicate('ledger', machine)
-  t.same(await ledger.read(() => Object.fromEntries(machine.balances)), { ada: 8, bob: 3, eve: 1_100 })
-  t.equal(await ledger.propose({ to: 'ada', amount: 7 }, { requestId: 'first' }), 7)
-  t.match((await peer.machines.list()).items, { length: 1, 0: { name: 'ledger', tailCommands: 1_101 } })
-})
+t.test(
+  'a directory of format-4 keeps a state machine: its checkpoint, results and later commands',
+  { timeout: 120_000 },
+  async (t) => {
+    const dir = join(freshDir(t), 'm1')
+    cpSync(join(stored, 'format-4'), dir, { recursive: true })
+    const [peer, machine] = [await startPeer(t, { dir }), new Ledger()]
+    const ledger = await peer.replicate('ledger', machine)
+    t.same(await ledger.read(() => Object.fromEntries(machine.balances)), { ada: 8, bob: 3, eve: 1_100 })
+    t.equal(await ledger.propose({ to: 'ada', amount: 7 }, { requestId: 'first' }), 7)
+    t.match((await peer.machines.list()).items, { length: 1, 0: { name: 'ledger', tailCommands: 1_101 } })
+  },
+)
 
 t.test('a directory of format-5 keeps the data introduced by feature level 5', { timeout: 120_000 }, async (t) => {
   const dir = join(freshDir(t), 'm1')

@@ -81,53 +81,56 @@ const hasLoggedSuspension = (messages: readonly string[]): boolean =>
   messages.some((message) => message.includes('this host slept'))
 const stateOf = async (peer: Peer, name: string): Promise<string> => (await peer.nodes.get(name)).state
 
-t.test('a worker suspended until declared down detects the suspension, accuses no peer and keeps unreplaced tasks', async (t) => {
-  const localPeers = new LocalPeers(t)
-  const first = await localPeers.add({ name: 'm1', availability: 'drain' })
-  const join = await first.invite('worker')
-  await localPeers.add({ name: 'w1', join })
-  await localPeers.add({ name: 'w2', join })
-  const laptop = await ChildProcessPeer.start(t, { join, labels: { place: 'laptop' } })
-  const { id } = await first.nodes.get('laptop')
-  await first.services.create(sleeper('pinned', onLaptop))
-  await first.services.create(sleeper('spread', { mode: { replicas: 3 } }))
-  await eventually(
-    'all run',
-    async () => (await running(first, 'spread')).length === 3 && (await running(first, 'pinned')).length === 1,
-  )
-  const [pinned, spread] = [await running(first, 'pinned'), await running(first, 'spread')]
-  const elsewhere = spread.filter((task) => !task.endsWith('@laptop'))
-  t.equal(elsewhere.length, 2)
-  const states = watchStates(t, first)
+t.test(
+  'a worker suspended until declared down detects the suspension, gets no other node marked down, and keeps unreplaced tasks',
+  async (t) => {
+    const localPeers = new LocalPeers(t)
+    const first = await localPeers.add({ name: 'm1', availability: 'drain' })
+    const join = await first.invite('worker')
+    await localPeers.add({ name: 'w1', join })
+    await localPeers.add({ name: 'w2', join })
+    const laptop = await ChildProcessPeer.start(t, { join, labels: { place: 'laptop' } })
+    const { id } = await first.nodes.get('laptop')
+    await first.services.create(sleeper('pinned', onLaptop))
+    await first.services.create(sleeper('spread', { mode: { replicas: 3 } }))
+    await eventually(
+      'all run',
+      async () => (await running(first, 'spread')).length === 3 && (await running(first, 'pinned')).length === 1,
+    )
+    const [pinned, spread] = [await running(first, 'pinned'), await running(first, 'spread')]
+    const elsewhere = spread.filter((task) => !task.endsWith('@laptop'))
+    t.equal(elsewhere.length, 2)
+    const states = watchStates(t, first)
 
-  const names = [id, laptop.ready.address]
-  localPeers.lose(names)
-  laptop.stop()
-  await eventually('it is missed', async () => (await stateOf(first, 'laptop')) === 'down')
-  await eventually('its share runs elsewhere', async () => {
-    const tasks = await running(first, 'spread')
-    return tasks.length === 3 && tasks.every((task) => !task.endsWith('@laptop'))
-  })
-  const replaced = await running(first, 'spread')
-  laptop.jump({ clock: 'wall', byMs: hourMs })
-  localPeers.heal(names)
-  laptop.goOn()
+    const names = [id, laptop.ready.address]
+    localPeers.lose(names)
+    laptop.stop()
+    await eventually('the laptop is marked down', async () => (await stateOf(first, 'laptop')) === 'down')
+    await eventually('its share runs elsewhere', async () => {
+      const tasks = await running(first, 'spread')
+      return tasks.length === 3 && tasks.every((task) => !task.endsWith('@laptop'))
+    })
+    const replaced = await running(first, 'spread')
+    laptop.jump({ clock: 'wall', byMs: hourMs })
+    localPeers.heal(names)
+    laptop.goOn()
 
-  await eventually('it finds out that it slept', async () => hasLoggedSuspension(laptop.logs))
-  await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
-  await eventually('what was kept for it runs there', async () => (await running(first, 'pinned')).length === 1)
-  t.same(await running(first, 'pinned'), pinned, 'the same task, never restarted')
-  t.same(await running(first, 'spread'), replaced, 'and what was replaced stays where it is')
-  t.ok(
-    elsewhere.every((task) => replaced.includes(task)),
-    'nobody else’s task was touched',
-  )
-  t.same(
-    states.of((name) => name !== 'laptop').filter((state) => !state.endsWith(' ready')),
-    [],
-    'nobody else was doubted',
-  )
-})
+    await eventually('it finds out that it slept', async () => hasLoggedSuspension(laptop.logs))
+    await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
+    await eventually('the pinned task runs on the laptop', async () => (await running(first, 'pinned')).length === 1)
+    t.same(await running(first, 'pinned'), pinned, 'the same task, never restarted')
+    t.same(await running(first, 'spread'), replaced, 'and what was replaced stays where it is')
+    t.ok(
+      elsewhere.every((task) => replaced.includes(task)),
+      'nobody else’s task was touched',
+    )
+    t.same(
+      states.of((name) => name !== 'laptop').filter((state) => !state.endsWith(' ready')),
+      [],
+      'all other nodes stayed ready',
+    )
+  },
+)
 
 t.test('a resumed leader serves no stale read, follows the new leader, and keeps its task', async (t) => {
   const laptop = await ChildProcessPeer.start(t, { labels: { place: 'laptop' } })
@@ -151,7 +154,7 @@ t.test('a resumed leader serves no stale read, follows the new leader, and keeps
   laptop.stop()
   await eventually('somebody else leads', async () => ![undefined, id].includes(first.status().leader))
   await first.kv.put('k', 'new')
-  await eventually('the laptop is missed', async () => (await stateOf(first, 'laptop')) === 'down')
+  await eventually('the laptop is marked down', async () => (await stateOf(first, 'laptop')) === 'down')
   const leader = first.status().leader
   const states = watchStates(t, first)
   // Send the read during the suspension, so that the old leader handles it before any peer's message.
@@ -164,15 +167,15 @@ t.test('a resumed leader serves no stale read, follows the new leader, and keeps
   await eventually('it finds out that it slept', async () => hasLoggedSuspension(laptop.logs))
   localPeers.heal(names)
   const read = await reading
-  t.not(read, 'old', 'no read from its past')
+  t.not(read, 'old', 'the read is not stale')
   await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
   await eventually('its task runs', async () => (await running(first, 'pinned')).length === 1)
   t.same(await running(first, 'pinned'), pinned, 'the same task, never restarted')
-  t.equal(first.status().leader, leader, 'it disturbed nobody')
+  t.equal(first.status().leader, leader, 'the new leader stays leader')
   t.same(
     states.of((name) => name !== 'laptop').filter((state) => !state.endsWith(' ready')),
     [],
-    'nobody else was doubted',
+    'all other nodes stayed ready',
   )
   await client.kv.put('k', 'newer')
   t.equal(Buffer.from((await first.kv.get('k'))?.value ?? []).toString(), 'newer')
@@ -195,7 +198,7 @@ t.test('no task is lost when a worker’s clocks jump an hour ahead and back', a
   ] as const) {
     laptop.jump(jump)
     const heard = Number(first.metrics().skein_swim_received_total)
-    await eventually('members talked meanwhile', async () => Number(first.metrics().skein_swim_received_total) > heard + 5)
+    await eventually('more gossip has arrived', async () => Number(first.metrics().skein_swim_received_total) > heard + 5)
     await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
     t.same(await running(first, 'pinned'), pinned, `${jump.clock} by ${jump.byMs}`)
   }

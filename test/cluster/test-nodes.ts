@@ -10,12 +10,14 @@ import type { InlineContext } from '../../lib/runtime/drivers/index.js'
 import { eventuallyBy } from '../support/eventually.js'
 import { freshDir, type Teardown } from './support.js'
 
+/** A peer's clock and I/O. `triage` probes a TCP port to learn whether it accepts connections. */
 type Network = Required<PeerNetwork>
 
 export function realNetwork(clock: Clock): Network {
   return { clock, transport: new WsTransport({ clock }), datagrams: UdpSocket.bind, triage: tcpTriage(clock) }
 }
 
+/** Makes connections, UDP packets and port probes subject to the faults that a test sets in `faults`. */
 export function withFaults({ clock, transport, datagrams, triage }: Network, faults: LinkFaults): Network {
   return {
     clock,

@@ -16,7 +16,9 @@ t.test(`the directory of ${lastRelease} opens whole, and that release refuses it
   unpackDataOf(lastRelease, yard.dir)
   const dir = yard.peerDir('m1')
   const peer = await startPeer(t, { dir, httpPort: 0, httpsPort: 0, publishAddress: '127.0.29.2' })
+  // The feature level is the set of features that all managers support. `releaseLevel` is that of this build.
   await eventually('the level rises', async () => (await peer.clusterStatus()).level === releaseLevel)
+  // The checked-in directory holds these keys and services, across all namespaces (`*`).
   const all = peer.namespace('*')
   let keys = 0
   for await (const _ of all.kv.list('')) keys++

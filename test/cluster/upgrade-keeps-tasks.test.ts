@@ -32,6 +32,7 @@ t.test(`an upgrade of the manager from ${lastRelease} replaces no task`, options
     placement: { constraints: ['node.role==worker'] },
   })
   await client.services.create(spec('web', 'a'), { wait: true })
+  // A label change replaces no task, although the task's environment has a template that uses the label.
   await client.services.update('web', () => spec('web', 'b'))
   const { items: before } = await client.tasks.list({ service: 'web' })
   const lines = async (): Promise<string[]> => {

@@ -58,6 +58,7 @@ for (const order of ['leader first', 'leader last'] as const) {
       t.ok(load.acknowledged.length > 100)
       t.comment(`${load.acknowledged.length} writes, longest time without one ${Math.round(load.longestGapMs())} ms`)
       const { items: nodes } = await client.nodes.list()
+      // Every node, and so the cluster, now has this build's feature level (the set of features that it supports).
       t.strictSame(new Set(nodes.map(({ description }) => description?.software?.level)), new Set([releaseLevel]))
       t.equal((await client.clusterStatus()).level, releaseLevel)
     },

@@ -84,6 +84,7 @@ async function* volumeDifferences(file: ComposeService, ours: Container, { all, 
   }
 }
 
+/** Runs a script on a machine, or in the namespaces of the container `inside`, and returns its standard output. */
 async function shell(machine: Machine, script: string, inside?: Container): Promise<string> {
   const enter = inside === undefined ? [] : ['nsenter', '-t', String(inside.State.Pid), '-m', '-n', '-u', '-p']
   return await text(machine.spawn('env', [...enter, '/bin/busybox', 'sh', '-c', script]).stdout as NodeJS.ReadableStream)

@@ -77,6 +77,7 @@ async function compare(app: string) {
       differences.push({ ...found, text: `${each.name} ${found.text}` })
   await attempt(dir, `skein stack rm ${project}`)
   console.log(`${app}: ${differences.map(({ text }) => text).join('; ') || 'same'}`)
+  // True if the deploy warned about every difference, naming the Compose key that causes it.
   const isNamed = differences.every(({ key }) => key !== undefined && deploy.stderr.includes(key))
   return { isDeployed: deploy.code === 0, isSame: differences.length === 0, isNamed }
 }

@@ -1,9 +1,11 @@
 /**
- * Tests specific races between deploys and removals of one stack. The one that began last wins, and "overtakes" the others.
+ * Tests specific races between deploys and removals of one stack. The one that began last wins, and "overtakes" the others. The
+ * tests pause a client before one RPC: a deploy takes its place in the order (`releases.enter`), builds (`builds.read`), claims
+ * the stack (`releases.begin`), passes its changes to the leader (`releases.submit`) and ends (`releases.leave`).
  *
- * `onSite(seed, test)` runs three simulated hosts on virtual time. `fileOf` makes the stack `app` from each service's image tag:
- * `bad` crashes, the `db` services share a volume, and `built` needs a build. Below feature level 7 the client executes a
- * deploy's steps itself.
+ * `onSite(seed, test)` runs three simulated hosts on virtual time, and `site.running()` lists their containers. `fileOf` makes
+ * the stack `app` from each service's image tag: `bad` crashes, the `db` services share a volume, and `built` needs a build.
+ * `site.client(hook, level)` calls the hook before each RPC; below feature level 7 it writes the changes itself.
  */
 import { rejects } from 'node:assert'
 import t from 'tap'
@@ -41,6 +43,7 @@ t.test('a deploy that is still building is overtaken by a later deploy (even an 
   onSite(1, async (site) => {
     const { stacks } = site.client()
     const older = site.client(failing('releases.enter', new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', '', { method: '' })))
+    // Columns: what happens during the build, the error of the overtaken deploy, and the containers that then run.
     const cases = [
       [() => stacks.remove('app'), /overtaken by \w.* was removed/, []],
       [() => stacks.deploy(fileOf({ web: 'v1' })), /overtaken by \w.* as release 1/, ['app_web:v1']],
@@ -125,10 +128,12 @@ t.test('a renamed service’s capacity is reserved for its successor and for a r
     t.strictSame(own(), ['app_db1:v1'])
     await rejects(stacks.deploy(large({ db2: 'bad' }), prune))
     await site.until(() => own().join() === 'app_db1:v1')
+    // This deploy is never resumed, like a client that dies after it has stopped the old service.
     await deployPausedAt(site, 'services.create', large({ db3: 'v3' }), 6)
     await stacks.deploy(large({ db1: 'v1' }), prune)
     t.strictSame(own(), ['app_db1:v1'], 'the next deploy starts what a dead client has stopped')
     await deployPausedAt(site, 'services.create', large({ db3: 'v3' }), 6)
+    // The reservation expires, and the third replica of `other` takes the capacity.
     await site.until(() => site.running().length === 3, 330_000)
     t.strictSame(own(), [])
   }),

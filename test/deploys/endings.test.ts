@@ -12,6 +12,7 @@ import { withFence } from '../../lib/protocol/contract/call-options.js'
 import { digestOf } from '../drill/simulated/engine-store.js'
 import { fileOf, onSite } from './site.js'
 
+// `db` is renamed to `db2`. Columns: the new image tag, the database container that runs in the end, and the remaining services.
 for (const [version, running, names] of [
   ['v2', 'app_db2:v2', ['app_db2', 'app_web']],
   ['bad', 'app_db:v1', ['app_db', 'app_web']],
@@ -27,6 +28,7 @@ for (const [version, running, names] of [
       await site.until(async () => (await listed()).includes('app_db2'))
       const web = await services.get('app_web')
       const spec = { ...web.spec, labels: { ...web.spec.labels, by: 'docker' } }
+      // Marks the write as coming through skein's Docker API socket, which supersedes the running deploy of the stack.
       await services.replace(web.id, spec, web.version, withFence({}, { stack: 'app', kind: 'socket' }))
       await ended
       await site.sleep(35_000)
@@ -36,6 +38,7 @@ for (const [version, running, names] of [
 
 t.test('a deploy reports a timeout only while it has changed nothing', (t) =>
   onSite(1, async (site) => {
+    // A client on which every call of this RPC method times out. `releases.begin` precedes the deploy's first change.
     const failingAt = (slow: string) =>
       site.client((method) => {
         if (method === slow) throw new SkeinError('ERR_SKEIN_TIMEOUT', 'no response', { what: method, timeoutMs: 1 })

@@ -17,7 +17,10 @@ import { type DeploySite, fileOf, forever, onSite } from './site.js'
 const prune = { prune: true }
 const app = { stack: 'app', namespace: 'team' }
 
-/** Deploys from a client that dies right after its submission. Resolves with the release's number. */
+/**
+ * Deploys from a client that dies right after its submission, by hanging in its first `releases.read`. Resolves with the
+ * release's number.
+ */
 function submit(site: DeploySite, versions: Record<string, string>): Promise<number> {
   return new Promise((resolve, reject) => {
     const onProgress = (event: StackEvent) => void (event.type === 'submitted' && resolve(event.release))
@@ -28,7 +31,10 @@ function submit(site: DeploySite, versions: Record<string, string>): Promise<num
   })
 }
 
-/** Calls `action` once for each step that the leader has committed, until the returned function is called. */
+/**
+ * Calls `action` with the phase of the release's next step whenever the leader has committed one, until the returned function is
+ * called. A takeover's phases are `stopping` (the old service), `applying`, `pruning` and `done`, or `restoring` after a failure.
+ */
 function afterSteps(site: DeploySite, action: (phase: string) => void): () => void {
   const seen = new Set<string>()
   const undo = site.hosts.map(({ peer }) =>
@@ -130,6 +136,7 @@ t.test('a client finishes its own release when the feature level rises meanwhile
       const deploy = admin.stacks.deploy(fileOf({ db1: 'v1' }, { update_config: { monitor: '120s' } }), prune)
       await site.until(() => site.running().includes('app_db1:v1'))
       await t.rejects(admin.stacks.follow('app'), { code: 'ERR_SKEIN_PRECONDITION', message: /needs feature level 7/ })
+      // The hosts began on the previous release of skein. Upgrade them one at a time, without stopping their tasks.
       for (const host of site.hosts) {
         const allowPeer = await host.stopPeer('keep-tasks')
         host.release = 'present'

@@ -3,8 +3,11 @@ import { messageOf } from '../../lib/base/errors.js'
 import { race } from './race.js'
 
 /**
- * Runs the simulated race of concurrent deploys once for each seed, continuing after a failure. Resolves with the outcomes that
- * the deploys had.
+ * Runs `race` for each seed from `first` to `last`. A race starts two or three overlapping deploys of one stack on a simulated
+ * cluster, and throws unless the one that began last wins or fails through its own bad version. Such an error fails the test with
+ * a replay command, and the remaining seeds still run.
+ *
+ * Resolves with the outcomes that occurred: `succeeded`, `failed`, `killed` (its client) or `overtaken` (by a later deploy).
  */
 export async function raceSeeds(t: Test, first: number, last: number): Promise<ReadonlySet<string>> {
   const endings = new Set<string>()

@@ -53,6 +53,7 @@ export async function race(seed: number): Promise<readonly Ending[]> {
   return await Promise.all(endings)
 }
 
+/** Randomly changes image tags, adds or drops services, and renames the database. `built` is a service that needs a build. */
 function randomlyEdited({ time: { random } }: DeploySite, was: Versions): Versions {
   const db = random() < 0.4 ? `db${randomBelow(random, 2)}` : (Object.keys(was).find((name) => name.startsWith('db')) as string)
   const names = ['web', db, ...(random() < 0.5 ? ['mailer'] : []), ...(random() < 0.35 ? ['built'] : [])]
@@ -63,12 +64,17 @@ function randomlyEdited({ time: { random } }: DeploySite, was: Versions): Versio
   return Object.fromEntries(names.map((name) => [name, versionOf(name)]))
 }
 
-/** The last deploy prunes and is not killed. Any client may stall for longer than its claim lasts, or execute its release itself. */
+/**
+ * Starts one deploy. `begun` resolves once it has its place in the order of deploys (`releases.enter`). The last deploy prunes
+ * and is not killed. Any client may stall for longer than its claim on the stack lasts.
+ */
 function start(site: DeploySite, name: string, versions: Versions, { isLast, confirms }: DeployOptions) {
   const { random } = site.time
   const [begun, killed] = [deferred(), deferred<Ending>()]
   const o = { prune: isLast || random() < 0.7, wait: isLast || random() < 0.85 }
   let writesLeft = !isLast && random() < 0.3 ? 2 + randomBelow(random, 8) : Infinity
+  // The arguments: a hook before each RPC, the feature level that the client sees (at 6 it executes the deploy's steps itself,
+  // instead of the leader), and a hook after each RPC.
   const { stacks } = site.client(
     async (method) => {
       const isWrite = traitsOf(method).effect === 'write'

@@ -8,6 +8,7 @@ import { onSite } from './site.js'
 
 const prune = { prune: true }
 const update = { monitor: '1s', 'x-skein-skip-port-check': true }
+/** A Compose service with an HTTP route. `more` overrides its keys, and `deploy` those of its deploy section. */
 const routed = (more = {}, deploy = {}) => ({
   image: 'registry.test/web:v1',
   'x-skein-routes': [{ host: 'shop.test', port: 80 }],
@@ -108,6 +109,7 @@ t.test('a service that crashes soon after its start never gets the path of an un
     const routes = [{ host: 'shop.test', path: '/api', port: 80 }]
     const split = (tag: string) =>
       stackOf({ web: routed(), api: routed({ image: `registry.test/api:${tag}`, 'x-skein-routes': routes }) })
+    // True while `api` declares the path, but `web` still serves it.
     const isPending = () => site.leader?.peer?.manager.store.view().serviceByName('shop_api')?.served?.waiting !== undefined
     await stacks.deploy(stackOf({ web: routed() }))
     await t.rejects(stacks.deploy(split('bad')))
@@ -129,6 +131,7 @@ t.test('a service stops before the service that it now depends on gets its volum
         db: routed({ image: `registry.test/db:${tag}`, volumes, 'x-skein-routes': undefined }),
       })
     const seen = new Set<string>()
+    // Record the running containers at each of the simulation's checks. The two users of the volume must never run together.
     site.checker.check = () => void seen.add(site.running().join())
     await stacks.deploy(fileOf({ web: routed({ volumes }) }))
     await t.rejects(stacks.deploy(split('bad')))

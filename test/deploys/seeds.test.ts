@@ -1,6 +1,10 @@
 /**
- * Races concurrent deploys of one stack on a simulated cluster. `raceSeeds(t, first, last)` runs a range of seeds, and returns
- * the outcomes that the deploys had. `SKEIN_DEPLOY_SEED` replays a single seed.
+ * Races concurrent deploys of one stack on three simulated hosts. `SKEIN_DEPLOY_SEED` replays a single seed.
+ *
+ * For each seed, `raceSeeds(t, first, last)` starts two or three overlapping deploys, with random renames, prunes, slow builds,
+ * crashing versions, and stalled or killed clients. It fails the test unless the deploy that began last succeeds, and the
+ * services and running containers then match its file. That deploy may fail only if it has a crashing version. It returns the
+ * outcomes of all deploys; `overtaken` means rejected in favour of a later one.
  */
 import t from 'tap'
 import { raceSeeds } from './race-seeds.js'

@@ -22,11 +22,16 @@ import { clusterOver } from '../support/cluster-over.js'
 
 export const forever = new Promise<never>(() => undefined)
 
+/**
+ * `Site` simulates the hosts, their network and their Docker engines. It calls `programOf` and `behaviourOf` to learn what a
+ * task's container runs, and when it becomes healthy or crashes. These tests need no proxy or traffic.
+ */
 export class DeploySite extends Site {
   readonly terminal = new Terminal(this)
   readonly admin = this.terminal.cluster
   /** The digest that the next fake build reports. */
   builtDigest = `sha256:${createHash('sha256').digest('hex')}`
+  /** Resolves with the first unexpected error inside the simulation, which fails the test. */
   readonly escaped = deferred<unknown>()
   readonly checker: SiteObserver = { mounted: () => undefined, check: () => undefined, escaped: this.escaped.resolve }
 
@@ -87,7 +92,8 @@ export class DeploySite extends Site {
 }
 
 /**
- * Bootstraps a simulated cluster and runs `play` on it. An error includes the seed and the last 60 lines of the simulation's log.
+ * Bootstraps a simulated cluster, waits until it is healthy, and runs `play` on it. `release` is the version of skein that the
+ * hosts start with. An error includes the seed and the last 60 lines of the simulation's log.
  */
 export async function onSite(
   seed: number,

@@ -20,6 +20,8 @@ const listed = (fields: Partial<ListedProblem>) =>
 
 t.test('an alert explains an outage by its kind and its ids, not by the names in its text', async (t) => {
   const disturbances = [{ kind: 'host', host: 'h1', startMs: 0, repairedMs: 1 }] as const
+  // Host h1 (node n1) has failed, and a request that needs the database (service s1) fails. Columns: the alert, and whether it
+  // names the cause.
   for (const [fields, isCause] of [
     [{ kind: 'quorum' }, true],
     [{ id: 'node/n1', node: 'n1' }, true],
@@ -41,10 +43,12 @@ t.test('each failed request is charged to one exception, and a client on a healt
   const fail = (door: 'h1' | 'h2') => requests.failed({ door, errand: 'page', startMs: 1, endMs: 2, gapStartMs: 1, text: '' })
   journal.recordHost('app', 'h1')
   journal.disturb('host', 'h1')
+  // A client of the failed host may lose any number of requests. Any other client may lose nine to the failover.
   for (let count = 0; count < 50; count++) fail('h1')
   for (let count = 0; count < 9; count++) fail('h2')
   t.same([...requests.failures.values()], [50, 9])
   t.throws(() => fail('h2'), /no exception covers/)
+  // Once the shop has recovered, the fault excuses nothing.
   journal.declareCalm()
   t.throws(() => fail('h1'), /no exception covers/)
 })
@@ -53,6 +57,8 @@ t.test('the alert of a failed move counts once, and must clear when the move suc
   const journal = new Journal(() => 0)
   const move = { line: 'volume move shop_db-data --to h2', startMs: 0 }
   const check = () => findFalseAlarm([listed({ id: 'volume/shop_db-data/move' })], 'at the end', journal)
+  // `checkExit` records a command's error code, or undefined for a success. `findFalseAlarm` describes an alert that no exception
+  // tolerates, and `journal.uses` counts how often each exception was needed.
   t.match(checkExit(move, 'BUSY', journal), /failed with BUSY/)
   t.strictSame([check(), check(), ...journal.uses.values()], [undefined, undefined, 1])
   checkExit(move, undefined, journal)
@@ -74,6 +80,8 @@ t.test('a command is overdue five minutes after the last repair', async (t) => {
 })
 
 t.test('a complaint of release 0.4.0 counts only if it names the disturbed host, a needed service or the quorum', async (t) => {
+  // That release has no alerts, so its CLI output is searched. Columns: a line of output, the failing request (`order` needs the
+  // database, and `cart` the cache), and whether the line names the cause.
   for (const [complaint, errand, isNamed] of [
     ['○ nodes  h1 is down', 'page', true],
     ['○ disks  h2 has 1 GiB free', 'page', false],

@@ -1,4 +1,11 @@
-/** Runs the drill, the fault-injection test of an example shop, on three real hosts with the fixed steps in `ci.steps`. */
+/**
+ * Runs the drill, the fault-injection test of examples/shop, on three hosts with real peers and Docker engines. The fixed steps
+ * in `ci.steps` include a peer restart, a wiped database host, a power cut during an update, reboots and a crashing version.
+ *
+ * Clients send requests throughout. The drill exits 1 if a guarantee ("promise") is violated beyond what its rules tolerate for
+ * the fault: a request fails, an acknowledged write is lost, a command hangs or falsely reports success, a long outage raises no
+ * alert, or the cluster does not recover. `drillBlocker` says why this machine cannot run it.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { dirname, join } from 'node:path'
@@ -19,7 +26,8 @@ t.setTimeout(timeout)
 
 t.test('all guarantees hold through the fixed steps', { skip, timeout }, async (t) => {
   const main = fileURLToPath(new URL('main.js', import.meta.url))
-  // Builds would add to an already long test, and test/system/engine/travel covers them.
+  // `--pushed` takes the app's images from a registry. Builds would add to an already long test, and test/system/engine/travel
+  // covers them.
   const flags = ['--pushed', '--steps', join(projectDir, 'test', 'drill', 'ci.steps'), '--engine', dirname(dockerd ?? '')]
   const drill = spawn(process.execPath, [main, ...flags])
   const [story, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])

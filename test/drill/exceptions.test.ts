@@ -2,6 +2,10 @@
  * Tests the limits of each exception of the drill (the fault-injection test). An exception is a rule that tolerates an anomaly,
  * such as a failed request, during a disturbance, such as a power cut. The number in each case is the second at which the anomaly
  * occurs, and `door` is the host that the client connects to.
+ *
+ * Most limits count from the disturbance's start (100) or repair (120): 10 s to detect a failure, 15 s to restart a process, and
+ * 45 s for a host to recover. So 165 is the last second tolerated after a host's repair. `isYearOver` means that the run has
+ * ended.
  */
 import t from 'tap'
 import type { Anomalies, Disturbance } from './checkers/anomalies.js'
@@ -33,18 +37,23 @@ function anomalyAt<Type extends keyof Anomalies>(type: Type, second: number, ano
   }
 }
 
+/** A failed request that needs this service, from a client whose requests have been failing since second 101. */
 const outage = (role: string, second: number, more: Partial<Anomalies['outage']> = {}) =>
   anomalyAt('outage', second, { needs: [role], startMs: second * 1_000, gapStartMs: 101_000, ...more })
+/** A `skein` command that began at this second, and failed with this code. */
 const command = (commandLine: string, code: string, second = 110, more: Partial<Anomalies['command']> = {}) =>
   anomalyAt('command', second, { command: commandLine, code, startMs: second * 1_000, ...more })
 const blank = { kind: 'host', severity: 'warning', affects: [], isUnknown: false, isYearOver: false, text: '' }
+/** An alert that skein lists although the shop is healthy. */
 const alert = (id: string, second: number, more: Partial<Anomalies['alert']> = {}) =>
   anomalyAt('alert', second, { ...blank, id, ...more })
+/** Something is wrong on this host that was still right at this second. */
 const damage = (
   type: 'wrong containers' | 'replaced task' | 'closed socket' | 'lost data' | 'lost log',
   host: HostName,
   second = 90,
 ) => anomalyAt(type, second, { hosts: [host], startMs: second * 1_000 })
+/** A long outage for which skein lists no cause. */
 const unexplained = (second: number, isStarting = false) => anomalyAt('unexplained outage', second, { isStarting, door: 'h1' })
 /** Runs a case with these disturbances instead of those of its row. */
 const under =
@@ -56,6 +65,7 @@ const deploying =
   (disturbances) =>
     each(disturbances, 'deploy')
 const rebalance = (second: number) => command('service rebalance', 'PRECONDITION/not-applicable', second)
+/** What the client has already lost to a failover. The limits are 9 requests and 15 s. */
 const spent = (requests: number, ms: number) => ({ spent: { requests, ms } })
 const [job, moveFailed] = [{ kind: 'job', role: 'report' }, 'PRECONDITION/transfer-failed']
 

@@ -10,6 +10,11 @@ import type { Exception } from '../support/exceptions.js'
 import type { Anomalies, Circumstances, Damage, Disturbance, Outage } from './checkers/anomalies.js'
 import type { Action } from './steps.js'
 
+/**
+ * `covers` has a predicate for each type of anomaly that the rule can tolerate. In the circumstances, `disturbances` are those
+ * since the shop last recovered, `history` has all of the run, and `hosts` says where each service (role) has run. A
+ * disturbance's `repairedMs` is Infinity while it lasts.
+ */
 export type DrillException = Exception & {
   readonly covers: { readonly [Type in keyof Anomalies]?: (anomaly: Anomalies[Type], circumstances: Circumstances) => boolean }
 }
@@ -43,6 +48,7 @@ export const failover: DrillException = {
   why: 'A failure takes time to detect, and a proxy cannot repeat a request that may have arrived.',
   covers: {
     outage({ needs, startMs, spent }, at) {
+      // Each recent fault on a host of a needed service allows one `failoverMax`. `spent` is what this client has already lost.
       const { length } = faultsOf(needs, at).filter((each) => startMs <= each.startMs + recoveryLimitOf(each))
       return spent !== undefined && spent.requests < length * failoverMax.requests && spent.ms < length * failoverMax.ms
     },
@@ -316,6 +322,7 @@ function isStore(role: string): boolean {
   return role === 'db' || role === 'cache'
 }
 
+/** True for the failure of a host or the restart of its peer, as opposed to an operation such as a drain. */
 function isFault({ kind }: Disturbance): boolean {
   return kind === 'host' || kind === 'peer'
 }
@@ -340,6 +347,7 @@ function isInterrupted({ needs }: Outage, at: Circumstances): boolean {
 /** How many replicas a needed service had, if a recent fault took all of them. Otherwise 0. */
 function lastReplicasLost({ needs, startMs }: Outage, at: Circumstances): number {
   const recent = faults(at).filter((each) => startMs <= each.startMs + recoveryLimitOf(each))
+  // `soleHostOf` lists the services that ran only on the failed host, once for each replica.
   const lost = recent.flatMap(({ soleHostOf = [] }) => soleHostOf).filter((role) => !isStore(role))
   return Math.max(...needs.map((role) => lost.filter((each) => each === role).length))
 }

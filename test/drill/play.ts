@@ -55,6 +55,10 @@ export class Year {
     await this.#close(operator)
   }
 
+  /**
+   * Starts the hosts, bootstraps the cluster and deploys the shop. Returns the scripted operator, which runs the `skein`
+   * commands. `first` is the kind of the first step.
+   */
   async #open(first: Action['kind'] | undefined): Promise<Operator> {
     const isOnPreviousRelease = first === 'upgrade'
     const [site, transcript] = [this.#site, this.#transcript]
@@ -79,6 +83,7 @@ export class Year {
     const actions = meanwhile === undefined ? [action] : [action, meanwhile.action]
     const scene = await this.#setScene(operator, actions)
     this.checker.journal.action = action.kind
+    // Remember one of the app's log lines. `findLine` checks after the step that a search still finds it.
     const findLine = await recordLine(operator)
     this.checker.holdsSocketsSinceMs = holdsSockets(action) ? performance.now() : undefined
     operator.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
@@ -90,6 +95,7 @@ export class Year {
     // Two destroyed disks may have held both replicas of an image. The operator builds one image to run, and one to roll back to.
     for (let left = operator.builds && operator.rejoinAfterMs > 0 ? 2 : 0; left > 0; left--)
       await playChange(operator, { kind: 'deploy', version: 'good' }, this.#faultFreeScene(operator))
+    // After a fault, a drain, an upgrade or a restore, the scheduled job must show again that it runs.
     if (scene.hasFault || action.kind === 'drain' || isRenewal(action)) this.#reportsAfterFaults = undefined
     await this.#settle(operator)
     await findLine()
@@ -101,8 +107,10 @@ export class Year {
    */
   async #setScene(operator: Operator, actions: readonly Action[]): Promise<Scene> {
     const { hosts } = this.#site
+    // The hosts that have the data of the database (`order`) and of the cache (`cart`).
     const { order, cart } = this.checker.data.owners
     const status = await operator.read<{ leaderName?: HostName }>('status')
+    // The host to which a volume move in this step would send the data.
     const receiver = hostAfter(actions.some((each) => each.kind === 'move' && each.service === 'cache') ? cart : order)
     const roles: Record<string, HostName | undefined> = { db: order, cache: cart, leader: status?.leaderName, receiver }
     const hostOf: Scene['hostOf'] = (target) => this.#site.host(roles[target] ?? (target in roles ? 'h1' : (target as HostName)))
@@ -127,6 +135,7 @@ export class Year {
     this.#reportsAfterFaults ??= await checker.data.countReports()
   }
 
+  /** Waits until skein lists no problem (built-in alert), apart from those that the drill tolerates at this moment. */
   async #awaitNoProblems(operator: Operator, when: Moment): Promise<void> {
     await operator.waitUntil('the list of problems is empty', async () => {
       const alerts = await this.checker.alerts.read(operator.desk)

@@ -56,12 +56,16 @@ export async function playReal(args: DrillArguments): Promise<boolean> {
   return failure === undefined
 }
 
+/**
+ * Reports how often each exception (a rule that tolerates a failure during a fault) was used, and the failed requests under each.
+ */
 function* reportOf({ journal, requests, counts }: DrillChecker): Generator<string> {
   yield* usageLines(exceptions, (each) => journal.uses.get(each) ?? 0)
   yield `\nFailed requests: ${counts.failed} of ${counts.requests}`
   for (const [name, count] of requests.failures) yield `${String(count).padStart(6)}  ${name}`
 }
 
+/** The seed's random steps, without the upgrade if the previous release is not available. */
 function* playable(seed: number): Generator<Step> {
   for (const step of drawYear(seed)) if (step.action.kind !== 'upgrade' || !lacksRelease(previousRelease)) yield step
 }

@@ -14,9 +14,12 @@ const progressEvery = 100
 
 /** Resolves with whether all guarantees held. With a single seed, its event log is printed too. */
 export async function playSeeds({ seed: first, seeds, steps }: DrillArguments): Promise<boolean> {
+  // How often each exception (a rule that tolerates a failure during a fault) was needed, over all seeds.
   const uses = new Map<DrillException, number>()
   for (let count = 1; count <= seeds; count++) {
     const seed = first + count - 1
+    // Runs the given steps, or random changes and faults drawn from the seed. `broken` is the first violation, such as a lost
+    // write or an outage, and `story` is the event log.
     const played = await simulate({ seed, ...(steps && { steps }) })
     if (played.broken !== undefined) {
       console.log(

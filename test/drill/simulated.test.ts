@@ -91,6 +91,7 @@ t.test('binding a volume to a node starts the waiting task, although nothing els
 })
 
 t.test('a leader that skips the volume check breaks the promise of data, and the steps shrink to the cause', async (t) => {
+  /** The leader lets every task start, whether or not its node has the volume's data. */
   patchResponse<Admission>(t, 'volumes.admit', () => ({ type: 'go', existing: [], isGlobal: false }))
   const year = 'run-job; restart-engine h1 + 2s reinstall db; scale 3'
   t.equal(await promiseBrokenBy(year), 'data')
@@ -101,6 +102,7 @@ t.test('a leader that skips the volume check breaks the promise of data, and the
 t.test('a leader that skips the last pass of a move breaks the promise of data', async (t) => {
   const { call: request } = NodeEngines.prototype
   t.teardown(() => Object.assign(NodeEngines.prototype, { call: request }))
+  // A move copies a volume in passes, the last one after the task has stopped. Make every pass but the first copy nothing.
   let passes = 0
   NodeEngines.prototype.call = async function (this: NodeEngines, ...call: Parameters<typeof request>) {
     if (call[1] === 'startPass' && ++passes > 1) return null

@@ -64,6 +64,7 @@ t.test('arbitrary text either parses to steps that round-trip, or is rejected wi
 
 t.test('the command line refuses what it would otherwise ignore', async (t) => {
   const read = (line: string) => readArguments(line.split(' '), '/nowhere', 5)
+  // `readArguments` also takes the working directory and the default seed.
   t.match(read('--minutes 0.5'), { seed: 5, minutes: 0.5, steps: undefined })
   t.match(read('--seed 0 --steps backup --out logs'), { seed: 0, steps: [{ action: { kind: 'backup' } }], out: /nowhere.logs$/ })
   for (const [line, message] of [

@@ -28,6 +28,7 @@ function moveWithFault(dice: Dice): Step {
   return { action: { kind: 'move', service }, meanwhile: { afterSeconds: dice.below(9), action } }
 }
 
+/** Generates one kind of action, with random arguments. */
 type Card<T> = (dice: Dice) => T
 
 const changes: readonly Card<Change>[] = [
@@ -82,6 +83,7 @@ class Dice {
     this.#seed = seed
   }
 
+  /** Whether the seed is odd. It chooses between two variants of a step without drawing a number. */
   get isOdd(): boolean {
     return this.#seed % 2 === 1
   }

@@ -12,6 +12,8 @@ import { start } from './start.js'
 
 t.setTimeout(240_000)
 
+// Three instances share sessions and a limit of three logins a minute. Each login queues a job that increments `greeted`. Only
+// the leader polls `mailbox/new`, and it prints `handled` for each file.
 t.test('express-app: sessions, a rate limit, a queue and the leader’s work outlive a kill', async (t) => {
   const [dir, ports] = [freshDir(t), await freePorts(6)]
   const addresses = ports.slice(3).map((port) => `127.0.0.1:${port}`)
@@ -41,6 +43,7 @@ t.test('express-app: sessions, a rate limit, a queue and the leader’s work out
   }
   const [first, second] = urls.filter((_, at) => apps[at] !== leader) as [string, string]
   const grace = await logIn(first, 'grace')
+  // The rejected name counted too, so eve's is the fourth login.
   t.same([ada.status, grace.status, (await logIn(second, 'eve')).status], [200, 200, 429], 'the limit counts in all processes')
   const pages = await eventually('both are greeted', async () => {
     const pages = await Promise.all([me(first, ada), me(second, grace)])
@@ -68,6 +71,8 @@ t.test('nightly-report: each report is written once, also across a handover', as
   t.match(readFileSync(join(dir, files[0]!), 'utf8'), /^first \w+$/m)
 })
 
+// One process freezes while it holds a lock. A second takes over with a higher fencing token and writes 200. The first then
+// wakes, and tries to write 100.
 t.test('invoice-lock: SQLite rejects a write with an old fencing token', async (t) => {
   const main = start(t, 'invoice-lock/main.mjs', freshDir(t))
   t.equal(await main.exitCode, 0)

@@ -1,3 +1,7 @@
+/**
+ * Runs examples/ledger, in which three managers replicate a state machine of account balances. It makes payments, stops the
+ * leader, and repeats a payment, which must not be applied twice. Its output must equal the transcript in its README.
+ */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import t from 'tap'

@@ -31,8 +31,16 @@ t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothi
   for (const wrong of ['', `${token}x`]) t.match(await request('GET', '/logs/web', wrong), { status: 401 })
 
   const file = (more: string) => `services: {web: {command: [sh, -c, "echo at $HOST; exec sleep 600"], ${more}}}`
-  t.match(await request('PUT', '/app', token, file('env_file: package.json')), { status: 400 }, 'no file of the platform')
-  t.match(await request('PUT', '/app', token, file('labels: {a: $PATH}')), { status: 400 }, 'no variable of the platform')
+  t.match(
+    await request('PUT', '/app', token, file('env_file: package.json')),
+    { status: 400 },
+    'a tenant cannot read the files of the platform',
+  )
+  t.match(
+    await request('PUT', '/app', token, file('labels: {a: $PATH}')),
+    { status: 400 },
+    'a tenant cannot read the environment of the platform',
+  )
   t.match(await request('PUT', '/app', token, file('')), { status: 200, release: 1, services: ['app_web'] })
   await eventually(
     'the line arrives',
@@ -46,7 +54,7 @@ t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothi
   await once(registry.listen(0, '127.0.0.1'), 'listening')
   const login = { registry: `127.0.0.1:${(registry.address() as AddressInfo).port}`, username: 'ada', password: 'secret' }
   await peer.namespace('ada').registries.login(login)
-  t.match(await request('DELETE', '/account', token), { status: 202 }, 'the answer waits for no task')
+  t.match(await request('DELETE', '/account', token), { status: 202 }, 'the response does not wait for the tasks to stop')
   await eventually(
     'the sweep removes the namespace',
     async () => (await peer.namespaces.list({ name: 'ada' })).items.length === 0,

@@ -51,9 +51,9 @@ t.test('three skein/raft processes replicate writes and continue after the leade
   t.equal(
     (await eventually('a refusal', () => rejected(put(leader, 'colour', 'black')))).status > 500,
     true,
-    'alone it promises nothing',
+    'without a quorum, writes fail',
   )
-  t.equal((await get(leader, 'colour')).status, 503, 'and reads nothing')
+  t.equal((await get(leader, 'colour')).status, 503, 'without a quorum, reads fail')
 })
 
 t.test('the example has at most sixty lines of code', async (t) => {

@@ -40,6 +40,7 @@ t.test('a room has one owner, closes before it moves, and leaves no lock when it
     })
   }
   const instances = await Promise.all(['0', '1', '2'].map(start))
+  // `find` returns the room on the instance that owns it, and the owner's address on the others.
   const found = await Promise.all(instances.map((each) => each.find('a')))
   const owner = found.findIndex(({ room }) => room)
   t.strictSame(found.toSpliced(owner, 1), [{ address: String(owner) }, { address: String(owner) }])

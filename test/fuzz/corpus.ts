@@ -25,6 +25,7 @@ export function entry(index: number, term = 2, text = `entry ${index}`): Entry {
   return { type: 'EntryNormal', term, index, data: Buffer.from(text) }
 }
 
+/** A Raft membership change. The change types are `v` (add a voter), `l` (add a learner) and `r` (remove). */
 const confEntry: Entry = {
   ...encodeConfChange({
     changes: [
@@ -101,6 +102,7 @@ const member = (state: 'alive' | 'suspect' | 'dead') => ({
   accusations: state === 'alive' ? [] : [{ by: 'bbbbbbbbbbbb' as NodeId, saw: 'refused' } as const],
 })
 
+/** Packets of SWIM, the protocol with which peers detect failed members. */
 export const memberPackets: readonly Uint8Array[] = (
   [
     { type: 'ping', seq: 1, digest: 2 },
@@ -123,6 +125,7 @@ export const memberPackets: readonly Uint8Array[] = (
   }),
 )
 
+/** Values that nodes publish by gossip: a task's status, two load reports, an endpoint, and usage metrics. */
 export const gossipRows: readonly Uint8Array[] = (
   [
     { state: 'running', message: 'started', exitCode: 0 },
@@ -200,6 +203,7 @@ export const joinStrings: readonly string[] = (['manager', 'worker'] as const).m
 
 const nodeOf = (side: 'dialler' | 'acceptor'): string => (side === 'dialler' ? 'aaaaaaaaaaaa' : 'bbbbbbbbbbbb')
 
+/** One side's settings for the handshake that opens a connection between peers, with the certificate checks stubbed out. */
 export const handshakeSelf = (side: 'dialler' | 'acceptor'): LocalEnd => ({
   node: nodeOf(side),
   role: 'manager',

@@ -9,6 +9,10 @@ import type { Op } from '../../lib/protocol/store/command.js'
 import type { Scope } from './scopes.js'
 import { Stepper } from './steps.js'
 
+/**
+ * Returns a `Stepper`, which advances the simulated cluster `scope`, and a summary of the differences. The cluster follows this
+ * build's plans. Each kind of difference is listed with the first sequence of commands and faults (`history`) that led to it.
+ */
 export function comparingStepper(scope: Scope, other: typeof planServices): { stepper: Stepper; summary(): readonly string[] } {
   const differences = new Map<string, { readonly count: number; readonly history: string }>()
   let plans = 0
@@ -36,6 +40,7 @@ function decisionsIn(steps: readonly PlanStep[]): readonly Op[] {
   return steps.flatMap(({ ops }) => ops).filter(({ op }) => op.startsWith('tasks.') || op === 'service.update')
 }
 
+/** Summarises a plan by its kinds of operation. A change of tasks' desired state is named by that state. */
 function kindOf(ops: readonly Op[]): string {
   return [...new Set(ops.map((op) => (op.op === 'tasks.desire' ? op.desired : op.op)))].join('+') || 'nothing'
 }

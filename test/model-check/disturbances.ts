@@ -1,7 +1,10 @@
 /**
  * The operator commands and faults ("disturbances") that the orchestrator's model checker tries in each state. A name is an
  * action and at most one argument, such as `lose n1`. A deploy's argument is how the new version behaves: `good`, `hangs` or
- * `crashes`.
+ * `crashes`. A version's "program" is its command, such as `good2`.
+ *
+ * `s` is the simulated cluster. `apply` writes to its store, `observe` reports a task's state, and `mark` sets a node's state.
+ * `recordFact` and `set` change `s.environment`, the facts outside the store, such as since when a host has been lost.
  */
 import {
   countOp,
@@ -38,6 +41,7 @@ export const disturbances = {
   rollback: (s) => s.apply(requestedRollback(s.tables, s.service, undefined)),
   pause: (s) => s.apply({ op: 'rollout.steer', id: webId, action: 'pause' }),
   promote: (s) => s.apply(...promotionOps(s.service)),
+  /** Stops every service, which cancels an unfinished migration job. */
   stop(s) {
     const job = s.tables.service(migrationId)
     const program = job && s.programOf({ ...job, service: migrationId })
@@ -45,6 +49,7 @@ export const disturbances = {
     for (const { id } of [...s.tables.services()]) s.apply({ op: 'service.stop', id, by: 'test' })
   },
   start: (s) => s.apply(...startOps(s.tables, [s.service])),
+  /** The autoscaler scales the idle service to zero. `wake` reverses that. */
   sleep: (s) => s.apply(countOp(s.service, 0, 'idle')),
   wake: (s) => s.apply(...wakeOps(s.service, undefined)),
   upgrade: (s) => s.apply({ op: 'cluster.level', level: ownSoftware.level }),
@@ -56,6 +61,7 @@ export const disturbances = {
   },
   crash(s, name) {
     const task = s.live.find(({ slot, generation }) => `${slot}.${generation}` === name) as Task
+    // A rollout of a healthy version may fail only if that version is blamed twice. One crash is enough, so it counts double.
     s.set({ blamed: [...s.environment.blamed, s.programOf(task), s.programOf(task)] })
     s.observe(task, 'failed')
   },
@@ -91,10 +97,12 @@ export const disturbances = {
 /** The host or the engine returns with its tasks. */
 function back(s: State, node: string): void {
   const { selfFenceAfterMs = Number.POSITIVE_INFINITY } = s.service.spec.task
+  // A self-fencing task has stopped itself if its node was out of contact for long enough.
   if (s.nowMs - (s.environment.lost[node] ?? s.nowMs) >= selfFenceAfterMs)
     for (const task of tasksOn(s, node)) s.observe(task, 'shutdown')
   s.recordFact('lost', node, undefined)
   s.recordFact('away', node, undefined)
+  // Close the period ("gap") in which each task could not be observed, and deliver its overdue state report.
   for (const task of tasksOn(s, node)) {
     const [gap, next] = [s.environment.gaps[taskId(task)], nextReport(s, task)]
     if (gap !== undefined) s.recordFact('gaps', taskId(task), { untilMs: s.nowMs, ...gap })
@@ -125,6 +133,7 @@ export function disturbancesIn(s: State): readonly string[] {
 function commandsIn({ service, replicas, tables, scope: { shape } }: State): readonly string[] {
   if (service.stopped) return ['start']
   const names = ['deploy good', 'deploy hangs', 'deploy crashes', 'stop']
+  // Allow one extra replica, unless the service reserves resources.
   const most = shape.replicas + Number(shape.task?.resources === undefined)
   for (const count of replicas === 0 ? [] : [replicas - 1, replicas + 1])
     if (count > (shape.availability?.minRunning ?? 0) && count <= most) names.push(`scale ${count}`)

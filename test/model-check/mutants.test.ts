@@ -1,6 +1,10 @@
 /**
- * Proves that the orchestrator's model checker finds bugs. Each mutant overrides the result of one function that the planners
- * use, in a child process. The search must then report the expected violation.
+ * Proves that the orchestrator's model checker finds bugs. The checker searches sequences of commands and faults on a small
+ * simulated cluster (`--scope`) for a bad decision, such as stopping the last working task. Each mutant overrides the result of
+ * one orchestrator function, in a child process. The search must then report the expected violation.
+ *
+ * `--only` lists the events to try, and `--depth` how many in a row. `lose` makes a host unresponsive, and `away` only its Docker
+ * engine, whose tasks are then "unobserved". `deploy hangs` deploys a version that never gets healthy. A "slot" is one replica.
  */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -22,6 +26,11 @@ type Mutant = readonly [
 ]
 
 const [planners, rollout] = ['control/orchestrator', 'control/orchestrator/rollout']
+/**
+ * The expected violations in full: stops (or removes) the last task that works; restarts a start-first slot only on an unproven
+ * version; risks a second slot on an unproven version; fails a good version; records a broken version as good; repeats a
+ * cancelled migration.
+ */
 const mutants: Readonly<Record<string, Mutant>> = {
   'an unobserved task stands in for one that works': [
     `${planners}/stops/evaluate-stops`,

@@ -1,9 +1,11 @@
 /**
  * The safety and liveness properties that the model checker asserts of the orchestrator's planners. They rely on the model's own
- * facts (`s.environment`), and on none of the planners' rankings.
+ * facts (`s.environment`), and on none of the planners' rankings. There, `lost` has the unresponsive hosts, `away` the
+ * unreachable Docker engines, and `gaps` the periods in which a task could not be observed.
  *
  * A "program" is the command of one service version, such as `good2` or `hangs3`. It has "passed" once it has run for a whole
- * monitor period, and is "unproven" until then. `isGood` means that the store has recorded it as good. A "slot" is one replica.
+ * monitor period (its "trial"), and is "unproven" until then. `isGood` means that the store has recorded it as good. A "slot" is
+ * one replica.
  */
 import type { Service } from '../../lib/model/spec/service.js'
 import { openCanaryOf } from '../../lib/model/tasks/canary.js'
@@ -50,6 +52,7 @@ function checkStops(s: State, before: Before): void {
   const left = s.tasks.filter((task) => isKnownServing(s, task))
   for (const task of stopped) {
     const isRemoved = s.tables.task(task.handle)?.desired === 'remove'
+    // Only tasks of a proven version are protected, and not on a faulty node or after a drain's deadline.
     const isNeeded = isGood(s, task) || (isCurrent(task) && !isCanary && isPastTrial(task))
     if (!isNeeded || s.isFaulty(task.node) || s.nodeOf(task)?.drain?.isExpired) continue
     if (slotsOf(left).length < (s.service.spec.availability?.minRunning ?? 0) && !left.some(({ slot }) => slot === task.slot))
@@ -83,6 +86,8 @@ function canWait(s: State, { slot }: Task): boolean {
 function checkRisk(s: State, before: Before): void {
   const { rollout, spec } = s.service
   if (rollout === undefined || rollout.rollback !== undefined || hasPassed(s, s.service)) return
+  // A slot is at risk if all of its viable tasks have the new version. Of the slots that had a good version, only one may be at
+  // risk, apart from those excused below.
   const riskedIn = (tasks: readonly Task[]): readonly number[] => {
     const able = tasks.filter((task) => isViable(s, task))
     return slotsOf(able).filter((slot) => able.every((task) => task.slot !== slot || task.specVersion >= rollout.specVersion))
@@ -110,6 +115,8 @@ function checkRisk(s: State, before: Before): void {
   })
   if (risked.filter((slot) => hadGood(slot) && !isExcused(slot)).length > 1)
     throw new Violation('risks a second slot on an unproven version')
+  // With start-first updates and spare capacity, a slot that wakes from zero or was interrupted must also get a task of the old
+  // version.
   if (spec.update?.order !== 'start-first' || spec.task.resources !== undefined || openCanaryOf(s.service)) return
   const isWoken = (slot: number): boolean => s.service.autoscaled?.atMs === s.nowMs && lastOld(slot) === undefined
   const wasWanted = (task: Task | undefined): boolean =>
@@ -124,6 +131,7 @@ function wasInterrupted(s: State, task: Task | undefined): boolean {
   if (task === undefined) return false
   const { state, stateAtMs } = s.nodeOf(task) ?? {}
   if (s.service.startedAtMs === s.nowMs) return true
+  // The model gives an ended task a message other than its state's name only if its host or engine ended it.
   return isTerminal(task.observed)
     ? task.observedAtMs === s.nowMs && task.message !== task.observed
     : state === 'down' && stateAtMs === s.nowMs
@@ -132,10 +140,12 @@ function wasInterrupted(s: State, task: Task | undefined): boolean {
 /** No good version fails without a cause. */
 function checkFailure(s: State, { service: was }: Before): void {
   const { rollout, specVersion } = s.service
+  // A planner declares a failure by rolling back, which raises the spec version, or by pausing the rollout.
   const hasFailed = specVersion > was.specVersion || (rollout?.phase === 'paused' && was.rollout?.phase !== 'paused')
   if (!hasFailed) return
   const program = s.programOf(was)
   if (!program.startsWith('good') || s.environment.migrations[program] === 'cancelled') return
+  // Injected faults excuse the failure: a task crash blames the version twice, and a host fault once.
   if (s.environment.blamed.filter((each) => each === program).length >= 2) return
   // No slot can try the version while the nodes with all the data are down, and a rollback then stops nothing.
   if (was.spec.task.mounts !== undefined && !s.tasks.some((task) => isViable(s, task) && task.node !== undefined)) return
@@ -143,6 +153,7 @@ function checkFailure(s: State, { service: was }: Before): void {
   throw new Violation(`fails a good version: ${reason?.replace(/\d+/g, 'N')}`)
 }
 
+/** Checks the invariants of every state, and notes the versions that the store calls good. `kept` lists earlier versions. */
 export function checkState(s: State): void {
   const { kept = [], rollout, spec } = s.service
   const good = [...kept.filter(({ verdict }) => verdict === 'good'), ...(rollout?.phase === 'completed' ? [s.service] : [])]

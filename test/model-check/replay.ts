@@ -14,6 +14,7 @@ export class UsageError extends Error {}
 export function replay(stepper: Stepper, history: string, print: (line: string) => void = () => {}): string | undefined {
   const s = stepper.state
   const fromMs = s.nowMs
+  // Applies one disturbance, or one step of progress for ''. Returns false if the command is refused or the service has settled.
   const take = (step: string): boolean => {
     if (step !== '' && !disturbancesIn(s).includes(step))
       throw new UsageError(
@@ -31,6 +32,7 @@ export function replay(stepper: Stepper, history: string, print: (line: string) 
       else if (!take(step)) print('the command was refused')
     for (let steps = 0; take(''); steps++)
       if (steps > stepsMax) return s.service.rollout?.phase === 'paused' ? undefined : 'never rests'
+    // The settled service must have finished its rollout and run the right tasks, unless the rollout is paused.
     checkRest(s)
     return undefined
   } catch (error) {
@@ -39,6 +41,10 @@ export function replay(stepper: Stepper, history: string, print: (line: string) 
   }
 }
 
+/**
+ * One line with the nodes that are not ready, the live tasks and the rollout's state. A task is written
+ * `SLOT.GENERATION COMMAND NODE OBSERVED>DESIRED`. `trialSlots` are the replicas that try the new version first.
+ */
 function describe(s: State): string {
   const { phase = '', reason = '', trialSlots, done } = s.service.rollout ?? {}
   const nodes = [...s.tables.nodes()].flatMap(({ name, state }) => (state === 'ready' ? [] : `${name} ${state}`))

@@ -7,6 +7,7 @@
 import type { ServiceShape } from '../control/orchestrator/bench-cluster.js'
 
 export interface Scope {
+  /** The spec of `web`, in short form. */
   readonly shape: ServiceShape & { readonly replicas: number }
   /** Default: 3. */
   readonly nodes?: number
@@ -18,6 +19,7 @@ export interface Scope {
   readonly isBusy?: true
   /** `web` awaits a job, which each deploy changes too. */
   readonly hasMigration?: true
+  /** How long an image pull takes, and below, how long a running task takes to stop. Default: 100 ms each. */
   readonly pullMs?: number
   readonly stopMs?: number
   /** The feature level until the disturbance `upgrade`. Default: the newest. */

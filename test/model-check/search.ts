@@ -24,6 +24,7 @@ export interface Counterexample {
   readonly history: string
 }
 
+/** A service that has not settled after this many steps counts as a violation. */
 export const stepsMax = 400
 
 /** A history ends at its first violation. The results are sorted by their disturbances, and then by their steps. */
@@ -42,12 +43,14 @@ export function search(
       if (++steps > stepsMax / 10 && s.service.rollout?.phase === 'paused') return
       if (steps > stepsMax) throw new Violation('never rests')
       const hash = hashOf(s, o)
+      // A state may repeat within one run, because the hash ignores time. Only a state from another history ends the run.
       if (own.has(hash)) continue
       if (seen.has(hash)) return
       seen.add(hash)
       own.add(hash)
       found?.push(s.save())
     } while (stepper.progress())
+    // The settled service must have finished its rollout and run the right tasks, unless the rollout is paused.
     checkRest(s)
   }
   let frontier = [s.save()]
@@ -93,6 +96,8 @@ function hashOf(s: State, { isExact }: SearchOptions): string {
   const { service, environment } = s
   const age = (atMs: number | undefined) => (atMs === undefined ? '' : isExact ? Math.min(120_000, s.nowMs - atMs) : 1)
   const current = s.programOf(service)
+  // A version is reduced to its behaviour (the initial of good, hangs or crashes), how far it is proven, whether it is current,
+  // and the outcome of its migration.
   const version = (of: Pick<Task, 'specVersion'>): string => {
     const program = s.programOf(of)
     const proof = environment.good.includes(program) ? 2 : Number(environment.passed.includes(program))

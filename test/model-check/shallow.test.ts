@@ -1,6 +1,11 @@
 /**
- * Model-checks the orchestrator with up to two commands or faults in every "scope" (a small cluster with one service). The files
- * in deep/ try three. A "history" lists commands and faults, and a number in it stands for that many steps of normal progress.
+ * Model-checks the orchestrator in every "scope" (a small simulated cluster with one service). `testScope` runs the real
+ * orchestration logic on sequences of up to two commands or faults, such as a deploy, scale, drain, task crash or lost host. The
+ * files in deep/ try three.
+ *
+ * It checks every decision, and fails with a replay command if, for example, the last working task is stopped needlessly, a
+ * healthy version is declared failed, a broken one is accepted, or the service does not converge after the faults end. `replay`
+ * runs one sequence (a "history"), and returns its violation, if any.
  */
 import { existsSync } from 'node:fs'
 import t from 'tap'
@@ -9,7 +14,11 @@ import { type Scope, scopes } from './scopes.js'
 import { Stepper } from './steps.js'
 import { testScope } from './test-scope.js'
 
-/** Histories that are deeper than this file's search, and that once violated a property. */
+/**
+ * Scopes and histories that are deeper than this file's search, and that once violated a property. `lose` makes a host
+ * unresponsive, and `away` only its Docker engine. `crash 2.1` ends the first task of replica 2, `elect` changes the leader, and
+ * a number stands for that many steps of normal progress.
+ */
 const onceFailed = [
   ['spread', 'deploy hangs,lose n1,1,crash 2.1,2'],
   ['spread', 'deploy good,8,lose n1,2,scale 1'],

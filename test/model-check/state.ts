@@ -21,7 +21,9 @@ import type { Scope } from './scopes.js'
 
 export const [webId, migrationId] = ['web000000000', 'migrate00000']
 
+/** Thrown when the orchestrator breaks a checked property. */
 export class Violation extends Error {}
+/** Thrown when the store refuses a command. */
 export class RejectionViolation extends Violation {}
 
 type By<Value> = Readonly<Record<string, Value | undefined>>
@@ -42,7 +44,7 @@ export interface ModelEnvironment {
   readonly good: readonly string[]
   /** The programs whose tasks a disturbance has ended. A crash counts twice, and two entries excuse a failed rollout. */
   readonly blamed: readonly string[]
-  /** The slots that may depend on an unproven version besides the one on trial, as `VERSION SLOT`. */
+  /** The replicas that may depend on an untested version, as `VERSION SLOT`. Normally only the one that tries it first may. */
   readonly excusedSlots: readonly string[]
   /** How the migration of each program has ended. */
   readonly migrations: By<'complete' | 'cancelled'>
@@ -90,6 +92,7 @@ export class State {
     const update = { ...shape.update, monitorMs: 5_000, ...(shape.routes && { skipPortCheck: true }) }
     this.apply({ op: 'service.create', id: webId, spec: specOf('web', { ...shape, update, task: { ...shape.task, command } }) })
     if (!scope.isBusy) return
+    // Stub the lease and queue tables, so that the first task always appears to be running a queue job.
     const ofService = () => this.live.filter(({ handle }) => handle === 1).map((task) => ({ task: taskId(task) }))
     Object.assign(this.tables.leases, { ofService })
     Object.assign(this.tables.queues, { heldBy: () => [{ atMs: 0 }] })

@@ -1,7 +1,10 @@
 /**
  * The transitions of the orchestrator's model checker. A state advances by one "disturbance" (an injected command or fault) or by
- * one deterministic step of normal progress. After each, the real planners run until they change nothing more, and their
- * decisions are checked.
+ * one deterministic step of normal progress. After each, the real planners (pure functions from the stored state to changes) run
+ * until they change nothing more. The `check` functions throw a `Violation` for a bad decision.
+ *
+ * `s.environment` holds the facts outside the store: `lost` hosts, Docker engines that are `away`, and `gaps`, the periods in
+ * which a task could not be observed. A self-fencing task stops itself when its node loses contact with the cluster.
  */
 import { SkeinError } from '../../lib/base/errors.js'
 import { planJobRuns, planReaping, planServices, retryFailedOps } from '../../lib/control/orchestrator/index.js'
@@ -72,10 +75,12 @@ export class Stepper {
   #plan(): void {
     const s = this.state
     const { tables, nowMs } = s
+    // Note the versions that have now run for a whole monitor period.
     recordPassed(s)
     for (let passes = 0, isDue = true; isDue; passes++) {
       if (passes > passesMax) throw new Violation('planning does not end')
       openGaps(s)
+      // `silence` is what the leader knows about unresponsive nodes and unobserved tasks.
       const [silence, before] = [silenceOf(s), inputsOf(s)]
       const wakeAtMs = Math.min(
         carryOut(s, s.scope.hasMigration ? planJobRuns(tables, { nowMs, wallMs: nowMs }) : []),
@@ -90,6 +95,7 @@ export class Stepper {
   }
 }
 
+/** The planner skips services that it expects to need nothing. This plans them anyway, and throws if one needed something. */
 function checkingSkipped(plan: Iterable<PlanStep>): readonly PlanStep[] {
   let missed: string | undefined
   using _check = checkSkippedPlans((message) => {
@@ -105,6 +111,7 @@ function inputsOf({ commands, service: { rollout } }: State): string {
   return `${commands} ${rollout?.phase} ${rollout?.done} ${rollout?.failed.length}`
 }
 
+/** True if there may be task records to delete, so that the cleanup planner is worth running. */
 function mayReap({ tasks, scope }: State): boolean {
   return (
     scope.hasMigration ??
@@ -112,6 +119,10 @@ function mayReap({ tasks, scope }: State): boolean {
   )
 }
 
+/**
+ * The pending events: workers register with a new leader, tasks report their next state, and lost nodes are marked degraded and
+ * then down. No task reports until the workers have registered.
+ */
 function eventsIn(s: State): readonly (readonly [atMs: number, happen: () => void])[] {
   const { lost, electedAtMs } = s.environment
   const events: [number, () => void][] = []

@@ -4,8 +4,11 @@ import { search } from './search.js'
 import { Stepper } from './steps.js'
 
 /**
- * Declares a test that model-checks the orchestrator in one "scope" (a small cluster with one service). It searches the sequences
- * of up to `depth` commands and faults, and fails with a replay command for each violated property.
+ * Declares a test that model-checks the orchestrator in one "scope" (a small simulated cluster with one service). It runs the
+ * real orchestration logic on sequences of up to `depth` commands and faults, such as a deploy, drain, task crash or lost host.
+ *
+ * It fails with a replay command for each violated property: for example, the last working task is stopped needlessly, a healthy
+ * version is declared failed, a broken one is accepted, or the service does not converge after the faults end.
  */
 export function testScope(name: string, depth: number): void {
   t.setTimeout(0)

@@ -24,11 +24,13 @@ export function hasStarted({ observed }: Task): boolean {
   return observed === 'starting' || observed === 'running'
 }
 
+/** The next state that a task's worker will report, and when. Undefined if it has no working node, or its state will not change. */
 export function nextReport(s: State, task: Task): readonly [atMs: number, state: TaskState] | undefined {
   const { node, observed, desired, observedAtMs, stopAtMs = 0 } = task
   const { pullMs = ms.step, stopMs = ms.step } = s.scope
   if (node === undefined || s.isFaulty(node)) return undefined
   if (!isMeantToRun(task)) return [stopAtMs + (observed === 'running' ? stopMs : ms.step), 'shutdown']
+  // A Docker engine that is restarting rejects new tasks.
   if (observed === 'assigned' && observedAtMs < (s.environment.rejecting[node] ?? 0)) return [observedAtMs + ms.step, 'rejected']
   if (observed === 'assigned') return [observedAtMs + pullMs, desired === 'running' ? 'starting' : 'ready']
   if (observed === 'ready') return desired === 'running' ? [observedAtMs + ms.step, 'starting'] : undefined

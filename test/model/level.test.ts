@@ -19,6 +19,7 @@ t.test('the release is the one that package.json names', async (t) => {
 })
 
 t.test('the level rises when all managers support it; otherwise the blocking managers are listed', async (t) => {
+  // A description without `software` is that of release 0.1.0.
   const old = manager('old', { description })
   const unregistered = manager('silent', { description: undefined })
   const held = manager('held', { labels: { [holdLabel]: '1' } })
@@ -26,7 +27,7 @@ t.test('the level rises when all managers support it; otherwise the blocking man
     ['all are new', [manager('a'), manager('b')], { type: 'rise', level: releaseLevel }],
     ['one is old', [manager('a'), old], { type: 'stay', because: [{ name: 'old', why: 'older', version: '0.1.0' }] }],
     ['an old worker is no obstacle', [manager('a'), { ...old, role: 'worker' }], { type: 'rise' }],
-    ['it is to be a manager', [manager('a'), { ...old, role: 'worker', becoming: 'manager' }], { type: 'stay' }],
+    ['an old worker is being promoted', [manager('a'), { ...old, role: 'worker', becoming: 'manager' }], { type: 'stay' }],
     ['one has not registered', [manager('a'), unregistered], { type: 'stay', because: [{ name: 'silent', why: 'unknown' }] }],
     ['an operator holds it', [manager('a'), held], { type: 'stay', because: [{ name: 'held', why: 'held' }] }],
     ['the label holds no number', [manager('a', { labels: { [holdLabel]: 'yes' } })], { type: 'stay' }],
@@ -37,10 +38,12 @@ t.test('the level rises when all managers support it; otherwise the blocking man
 
 t.test('an operation that an old manager lacks is refused, and the error names that manager', async (t) => {
   const restart = { op: 'service.restart', id: 'service00001', tasks: 'all' } as const
+  // The arguments are the cluster's record (undefined means level 1), its nodes, and the operations to check.
   const old = levelRejection(undefined, [manager('m2', { description })], [restart])
   t.match(old, { isPassing: false, error: { code: 'ERR_SKEIN_PRECONDITION', message: /m2 \(0\.1\.0\)/ } })
   t.match(levelRejection(undefined, [manager('m2', { description: undefined })], [restart]), { isPassing: true })
   t.equal(levelRejection(undefined, [], [{ op: 'service.remove', id: 'service00001' }]), undefined)
+  // A manager that supports only level 1 is refused by a cluster at level 2.
   t.match(oldManagerRejection({ level: 2 } as never, 1), { code: 'ERR_SKEIN_WIRE_VERSION', message: /start it with the release/ })
   t.equal(oldManagerRejection(undefined, 1), undefined)
 })

@@ -95,6 +95,7 @@ function filterCases(
       ?.slice(1)
       .map(Number) ?? []
   if (part < 1 || part > parts) throw new Error(`--shard: expected a part such as 2/4, got "${flags.shard}"`)
+  // The operations in one of a case's `groups` overlap, and the groups run one after another.
   return cases
     .filter(
       ({ shape, groups }) =>

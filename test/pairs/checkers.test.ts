@@ -13,7 +13,11 @@ import { type Case, parseCases } from './case.js'
 import { play } from './play.js'
 import { names } from './simulation/shapes.js'
 
-/** Runs a case such as `start-first: shrink`, and returns the name of the violated invariant, if any. */
+/**
+ * Runs a case, and returns the name of the violated invariant, if any. A case is written
+ * `SERVICE CONFIGURATION: OPERATION; NEXT OPERATION`. `shrink` enables autoscaling under low load, `neighbour` deploys in a new
+ * namespace, and `app-fails` makes the app return errors for 15 s.
+ */
 async function violatedInvariant(text: string): Promise<string | undefined> {
   return (await play(parseCases(text)[0] as Case)).broken?.promise
 }
@@ -52,6 +56,7 @@ t.test('an unexpected refusal to create a namespace violates the progress invari
 })
 
 t.test('a refused command that changes the service violates the settings invariant', async (t) => {
+  // The manual scale of an autoscaled service is refused. The bug restarts the service first.
   const { carryOut } = ControlServer.prototype
   replace(t, ControlServer.prototype, 'carryOut', async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
     const [method, , context] = call
@@ -63,6 +68,7 @@ t.test('a refused command that changes the service violates the settings invaria
 })
 
 t.test("one host's fault excuses no outage on the others", async (t) => {
+  // The bug: after the first retry of a request, no proxy finds a task for 4 s.
   const { pick } = Balancer.prototype
   let failedAtMs: number | undefined
   replace(t, Balancer.prototype, 'pick', function (this: Balancer, wanted, nowMs, tried) {
@@ -73,6 +79,7 @@ t.test("one host's fault excuses no outage on the others", async (t) => {
 })
 
 t.test('a problem list that omits errors, or never clears them, violates the alerting (candour) invariant', async (t) => {
+  // Fix the error count from which alerts are raised: first none although the app fails, then all although it works.
   let errors = 0
   replace(t, UsageWatch.prototype, 'lastRequests', () => undefined)
   replace(t, UsageWatch.prototype, 'lately', () => ({ requests: 10, errors }))

@@ -8,6 +8,7 @@ import { appliesTo, type Case, seedOf } from './case.js'
 import { faultNames, operationNames, type StepName } from './operations/index.js'
 import { type Shape, shapes } from './simulation/shapes.js'
 
+/** Steps within a group overlap, and groups run one after another. */
 export function allPairs(): readonly Case[] {
   return shapes.flatMap((shape) => {
     const names = operationNames.filter((name) => appliesTo(shape, name))

@@ -1,9 +1,11 @@
 /**
- * Lists the invariant violations (anomalies) that the pairwise tests tolerate, each with the reason why. Any other anomaly fails
- * its case. No rule names an operation or a pair: each is limited to a service, slot or host, and to a period of time.
+ * Lists the invariant violations (anomalies) that the pairwise tests tolerate on their simulated cluster, each with the reason
+ * why. Any other anomaly fails its case. No rule names an operation or a pair: each is limited to a service, slot (replica
+ * identity) or host, and to a period of time.
  *
- * The rules consult `ledger` (what the operator has requested), `outages` (when hosts, the leader or all tasks were unavailable)
- * and `records` (the leader's state). A visitor is a simulated HTTP client.
+ * The rules consult `ledger` (what the operator has requested), `records` (the leader's state) and `outages`.
+ * `outages.of(hosts, t)` and `since(periods, t)` return the outages that were not over at time t, and `hadNoTask(t)` says whether
+ * the service has lacked a serving task since then. A visitor is a simulated HTTP client.
  */
 
 import type { Exception } from '../support/exceptions.js'
@@ -13,9 +15,26 @@ import { isUnplanned, noticeMs, type Outage, since } from './simulation/outages.
 import { names, progressDeadlineMs } from './simulation/shapes.js'
 import type { PairSimulation } from './simulation/simulation.js'
 
+/**
+ * An anomaly with the time at which its request, command or wait began, and the hosts on which that depended. Its `about` names
+ * the affected stack or service, and is undefined for the service under test.
+ */
 export type Located = Anomaly & Required<Pick<Anomaly, 'sinceMs' | 'hosts'>>
 
 export type Rule = Exception & {
+  /**
+   * The kinds of anomaly to which the rule applies:
+   * - `no-answer`, `error-answer`: a request reached no task, or got an error from one.
+   * - `over-share`: a canary served more than its percentage.
+   * - `unguarded`: an access rule has not reached a proxy.
+   * - `failure`: a command failed unexpectedly, with the error code in `reason`.
+   * - `outdated`, `too-few`, `untried`: a command reported success although an old task runs, replicas are missing, or the
+   * version has never worked.
+   * - `left-behind`: a replica started without its data.
+   * - `busy-worker`: a scale-down stopped a busy queue worker and kept an idle one.
+   * - `killed-migration`: a migration job was killed, or two ran at once.
+   * - `late`, `late-…`: work is overdue.
+   */
   readonly kinds: readonly Anomaly['kind'][]
   covers(anomaly: Located, sim: PairSimulation): boolean
 }
@@ -331,6 +350,7 @@ function wasAvoidable({ sinceMs, untilMs, host, cause }: Outage, sim: PairSimula
   )
 }
 
+/** Whether every host that holds a replica's data has had an outage since shortly before the anomaly. */
 function lacksAllData({ sinceMs }: Located, { checker, outages }: PairSimulation): boolean {
   const hosts = checker.data.hosts()
   return hosts.length > 0 && hosts.every((host) => outages.of([host], sinceMs - startMs).length > 0)
@@ -341,6 +361,7 @@ function gapSinceMs({ outages }: PairSimulation): number {
   return outages.gaps.at(-1)?.sinceMs ?? 0
 }
 
+/** Whether no task was serving because a command replaced the only replica, which had to stop before its successor started. */
 function replacesLoneTask(anomaly: Located, sim: PairSimulation): boolean {
   return sim.outages.hadNoTask(anomaly.sinceMs) && sim.setting.shape !== 'start-first' && sim.ledger.replacesLoneTask
 }

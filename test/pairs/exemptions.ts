@@ -1,12 +1,13 @@
 /**
- * Lists the control API's write methods that the pairwise tests (`npm run pairs`) do not exercise. table.test.ts requires every
- * write method to be either declared by an operation or listed here.
+ * Lists the control API's write methods that the pairwise tests (`npm run pairs`) do not exercise. Those tests run pairs of
+ * operations, such as `deploy` and `backup`, against one service on a simulated cluster. table.test.ts requires every write
+ * method to be either declared by an operation or listed here.
  */
 import type { UnaryMethod } from '../../lib/protocol/contract/control.js'
 
 /** The exempt methods, keyed by the reason for their exemption. */
 export const exemptions: Readonly<Record<string, readonly UnaryMethod[]>> = {
-  'They change who may call, or who is informed, and no service.': [
+  'They concern credentials, auditing or notifications, and change no service.': [
     'access.create',
     'access.revoke',
     'access.used',
@@ -18,7 +19,7 @@ export const exemptions: Readonly<Record<string, readonly UnaryMethod[]>> = {
     'webhook.test',
     'webhook.remove',
   ],
-  'They say where backups go, or record one. A service meets only the run, which `backup` plays.': [
+  'They schedule or record backups. Only taking one affects a service, and the operation `backup` covers that.': [
     'backups.schedule',
     'backups.resume',
     'backups.unschedule',
@@ -39,7 +40,7 @@ export const exemptions: Readonly<Record<string, readonly UnaryMethod[]>> = {
     'registries.logout',
     'files.report',
   ],
-  'Only a node with WireGuard calls it. test/routed and the drill cross it with rollouts.': ['networks.report'],
+  'Only a node with WireGuard calls it. test/routed and test/drill combine it with rollouts.': ['networks.report'],
   'They define what a spec may name, which reaches a service only through a deploy.': [
     'networks.create',
     'networks.remove',
@@ -81,26 +82,26 @@ export const exemptions: Readonly<Record<string, readonly UnaryMethod[]>> = {
     'queues.schedule',
     'queues.unschedule',
   ],
-  'They prepare a release, and change no service.': [
+  'They prepare a stack deploy, and change no service.': [
     'releases.announce',
     'releases.stage',
     'releases.warn',
     'stacks.prepareImages',
   ],
-  'They remove by name what the promises are about.': [
+  'They explicitly delete what the invariants protect.': [
     'namespaces.remove',
     'releases.forget',
     'volumes.remove',
     'volumes.discard',
   ],
-  "They change the cluster's members, which is the drill's subject.": ['nodes.role', 'nodes.leave', 'nodes.remove'],
-  'They write project files, which the pretended engines do not have.': ['stacks.openFiles', 'stacks.feedFiles'],
-  'It acts only in a rehearsal, which no shape is.': ['rebuild.start'],
-  'It acts through constraints, which no shape has.': ['nodes.label'],
-  'They act in parts of the proxy that are not pretended.': ['routes.hold', 'certificates.renew'],
+  'They change cluster membership, which test/drill covers.': ['nodes.role', 'nodes.leave', 'nodes.remove'],
+  'They write project files, which the simulated Docker engines do not have.': ['stacks.openFiles', 'stacks.feedFiles'],
+  'It acts only in a test restore of a backup, which no case runs.': ['rebuild.start'],
+  'It acts through placement constraints, which the service under test never has.': ['nodes.label'],
+  'They act in parts of the proxy that are not simulated.': ['routes.hold', 'certificates.renew'],
   'It begins the same work as `deploy`.': ['services.ensure'],
-  'They are steps of a deploy in the shapes with data.': ['volumes.admit', 'volumes.reserve'],
-  'They give up the data on one node for that on another, which the judge of data cannot follow.': [
+  'They are steps in the deploy of a service with a volume.': ['volumes.admit', 'volumes.reserve'],
+  'They give up the data on one node for that on another, which the data-loss checker cannot follow.': [
     'volumes.moveBack',
     'volumes.acceptEmpty',
     'volumes.bind',

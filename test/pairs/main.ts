@@ -38,6 +38,7 @@ async function playAll({ cases, minutes, output }: PairsArguments): Promise<void
   let file: string | undefined
   for (const testCase of cases) {
     const played = await play(testCase)
+    // `broken` is the violation that failed the case, if any, and `story` is the case's event log.
     const { broken, story } = played
     if (output === 'story') console.log([formatCase(testCase), ...story, ''].join('\n'))
     const shortest =

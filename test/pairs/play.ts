@@ -44,6 +44,7 @@ export async function play(testCase: Case): Promise<CaseResult> {
   const { checker, time, story } = sim
   for (const keys of await clusterKeys(1)) bootstrapCluster(sim, keys, seededRandom(1))
   const escaped = (error: unknown): void => checker.escaped(error)
+  /** Check that whenever the orchestrator skips planning as an optimisation, it misses no work. */
   using _check = checkSkippedPlans((text) => checker.finds({ promise: 'settling', text }))
   process.on('unhandledRejection', escaped)
   try {
@@ -78,6 +79,7 @@ async function runUntilSettled(sim: PairSimulation, work: () => Promise<unknown>
   const settled = await checkSettling(sim)
   sim.record(settled.waitsFor === undefined ? 'REST' : `WAITS for a ${settled.waitsFor}`)
   if (settled.waitsFor === undefined) {
+    // Check that the right version runs, and clear the records that excused violations while the service was changing.
     checker.progress.rests(settled.service)
     ledger.rests()
   }
@@ -92,7 +94,9 @@ async function finish(sim: PairSimulation, { service, waitsFor }: Settled): Prom
   const { checker, operator } = sim
   if (waitsFor === 'promotion')
     return await finish(sim, await runUntilSettled(sim, () => decide(sim, 'promote', versionOf(service))))
+  // Once the service has settled, its alerts must clear.
   if (waitsFor === undefined) await checker.candour.expectCleared(service)
+  // The latest command that began or continued a rollout. `repeat` issues it again, if it was a deploy.
   const { version = '', outcome, repeat } = checker.progress.newest ?? {}
   if (outcome !== 'failed' && !service.rollout?.rollback?.isAutomatic) return
   const again = repeat !== undefined && isGood(version) ? repeat : () => deploy(sim, operator.newVersion('good'))

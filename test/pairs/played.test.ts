@@ -1,7 +1,10 @@
 /**
- * Runs a fixed sample of the pairwise tests (`npm run pairs`) and their regression cases on a simulated cluster. Messages are
- * scrambled, to catch code that depends on their wording. Two cases run twice, to check that their event log (the story) is
- * deterministic.
+ * Runs a fixed sample of the pairwise tests (`npm run pairs`) and their regression cases in a child process. Each case runs
+ * operations, such as a deploy and a scale-down, on a simulated cluster. It fails if an invariant is violated: for example, data
+ * is lost, requests go unserved, or a command hangs or falsely reports success.
+ *
+ * Error messages are scrambled, to catch code that depends on their wording. Two cases run twice, to check that their event log
+ * (the story) is deterministic.
  */
 import { fileURLToPath } from 'node:url'
 import { formatCase } from './case.js'
@@ -10,6 +13,7 @@ import { testPairwiseCases } from './test-cases.js'
 
 const onceFailed = fileURLToPath(new URL('../../../test/pairs/once-failed.cases', import.meta.url))
 const sample = stableShuffle(allPairs()).slice(0, 20).map(formatCase)
+/** A case names the service's configuration, and then its steps. `a + b; c` runs b during a, and then c. */
 const repeated = 'named-volume: busy-worker + crash-leader + deploy; move'
 const withKeys = 'start-first: rename'
 const cases = [repeated, repeated, withKeys, withKeys, ...sample].join('\n')

@@ -24,8 +24,9 @@ export interface Attempt {
 }
 
 export interface ExpectedRejection {
+  /** The error, in the form that `reasonOf` returns. */
   readonly reason: string
-  /** The first words of the commands that may get it. */
+  /** Prefixes of the labels of the commands that may get it. An empty prefix matches every command. */
   readonly commands: readonly string[]
   readonly when: string
   applies(attempt: Attempt, sim: PairSimulation): boolean

@@ -20,6 +20,7 @@ export class Report {
   }
 
   add(played: CaseResult): void {
+    // `met` lists the exceptions that applied, and `broken` is the violation that failed the case, if any.
     for (const each of new Set([...played.met, ...played.rejections])) this.#uses.set(each, this.#usesOf(each) + 1)
     if (played.broken !== undefined) this.#counts.failed++
     else if (played.met.some(({ knownIssue }) => knownIssue !== undefined)) this.#counts.knownBugs++

@@ -30,7 +30,7 @@ t.test('a pair runs both overlapping and in sequence, in the shapes to which it 
   t.strictSame(chosen('--first', 'sleep', '--second', 'move').sort(), ['named-volume: sleep + move', 'named-volume: sleep; move'])
 })
 
-t.test('a triple has a fault between its operations, and its text replays it', async (t) => {
+t.test('a random case of three operations has a fault between two of them, and survives formatting and parsing', async (t) => {
   const triples = drawTriples(1)
   for (const triple of Array.from({ length: 10 }, () => triples.next().value)) {
     t.match(

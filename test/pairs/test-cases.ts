@@ -1,6 +1,7 @@
 /**
- * Registers a tap test that runs `npm run pairs` with the given flags, and fails if a case violates an invariant (a promise). The
- * cases run in a child process, because tap's promise hooks and source maps slow them down.
+ * Registers a tap test that runs `npm run pairs` with the given flags. Each of its cases runs operations, such as a deploy and a
+ * scale-down, on a simulated cluster. `watchPairs` fails the test if a case violates an invariant (a promise), such as that no
+ * data is lost. The cases run in a child process, because tap's promise hooks and source maps slow them down.
  */
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'

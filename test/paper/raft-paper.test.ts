@@ -100,7 +100,7 @@ function campaigns(t: Test, role: 'StateFollower' | 'StateCandidate'): void {
   t.match(
     peer.node.basicStatus(),
     { raftState: 'StateCandidate', term: before + 1, vote: 1 },
-    'one term on, having voted for itself',
+    'it is in the next term, and has voted for itself',
   )
   const messages = peer.take()
   t.same(recipientsOf(messages), [2, 3], 'it asks everyone else')
@@ -323,6 +323,8 @@ t.test('§3.5: a follower applies an entry, in log order, once it learns that it
 t.test(
   '§3.5: a follower refuses entries whose predecessor it does not have, and says where the logs may meet [FollowerCheckMsgApp]',
   (t) => {
+    // The follower has the log [1, 2], with index 1 committed. The last four columns are its expected response. An append below
+    // the commit index is acknowledged with that index.
     const rows: [prevTerm: number, prevIndex: number, index: number, reject: boolean, hint: number, hintTerm: number][] = [
       [0, 0, 1, false, 0, 0],
       [1, 1, 1, false, 0, 0],

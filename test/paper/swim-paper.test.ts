@@ -1,9 +1,10 @@
 /**
  * Tests the failure detector against the claims of SWIM (Das, Gupta, Motivala, DSN 2002) and Lifeguard (Dadgar, Phillips, Currey,
- * arXiv 1707.00788).
+ * arXiv 1707.00788). SWIM pings one member per period, and without an ack asks others to ping it (`ping-req`). A member that
+ * stays silent becomes suspect and then dead, unless it refutes that by raising its incarnation number.
  *
- * `IsolatedMember(n)` runs only member 1 of a group of n. Its `receive` and `pass` (advance time) return the packets that it
- * sent.
+ * `IsolatedMember(n)` runs only member 1 of a group of n. Its `receive(from, message, gossipedRecords)` and `pass(ms)`, which
+ * advances time, return the packets that it sent.
  */
 import t from 'tap'
 import type { NodeId } from '../../lib/base/ids.js'
@@ -55,7 +56,7 @@ t.test('SWIM §3.1: a relay pings the target and forwards the ack', async (t) =>
     coordinate: relay.core.coordinate,
   })
   t.match(packetsOfType(response, 'heard'), [{ to: nodeId(2), message: { seq: 77 } }])
-  t.strictSame(packetsOfType(relay.pass(600), 'nack'), [], 'and says no nack any more')
+  t.strictSame(packetsOfType(relay.pass(600), 'nack'), [], 'no nack follows')
 })
 
 t.test('SWIM §4.3: every member is probed within two rounds, whatever the order', async (t) => {
@@ -177,5 +178,5 @@ t.test('Lifeguard §IV-C: a ping to a suspect includes the suspicion', async (t)
   const sent = packetsOfType(one.pass(3000), 'ping').filter(({ to }) => to === nodeId(3))
   t.ok(sent.length > 0 && sent.every(({ records }) => records.some(({ id, state }) => id === nodeId(3) && state !== 'alive')))
   const response = one.receive(3, { type: 'ping', seq: 1, digest: one.core.digest })
-  t.match(packetsOfType(response, 'ack')[0]?.records[0], { id: nodeId(3) }, 'and so does who answers it')
+  t.match(packetsOfType(response, 'ack')[0]?.records[0], { id: nodeId(3) }, 'an ack to the suspect includes the suspicion too')
 })

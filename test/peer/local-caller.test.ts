@@ -84,7 +84,7 @@ t.test('a call that the local manager fails to finish is retried or reported lik
     return [response, requests.length]
   }
   t.same(await outcome(stopped, 7), [7, 2], 'it was demoted: another manager is asked')
-  t.same(await outcome(left, 7), [7, 2], 'under the same request id that is safe')
+  t.same(await outcome(left, 7), [7, 2], 'a lost connection is retried, which is safe under the same request id')
   t.same(await outcome(left, rejected), ['ERR_SKEIN_OUTCOME_UNKNOWN', 2], 'a later refusal does not settle the first attempt')
   t.same(await outcome(left, 7, true), ['ERR_SKEIN_OUTCOME_UNKNOWN', 1], 'a peer that stops asks nobody else')
   t.same(await outcome(stopped, 7, true), ['ERR_SKEIN_STOPPED', 1])

@@ -33,7 +33,9 @@ export interface SimulatedMemberOptions {
   /** The file in which the peer saves its member list. */
   readonly file?: string
   readonly node?: string
+  /** Numbers the starts of the node. A restarted peer needs a higher one. */
   readonly epoch?: number
+  /** The keys that encrypt datagrams. */
   readonly keyring?: Keyring
   /** The advertised address. Default: the real one. */
   readonly address?: string
@@ -86,6 +88,7 @@ export class MembershipSim {
       epoch = 1,
     } = overrides
     const node = overrides.node ?? makeId(ids)
+    // The second cluster has its own certificate authority.
     const issuer = this.#isSecondCluster ? stranger : authority
     const host = makeHost({ role, node, credentials: issuer.credentials(role, node) })
     const options = { clock: this.clock, random: seededRandom(1000 + number), transport: this.switchboard.host(name) }

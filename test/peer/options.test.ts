@@ -29,16 +29,16 @@ const rejected: readonly [string, string, unknown][] = [
   ['a listen address without a port', 'listen', { listen: 'localhost' }],
   ['an IPv6 address without brackets', 'advertise', { advertise: '::1:80' }],
   ['a name with a blank', 'name', { name: 'a b' }],
-  ['a name that no record takes', 'name', { name: 'node-' }],
-  ['a label that no record takes', 'labels', { labels: { '@team': 'x' } }],
-  ['a label that is no text', 'labels.a', { labels: { a: 1 } }],
-  ['an availability nobody knows', 'availability', { availability: 'busy' }],
-  ['a driver that is none', 'drivers.0', { drivers: [{}] }],
+  ['a name that ends in a hyphen', 'name', { name: 'node-' }],
+  ['a label with an invalid key', 'labels', { labels: { '@team': 'x' } }],
+  ['a label value that is not a string', 'labels.a', { labels: { a: 1 } }],
+  ['an unknown availability', 'availability', { availability: 'busy' }],
+  ['an object that is not a driver', 'drivers.0', { drivers: [{}] }],
   ['two drivers of one name', 'drivers', { drivers: [inlineDriver({ functions: {} }), inlineDriver({ functions: {} })] }],
   ['a logger without warn', 'logger', { logger: { debug() {}, info() {}, error() {} } }],
   ['a tick too short', 'timing.tickMs', { timing: { tickMs: 9 } }],
   ['a tick that is no integer', 'timing.tickMs', { timing: { tickMs: 20.5 } }],
-  ['no manager that votes', 'managers', { managers: 0 }],
+  ['a manager count of zero', 'managers', { managers: 0 }],
   ['too few election ticks', 'timing.electionTicks', { timing: { electionTicks: 2 } }],
 ]
 for (const [what, option, options] of rejected) {
@@ -80,11 +80,14 @@ t.test('a passphrase function that returns nothing is refused, so that keys are 
   t.notOk(existsSync(`${dir}/keys.json`))
 })
 
-t.test('a join function that returns nothing is refused instead of bootstrapping a cluster, unless the peer is restarting', async (t) => {
-  const { signal } = new AbortController()
-  const empty = (async () => undefined) as unknown as () => Promise<string>
-  await t.rejects(resolveJoinOption(empty, false, signal), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'join' } })
-  t.equal(await resolveJoinOption(empty, true, signal), undefined)
-  t.equal(await resolveJoinOption(async () => 'skein://x', false, signal), 'skein://x')
-  t.equal(await resolveJoinOption(undefined, false, signal), undefined)
-})
+t.test(
+  'a join function that returns nothing is refused instead of bootstrapping a cluster, unless the peer is restarting',
+  async (t) => {
+    const { signal } = new AbortController()
+    const empty = (async () => undefined) as unknown as () => Promise<string>
+    await t.rejects(resolveJoinOption(empty, false, signal), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'join' } })
+    t.equal(await resolveJoinOption(empty, true, signal), undefined)
+    t.equal(await resolveJoinOption(async () => 'skein://x', false, signal), 'skein://x')
+    t.equal(await resolveJoinOption(undefined, false, signal), undefined)
+  },
+)

@@ -106,7 +106,7 @@ class Disk {
 const cases: readonly (readonly [title: string, before: RoleResponse, after: RoleResponse])[] = [
   ['promoted', { role: 'worker', raftId: undefined }, { role: 'manager', raftId: 7 }],
   ['demoted', { role: 'manager', raftId: 3 }, { role: 'worker', raftId: undefined }],
-  ['demoted and promoted while it did not look', { role: 'manager', raftId: 3 }, { role: 'manager', raftId: 7 }],
+  ['demoted and promoted again before it noticed', { role: 'manager', raftId: 3 }, { role: 'manager', raftId: 7 }],
 ]
 for (const [title, before, after] of cases) {
   t.test(`${title}: after a kill at any write, the next process completes the change`, async (t) => {

@@ -1,6 +1,8 @@
 /**
- * Runs etcd/raft's interaction scripts against skein's Raft core through two adapter modules, the second of which also checks
- * invariants. The scripts are kept outside this repository, and the test is skipped without them.
+ * Runs etcd/raft's interaction scripts against skein's Raft core. Each script lists commands for a group of nodes, such as a
+ * campaign or a proposal, with the output that etcd gives. skein must send the same messages. The core is driven through two
+ * adapter modules, the second of which also checks its invariants. The scripts are kept outside this repository, and the test is
+ * skipped without them.
  */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'

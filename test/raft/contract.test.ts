@@ -1,10 +1,13 @@
 // Tests the adapter that exposes the Raft core under the names that etcd's test scripts and tables use. `Changer` computes the
 // next membership configuration, and `setTrk` makes a `Tracker` adopt it.
+//
+// A joint configuration needs a majority of both the new and the outgoing voters. The first argument of `enterJoint` says whether
+// it is left automatically. A new member's next log index is the changer's `lastIndex`, and at least 1.
 import fc from 'fast-check'
 import t from 'tap'
 import { Changer, Joint, setTrk, Tracker } from './contract.js'
 
-/** Parses membership changes. `v1 l2 r3` makes 1 a voter, makes 2 a learner and removes 3. */
+/** Parses membership changes. `v1 l2 r3` makes 1 a voter, makes 2 a learner and removes 3. `u` and the id 0 change nothing. */
 function changes(text: string) {
   return text
     .split(' ')

@@ -26,7 +26,7 @@ export class RawNode extends Core {
   }
 }
 
-/** Two majorities, for the quorum tables. */
+/** A joint quorum, which needs a majority of both the incoming and the outgoing voters. */
 export class Joint {
   readonly #config: JointConfig
   constructor(incoming: Iterable<RaftId>, outgoing: Iterable<RaftId> = []) {

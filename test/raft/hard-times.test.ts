@@ -1,4 +1,7 @@
-/** Regression tests for crashes and permanent leader loss caused by hung disks, long backlogs and removed voters. */
+/**
+ * Regression tests for crashes and permanent leader loss in the public `Raft` class, caused by hung disks, long backlogs and
+ * removed voters. Peers run in this process, with a state machine whose commands are single bytes that it returns unchanged.
+ */
 import { cpSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -175,12 +178,14 @@ t.test('a non-string request id is refused, and an unencodable result stops no p
   await until(() => peer.status().role === 'leader')
   await t.rejects(peer.apply(1, { requestId: 42 as unknown as string }), { code: 'ERR_SKEIN_INVALID_OPTION' })
   t.equal(await peer.apply(1, { requestId: 'a' }), circular)
-  t.equal(await peer.apply(1, { requestId: 'a' }), undefined, 'it was not to be remembered')
+  t.equal(await peer.apply(1, { requestId: 'a' }), undefined, 'the result could not be stored, so the retry returns undefined')
   t.equal(peer.status().role, 'leader')
 })
 
 t.test('large remembered results are split into chunks within the snapshot limit', async (t) => {
   const member = { id: 1, clusterId: 'test', clock: systemClock }
+  // `TypedMachine` wraps the app's state machine. It remembers each result by request id for retries, and includes these in
+  // snapshots.
   const typed = new TypedMachine(new AppCode(machine({ apply: () => new Uint8Array(300_000) }), member))
   const { encode } = await import('../../lib/base/wire/codec.js')
   for (let number = 1; number <= 100; number++) typed.apply(encode([`r${number}`, Buffer.of(1)]), { index: number, term: 1 })

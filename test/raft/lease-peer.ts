@@ -1,6 +1,10 @@
 /**
- * A Raft peer with lease reads that runs as a child process, so that tests can suspend or stall it. Raft frames and the test's
- * requests pass over the IPC channel to the parent. The arguments are its id, all ids, and the clock to use.
+ * A Raft peer that runs as a child process, so that tests can suspend or stall it. It uses lease reads, which a leader serves
+ * without contacting a quorum while its followers have promised not to vote. Its state machine sums the numbers of `add`
+ * requests.
+ *
+ * Raft frames and the test's requests pass over the IPC channel to the parent. The arguments are its id, all ids, and the clock
+ * to use: `dreaming` selects `pausingClock`.
  */
 import type { Clock } from '../../lib/base/clock.js'
 import { SkeinError } from '../../lib/base/errors.js'

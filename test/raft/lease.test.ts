@@ -59,7 +59,7 @@ t.test(
     t.equal(written.value, 11)
     const response = await pending
     t.equal(response.readsByLease, before.readsByLease, 'not by its lease')
-    t.equal(response.value, 11, 'what is true')
+    t.equal(response.value, 11, 'the read sees the write of the new leader')
   },
 )
 

@@ -29,6 +29,8 @@ t.test('a voter is added only if the reachable voters remain a majority', async 
 })
 
 t.test('a leader removes itself only if the others can elect under the old configuration', async (t) => {
+  // The others may not learn that the removal has committed. So the reachable voters, without the leader, must be a majority of
+  // the old voters.
   const cases: readonly [voters: readonly number[], responsive: number, isAllowed: boolean][] = [
     [[1], 1, false],
     [[1, 2], 2, false],
@@ -44,7 +46,11 @@ t.test('a leader removes itself only if the others can elect under the old confi
     if (isAllowed) t.same(plan(), { type: 'r', nodeId: 1 }, name)
     else t.throws(plan, { code: 'ERR_SKEIN_CONF_CHANGE' }, name)
   }
-  t.same(planMember('remove', 1, view([1, 2, 3, 4], 3, 2)), { type: 'r', nodeId: 1 }, 'another leader tells them')
+  t.same(
+    planMember('remove', 1, view([1, 2, 3, 4], 3, 2)),
+    { type: 'r', nodeId: 1 },
+    'another leader may remove it, because that leader stays to inform the others',
+  )
   t.same(planMember('demote', 1, view([1, 2], 2)), { type: 'l', nodeId: 1 }, 'a leader that stays a member can inform the others')
   t.throws(() => planMember('remove', 1, view([1, 2], 2)), { message: /transferLeadership\(\) first/ })
 })

@@ -47,7 +47,7 @@ t.test('of two learners promoted in quick succession, only the reachable one bec
   t.equal(living.status, 'fulfilled')
   t.match(dead, { status: 'rejected', reason: { code: 'ERR_SKEIN_CONF_CHANGE' } })
   t.same(raft.status().conf.voters, [1, 2])
-  t.equal(await raft.apply({ add: 1 }), 1, 'the quorum was never larger than those who answer')
+  t.equal(await raft.apply({ add: 1 }), 1, 'the reachable voters still form a quorum')
 })
 
 t.test('a removed peer that keeps running deposes nobody', async (t) => {

@@ -1,6 +1,8 @@
 /**
- * Runs a short mutation test of Raft through scripts/mutants.mjs. A mutant is the code with one deliberate bug. A layer is a
- * group of tests, and it kills a mutant if one of its tests fails.
+ * Runs a short mutation test of Raft through scripts/mutants.mjs. A mutant is the code with one deliberate bug, and `safety`
+ * marks those that break a safety rule of Raft. A layer is a group of tests, and it kills a mutant if one of its tests fails. The
+ * layers here are `paper` (the rules of the Raft thesis), `core` (unit tests), `sim` (seeded simulations) and `wal` (the
+ * write-ahead log).
  */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'

@@ -1,4 +1,8 @@
-/** Raft peers as real processes, for tests that stop or stall them; the parent is the network between them. */
+/**
+ * Runs three Raft peers as child processes, so that tests can suspend or stall them. The parent relays their messages, and `cut`
+ * disconnects a peer until `heal`. The peers replicate a sum and use lease reads, which a leader serves without contacting a
+ * quorum while its followers have promised not to vote.
+ */
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'

@@ -107,7 +107,7 @@ t.test('a learner catches up by a snapshot, is promoted, demoted and removed', a
   for (let i = 0; i < 10; i++) await raft.apply({ add: 1 })
   await raft.snapshot()
   t.same((await raft.addLearner(2)).learners, [2])
-  await t.rejects(raft.promote(2), { code: 'ERR_SKEIN_CONF_CHANGE', message: /caught up/ }, 'it does not even run')
+  await t.rejects(raft.promote(2), { code: 'ERR_SKEIN_CONF_CHANGE', message: /caught up/ }, 'the learner has not been started')
   const newcomer = await peers.start(2)
   await peers.until(() => raft.status().progress.get(2)?.state === 'StateReplicate')
   t.same((await raft.promote(2)).voters, [1, 2])

@@ -111,7 +111,7 @@ t.test('a joint configuration is left first', async (t) => {
   t.same(
     plan.entries.map(({ data }) => Buffer.from(data).toString()),
     ['', 'v1', 'r2', 'r3', 'r4'],
-    'this peer votes again before the others go',
+    'it leaves the joint configuration, becomes a voter again, and then removes the others',
   )
 })
 

@@ -1,10 +1,12 @@
+/** Lets Raft tests wait for a stable leader. `progress.get(id).match` is the last log index that a follower has acknowledged. */
 import type { RaftRunnerStatus } from '../../lib/raft/index.js'
 
 type Status = Pick<RaftRunnerStatus, 'id' | 'role' | 'term' | 'lastIndex' | 'conf' | 'progress'>
 
 /**
- * Whether an election is over for all these peers. A majority is not enough: a rival may have entered a higher term, or a pre-vote
- * for it may wait behind a slow sync. Either deposes the winner later. A voter that acknowledges the winner's log holds neither.
+ * Whether the election is over: every other voter among `peers` is in the leader's term and has acknowledged its whole log. A
+ * majority is not enough. Another candidate may have entered a higher term, or a pre-vote for it may be waiting for a slow disk
+ * sync, and either would depose the winner later.
  */
 export function isSettled(leader: Status, peers: readonly Status[]): boolean {
   const follows = ({ id, term }: Status) => term === leader.term && leader.progress.get(id)?.match === leader.lastIndex

@@ -1,7 +1,9 @@
 /**
- * Tests that a Raft snapshot holds the state at its index, however the state machine returns its chunks. `snapshotForms` wraps a
- * function in each supported form of `snapshot()`. `Group` runs peers in this process with a state machine that sums numbers, and
- * `found` bootstraps them and returns the leader.
+ * Tests that a Raft snapshot holds the state at its index, however the state machine returns its chunks. If it included a later
+ * command, a restart would replay that command and count it twice.
+ *
+ * `snapshotForms` wraps a function in each supported form of `snapshot()`, such as a generator or a promise. `Group` runs peers
+ * in this process with a state machine that sums numbers, and `found` bootstraps them and returns the leader.
  */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
@@ -37,6 +39,7 @@ for (const [form, snapshotOf] of Object.entries(snapshotForms)) {
     t.equal(await again.raft.read(() => again.stateMachine.sum), writes)
   })
 
+  // The same check for `RaftRunner`, the lower-level API on which the peers of a `Group` are built.
   t.test(`the runner's own machine may return ${form}`, async (t) => {
     const dir = freshDir(t)
     const open = async () => {
@@ -98,7 +101,7 @@ t.test('a pending snapshot pauses commands, but not heartbeats', async (t) => {
   t.equal(await applied, 1)
 })
 
-t.test('a failing snapshot gives its reason once, until one succeeds', async (t) => {
+t.test('a repeated snapshot error is reported once, and a successful snapshot clears it from the status', async (t) => {
   const [group, reasons] = [new Group(), [] as string[]]
   t.teardown(() => group.end())
   const { raft, machine } = await group.start(1, { bootstrap: [1], onSnapshotFailed: (reason) => void reasons.push(reason) })

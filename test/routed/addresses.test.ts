@@ -1,6 +1,7 @@
 /**
  * Tests address allocation on routed networks, where each task has its own IP address and nodes are connected by WireGuard. A
- * subnet is split into blocks, each owned by one node.
+ * subnet is split into blocks, each owned by one node. A released block passes to another node only after the network's nodes
+ * have confirmed that they dropped its old route. Managers and nodes need feature level (protocol version) 9.
  *
  * `BenchCluster` simulates a cluster, and `plan()` runs the leader's planners. `report` submits a node's network status, which by
  * default confirms that it has applied its latest routing plan.
@@ -22,6 +23,7 @@ function clusterWithSmallSubnet(count: number) {
   const nodes = cluster.nodes(count, engineNode)
   createRouted(cluster, 'net', '10.1.0.0/26')
   for (const node of nodes) report(cluster, node)
+  // Creates a service on `net`, optionally pinned to the node with the index `node`, and returns its id.
   const add = (name: string, replicas: number, node?: number): string => {
     const constraints = node === undefined ? [] : [`node.id == ${nodes[node]}`]
     const id = cluster.service(name, { ...onNetwork('net'), replicas, placement: { constraints } })
@@ -32,6 +34,7 @@ function clusterWithSmallSubnet(count: number) {
     cluster.plan()
     return cluster.meantToRun(id).flatMap((task) => task.addresses?.net ?? [])
   }
+  // The explanation of why the service's tasks are pending.
   const why = (id: string): string => summaryOf(placementBlocker(cluster.tables, cluster.tables.service(id)!)!)
   const remove = (id: string): void => {
     cluster.apply({ op: 'service.remove', id })
@@ -43,6 +46,7 @@ function clusterWithSmallSubnet(count: number) {
 
 t.test('a slot gets its last address, and another slot the one that was unused longest', async (t) => {
   const subnet = subnetOf('0.0.0.0/26')
+  // When each slot (replica) of service `a` released its address. Slot N had the address 8 + N, and slot 1 still uses its own.
   const released = [50, undefined, 20, 90, 30, 40, 60, 70]
   const leases = released.map((releasedAt, slot) => ({ address: 8 + slot, service: 'a', slot, releasedAt }) as AddressLease)
   const blocks = [{ network: 'net', subnet: '', index: 1, node: 'n' }]
@@ -74,6 +78,7 @@ t.test('an empty block passes to another node once all nodes of the network have
 
 t.test('tasks avoid the nodes that cannot route, and say why', async (t) => {
   const { cluster, nodes, add, addresses, why } = clusterWithSmallSubnet(2)
+  /** An `obstacle` prevents all routing on a node, and a clash affects one network. */
   report(cluster, nodes[0]!, { obstacle: 'wg is missing; install wireguard-tools' })
   report(cluster, nodes[1]!, { clashes: [{ network: 'net', why: 'it overlaps eth1' }] })
   const old = cluster.node('old', { ...engineNode, supports: 8 })
@@ -87,6 +92,7 @@ t.test('tasks avoid the nodes that cannot route, and say why', async (t) => {
 
 t.test('only nodes that share a network are peers, and a removed node is dropped', async (t) => {
   const { cluster, nodes, add } = clusterWithSmallSubnet(3)
+  // The number of WireGuard peers in each node's routing plan.
   const peers = () => nodes.map((node) => routedPlanOf(cluster.tables, node)?.peers.length)
   add('a', 1, 0)
   add('b', 1, 1)

@@ -13,11 +13,16 @@ import { resolveDnsName } from '../../lib/runtime/ingress/proxy/names/resolve-na
 import { RoutedNames } from '../../lib/runtime/ingress/proxy/names/routed-names.js'
 
 const [db, app] = ['db0000000000', 'app000000000']
+/**
+ * `isHeld`: the task has an address, but waits for its predecessor or a restart delay. `isAway`: the skein process on its node is
+ * absent, although the container may still run.
+ */
 type TaskShape = Partial<CatalogTask> & { slot?: number; hostname?: string; isHeld?: true }
 
 /**
  * Resolves `name` for a task of the service `from`. `shapes` describes the tasks of `db`, where index N has the address
- * 10.1.0.N+1. Returns the answer without the prefix `10.1.0.`, or undefined if the query would be forwarded.
+ * 10.1.0.N+1, and `service` overrides its settings. In a service's `hostname`, `#` stands for the slot. Returns the answer
+ * without the prefix `10.1.0.`, '' for an empty answer, or undefined if the query would be forwarded.
  */
 function query(name: string, from: string, shapes: readonly TaskShape[], service: Partial<CatalogService> = {}, isRouted = true) {
   const common = { networks: [{ id: 'net', name: 'shop_net' }], ports: [], stack: 'shop' }
@@ -51,7 +56,9 @@ function query(name: string, from: string, shapes: readonly TaskShape[], service
 }
 
 const [ready, starting, draining] = [{}, { state: 'starting' }, { state: 'draining' }] as const
+/** A canary whose share of the traffic is 0. */
 const withheld = { ...starting, isWithheld: true }
+/** A service that may scale to zero. Its connections must pass through the proxy, which wakes it. */
 const sleeps = { isAlwaysProxied: true, wakeTimeoutMs: 1 } as const
 
 const cases: readonly (readonly [what: string, question: Parameters<typeof query>, answer: string | undefined])[] = [
@@ -61,7 +68,7 @@ const cases: readonly (readonly [what: string, question: Parameters<typeof query
   ['a canary without traffic is hidden from others', ['tasks.db', app, [withheld]], ''],
   ['but not from members', ['tasks.db', db, [ready, withheld]], '1,2'],
   ['a container whose peer is away still counts', ['tasks.db', app, [ready, { ...draining, isAway: true }]], '1,2'],
-  ['the list wakes a sleeping service', ['tasks.db', app, [], sleeps], 'virtual shop_db'],
+  ['the task list of a sleeping service leads to the proxy', ['tasks.db', app, [], sleeps], 'virtual shop_db'],
   ['a service has a virtual address', ['db', app, [ready]], 'virtual shop_db'],
   ['unless it has dnsrr', ['db', app, [ready, starting], { isDnsrr: true }], '1'],
   ['which a service that may sleep ignores', ['db', app, [ready], { ...sleeps, isDnsrr: true }], 'virtual shop_db'],
@@ -78,9 +85,13 @@ const cases: readonly (readonly [what: string, question: Parameters<typeof query
   ["also another service's", ['app', db, [{ hostname: 'app' }], { hostname: 'app' }], 'virtual shop_app'],
   ['a task name', [`shop_db.1.${db}.1.1`, app, [starting]], '1'],
   ['a reverse lookup', ['2.0.1.10.in-addr.arpa', app, [ready, starting]], 'db-2'],
-  ['gives no shared name', ['1.0.1.10.in-addr.arpa', app, [ready, { slot: 1 }]], `shop_db.1.${db}.1.1`],
-  ['is not forwarded for an unused address', ['9.0.1.10.in-addr.arpa', app, [ready]], ''],
-  ['but is for an outside address', ['9.0.2.10.in-addr.arpa', app, [ready]], undefined],
+  [
+    'a reverse lookup gives the task name if two tasks share a host name',
+    ['1.0.1.10.in-addr.arpa', app, [ready, { slot: 1 }]],
+    `shop_db.1.${db}.1.1`,
+  ],
+  ['a reverse lookup of an unused address is not forwarded', ['9.0.1.10.in-addr.arpa', app, [ready]], ''],
+  ['a reverse lookup outside the subnet is forwarded', ['9.0.2.10.in-addr.arpa', app, [ready]], undefined],
   ['on an ordinary network, members find a starting slot', ['db-1', db, [starting], {}, false], `virtual ${db}.1.1`],
   ['and others do not', ['db-1', app, [starting], {}, false], ''],
 ]

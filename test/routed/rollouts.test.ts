@@ -38,7 +38,8 @@ for (const order of ['stop-first', 'start-first'] as const) {
       const { sim, deploy, unblock } = blocked(order)
       t.match(deploy(command).rollout, { phase: 'updating', reason: /n1 and n2 cannot reach each other .* UDP port 7471/ })
       t.same(sim.rollout.failed, [])
-      t.same(sim.serving, ['v2', 'v2', 'v2', 'v2'], 'no member is stopped meanwhile')
+      // `serving` lists the command of each task that serves traffic.
+      t.same(sim.serving, ['v2', 'v2', 'v2', 'v2'], 'no replica is stopped meanwhile')
       unblock()
       t.equal(sim.run().rollout.phase, end)
     })
@@ -51,6 +52,7 @@ t.test('the monitor period begins again after a repair', async (t) => {
     .run()
     .deploy('v3', { ...onNetwork('net'), update: { parallelism: 0, monitorMs: 30_000 } })
     .run(10_000)
+  /** An `obstacle` means that the node cannot route at all. It interrupts the 30 s in which new tasks are monitored. */
   report(sim, other, { obstacle: 'its routes cannot be set up' })
   t.same(sim.run().serving, ['v3', 'v3', 'v3', 'v3'])
   report(sim, other)
@@ -74,6 +76,7 @@ t.test('a node that is down does not count as a broken tunnel', async (t) => {
   t.equal(problem(), undefined)
 })
 
+// The rollout keeps waiting only if the restart policy lets the crashed task run again.
 for (const [restart, phase] of [
   [{}, 'updating'],
   [{ attemptsMax: 1 }, 'rolled-back'],
@@ -88,6 +91,7 @@ for (const [restart, phase] of [
       .run(1_000)
     report(sim, other, { obstacle: 'its routes cannot be set up' })
     t.equal(sim.run().rollout.phase, phase)
+    // At no time did fewer than three tasks serve.
     t.ok(sim.leastServing >= 3)
   })
 

@@ -26,6 +26,7 @@ interface Host {
 
 class Simulation extends BenchCluster {
   readonly hosts = new Map<string, Host>()
+  /** The networks of the services s0, s1 and s2. */
   readonly services = [['a'], ['a', 'b'], ['b']]
   /** How often a block has passed to another node. */
   handovers = 0
@@ -86,6 +87,10 @@ class Simulation extends BenchCluster {
     report(this, node, reportOf(host.plan, status, { ranges: [], addresses: running() }))
   }
 
+  /**
+   * Asserts that no two containers share an address, that no node routes a container's address to another node, and that the
+   * addresses recorded as in use are exactly those of unfinished tasks.
+   */
   #check(): void {
     const running = [...this.hosts].flatMap(([node, { containers }]) =>
       [...containers.values()].flat().map((address) => ({ node, address })),

@@ -6,9 +6,10 @@ import { routedPlanOf } from '../../lib/control/dispatcher/routed-plans.js'
 import type { RoutedReport } from '../../lib/model/routed/plan.js'
 import type { BenchCluster, ServiceShape } from '../control/orchestrator/bench-cluster.js'
 
-/** A node with Docker whose release supports feature level 9. */
+/** A node with Docker whose release supports feature level 9, the protocol version that routed networks need. */
 export const engineNode = { drivers: ['docker'], supports: 9 }
 
+/** The settings of a container service that is attached to these networks. */
 export function onNetwork(...networks: string[]): ServiceShape {
   return { task: { image: 'app', command: ['good'], networks } }
 }
@@ -17,7 +18,11 @@ export function createRouted(cluster: BenchCluster, name: string, routedSubnet: 
   cluster.apply({ op: 'network.create', id: name, name, labels: {}, routedSubnet })
 }
 
-/** Submits a node's network status. By default, the node is healthy and has applied its latest routing plan. */
+/**
+ * Submits a node's network status. By default, the node is healthy and has applied its latest routing plan, whose revision is
+ * `confirmed`. `obstacle` says why it cannot route at all, `clashes` lists networks that overlap its host's, and `unreachable`
+ * lists the nodes that its tunnels do not reach.
+ */
 export function report(cluster: BenchCluster, node: string, fields: Partial<RoutedReport> = {}): void {
   const confirmed = routedPlanOf(cluster.tables, node)?.revision ?? 0
   const usual = { publicKey: `key of ${node}`, port: 7471, obstacle: '', clashes: [], unreachable: [], confirmed }

@@ -1,6 +1,6 @@
 /**
- * Test fixtures for scheduling services with volumes: a simulated cluster of three Docker nodes at a given feature level, with
- * the real store and planners.
+ * Test fixtures for scheduling services with volumes. `BenchCluster` has the leader's real store and scheduler, but its nodes are
+ * only records. `level` is the cluster's feature level, the protocol version that decides which features are enabled.
  */
 import assert from 'node:assert/strict'
 import type { Mount } from '../../lib/model/data/mount.js'
@@ -9,6 +9,7 @@ import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 export function clusterOfThree(level = 3): { cluster: BenchCluster; nodes: string[] } {
   const cluster = new BenchCluster()
   const nodes = cluster.nodes(3, { drivers: ['docker'] })
+  // Make each node report a release that supports the level.
   for (const { id, description } of [...cluster.tables.nodes()]) {
     assert(description)
     const software = { version: '0.5.0', level: Math.max(5, level) }

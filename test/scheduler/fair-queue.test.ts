@@ -10,8 +10,10 @@ import { describeQueuePosition, summaryOf } from '../../lib/scheduler/index.js'
 import { gib, reserving, TenantCluster } from '../protocol/store/tenant-cluster.js'
 import { planPlacement } from './plan-placement.js'
 
+/** The number of a service's tasks that have a node. */
 const placed = (cluster: TenantCluster, id: string): number => cluster.tasks(id).filter(({ node }) => node !== undefined).length
 
+/** What each task of a namespace reserves, the namespace's weight, and its service's priority, which counts up to 5. */
 type Demand = { readonly cpus: number; readonly gibibytes?: number; readonly weight?: number; readonly priority?: number }
 
 /**
@@ -36,6 +38,8 @@ t.test('capacity goes by priority, then by weighted dominant share', async (t) =
     { cpus: 1, gibibytes: 4 },
     { cpus: 3, gibibytes: 1 },
   ]
+  // Columns: name, demands, and the tasks that each gets on a node with 9 CPUs and 18 GiB. A namespace's dominant share is the
+  // larger of its CPU and memory fractions, divided by its weight. The lowest share gets the next task.
   const cases = [
     ['the example of the DRF paper', [a, b], [3, 2]],
     ['the same in the other order', [b, a], [2, 3]],
@@ -135,6 +139,7 @@ t.test('a report explains the queue position, and names other namespaces only to
   const { cluster, ids } = contest([{ cpus: 1 }, { cpus: 4, priority: 1 }], 9, 18)
   const [small, large] = ids.map((id) => planPlacement(cluster.tables, 0).explanations.get(`${id}.1`)!)
   t.match([small, large], [{ unplaced: 29 }, { unplaced: 28 }])
+  // The flag says whether the caller may see other namespaces.
   t.match(
     describeQueuePosition(small!.queuePosition!, true),
     /waits behind app1 of namespace n1 \(higher priority\).* n0 holds 11%.* n1 holds 89%/,

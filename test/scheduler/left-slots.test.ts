@@ -1,13 +1,19 @@
 /**
- * A scale-down can leave a service's only replica in slot 2 (`db.2`). Tests that the data of that slot is found again, by a
- * redeploy and by other services. The cluster is simulated: `observe` reports a task's state, and `settleWithin` runs the
- * planners for up to a minute of simulated time.
+ * A scale-down can leave a service's only replica in slot 2 (`db.2`). Host paths, and volumes named after the slot, hold separate
+ * data for each slot. Tests that slot 2's data is found again by a redeploy, which needs feature level (protocol version) 6, and
+ * by other services.
+ *
+ * The cluster is simulated: `observe` reports a task's state, and `settleWithin` runs the planners for up to a minute of
+ * simulated time. `mounting(replicas, sources)` is a service that mounts these host paths or volumes.
  */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { clusterOfThree, mounting } from './data-cluster.js'
 
-/** The feature level, the mount's source, and the slot that runs after each of three redeploys. */
+/**
+ * The feature level, the mount's source, and the slot that runs after each of three redeploys. The replica is in slot 2 before
+ * the first, and is moved back to slot 1 before the third. A volume that all slots share gives no reason to return to slot 2.
+ */
 const cases = [
   [6, '/d', [2, 2, 1]],
   [6, 'db-{{.Task.Slot}}', [2, 2, 1]],
@@ -32,7 +38,8 @@ for (const [level, source, expected] of cases)
     const deployAgain = (): number[] => {
       cluster.apply({ op: 'service.remove', id })
       cluster.settleWithin()
-      // A move or a restore also replaces the binding.
+      // Rewrite each binding, the record of which node has the data, as a move or a restore does. It must still remember the
+      // slot.
       for (const { name, node = '' } of [...cluster.tables.volumes()])
         cluster.apply({ op: 'volume.bind', name, node, hasData: true })
       id = cluster.service('db', mounting(1, [source]))

@@ -10,6 +10,7 @@ import { planPlacement } from './plan-placement.js'
  * resolved as on the leader.
  */
 export class PlacementSimulation extends BenchCluster {
+  /** Each argument adds a node: a name, or a name with its resources and labels. */
   constructor(...nodes: readonly (string | readonly [string, NodeShape])[]) {
     super({ level: releaseLevel })
     for (const each of nodes) this.join(...((typeof each === 'string' ? [each] : each) as [string]))
@@ -49,6 +50,7 @@ export class PlacementSimulation extends BenchCluster {
       .join(' ')
   }
 
+  /** The scheduler's explanation of why the service has unplaced tasks, or '' if it has none. */
   pendingReason(name: string): string {
     const reports = [...planPlacement(this.tables, this.nowMs).explanations.values()]
     const report = reports.find(({ group }) => group.startsWith(idOf(name)))
@@ -65,6 +67,7 @@ export function idOf(name: string): string {
   return name.padEnd(12, '0')
 }
 
+/** Service settings whose tasks reserve these resources. Another `command` makes a new version. */
 export function reserving(
   reserve: NonNullable<NonNullable<NonNullable<ServiceShape['task']>['resources']>['reserve']>,
   command = 'v1',

@@ -12,6 +12,7 @@ const on = (node: string) => ({ constraints: [`node.hostname == host-${node}`] }
 const binpack = { strategy: 'binpack' } as const
 
 t.test('binpack fills one node after the other, and a scale-down empties the last', async (t) => {
+  // Each node has 8 CPUs.
   const sim = new PlacementSimulation('a', 'b', 'c')
   sim.put('base', { ...reserving({ cpus: 2 }), placement: on('b') })
   const web = { ...reserving({ cpus: 2 }), placement: binpack }
@@ -45,6 +46,7 @@ t.test('the rules hold between services that one pass places', async (t) => {
   sim.put('web', { replicas: 3, placement: { with: ['cache'] } }, { waits: false })
   sim.put('cache', { placement: { apartFrom: ['db'] } }, { waits: false })
   sim.put('db', { replicas: 4 }, { waits: false })
+  // Run the planners once, and let the tasks reach their desired states.
   sim.pass()
   sim.obey()
   t.same(['web', 'cache', 'db'].map(sim.where, sim), ['a a a', 'a', 'b b c c'])
@@ -103,7 +105,7 @@ t.test('a global follower runs on exactly the nodes of its service', async (t) =
   t.equal(sim.where('side'), 'c')
 })
 
-t.test('a sleeping service holds no follower back', async (t) => {
+t.test('a follower is placed even while its service is scaled to zero', async (t) => {
   const sim = new PlacementSimulation('a', 'b')
   const id = sim.put('api', { ports: [{ published: 8080 }], autoscale: { min: 0, max: 2, requestsPerSecond: 5 } })
   const { version } = sim.tables.service(id)!
@@ -133,6 +135,7 @@ t.test('generic resources are counted, also through an update and when a node co
     ({ ...reserving({ generic: { gpu: 1 } }, word), replicas: 3, update: { order: 'start-first' } }) as const
   const id = sim.put('train', shape('v1'))
   sim.put('train', shape('v2'), { waits: false })
+  // The peak number of tasks that hold a reservation on node `a`. Even start-first must not exceed its three GPUs.
   let most = 0
   for (let second = 0; second < 60; second++, sim.nowMs += 1_000) {
     sim.plan()
@@ -180,6 +183,8 @@ t.test('a plan explains each rule, with a remedy', async (t) => {
 
 t.test('a node shortage is recorded once for each change, survives a leader change, and resolves', async (t) => {
   const sim = new PlacementSimulation(['a', { generic: { gpu: 1 } }])
+  // Lets time pass, and records for which services the cluster lacks nodes. `hasTried` is false for a new leader, whose scheduler
+  // has not tried to place the tasks yet.
   const record = (afterMs: number, hasTried = true): void => {
     sim.pause(afterMs)
     const { ops } = planShortages(sim.tables, sim.nowMs, () => hasTried)

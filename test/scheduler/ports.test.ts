@@ -10,6 +10,10 @@ import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
 import { description } from '../protocol/store/harness.js'
 import { planPlacement } from './plan-placement.js'
 
+/**
+ * Two nodes in a cluster whose feature level (protocol version) allows ports. The tasks are plain processes, so even the target
+ * of `8080:80` is a port of the host.
+ */
 function twoNodes(): BenchCluster {
   const cluster = new BenchCluster()
   cluster.apply({ op: 'cluster.level', level: 3 })

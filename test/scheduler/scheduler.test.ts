@@ -21,6 +21,7 @@ function pending(cluster: BenchCluster, name: string, shape: ServiceShape): stri
   return service
 }
 
+/** Runs the scheduler and applies its assignments. Returns a report for each group that still has unplaced tasks. */
 function place(cluster: BenchCluster): ReadonlyMap<string, PlacementReport> {
   const plan = planPlacement(cluster.tables, cluster.nowMs)
   if (plan.ops.length > 0) cluster.apply(...plan.ops)
@@ -57,7 +58,7 @@ t.test('nodes are ranked by their tasks of this service, then by their total tas
   t.same(perNode(cluster.tasks(web)), { [a]: 1, [b]: 1 })
   const one = pending(cluster, 'one', { replicas: 1 })
   place(cluster)
-  t.same(perNode(cluster.tasks(one)), { [b]: 1 }, 'the emptier node when the service is nowhere')
+  t.same(perNode(cluster.tasks(one)), { [b]: 1 }, 'the first task of a service goes to the node with fewer tasks')
 })
 
 t.test('a task with desired state ready is placed, so that it can prepare', async (t) => {
@@ -173,7 +174,7 @@ t.test('every reason is reported, and the counts sum to the nodes evaluated', as
       '1 node lacks CPU (need 1, most free 0.5)',
   )
   t.same(report.reasons[0]?.names, ['s1', 's2', 's3'])
-  t.same(planPlacement(cluster.tables, cluster.nowMs).ops, [], 'reasons are never written')
+  t.same(planPlacement(cluster.tables, cluster.nowMs).ops, [], 'the reasons are not written to the store')
 })
 
 t.test('a group that only partly fits is partly placed, and the report accounts for those placements', async (t) => {
@@ -235,7 +236,7 @@ t.test('yielding after each group gives the same assignments as one whole plan',
     if (plan.ops.length > 0) sliced.apply(...plan.ops)
     more = plan.more
   }
-  t.equal(plans, 4, 'three groups, and one look that finds nothing')
+  t.equal(plans, 4, 'one plan for each of three groups, and a last one that is empty')
   const assignmentsOf = (cluster: BenchCluster) => [...cluster.tables.tasks()].map(({ handle, node }) => `${handle} ${node}`)
   t.same(assignmentsOf(sliced), assignmentsOf(full))
 })
@@ -301,6 +302,7 @@ t.test('a task goes to a node whose release supports it', async (t) => {
   assert(description)
   const software = { version: '0.2.0', level: 2 }
   cluster.apply({ op: 'node.status', id: current, state: 'ready', message: '', description: { ...description, software } })
+  // Templates need feature level (protocol version) 2, which only the node `current` supports.
   const task = { command: ['true'], env: { NAME: 'web-{{.Task.Slot}}' } }
   const web = pending(cluster, 'web', { replicas: 2, task })
   place(cluster)

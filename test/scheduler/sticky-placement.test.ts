@@ -15,7 +15,10 @@ const shapeOf = (image: string, more: object = {}): ServiceShape => ({
   task: { image, ...more },
 })
 
-/** A database on a node that also runs other tasks, so that spreading alone would move it. */
+/**
+ * A database on a node (`owner`) that also runs other tasks, so that spreading alone would move it. The operation
+ * `service.imageVolumes` records that its image has a VOLUME, which needs feature level (protocol version) 5.
+ */
 function database({ level = 5, hasVolume = true, task = {} } = {}) {
   const { cluster } = clusterOfThree(level)
   const db = cluster.service('db', shapeOf('db:1', task))
@@ -93,6 +96,7 @@ t.test('a published port makes an update start-first only without an image volum
     cluster.settle()
     cluster.update(db, published('db:2'))
     cluster.plan()
+    // In a stop-first update, the new task waits in `ready` until the old one has stopped.
     t.equal(cluster.tasks(db).at(-1)?.desired, hasVolume ? 'ready' : 'running')
   }
 })
@@ -104,6 +108,8 @@ t.test('a version with the same image inherits what is known about its VOLUME', 
     cluster.update(db, { ...shapeOf(image), restart: { delayMs: 1 } })
     return cluster.tables.service(db)?.imageVolumesVersion
   })
+  // `imageVolumesVersion` is the newest spec version known to have a VOLUME. The restart made version 2. Version 3 has the same
+  // image and inherits it, but version 4 has another.
   t.same(known, [3, 3])
 })
 
@@ -120,6 +126,7 @@ t.test('an image volume holds no task on a node that is down or no longer suits'
 })
 
 t.test('a single container that started below feature level 5 also stays on its node', async (t) => {
+  // Below level 5, image volumes are not recorded, so the container may have one.
   const { cluster, owner, node, crash } = database({ level: 4, hasVolume: false })
   cluster.apply({ op: 'cluster.level', level: 5 })
   crash()

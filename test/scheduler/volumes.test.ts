@@ -26,6 +26,7 @@ function pendingReason({ tables, nowMs }: BenchCluster, task: Task): string {
 }
 
 t.test('only a shared volume on a node’s disk keeps replicas together', async (t) => {
+  // Columns: the service, how many nodes its three tasks run on, and how many bindings result.
   const cases: readonly (readonly [ServiceShape, nodes: number, bindings: number])[] = [
     [shape(3, ['data']), 1, 1],
     [shape(3, ['data-{{.Task.Slot}}']), 3, 3],
@@ -51,6 +52,7 @@ t.test('volumes on two nodes are explained, and the store refuses an assignment 
     cluster,
     nodes: [a = '', b = ''],
   } = clusterOfThree()
+  // Binds two existing volumes to different nodes.
   cluster.apply({ op: 'volume.adopt', name: 'aa', node: a }, { op: 'volume.adopt', name: 'bb', node: b })
   const db = cluster.service('db', shape(1, ['aa', 'bb']))
   cluster.settle()
@@ -114,6 +116,8 @@ t.test('bindings and registry credentials are included in snapshots and backups'
 const nodesOf = (cluster: BenchCluster, service: string) => cluster.running(service).map(({ node }) => node)
 
 t.test('a writable created path binds each slot, and replicas stay spread', async (t) => {
+  // From feature level 5, a writable host path that skein creates gets a binding for each replica (slot), named
+  // PATH@SERVICE.SLOT. `shared` declares that every node has the same data.
   const cases: readonly (readonly [ServiceShape, bindings: number])[] = [
     [shape(3, ['/srv/data']), 3],
     [shape(3, ['/srv/data'], { readOnly: true }), 0],
@@ -241,6 +245,7 @@ t.test('a mark survives snapshots, backups and a node that joins again under its
   const [node = ''] = nodesOf(cluster, db)
   const { name = '', description } = cluster.tables.node(node) ?? {}
   assert(description)
+  // A mark is a fingerprint that tells a volume from a later one of the same name.
   cluster.apply({ op: 'volume.mark', name: 'data', node, mark: 'id:1' }, { op: 'node.remove', id: node })
   const id = 'again0000000'
   cluster.apply(
@@ -249,6 +254,7 @@ t.test('a mark survives snapshots, backups and a node that joins again under its
   )
   cluster.plan()
   const rows = [...cluster.tables.rows()].filter(({ kind }) => kind === 'volume')
+  // `awaits: 'writers'` means that containers outside skein may still be writing to the volume.
   t.match(rows, [{ record: { node: id, mark: 'id:1', awaits: 'writers' } }])
   t.equal(
     JSON.stringify([...rowsToBackUp(rows, () => Uint8Array.of())].map((row) => unpackRow(packRow(row), 'row'))),
@@ -271,6 +277,7 @@ t.test('through any outages, no volume is ever used on two nodes', async (t) => 
       cluster.nodeState(nodes[node] as string, state)
       cluster.settleWithin(20_000)
       for (const task of cluster.tables.tasks()) {
+        // `pendingReason` asserts that the task has an explanation.
         if (task.observed === 'pending' && task.desired === 'running') pendingReason(cluster, task)
         if (task.node === undefined) continue
         for (const name of boundVolumesOfTask(cluster.tables, task)) {

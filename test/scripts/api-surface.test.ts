@@ -15,6 +15,7 @@ const commandBreaks = (...pair: Command[]) => surfaceBreaks(...pair.map((each) =
 const fieldBreaks = (...pair: object[]) => surfaceBreaks(...pair.map((fields) => fieldLines({ task: { fields } }).join('\n')))
 
 t.test('a command line that would no longer parse is reported', async (t) => {
+  // Columns: the old command, the new one, and the report. `arg1` is the first positional argument, and `=*` means any value.
   const cases: [Command, Command, string][] = [
     [ls().addCommand(new Command('all'), { hidden: true }), ls(), 'ls all: was removed'],
     [ls().alias('list'), ls(), 'list: was removed'],

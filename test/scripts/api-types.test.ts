@@ -7,6 +7,7 @@ import ts from 'typescript'
 
 const { typeBreaks } = await import(new URL('../../../scripts/api/compare-types.mjs', import.meta.url).href)
 
+/** An interface that users implement and pass in, so a new required member breaks them. */
 const driver = (members: string) => `interface Driver { ${members} }; function use(drivers: Driver[]): void`
 const result = (type: string) => `function f(): Promise<${type}>`
 const method = (signatures: string) => `interface Api { ${signatures} }; const api: Api`

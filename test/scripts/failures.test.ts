@@ -18,6 +18,7 @@ t.test('the end of a run shows every failed case in full, with its replay', { ti
     console.log('Replay: npm run pairs -- --replay failed.cases')
     process.exitCode = 1`,
   )
+  /** The stub's argument is the first seed to run. Seeds 2 and 4 fail, and `watchSeeds` resumes after each. */
   write(
     'drill.js',
     `const seed = [2, 4].find((each) => each >= process.argv[4])
@@ -31,6 +32,7 @@ t.test('the end of a run shows every failed case in full, with its replay', { ti
     t.test('property', async () => { throw new Error('it failed\\n${long} seed: 42') })`,
   )
   writeTest('virtual/b', `t.test('passes', async (t) => t.pass())`)
+  // Runs the tests below test/virtual. `end` is the runner's exit code.
   const { output, end } = await run('virtual')
   const summary = output.slice(output.indexOf('2 test files in'))
   t.equal(end, 1)

@@ -24,6 +24,9 @@ const names = [
 
 t.test('suites, parts and paths select their files', async (t) => {
   const volumes = ['features/volumes/volumes', 'system/docker-data', 'system/volume-moves']
+  // Each row has a command line and the files that it selects. A suite is a fixed group of files, and the default is `main`. A
+  // part matches whole words of a path, ignoring case and plurals, and `volumes` also has the alias `docker-data`. Files of the
+  // `release` suite match a part only if no others do.
   for (const [line, expected] of [
     ['--times', ['features/volumes/volumes', 'virtual/blobs']],
     ['--suite quick', ['features/volumes/volumes']],
@@ -84,6 +87,8 @@ t.test('the longest jobs start first, and extra ones only while CPUs are idle', 
   const jobs = [1, 30, 5].map((wall) => ({ cost: { wall, cpu: 1 }, run: async () => begun.push(wall) }))
   await runTogether(inOrder(jobs), 2, new AbortController().signal)
   t.strictSame(begun, [30, 5, 1])
+  // Columns: the job's CPU seconds in 10 s, the running jobs, the idle CPUs, and whether the job may start. Each of the two CPUs
+  // always gets a job. A further job needs half of its CPU share to be idle, and the limit is three jobs for each CPU.
   for (const [cpu, running, idle, expected] of [
     [10, 1, 0, true],
     [1, 2, 0, false],

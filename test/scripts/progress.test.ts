@@ -7,6 +7,7 @@ const { Progress } = await import(new URL('../../../scripts/test/progress.mjs', 
 /** What is written first while one job of two has ended and the other runs. */
 async function outputOf(out: object): Promise<string> {
   const written = deferred<string>()
+  // Writes to a fake stream with the properties in `out`. Unless it is a terminal, it gets a line every 1 ms.
   const progress = new Progress({ ...out, write: written.resolve }, 1)
   progress.files = { done: new Set(['a', 'b']), total: 5 }
   await progress.during('first', async () => ({ passed: 3, failed: 1 }))

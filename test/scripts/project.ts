@@ -31,6 +31,7 @@ export function createProject(t: Test) {
       write(`test/${name}.test.ts`, '')
       write(`dist/test/${name}.test.js`, `import t from 'tap'\n${body}`)
     },
+    // Runs the test runner. `end` is its exit code, or the signal that killed it.
     async run(...args: string[]) {
       // The runner deletes its temporary directories unless it is killed.
       const runner = spawn(process.execPath, [join(dir, 'scripts/test.mjs'), ...args], { env: { ...process.env, TMPDIR: dir } })

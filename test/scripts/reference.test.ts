@@ -7,6 +7,7 @@ const [{ mainCalls }, { catalogue }, { gapsOfCalls, missingDescriptions }, { ope
   ['areas', 'catalogue', 'gaps', 'program'].map(load),
 )
 
+/** One item for each public export. `mainCalls` names the most important calls, whose doc comments need more than a description. */
 const api = [...catalogue(openProgram()).values()]
 
 /** Catalogue items for the declarations in a text, as if `entry` exported them. */

@@ -14,6 +14,7 @@ t.setTimeout(timeout)
 
 t.test('a killed run continues, and --fresh starts again', { timeout }, async (t) => {
   const { writeTest, run } = createProject(t)
+  // Runs the release suite's files below test/drill, which are stubs here. The result's `end` is the exit code or signal.
   const release = (...flags: string[]) => run('--suite', 'release', 'drill', ...flags)
   const [passing, failing] = ['pass', 'fail'].map((how) => `t.test('a', async (t) => t.${how}())`) as [string, string]
   writeTest('drill/simulated/seeds-1', passing)
@@ -23,6 +24,7 @@ t.test('a killed run continues, and --fresh starts again', { timeout }, async (t
 
   writeTest('drill/simulated/seeds-1', failing)
   writeTest('drill/drill', passing)
+  // `seeds-1` would fail now, but its cached pass is used. The build step counts as the third pass.
   t.match(await release(), { end: 0, output: /seeds-1 \(passed in an earlier run\).*not repeated: 1 .*\n3 passed, 0 failed\n$/s })
   t.match(await run('--suite', 'release', 'drill/simulated', '--fresh'), { end: 1, output: /\n1 passed, 1 failed\n$/ })
 })
@@ -32,6 +34,7 @@ t.test('only a complete pass is cached, and a partly written result is ignored',
   const results = new Results(dir)
   const outcomes = { passed: pass, failed: { ...pass, failed: 1 }, skipped: { ...pass, skipped: 1 } }
   for (const [job, outcome] of Object.entries(outcomes)) results.add(job, outcome)
+  // `passedIn` returns the cached number of passed tests, or undefined if the job must run again.
   t.strictSame(
     Object.keys(outcomes).map((job) => results.passedIn(job)),
     [12, undefined, undefined],

@@ -1,4 +1,7 @@
-/** The packages of test-deps/ are installed by the suites that need them. */
+/**
+ * test-deps/ lists the packages that only the slower suites need. The test runner installs them on demand, and symlinks each into
+ * the root's node_modules. `createProject` makes a temporary repository with the real runner, whose exit code is `end`.
+ */
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

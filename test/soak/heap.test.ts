@@ -1,5 +1,8 @@
-// Checks for memory leaks by running the workload of `bench:soak` (`churn`) in virtual time, without routes. The measured heap
-// holds one manager and its clients. `pass` advances the virtual clock.
+// Checks one manager and its clients for memory leaks, in virtual time. Each call of `churn` is one part of the `bench:soak`
+// workload, without routes. It uses thousands of keys, locks, jobs and configs, and hundreds of clients, stacks and namespaces,
+// all under new names and only briefly. What stays in memory is either a bounded history, such as the event log, or a leak.
+//
+// `pass` advances the virtual clock, and `retainedBytes` measures the heap and buffers after garbage collection.
 import t from 'tap'
 import { churnOf } from '../../bench/soak/churn.js'
 import { createQueue } from '../../lib/features/queues/index.js'

@@ -7,6 +7,7 @@ export function blockUntil(holds: () => boolean): boolean {
   return false
 }
 
+/** Blocks the event loop for `forMs`, up to a minute, and calls `meanwhile` every 20 ms. */
 export function block(forMs: number, meanwhile?: () => void): void {
   const endMs = performance.now() + forMs
   blockUntil(() => {

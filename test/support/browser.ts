@@ -1,3 +1,4 @@
+/** Launches the installed Chromium through Playwright for browser tests. It resolves only loopback hosts. */
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'

@@ -38,6 +38,10 @@ export async function shellIn(cluster: Pick<Cluster, 'tasks'>, service: string, 
   return output.stdout.trim()
 }
 
+/**
+ * An image is described by its `files`, its Docker `settings`, and the `programs` whose shared libraries it needs. This one adds
+ * backup and checking tools to the basic PostgreSQL stand-in.
+ */
 export function postgresImage(): StandIn {
   const { programs, files, settings } = postgres()
   const [own, extensions] = [`/usr/lib/postgresql/${postgresVersion()}`, `/usr/share/postgresql/${postgresVersion()}/extension`]

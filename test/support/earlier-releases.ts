@@ -1,4 +1,4 @@
-/** Provides the npm archives of earlier releases to the tests, the drill and the benchmarks. */
+/** Provides the npm archives of earlier skein releases to tests and benchmarks. A missing one is built from its git commit. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

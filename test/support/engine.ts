@@ -27,7 +27,12 @@ export const lowCpuGoEnv = { GOGC: 'off', GOMEMLIMIT: '200MiB', GOMAXPROCS: '1' 
 
 let entered: Lab | undefined
 
-/** Call this first in a test file. The rest of the file runs in a lab, or is skipped with the reason. */
+/**
+ * Call this first in a test file. Outside a lab, it runs the whole file again inside one and exits with its code. If this machine
+ * cannot create a lab, the file is skipped with the reason.
+ *
+ * Benchmarks set `isMeasuring`, which leaves the Go runtime settings of the engines at their defaults.
+ */
 export async function enterLab({ isMeasuring = false } = {}): Promise<Lab> {
   const blocker = labBlocker()
   if (!isMeasuring) Object.assign(process.env, lowCpuGoEnv)

@@ -1,6 +1,7 @@
 /** Finds the optional members of public parameters that refuse `undefined` under `exactOptionalPropertyTypes`. */
 import ts from 'typescript'
 
+/** Whether users pass a value of the type to the API, or receive one from it. */
 type Direction = 'given' | 'returned'
 
 /**
@@ -53,6 +54,7 @@ export function exactMembers(entries: readonly string[], records: RegExp, files:
   return [...found].filter((member) => !files.test(member.getSourceFile().fileName))
 }
 
+/** Whether a property's declared type lacks `| undefined`. */
 function isExact(declared: ts.Declaration): boolean {
   return ts.isPropertySignature(declared) && !/(^|\| )(undefined|unknown)$/.test(declared.type?.getText() ?? '')
 }

@@ -10,6 +10,7 @@ export async function watchPairs(t: Test, args: readonly string[]): Promise<stri
   const { output, errors, code } = await runByLine(args, (line) => {
     const [, testCase, reason] = /^FAILED (.*?) {2}# (.*)/s.exec(line) ?? []
     if (testCase !== undefined)
+      // `story` is the failure's full text. The test runner prints it and `replay` in its summary.
       t.fail(testCase, { story: reason, replay: `npm run pairs -- --case '${testCase.replaceAll("'", "'\\''")}'` })
   })
   // The failed cases are already reported, and the test runner deletes the file that the `Replay:` line names.

@@ -51,6 +51,7 @@ function withNode(): Promise<string[]> {
   return nodeLayers
 }
 
+/** The layers of an image built from this host's programs: the busybox base, then its files and their shared libraries. */
 async function layersOf({ programs, files }: StandIn): Promise<string[]> {
   const libraries = copies(await librariesOf([setpriv, ...programs]))
   return Promise.all([baseFiles().then(layerOf), layerOf({ ...files, ...libraries })])

@@ -1,4 +1,7 @@
-/** The peer of examples/kubernetes/driver, as a pod of the tests' Kubernetes. */
+/**
+ * Runs a skein worker as a pod in the tests' Kubernetes, from the manifests in examples/kubernetes/driver. It joins the test's
+ * cluster, and runs the tasks assigned to it as further pods.
+ */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'

@@ -50,6 +50,7 @@ export class Kube {
   /** Starts Kubernetes, unless another process of this lab has. */
   async start(): Promise<this> {
     if (existsSync(node.home)) return this
+    // Inside the lab, `isolate` only returns the lab's name, which also names its cgroup.
     node.prepareNode(isolate())
     node.start('etcd')
     node.start('containerd')

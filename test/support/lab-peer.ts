@@ -12,7 +12,7 @@ export const cliFile = fileURLToPath(new URL('../../npm/cli.js', import.meta.url
 export interface LabPeer {
   readonly id: string
   readonly pid: number
-  /** Only a manager has join strings. */
+  /** The URLs with which another peer joins the cluster in each role. Only a manager has them. */
   readonly invite?: { readonly manager: string; readonly worker: string }
   /** Resolves with the exit code. */
   end(signal: 'SIGTERM' | 'SIGKILL'): Promise<unknown>

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import type { LoadHook } from 'node:module'
 import type { Mutation } from './mutant.js'
 
+/** `file` is the module's path below lib/. `returns` holds the function's name and the expression to return. */
 const { file, returns } = JSON.parse(new URL(import.meta.url).searchParams.get('mutation') ?? '') as Mutation
 
 export const load: LoadHook = async (url, context, next) => {

@@ -16,6 +16,7 @@ udp.bind(Number(PORT), '127.0.0.1')`
 
 export const echoTask = { command: [process.execPath, '-e', echo] }
 
+/** Waits until the service's rollout has finished and its tasks run. */
 export async function converged(peer: Peer, name: string): Promise<void> {
   for await (const _ of peer.services.converge(name, { monitorMs: 0, timeoutMs: 120_000 }));
 }

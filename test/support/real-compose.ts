@@ -1,3 +1,4 @@
+/** Finds Docker Compose: in the variable COMPOSE, in the directory where the tests' tools are unpacked, or on the PATH. */
 import { spawnSync } from 'node:child_process'
 import { composeDir } from './compose.js'
 

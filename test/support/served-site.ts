@@ -13,6 +13,7 @@ import { upstreamOf, upstreamOfVersion } from '../../lib/runtime/ingress/proxy/h
 export class ServedSite {
   readonly catalog = new Catalog()
 
+  /** `committed` is called after each change to the store, once the catalog reflects it. */
   constructor(store: Pick<Store, 'view' | 'onChange'>, committed?: () => void) {
     // A secret's name stands for its value.
     const source = new CatalogSource((id) => Buffer.from(store.view().secret(id)?.name ?? ''))
@@ -27,6 +28,7 @@ export class ServedSite {
     })
   }
 
+  /** The route for a request, with its access rules, HTTPS redirect and certificate. Undefined if no route matches. */
   request(host: string, path: string) {
     const index = new RouteIndex(
       this.catalog.services().flatMap((service) => service.routes?.map((route) => ({ ...route, service })) ?? []),
@@ -45,6 +47,7 @@ export class ServedSite {
       certificate: certificates[0]?.pem,
       /** Each task that may get the request, with the path that it would see. */
       deliveries: this.catalog.ready(service.id).map((task) => {
+        // During a rollout, each task's own version of the route decides which path prefix is stripped.
         const { prefix } = upstreamOfVersion(service, task.version, { host, path }) ?? upstreamOf(route, service.ports)
         return { task, path: withoutPrefix(path, prefix) }
       }),

@@ -43,6 +43,7 @@ export async function bootServers(count: number, mode: 'nspawn' | 'qemu' = 'nspa
   const [home, sshConfig] = [join(state, 'laptop'), join(state, 'ssh_config')]
   const PATH = `${home}/bin:${dirname(process.execPath)}:${process.env.PATH}`
   const env = { PATH, HOME: home, SERVERS: system, STATE: state, MODE: mode }
+  // Destroys the servers once its standard input closes, which also happens if this process is killed.
   const janitor = spawn('sh', ['-c', 'cat; "$0" down; rm -rf "$STATE"', tool], { env, detached: true })
   const ended = once(janitor, 'close')
   const checked = async (args: readonly string[], input?: string): Promise<string> => {

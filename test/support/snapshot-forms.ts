@@ -1,4 +1,7 @@
-/** The forms in which an app may write its state machine's `snapshot` method. Each reads the state as late as its form allows. */
+/**
+ * The forms in which an app may write the `snapshot` method of its replicated state machine. Each wraps `read`, which returns the
+ * current state as chunks. It reads as late as its form allows, so that a test notices commands applied during a snapshot.
+ */
 import { setImmediate } from 'node:timers/promises'
 
 type Read = () => readonly Uint8Array[]

@@ -68,6 +68,10 @@ function nameOf(node: ts.Node): string {
   return /^(?:toLowerCase|trim|slice)$/.test(node.name.text) ? nameOf(node.expression) : node.name.text
 }
 
+/**
+ * Whether an expression is prose: a literal with several words, a constant that holds one, or a value from one of skein's message
+ * tables or formatters.
+ */
 function isSentence(node: ts.Node | undefined, constants: readonly string[] = []): boolean {
   if (node === undefined) return false
   if (ts.isIdentifier(node)) return constants.includes(node.text)

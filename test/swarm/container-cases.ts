@@ -82,6 +82,7 @@ export const containerCases: Readonly<Record<string, Case>> = {
       }
     },
   },
+  /** Settings that Swarm ignores and skein applies. */
   ignored: {
     file: () => ({
       services: {

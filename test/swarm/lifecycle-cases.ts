@@ -23,9 +23,13 @@ function lifeService(deploy: object, args = '', version = 1) {
 }
 
 const noRestart = { restart_policy: { condition: 'none' } }
+/** The arguments of `life` with which version 2 fails after a second. */
 const failsIn = (version: number): string => (version === 2 ? '1 1' : '')
 
-/** Reads journals after `pulse` has been restarted twice more, so that a restart that must not happen has had its chance. */
+/**
+ * Returns the journals of the services in `lengths`, once each has that many entries. It first lets `pulse`, a service that keeps
+ * exiting, restart twice more, so that a restart that must not happen has had its chance.
+ */
 async function settled(side: Side, lengths: Readonly<Record<string, number>>) {
   const read = () => Promise.all(Object.entries(lengths).map(async ([name, length]) => [name, await side.journal(name, length)]))
   await read()

@@ -7,6 +7,10 @@
  */
 import { type Case, idle, image, on, server } from './side.js'
 
+/**
+ * `idle` is a service that sleeps, and `server` serves its /etc over HTTP. `resolves(service, name, count)` waits for that many
+ * DNS answers. `probe` runs scripts in a service's container, and `succeeds(n, script)` runs one on host n.
+ */
 export const networkCases: Readonly<Record<string, Case>> = {
   names: {
     file: () => ({
@@ -59,6 +63,7 @@ export const networkCases: Readonly<Record<string, Case>> = {
           2,
           `docker run --rm --init --network ${side.stack}_open ${flags} ${image} timeout 10 wget -O- attached/group`,
         )
+      // The second run adds the `--dns` flag that skein's deploy has suggested.
       return { plain: await run(), advised: await run(/`(--dns .*?)`/.exec(side.output)?.[1]) }
     },
     named: { plain: /attached: the attachable network .*--dns/ },

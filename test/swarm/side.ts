@@ -14,6 +14,7 @@ type Section = Readonly<Record<string, object>>
 export interface Case {
   /** Its part of the stack file. A batch with updates deploys version 2 after version 1. */
   file(version: number): { readonly services: Section } & Readonly<Record<string, Section>>
+  /** Further files of the project, by their path relative to the stack file. */
   readonly files?: Readonly<Record<string, string>>
   observe(side: Side): Promise<Observations>
   observeUpdate?(side: Side): Promise<Observations>
@@ -26,6 +27,7 @@ export const image = `${labAddress}:5000/busybox:latest`
 export const idle = { image, command: 'sleep 9999', stop_signal: 'SIGKILL' }
 export const server = { ...idle, command: 'httpd -f -p 0.0.0.0:80 -h /etc' }
 
+/** The `deploy` settings that pin a service to this host, counted from 1. */
 export function on(host: number) {
   return { placement: { constraints: [`node.labels.host == h${host}`] } }
 }

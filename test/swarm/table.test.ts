@@ -1,4 +1,8 @@
-/** The parts of the comparison with Swarm that need no engine. test/system/swarm.test.ts runs the cases. */
+/**
+ * test/system/swarm.test.ts deploys cases, which are fragments of a stack file, on both Docker Swarm and skein, and compares the
+ * results. These tests need no engine. They check that the cases use every key that Swarm supports, and that the migration guide
+ * contains `tableText()`, the Markdown table of accepted differences.
+ */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { labelReplacements } from '../../lib/features/stacks/swarm/rules.js'

@@ -8,7 +8,10 @@ interface Difference {
   readonly skein: string
   /** Why it needs no warning, or what to do. */
   readonly reason: string
-  /** The observations that may differ for this reason, as `case/name`. */
+  /**
+   * The comparison test deploys the same stack on both systems. These of its observations, as `case/name`, may differ for this
+   * reason.
+   */
   readonly covers: readonly string[]
 }
 

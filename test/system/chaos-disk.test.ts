@@ -19,6 +19,7 @@ t.test('a power cut keeps what was synced and loses what was not; a full disk ta
   await disk.loseUnsynced()
   t.equal(sh('cat synced; cat unsynced || true'), 'kept')
 
+  // Fills the disk with a file named `filling`, which `free` deletes.
   await disk.fill(50_000)
   t.throws(() => sh('head -c 2000000 /dev/zero >more && sync more'), 'no room')
   sh('sync filling .')

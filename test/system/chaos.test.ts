@@ -10,8 +10,12 @@ import { recoveryFailures } from '../chaos/recovery.js'
 import type { ChaosReport } from '../chaos/report.js'
 import { missingPrerequisites, runChaos } from '../chaos/run.js'
 
+/** For each kind of fault that this machine cannot inject, the reason. */
 const missing = missingPrerequisites()
-/** One fault period. The quiet period then lasts only until the cluster has recovered. */
+/**
+ * The run alternates periods with and without faults. This allows for one with faults, and the next lasts only until the cluster
+ * has recovered.
+ */
 const durationMs = 18_000
 let report: ChaosReport | undefined
 
@@ -33,6 +37,7 @@ t.test(
     t.equal(recoveries.length, 2, 'after the faults, and after the final restart')
     t.strictSame(crashes, [], 'no process ended by itself', diagnostics)
     t.strictSame(report.differences, [], `seed ${seed}: all managers hold the same rows`, diagnostics)
+    // `made` counts the injected faults by kind. These kinds must occur on every machine.
     t.ok(Math.min(made.kill ?? 0, made.pause ?? 0, made.clock ?? 0, made.exchange ?? 0) > 0, JSON.stringify(made))
     t.ok(operations.acknowledged > 20, JSON.stringify(operations))
     t.same(parseHistory(readFileSync(historyFile, 'utf8')), history, 'another checker can read all of it')

@@ -18,7 +18,9 @@ const expectedCompletions = {
   'skein task exec web -- ls --for': [],
 }
 
-/** zsh has `compadd` only inside its line editor. */
+/**
+ * For each shell, a script that prints the completions of $LINE. zsh has `compadd` only inside its line editor, so it is stubbed.
+ */
 const completers = {
   bash: 'read -ra COMP_WORDS <<< "$LINE."; COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); COMP_WORDS[-1]=${LINE##* }; _skein; echo "${COMPREPLY[@]}"',
   zsh: 'words=("${(@s: :)LINE}"); CURRENT=$#words; compadd() { shift; print -r -- ${(M)@:#$words[-1]*} }; $_comps[skein]',

@@ -85,6 +85,7 @@ t.test('under the unit for containers', async (t) => {
     t.match(await skein(create), { code: 0 })
     await unit.crash()
     t.same([(await containersOf(engine, 'fenced')).length, (await containersOf(engine, 'a_web')).length], [0, 1])
+    // `skein fence` removes the self-fencing containers of a dead peer. The unit has already done so when it stopped.
     t.match(await skein('fence'), { code: 0, text: /removed: 0/ })
   })
 

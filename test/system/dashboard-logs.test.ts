@@ -1,4 +1,10 @@
-/** Tests the dashboard's log page in a browser, with 2,000 log lines. */
+/**
+ * Tests the dashboard's log page in Chromium, against a real peer with a service whose five replicas print 2,000 lines in all.
+ *
+ * The page must render only 500 lines, download every line once, and find a line with its stack trace and context. It must show
+ * HTML, invalid UTF-8, JSON and a huge line as text, and a crashed task must link to its log. A submitted action must report its
+ * outcome after its dialog has closed. Any console error or request to another origin fails the test.
+ */
 import { testLogPage } from './log-page.js'
 
 testLogPage(2_000)

@@ -37,6 +37,7 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
   await failing.stop()
   await mail.addMany(Array.from({ length: 100_000 }, (_, at) => ({ id: `news/${at}`, data: at })))
   await manager.namespaces.create({ name: 'shop', allow: ['all'] })
+  // `odd` is a queue name and job id that needs escaping in both URLs and HTML.
   const [shop, odd] = [manager.namespace('shop'), `../a+b?c=%2F&d#é ${markup}`]
   await createQueue(shop, odd).add('private', { id: odd })
   await createQueue(shop, odd).schedule(odd, null, { everyMs: 86_400_000 })
@@ -51,7 +52,7 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
     await page.keyboard.press('Enter')
   }
 
-  await t.test('a problem leads to the dead jobs, whose data and stack traces are text', async (t) => {
+  await t.test('an alert links to the dead jobs, whose data and stack traces are shown as text', async (t) => {
     await page.getByRole('cell', { name: '100,000' }).waitFor()
     await saveScreenshots(page, 'overview')
     await linkTo('Queue mail has 25 dead jobs').click()
@@ -157,6 +158,7 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
     await page.close()
   })
 
+  // Both roles see only their namespace's queues. A viewer may not read jobs, and a coordinator may read and cancel them.
   for (const role of ['viewer', 'coordinator'] as const)
     await t.test(`on a phone, a ${role} sees what skein queue would show`, async (t) => {
       const { page, problems } = await openPage(browser, url, { viewport: { width: 320, height: 640 } })

@@ -8,11 +8,13 @@ import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 
 t.setTimeout(120_000)
 t.test('Stop and Start in a browser', { skip: noBrowser, timeout: 120_000 }, async (t) => {
+  // A service whose task is a function in the manager's process.
   const greet = { 'x-skein-driver': 'inline', command: 'greet' }
   const text = JSON.stringify({ services: { db: greet, app: { ...greet, depends_on: ['db'] } } })
   await manager.stacks.deploy({ name: 'blog', text }, { wait: false })
   const browser = await launchBrowser()
   cleanups.push(() => browser.close())
+  // A sign-in link with the right to make changes.
   const { page, problems } = await openPage(browser, manager.dashboard!.link({ operate: true }))
   const button = (name: string) => page.getByRole('button', { name, exact: true })
   const confirm = async (name: string) => {

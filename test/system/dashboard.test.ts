@@ -17,6 +17,7 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
   const panel = (name: string) => page.getByRole('region', { name })
   const press = (name: string) => page.getByRole('button', { name, exact: true }).press('Enter')
 
+  // Opens an action's dialog, presses the key `typed`, and submits it. Returns the dialog's text.
   const confirm = async (button: string, typed = 'Tab'): Promise<string> => {
     await press(button)
     await page.locator('dialog [type=submit]:enabled').waitFor()
@@ -164,6 +165,7 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
         .locator('.problems .bad', { hasText: new RegExp(`\\b${dead}\\b`) })
         .first()
         .waitFor()
+      // The class `old` marks a page whose data is stale, and `silent` an unresponsive node.
       await page.locator(`main.old .node.silent[aria-label=${dead}]`).waitFor()
     }
     t.equal(await page.getByText('★ leader').count(), 0)

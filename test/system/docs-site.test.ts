@@ -25,6 +25,7 @@ const searches = {
   troubleshooting: 'troubleshooting',
   'rolling update': 'rollouts',
 }
+/** The number of diagrams that each page must draw. */
 const diagrams = { 'concepts/how-it-works': 1, 'guides/rollouts': 1, 'guides/my-app': 2 }
 const redirects = {
   'reboots.html': 'servers.html#rebooting-a-server',

@@ -18,6 +18,7 @@ import { loadSkein } from '../support/kube-images.js'
 const kube = await enterKube()
 const example = join(projectDir, 'examples', 'kubernetes')
 const files = { '/app/counter.mjs': { copy: join(example, 'counter.mjs') } }
+// Loads an image with Node, skein and these files into the Kubernetes node.
 await loadSkein('counter:1', files, { Cmd: ['node', 'counter.mjs'], User: '1000' })
 
 /** Increments the counter through the Service, one request at a time, until it is stopped. */
@@ -75,6 +76,7 @@ function settled(namespace: KubeNamespace, replicas: number, gone: readonly Json
 
 async function testWorkload(t: Test, kind: 'statefulset' | 'deployment'): Promise<void> {
   const namespace = await kube.namespace(kind)
+  // Enforces the Pod Security level `restricted`.
   await namespace.restrict()
   const change = (spec: Json) => namespace.api('PATCH', `apps/v1/${kind}s/counter`, { spec })
   const token = (await cliOf(kube.lab.dir())('token new')).text.match(/SKN-\S+/)?.[0]
@@ -83,6 +85,10 @@ async function testWorkload(t: Test, kind: 'statefulset' | 'deployment'): Promis
   const client = new Client((await namespace.api('GET', 'services/counter')).spec.clusterIP)
 
   let pods: Json[] = []
+  /**
+   * Waits for the change in `promise` to settle and for the counter to advance. No request may have failed, and no container
+   * restarted.
+   */
   async function step(what: string, replicas: number, promise: Promise<unknown>, gone?: readonly Json[]): Promise<void> {
     await promise
     pods = await settled(namespace, replicas, gone)

@@ -40,6 +40,7 @@ async function addOwner(name: string): Promise<string> {
   return `skein.peer=${(await ns.api('POST', 'pods', { metadata: { name }, spec })).metadata.uid}`
 }
 
+/** A driver for the peer that runs in `pod`, which owns the pods of its tasks. `dir` is the driver's state directory. */
 function attached(t: Test, pod: string, dir?: string): RuntimeDriver {
   const driver = driverOf(pod)
   driver.attach?.({ node: pod, dir, logger: silentLogger, statusChanged() {} })
@@ -76,6 +77,7 @@ const checks = new Map<string, (t: Test) => Promise<void>>()
 /** Only collects a test. All collected tests run concurrently further down. */
 const test = (name: string, body: (t: Test) => Promise<void>) => void checks.set(name, body)
 const [suiteSelector] = await Promise.all(['suite', 'peer'].map(addOwner))
+/** Passed to the contract suite in place of tap, so that its tests are collected too. */
 const sideBySide: SuiteTest = { test: async (name, body) => test(name, body), equal: t.equal.bind(t), ok: t.ok.bind(t) }
 await testDriver(sideBySide, {
   name: 'kubernetes',
@@ -113,6 +115,7 @@ test('a pod gets its files and texts unchanged under any name, runs commands, an
     },
   )
   const unit = await started(attached(t, 'peer'), task)
+  // The driver wipes the secret from memory once it has used it.
   t.same([...secret], [0, 0, 0, 0])
   const script = 'cat /run/secrets/Key_1 /etc/app.conf -; echo $A $PWD >&2; exit 7'
   const input = (async function* () {
@@ -159,6 +162,7 @@ test("a restarted peer keeps its tasks' pods and deletes the others, and no pod 
   const [before] = await Promise.all([started(first, retained), started(first, taskOf({}))])
   await eventually('it has printed', async () => (await textsOf(before)).length > 0)
   await first.close?.()
+  // `recover` gets the tasks that are still assigned after a restart, and returns a unit for each whose pod exists.
   const units = await attached(t, 'restarted', dir).recover?.([retained, taskOf({})])
   t.same([...(units?.keys() ?? [])], [retained.id])
   const unit = units?.get(retained.id) as Unit

@@ -43,6 +43,7 @@ t.test('the shop runs under kubectl apply', slow, async (t) => {
   })
   const { yaml, output } = await exportIn(dir, ...registry)
   t.notMatch(yaml + output, 'value-of-')
+  // The manifests hold no secret values. Run the kubectl commands that the export prints for creating the Secrets.
   for (const [line] of output.matchAll(/(?<=^ {2}kubectl ).*/gm)) await ns.kubectl(line.replace('=./', `=${dir}/`).split(' '))
   await ns.apply(yaml)
 
@@ -71,19 +72,25 @@ t.test('the shop runs under kubectl apply', slow, async (t) => {
   t.equal(await ns.api('GET', `pods/${report.metadata.name}/log`), 'orders so far: 1\n')
 })
 
-t.test('a stack with every kind of object passes strict validation, and awkward strings reach the container unchanged', slow, async (t) => {
-  const ns = await kube.namespace('wide')
-  t.teardown(() => ns.remove())
-  const { yaml, ids } = await exportIn(t.testdir(wideStack), ...registry)
-  const accepted = await ns.kubectl(['apply', '--dry-run=server', '--validate=strict', '-f', '-'], yaml)
-  t.equal(accepted.trim().split('\n').length, ids.length)
-  await ns.kubectl(['apply', '--selector', 'app.kubernetes.io/name=texts', '-f', '-'], yaml)
-  const pod = await eventually('the job has run', async () =>
-    (await ns.pods()).find(({ status }) => status.phase === 'Succeeded'),
-  )
-  t.equal(await ns.api('GET', `pods/${pod.metadata.name}/log`), awkward.map((text) => `${text}|`).join(''))
-})
+t.test(
+  'a stack with every kind of object passes strict validation, and awkward strings reach the container unchanged',
+  slow,
+  async (t) => {
+    const ns = await kube.namespace('wide')
+    t.teardown(() => ns.remove())
+    // `wideStack` holds the files of the fixture stack. Its job `texts` prints each string of `awkward`, followed by `|`.
+    const { yaml, ids } = await exportIn(t.testdir(wideStack), ...registry)
+    const accepted = await ns.kubectl(['apply', '--dry-run=server', '--validate=strict', '-f', '-'], yaml)
+    t.equal(accepted.trim().split('\n').length, ids.length)
+    await ns.kubectl(['apply', '--selector', 'app.kubernetes.io/name=texts', '-f', '-'], yaml)
+    const pod = await eventually('the job has run', async () =>
+      (await ns.pods()).find(({ status }) => status.phase === 'Succeeded'),
+    )
+    t.equal(await ns.api('GET', `pods/${pod.metadata.name}/log`), awkward.map((text) => `${text}|`).join(''))
+  },
+)
 
+/** Both directories hold Compose files collected from public projects. */
 const selfHosted = join(publicDir, '../self-hosted')
 const skip = existsSync(selfHosted) ? false : 'needs ../shared/data/compose and self-hosted'
 

@@ -1,7 +1,10 @@
 /**
- * Tests that an app which embeds skein loses nothing in rolling restarts on a real Kubernetes. It restarts the Deployment of
- * examples/kubernetes under the default strategy, while its pods run jobs that outlast the grace period. The pods write to a
- * shared journal file, which is checked at the end.
+ * Tests that an app which embeds skein loses nothing in rolling restarts on a real Kubernetes. It restarts the three-pod
+ * Deployment of examples/kubernetes under the default strategy, `deploys` times (SKEIN_TEST_DEPLOYS, default 1).
+ *
+ * Each pod writes keys, takes a shared lock, and runs queue jobs that outlast the grace period. It records all that in a shared
+ * journal file. At the end, `journal.check` asserts that every recorded key is stored, that every job finishes, and that the lock
+ * never had two holders.
  */
 import { chmodSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -36,6 +39,7 @@ function manifestsWithJournal(dir: string): string {
 t.test(`${deploys} times kubectl rollout restart loses nothing`, { timeout }, async (t) => {
   const namespace = await kube.namespace('rollout')
   t.teardown(() => namespace.remove())
+  // The pods bootstrap and join their cluster with this shared token.
   const [dir, token] = [kube.lab.dir(), makeFoundingToken()]
   chmodSync(dir, 0o755)
   const journal = new Journal(dir)
@@ -44,6 +48,7 @@ t.test(`${deploys} times kubectl rollout restart loses nothing`, { timeout }, as
   for (let deploy = 0; deploy <= deploys; deploy++) {
     if (deploy > 0) await namespace.kubectl(['rollout', 'restart', 'deployment/counter'])
     await namespace.kubectl(['rollout', 'status', 'deployment/counter', '--timeout=240s'])
+    // Waits until all pods so far, three for each deploy, have written a key, held the lock and begun a long job.
     await journal.untilActive(3 * (deploy + 1))
   }
   await eventually('the old pods are gone', async () => (await namespace.pods()).length === 3, 120_000)

@@ -18,6 +18,7 @@ t.test('a web service takes a good and a bad release under load, scales by itsel
     if (!t.passing()) t.comment(await ns.diagnostics())
     await ns.remove()
   })
+  // Enforces the Pod Security level `restricted`.
   await ns.restrict()
   const [httpPort, published] = await freePorts(2)
   const hosts = ['127.0.0.1', '127.0.0.2'] as const
@@ -85,7 +86,7 @@ services:
 
   for (const minRunning of [2, 1]) {
     await deploy(serving('two'), `replicas: 2\n      x-skein-min-running: ${minRunning}`)
-    await eventually('the budget counts both pods, and another holds the peer', async () => {
+    await eventually('one disruption budget counts both task pods, and another forbids evicting the peer', async () => {
       const [tasks, peer] = (await ns.api('GET', 'policy/v1/poddisruptionbudgets')).items
       const isPeerHeld = peer?.status?.expectedPods === 1 && peer.status.disruptionsAllowed === 0
       return isPeerHeld && tasks.status?.currentHealthy === 2 && tasks.status.disruptionsAllowed === 2 - minRunning

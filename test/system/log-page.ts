@@ -10,6 +10,10 @@ import { eventually } from '../cluster/support.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 
 const markup = '<img src=x onerror=alert(1)>'
+/**
+ * Each replica of `web` prints numbered rows, with a two-line stack trace after row 200. `odd` prints four lines: control codes
+ * with HTML, a million characters, JSON, and one without a newline.
+ */
 const scriptsOf = (linesPerReplica: number) => ({
   web: String.raw`seq -f "row-$SKEIN_SLOT-%g." 200; printf 'Error: refused %s\n    at pay\n' $SKEIN_SLOT; seq -f "row-$SKEIN_SLOT-%g." 201 ${linesPerReplica - 2}`,
   odd: String.raw`printf '\033[2K\377${markup}\n%01000000dneedle\n{"level":50,"msg":"late","order":7}\nno end' 0`,

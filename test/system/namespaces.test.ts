@@ -109,6 +109,8 @@ t.test("neither tenant reaches the other's database, by name or by address", nee
   const sql = (cluster: Cluster, query: string) => sh(cluster, 'shop_db', `psql -U shop -tAc "${query}"`)
   await sql(north, 'create table only_north ()')
   t.equal(await sql(south, "select count(*) from pg_tables where tablename = 'only_north'"), '0')
+  // Each row is: the calling tenant, the other tenant, the other's name, and the host of both the caller's app and the other's
+  // database.
   for (const [cluster, other, name, host] of [
     [north, south, 'south', 'one'],
     [south, north, 'north', 'two'],
@@ -116,13 +118,16 @@ t.test("neither tenant reaches the other's database, by name or by address", nee
     const engine = engines[host]
     const resolved = (from: Cluster, service: string) =>
       sh(from, service, `nslookup -type=a db | awk '/^Address/ { a = $2 } END { print a }'`)
+    // What `db` resolves to for the caller, and for the other tenant.
     const [own, virtual] = [await resolved(cluster, 'shop_app'), await resolved(other, 'shop_cache')]
     const [container = ''] = await addressesOf(engine, name, 'shop_db')
     const [ledger = ''] = await addressesOf(one, undefined, 'ledger')
     t.match([own, virtual, container, ledger].join(' '), /^(?:[\d.]{7,15} ?){4}$/)
     const database = [`${virtual} 5432`, `${container} 5432`]
     t.strictSame(await reachedBy(other, 'shop_cache', database), database, 'its own tenant reaches it there')
+    // Port 80 is the nodes' HTTP proxy, 7946 is the peer's own port, and 8098 is a server outside the cluster.
     const allowed = ['db 5432', `${own} 5432`, '10.99.0.1 80', '10.99.0.2 80', '10.99.0.1 7946', `${lab.here.address} 8098`]
+    // `ledger`, and the host process on port 8099, belong to the namespace `default`.
     const blocked = [...database, `db.shop.${name} 5432`, 'ledger 5432', `${ledger} 5432`, '10.99.0.1 8099']
     t.strictSame(await reachedBy(cluster, 'shop_app', [...allowed, ...blocked]), allowed)
     t.match(await sh(cluster, 'shop_app', `wget -qO- --header 'Host: ${name}.test' http://10.99.0.1/`), /<title>/)
@@ -161,17 +166,19 @@ t.test('a tenant runs and builds on only the images that it built or may pull', 
     'COPY . /context',
     fetchRegistry,
   )
-  t.equal(await localId(), before, 'the tag of default stays')
+  t.equal(await localId(), before, 'the build does not replace the image that the default namespace has under this tag')
   await north.services.create(serving('built', { image: 'local:1' }), { wait: true })
   t.equal(await sh(north, 'built', 'cat /etc/built; echo; ls -A /context'), 'north\nDockerfile')
   const pushed = await build(north, `${privateRegistry.address}/own:1`, 'FROM local:1', 'ENV A=1')
   t.match(pushed, { isPushed: true })
   await t.rejects(one.docker.getImage(`${privateRegistry.address}/own:1`).inspect(), /no such image/i)
 
+  // The reference to north's built image, which south then puts in a spec of its own.
   const pin = (await north.services.get('built')).spec.task.localImage
   const { Id } = await one.docker.getImage(`${privateRegistry.address}/secret@${digest}`).inspect()
   const stolen = serving('stolen', { image: 'local:1', ...(pin && { localImage: pin }) })
   await t.rejects(south.services.create(stolen), { message: /was not sent to this namespace/ })
+  // Further ways to name an image that is on the engine, but that south may not use.
   const foreign = [
     { image: secret },
     { image: `${secret}@${digest}` },
@@ -231,6 +238,7 @@ t.test(
       deploy: { placement: onOne },
     }
     writeFileSync(file, JSON.stringify({ name: 'old', services: { reader }, volumes: { data: { external: true } } }))
+    // This permission lets a namespace mount Docker volumes that it does not own.
     await admin.namespaces.update('south', { allow: ['foreign-volumes'] })
     await Promise.all([second, south].map((cluster) => cluster.stacks.deploy({ file })))
     t.strictSame([await sh(second, 'old_reader', 'ls /data'), await sh(south, 'old_reader', 'ls /data')], ['', 'foreign'])

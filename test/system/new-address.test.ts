@@ -22,6 +22,8 @@ t.test(
       network = await openNamespaces(3)
       return { ...network, listen: () => '0.0.0.0:7946' }
     }
+    // Three machines, each with a data directory and a network namespace. `startFirst` starts a machine's peer for the first
+    // time.
     const machines = await Machines.open(3, open, { peer: {} })
     t.teardown(() => machines.close())
     const [first, ...others] = machines.all
@@ -43,12 +45,12 @@ t.test(
       execFileSync(file, args, { input: change })
       moved.set(name, `${next}:7946`)
     }
-    await until('the records have the new addresses', async () => {
+    await until('the node list has the new addresses', async () => {
       await using cluster = await connectFrom(first)
       const { items } = await cluster.nodes.list({ deadlineMs: 2_000 }).catch(() => ({ items: [] }))
       return items.filter(({ name, address }) => moved.get(name) === address).length === others.length
     })
-    await until('membership has them too', async () => {
+    await until('the members file of the first manager has them too', async () => {
       const members = await readFile(join(first.dir, 'members'))
       return [...moved.values()].every((address) => members.includes(address))
     })

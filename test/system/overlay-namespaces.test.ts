@@ -1,7 +1,8 @@
 /**
- * Tests the SWIM failure detector under real packet loss. Each member is a process in its own Linux network namespace. An
- * accusation of type `failed` records that one member (the observer) declared another (the subject) dead. `cut` drops the packets
- * of each [from, to] pair.
+ * Tests the SWIM failure detector, in which members probe each other over UDP and gossip their verdicts, under real packet loss.
+ * Each member is a process in its own Linux network namespace. An accusation of type `failed` records that one member (the
+ * observer) declared another (the subject) dead. `cut` drops the packets of each [from, to] pair, and `untilComplete` waits until
+ * every member sees all the others.
  */
 import t from 'tap'
 import { MemberGroup } from '../../bench/overlay/group.js'
@@ -38,22 +39,23 @@ t.test('members whose packets are filtered', { skip: namespaceSkipReason() ?? pa
       new Set(failedSince(start).flatMap(({ observer, subject }) => (isMeant(subject) ? [observer] : [])))
     await network.cut?.(all.slice(0, -1).map((peer): Cut => [peer, members - 1]))
     // By then the member's accusations have arrived, and have had just as long to take effect.
-    await until('all others have given it up', () => accusersOf((subject) => subject === deaf).size === members - 1)
+    await until('all others have declared it dead', () => accusersOf((subject) => subject === deaf).size === members - 1)
     await network.cut?.([])
     await group.untilComplete()
     const others = accusersOf((subject) => subject !== deaf)
     others.delete(deaf ?? '')
-    t.strictSame([...others], [], 'whatever it said of them')
+    t.strictSame([...others], [], 'no healthy member has declared another healthy one dead')
   })
 
   await t.test('a member that stalls for ten seconds is not declared dead', async (t) => {
     const start = group.accusations.length
+    // Suspends the process of member 1 for ten seconds.
     await stopInTurn(group, group.members.slice(1, 2), 10_000, 1000)
     await group.untilComplete()
     t.strictSame(failedSince(start), [])
   })
 
-  await t.test('with UDP blocked, members fall back to streams, and still detect a crash and a join', async (t) => {
+  await t.test('with UDP blocked, members fall back to TCP streams, and still detect a crash and a join', async (t) => {
     const start = group.accusations.length
     await Promise.all(all.map((peer) => filterPackets(network, peer, { datagrams: 'drop' })))
     const streamOnly = async (): Promise<number> => {

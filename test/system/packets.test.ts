@@ -69,6 +69,7 @@ t.test('peers whose packets are lost', { skip: namespaceSkipReason() ?? packetFi
       [1, 0],
     ])
 
+  // Peers probe each other over UDP (datagrams). If that is dropped, they fall back to their TCP connections (links).
   for (const datagrams of ['pass', 'drop'] as const) {
     await t.test(`four seconds without one worker move nothing; datagrams ${datagrams}`, async (t) => {
       await Promise.all([0, ...workers].map((peer) => filterPackets(network, peer, { datagrams })))

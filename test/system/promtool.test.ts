@@ -92,22 +92,27 @@ await t.test('the series tell a failed job, rollout, task and duty from a good o
     t.match(await eventually(String(line), async () => line.exec(await scrape())?.[0], 60_000), line)
 })
 
-await t.test('every series named in the alert rules, the Grafana dashboard or the guide is exported', { timeout: 200_000 }, async (t) => {
-  const files = ['monitoring/alerts.yml', 'monitoring/grafana.json', 'docs/guides/monitoring.md']
-  const named = new Set(files.flatMap((path) => read(path).match(/\bskein_\w+/g) ?? []))
-  // This cluster has no engine. The test of disks scrapes the series of volumes, and routed/rollouts checks that of tunnels.
-  for (const name of Object.keys({ ...volumeMetrics(new Tables(), 0), ...routedMetrics(new Tables()) })) named.delete(name)
-  await eventually(
-    'all series have appeared',
-    async () => {
-      await get('127.0.0.1', `http://web.test:${httpPort}`)
-      for (const name of (await scrape()).match(/^skein_\w+/gm) ?? []) named.delete(name)
-      return named.size === 0
-    },
-    60_000,
-  ).catch(() => undefined) // the assertion names them
-  t.strictSame([...named], [])
-})
+await t.test(
+  'every series named in the alert rules, the Grafana dashboard or the guide is exported',
+  { timeout: 200_000 },
+  async (t) => {
+    const files = ['monitoring/alerts.yml', 'monitoring/grafana.json', 'docs/guides/monitoring.md']
+    const named = new Set(files.flatMap((path) => read(path).match(/\bskein_\w+/g) ?? []))
+    // This cluster has no Docker engine, so it lacks the series of volumes and of WireGuard tunnels. Other tests cover those. Their
+    // names are taken from the metrics of an empty store.
+    for (const name of Object.keys({ ...volumeMetrics(new Tables(), 0), ...routedMetrics(new Tables()) })) named.delete(name)
+    await eventually(
+      'all series have appeared',
+      async () => {
+        await get('127.0.0.1', `http://web.test:${httpPort}`)
+        for (const name of (await scrape()).match(/^skein_\w+/gm) ?? []) named.delete(name)
+        return named.size === 0
+      },
+      60_000,
+    ).catch(() => undefined) // the assertion names them
+    t.strictSame([...named], [])
+  },
+)
 
 t.test('promtool has no complaint about the metrics of a leader, a follower or a worker', async (t) => {
   for (const peer of [first, second, worker]) t.strictSame(promtool(['check', 'metrics'], await scrape(peer)), [0, ''])

@@ -35,6 +35,7 @@ function skip(t: Test, reason: string): void {
   t.pass(`skipped: ${reason}`, { skip: reason })
 }
 
+/** One Raft write: the entry at `index`, filled with a byte derived from the index, and the term, vote and commit index. */
 function batch(index: number, sizeBytes: number) {
   const entry = { type: 'EntryNormal', term: 1, index, data: Buffer.alloc(sizeBytes, index % 251) } as const
   return { entries: [entry], hardState: { term: 1, vote: 2, commit: index - 1 } }
@@ -67,6 +68,7 @@ t.test('a write to a full disk fails, and every acknowledged entry is there once
     await rm(ballast)
     const again = await RaftDisk.open({ dir: raft, ...owner, ...sizes })
     const found = again.contents.entries
+    // The append that failed may have reached the disk too.
     t.ok(
       found.length === acknowledged || found.length === acknowledged + 1,
       `${found.length} found, ${acknowledged} acknowledged`,

@@ -19,6 +19,7 @@ t.setTimeout(240_000)
 const published = fileURLToPath(new URL('../../npm/', import.meta.url))
 const command = [join(published, 'cli.js'), 'lab']
 const skeinLab = (...args: string[]) => promisify(execFile)(process.execPath, [...command, ...args])
+/** Server 1's election timer fires at 0 ms, so it leads at 500 ms. */
 const elected = '#script=0:timeout:1&at=500'
 const longTimeout = { timeout: 90_000 }
 
@@ -58,11 +59,13 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
 
   await t.test('replaces a crashed leader within 5 s, and shows the same text for the same link', longTimeout, async (t) => {
     await visit(elected)
+    // The shortcut that crashes a server, here the leader.
     await page.keyboard.press('k')
     t.equal(await page.textContent('output'), 'No leader')
     await page.getByLabel('Speed').selectOption('1')
     await page.keyboard.press('Space')
     const annotation = await page.locator('.notes li', { hasText: /S[2-5] leads/ }).textContent()
+    // The note begins with its time in seconds. The crash was at 0.5 s.
     t.ok(Number.parseFloat(annotation!) <= 5.5)
     await page.keyboard.press('Space')
     const text = await page.textContent('body')
@@ -75,6 +78,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     for (const label of ['Step', 'Slow disk', 'S3: open', 'RequestVote S1 → S3', 'Delay', 'Double'])
       await pressButton(page, label)
     t.match(await page.evaluate('location.hash'), /slow:1,\d+:block:1:3,\d+:delay:2,\d+:double:2/)
+    // Step back, and fork: `f` discards the actions after the current time.
     await page.keyboard.press('ArrowLeft')
     await page.keyboard.press('f')
     t.notMatch(await page.evaluate('location.hash'), 'slow')
@@ -143,7 +147,12 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
       await page.goto(`${url}${link}&present=1`)
       t.same(await page.evaluate(walkThroughSlides), [], link)
       const lesson = lessons.find((each) => each.link === link)
-      if (lesson) t.match(await page.evaluate('location.hash'), `at=${lesson.askedAtMs}&`, 'the answer stands over its moment')
+      if (lesson)
+        t.match(
+          await page.evaluate('location.hash'),
+          `at=${lesson.askedAtMs}&`,
+          'the last slide shows the moment that the question is about',
+        )
     }
     t.match(await page.textContent('output'), /^Election Safety is broken.*already voted for S1/)
     await page.keyboard.press('ArrowLeft')

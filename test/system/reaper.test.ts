@@ -1,6 +1,10 @@
 /**
- * Tests that the process driver reaps orphaned processes when it runs as PID 1, as in a container. `first-process.js` runs
- * several tasks in a new PID namespace, and prints their outcomes as JSON.
+ * Tests that the process driver reaps orphaned processes when it runs as PID 1, as in a container. `first-process.js` runs four
+ * tasks in a new PID namespace, and prints their outcomes as `ends`. The first exits with code 3 and leaves two children behind,
+ * the second sends itself signal 34, the third obeys SIGTERM, and the fourth ignores it.
+ *
+ * `lines` is the first task's log, `refused` is the error for a script whose interpreter is missing, and `zombies` is counted in
+ * /proc at the end.
  */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'

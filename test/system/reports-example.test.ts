@@ -73,6 +73,7 @@ t.test(
       return first === second
     })
     t.not(await textOf(pages[0] as Page, '#leader'), leader)
+    // `problems` holds a page's console errors and its requests to other origins.
     t.strictSame(
       survivors.flatMap(({ problems }) => problems),
       [],

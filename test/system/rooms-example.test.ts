@@ -71,6 +71,7 @@ t.test('two windows converge through a kill and a rolling deploy', { ...slow, sk
   const windows = await Promise.all([1, 2].map(async (instance) => (await openPage(browser, urlOf(instance, '/notes'))).page))
   const texts = () => Promise.all(windows.map((page) => page.inputValue('textarea')))
   const [typed, over] = [['', ''], new AbortController()]
+  // One window types letters and the other digits, so that each keystroke can be traced to its author.
   const typing = windows.map(async (page, at) => {
     const keys = ['abcdefghij', '0123456789'][at]!
     await page.focus('textarea')
@@ -109,6 +110,7 @@ t.test('two windows converge through a kill and a rolling deploy', { ...slow, sk
 
   const owner = owners.at(-1)!.instance
   const other = (owner + 1) % 3
+  // An instance forwards requests to the document's owner, but refuses one that was already forwarded.
   t.equal((await fetch(urlOf(other, '/documents/notes'), { headers: { 'x-room-forwarded': '1' } })).status, 421)
   t.equal((await fetch(urlOf(other, '/documents/a/b'))).status, 404)
   const socket = new WebSocket(urlOf(other, '/documents/notes'))

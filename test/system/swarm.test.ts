@@ -93,7 +93,7 @@ async function prepareClusters(): Promise<void> {
   await cli('skein', 'network create outside-skein')
 }
 
-/** Merges the cases into one file. */
+/** Merges the cases into one stack file, and deploys it. `version` is 1 for the first deploy, and 2 for the update. */
 function deploy(
   tool: Tool,
   { stack, dir }: Side,
@@ -113,6 +113,10 @@ function deploy(
   return cli(tool, `stack deploy ${flags} -c compose.yaml ${stack}`, { DIR: dir, OUTSIDE: `outside-${tool}` })
 }
 
+/**
+ * Deploys, updates and removes the stack `TOOL-BATCH`. Returns each observation as JSON under `case/key`, and the output of
+ * skein's first deploy.
+ */
 async function deployAndObserve(tool: Tool, batch: string, cases: Cases) {
   const side = new Side(`${tool}-${batch}`, lab.dir(), engines)
   const seen = new Map<string, string>()
@@ -135,6 +139,10 @@ async function deployAndObserve(tool: Tool, batch: string, cases: Cases) {
   return { seen, output: side.output }
 }
 
+/**
+ * Each observation must equal Swarm's, unless it is a known difference. A known one must still differ, so that the lists stay
+ * current. A case's `named` gives the message by which skein's deploy must announce it.
+ */
 async function compare(test: Pick<typeof t, 'equal' | 'not' | 'match'>, batch: string, cases: Cases): Promise<void> {
   const [swarm, skein] = [await deployAndObserve('swarm', batch, cases), await deployAndObserve('skein', batch, cases)]
   for (const [id, expected] of [...swarm.seen].sort(([a], [b]) => a.localeCompare(b))) {

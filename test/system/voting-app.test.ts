@@ -30,6 +30,7 @@ t.teardown(() => manager.stop())
 await manager.registries.login({ registry: registry.address, username: 'ci', password: 'secret' })
 
 const override = `${lab.dir()}/override.json`
+/** The base image is really busybox, so this machine's Node is mounted into each container. */
 const settings = {
   volumes: nodeVolumes(),
   deploy: { update_config: { monitor: '200ms' }, rollback_config: { monitor: '200ms' } },

@@ -2,8 +2,10 @@
  * Tests services that start again without their earlier data. A "retired" volume is one that skein keeps for a limited time, so
  * that it can be restored.
  *
- * `runScenario` starts three simulated hosts with a service `db`, and writes a marker file into its storage. `site.seenOn()` is
- * the host whose running container sees the marker, and `site.holders()` lists the volumes that contain it.
+ * `runScenario` starts three simulated hosts with a service `db`, and writes a marker file into its storage on `host`. The kind
+ * `image` is the image's VOLUME, and `database` is the same with database files. `operation` and `variant` only shape the setup:
+ * each test acts by itself. `site.seenOn()` is the host whose running container sees the marker, and `site.holders()` lists the
+ * volumes that contain it.
  */
 import t from 'tap'
 import { runScenario } from './run-scenario.js'

@@ -1,7 +1,10 @@
 /**
  * Tests what happens to a service's data when its update fails or is refused. `runScenario` starts three simulated hosts with a
- * service `db`, and writes a marker file into its storage of the given `kind`, on `host`. `site.seenOn()` is the host whose
- * running container sees the marker.
+ * service `db`, and writes a marker file into its storage on `host`. `operation` and `variant` only shape that setup.
+ * `site.seenOn()` is the host whose running container sees the marker.
+ *
+ * The kind `compose-anonymous` is an anonymous volume in Compose mode, where a stack behaves as under `docker compose`.
+ * `database` is an image's VOLUME that holds database files.
  */
 import t from 'tap'
 import { specOf } from './kinds.js'
@@ -21,6 +24,7 @@ t.test('in Compose mode, an automatic rollback returns to the anonymous volume',
 })
 
 t.test("an image without any VOLUME does not start on a node that lacks the replica's database", async (t) => {
+  // The setup for `scale-down` has two replicas, and only replica 2 gets the database files.
   await runScenario({ kind: 'database', operation: 'scale-down', variant: 'plain' }, async ({ site, cluster, host }) => {
     await cluster.services.update('db', (spec) => ({
       ...spec,

@@ -1,7 +1,8 @@
 /**
- * Runs cases of the task data matrix as a tap test. Each case applies one operation to one kind of storage on a simulated
- * cluster, and checks what becomes of the data. A failure prints the simulation's log (`story`) and a command that replays the
- * case.
+ * Runs cases of the task data matrix as a tap test. For each case, `check` starts a simulated cluster, writes a marker file into
+ * one kind of storage, and performs one operation, such as an update or a drain. It rejects if the marker's outcome differs from
+ * skein's plan, or if the marker is left behind unreported or cannot be restored. A failure prints the simulation's log (`story`)
+ * and a command that replays the case.
  */
 import t from 'tap'
 import { type Case, check, nameOf } from './run-scenario.js'

@@ -22,6 +22,8 @@ t.test('each kind of storage is recognised, and each mount and VOLUME appears on
   // Only the files tell a database from any other VOLUME.
   for (const kind of placeKinds.filter((each) => each !== 'database')) {
     const { resolved } = resolveServiceSpec(specOf(kind))
+    // The image's VOLUME paths. `inner` is a VOLUME inside a mount. The other kinds get two spellings of one path, and `unknown`
+    // means that no node has reported the paths yet.
     const declared = kind === 'inner' ? ['/data/inner'] : ['/data/', 'data']
     const locations = storageLocationsOf(resolved, kind === 'unknown' ? kind : examples[kind].hasVolume ? declared : [])
     t.equal(locations.at(-1)?.kind, kind)
@@ -38,6 +40,7 @@ t.test('only a purge erases data that tasks have written to a disk', async (t) =
   const erased = placeKinds.flatMap((kind) =>
     dataOperations.flatMap((operation) => (fateOf({ kind }, operation) === 'erased' && operation !== 'purge' ? kind : [])),
   )
+  // A purge removes a namespace with its data. `upload` is read-only files from a deploy, and `scratch` is a tmpfs.
   t.same([...new Set(erased)], ['upload', 'scratch'])
 })
 
@@ -47,9 +50,12 @@ t.test("the name of a slot's volume parses back into its parts, whatever charact
   const word = () =>
     Array.from({ length: 1 + Math.floor(random() * 3) }, () => pieces[Math.floor(random() * pieces.length)]).join('')
   const wrong = Array.from({ length: 500 }, (_, index) => {
+    // A scope is the prefix that a namespace adds to names.
     const scope = index % 2 === 0 ? '' : 'skein-ns.shop.k3x9.'
     const parts = { path: `/${word()}/${word()}`, volume: `${scope}skein-1`, scopedService: `${scope}db`, slot: index }
     const name = slotBindingName(parts)
+    // From the stored name must follow: its parts, the Docker volume, and the name that users see. A new name for the same slot
+    // may differ only in its Docker volume (the engine name).
     const isRight =
       JSON.stringify(slotVolumeOf(name)) === JSON.stringify(parts) &&
       sourceOf(name) === parts.volume &&
@@ -62,6 +68,7 @@ t.test("the name of a slot's volume parses back into its parts, whatever charact
 
 t.test("a bind mount cannot pass for a slot's volume", async (t) => {
   const mounts = [{ type: 'bind', source: '/skein-image/data//other', target: '/data', createSource: true }] as const
+  // The host paths that replica 1 of a service with the id `id` must follow. This source imitates the name of a slot's volume.
   const [data] = dataOf(resolveServiceSpec({ name: 'db', task: { image: 'db', mounts } }).resolved, 'id', 1)
   t.same([isSlotVolume(data?.name ?? ''), data?.source], [false, '/skein-image/data/other'])
 })

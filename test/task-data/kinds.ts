@@ -20,6 +20,12 @@ export interface Example {
 const target = '/data'
 const digest = `sha256:${'0'.repeat(64)}`
 
+/**
+ * The less obvious kinds: `directory` is a bind mount that ties its replica to the node, and `host` is one that does not.
+ * `database` is an image's VOLUME that holds database files, and `inner` is a VOLUME inside a mount. `project` is a read-only
+ * path in a Compose project's folder, `upload` is files that a deploy sends, and `process` is a process task's folder. `unknown`
+ * is an image whose VOLUME paths no node has reported yet.
+ */
 export const examples: Readonly<Record<PlaceKind, Example>> = {
   volume: { mounts: [{ type: 'volume', source: 'rows-{{.Task.Slot}}', target }] },
   directory: { mounts: [{ type: 'bind', source: '/srv/rows', target, createSource: true }] },
@@ -48,7 +54,7 @@ export const examples: Readonly<Record<PlaceKind, Example>> = {
   unknown: { unsimulated: 'every pretended image is known' },
 }
 
-/** @param isCompose Puts any kind into Compose mode, without the mode's constraint. */
+/** @param isCompose Labels the service for Compose mode (behaving as under `docker compose`), but without tying it to one node. */
 export function specOf(kind: PlaceKind, { isCompose = examples[kind].isCompose === true } = {}): ServiceSpec {
   const { mounts, hasVolume, files } = examples[kind]
   const image = `registry.test/${hasVolume ? 'store' : 'app'}:v1`

@@ -51,6 +51,7 @@ export const operations: Readonly<Record<DataOperation, PerformOperation>> = {
   'scale-down': ({ cluster }) => cluster.services.scale('db', 1),
   async reboot({ site, host }) {
     await host.peer?.drainForShutdown()
+    // Each simulated fault returns the function that ends it. The peer may start again, but only once `boot` restores the power.
     const allowPeer = await host.stopPeer('stop-tasks')
     const boot = host.cutPower()
     allowPeer()

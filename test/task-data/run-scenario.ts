@@ -77,6 +77,8 @@ export async function check(testCase: Case): Promise<void> {
 export async function runScenario(testCase: Case, action: (scene: Scene) => Promise<void>): Promise<boolean> {
   const hasFault =
     testCase.variant === 'election' || testCase.variant === 'old-worker' || ['failover', 'reboot'].includes(testCase.operation)
+  // The seed comes from the case's name. Engine operations take a quarter of their usual time, and Raft ticks faster in cases
+  // with a fault.
   const site = new DataSite(hashText(nameOf(testCase)), { engines: 0.25, tickMs: hasFault ? 333 : 1_500 })
   for (const keys of await clusterKeys(1)) bootstrapCluster(site, keys, seededRandom(1))
   try {
@@ -96,6 +98,7 @@ async function setUp(site: DataSite, { kind, operation, variant }: Case): Promis
   const owner = site.host('h1')
   if (variant === 'old-worker') {
     await site.within(10_000, () => site.leader?.peer?.manager.store.view().cluster?.level === releaseLevel)
+    // Restart the host's peer on the older release. `stopPeer` resolves with the function that lets it start again.
     owner.release = 'last'
     ;(await owner.stopPeer('keep-tasks'))()
     await site.within(60_000, () => whyClusterUnsettled(site) === undefined)
@@ -147,6 +150,7 @@ async function runCheck(testCase: Case, scene: Scene): Promise<void> {
   // A task may wait for an old worker that has deleted its volume.
   const isWaiting = result instanceof Error || (isIdle && site.holders().length > 0)
   const seenOn = site.seenOn()
+  // A drain, reboot or failover has returned the function that brings the host back.
   if (typeof result === 'function') await result()
   await site.within(60_000, () => whyClusterUnsettled(site) === undefined)
   await site.sleep(10_000)
@@ -207,6 +211,7 @@ async function recover({ site, cluster, host }: Scene, { kind, variant }: Case):
   assert(isDone && (await site.within(30_000, () => site.seenOn())), `invariant 2: ${command} does not bring the token back`)
 }
 
+/** Invariant 4: the storage is either among what backups save, or among the omissions that they report, as planned. */
 async function checkCopy({ site, cluster, host, container }: Scene, operation: DataOperation, planned: Fate): Promise<void> {
   const view = site.leader?.peer?.manager.store.view() ?? assert.fail('no leader')
   const binding = savedBindings(view).find((name) => sourceOf(name) === container.source)

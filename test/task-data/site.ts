@@ -13,8 +13,13 @@ import { Terminal } from '../drill/simulated/terminal.js'
 export const markerFile = 'order-4711'
 
 export class DataSite extends Site {
+  /** The operator's CLI and client. */
   readonly terminal: Terminal = new Terminal(this)
   readonly errors: unknown[] = []
+  /**
+   * Collects unexpected errors (`escaped`). Before a container starts (`mounted`), it checks that no running container uses the
+   * same volume, if that is one that skein created for a single replica.
+   */
   readonly checker = {
     mounted: ({ containers }: Host['engine'], { source }: Container) => {
       const isOfSlot = source?.includes('skein-') === true
@@ -25,6 +30,7 @@ export class DataSite extends Site {
     escaped: (error: unknown) => void this.errors.push(error),
   }
 
+  /** Describes what a task's simulated container runs. Only the image `store` declares `VOLUME /data`. */
   programOf({ serviceName = '', spec: { image = '' } }: Assigned): Program {
     return {
       name: serviceName,
@@ -35,10 +41,12 @@ export class DataSite extends Site {
     }
   }
 
+  /** Every container starts to serve after a short random delay. */
   behaviourOf(): Behaviour {
     return { afterMs: this.time.between(50, 400), outcome: 'serves' }
   }
 
+  /** These tests send no requests, so the proxy does nothing. */
   proxyOf(): SiteProxy {
     return { handle: () => undefined }
   }
@@ -53,7 +61,10 @@ export class DataSite extends Site {
     )
   }
 
-  /** Writes the files into the data that a running container sees. */
+  /**
+   * Sets the files of the volume or path that a container mounts. A simulated volume's content is only a number, under which
+   * `files` lists the file names.
+   */
   write({ engine }: Host, { source = '' }: Container, files: readonly string[]): void {
     const data = engine.data.get(source)
     if (data !== undefined) this.files.set(data.content, files)

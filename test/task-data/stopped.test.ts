@@ -1,7 +1,10 @@
 /**
  * Tests that a stopped service keeps its data. `runScenario` starts three simulated hosts with a service `db`, and writes a
- * marker file into its storage of the given `kind`, on `host`. `site.seenOn()` is the host whose running container sees the
- * marker.
+ * marker file into its storage on `host`. `operation` and `variant` only shape that setup. `site.seenOn()` is the host whose
+ * running container sees the marker.
+ *
+ * The kind `image` is the image's VOLUME, and `database` is the same with database files. `compose-anonymous` is an anonymous
+ * volume in Compose mode, where a stack behaves as under `docker compose`.
  */
 import t from 'tap'
 import { runScenario } from './run-scenario.js'
@@ -24,6 +27,7 @@ for (const [kind, variant] of [
 t.test('a snapshot and a drain with its volumes leave the service stopped, and it starts with its data', async (t) => {
   await runScenario({ kind: 'database', operation: 'move', variant: 'plain' }, async ({ site, cluster, host }) => {
     await cluster.services.stop('db', { wait: true })
+    // Takes a snapshot of replica 1's VOLUME /data.
     await cluster.volumes.copy('/skein-image/data@db.1', { to: 'h3', wait: true })
     await cluster.nodes.drain(host.name, { moveVolumes: true, wait: true })
     await site.sleep(20_000)

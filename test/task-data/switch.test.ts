@@ -1,6 +1,10 @@
 /**
  * Tests a service that switches from its image's VOLUME to a mount at the same path. skein must raise an alert (a "problem") only
- * if the data was not copied over. `runScenario` starts three simulated hosts with a service `db` that has data in that VOLUME.
+ * if the data was not copied over.
+ *
+ * `runScenario` starts three simulated hosts with a service `db` that has data in that VOLUME: database files for the kind
+ * `database`, and a plain file for `image`. It does not perform the `operation`. skein lists the VOLUME as
+ * `/skein-image/data@db.1`, and keeps it as a "retired" volume after the switch.
  */
 import assert from 'node:assert/strict'
 import t from 'tap'
@@ -10,7 +14,7 @@ import { runScenario } from './run-scenario.js'
 
 const named: Mount = { type: 'volume', source: 'rows', target: '/data' }
 
-/** Resolves with the titles of the problems afterwards. */
+/** Stops `db`, runs `copy`, and starts `db` with the mount. Resolves with the titles of the alerts afterwards. */
 async function switchTo({ site, cluster }: Scene, mount: Mount, copy: () => Promise<unknown>): Promise<readonly string[]> {
   await cluster.services.scale('db', 0, { wait: true })
   await copy()

@@ -1,6 +1,10 @@
 /**
- * Tests the packed skein package in a Next.js standalone build, which contains only the files that Next's tracer has found. The
- * app's `/tour` route uses each part of skein that is loaded from a separate file or package.
+ * Tests the packed skein package in a Next.js standalone build, which contains only the files that Next's tracer has found. skein
+ * is either left as an external package, or bundled by Next.
+ *
+ * The app's `/job` route runs a queue job that returns the length of a 1000-character string. `/tour` uses each part of skein
+ * that is loaded from a separate file or package: it runs a job, fetches the dashboard's files, and requests a password-protected
+ * route through the proxy. With `?thread`, its peer runs in a worker thread.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

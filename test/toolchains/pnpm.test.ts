@@ -1,6 +1,10 @@
 /**
- * Tests the packed skein package under pnpm, which links packages from a store and runs no install scripts. The app runs a "tour"
- * that uses each part of skein that is loaded from a separate file or package.
+ * Tests the packed skein package under pnpm, which links packages from a store and runs no install scripts. `installProject`
+ * installs it into a copy of test/data/toolchains/pnpm.
+ *
+ * That project's app runs a "tour" of each part of skein that is loaded from a separate file or package: it runs a queue job,
+ * fetches the dashboard's files, and requests a password-protected route through the proxy. It prints two results, for a peer in
+ * the main thread and for one in a worker thread.
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'

@@ -18,6 +18,7 @@ t.test('Vitest runs a peer and the example of the manual without any configurati
   t.has(JSON.parse(report), { success: true, numPassedTests: 3 })
 })
 
+// `testDriver` is skein's conformance suite for task drivers. The guide's files hold a sample driver and the test that calls it.
 t.test("Vitest runs testDriver on the guide's driver", slow, async (t) => {
   for (const [, name = '', code = ''] of page('guides/write-a-driver').matchAll(/^```js\n\/\/ (thread\S+)\n([\s\S]*?)^```$/gm))
     writeFileSync(join(dir, name), code.replace("'node:test'", "'vitest'"))

@@ -102,6 +102,8 @@ t.test('simulation.md prints what it shows', { ...options }, async (t) => {
 })
 
 t.test('output that differs from the page does not match', async (t) => {
+  // The arguments are the page's lines, the real output, and the varying parts. `…` matches anything, and varying parts also
+  // allow another order of lines.
   t.ok(matchesOutput(['a  b', 'c … e'], 'a b\nc d e\n', []))
   t.notOk(matchesOutput(['a', 'b'], 'b\na\n', []), 'another order')
   t.notOk(matchesOutput(['a'], 'a\nb\n', []), 'one more line')

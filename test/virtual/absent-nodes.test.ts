@@ -24,6 +24,7 @@ async function setUp(t: Test, managerCount = 1) {
     t.teardown(() => made.stop())
     return made
   }
+  // Restarts the manager this many days later. Node certificates last 90 days.
   const skip = async (days: number): Promise<void> => {
     await manager.stop()
     calendar.aheadMs += days * dayMs
@@ -154,6 +155,7 @@ t.test('a worker replaces the task whose id a restored manager has given to anot
   worker.faults.heal(manager.peer.id)
   worker.faults.heal(manager.peer.address)
   await eventually('another task has begun', async () => worker.begun.length === 3 && worker.executing.size === 1)
+  // The worker has started a new task under the same id, instead of keeping the bad version running.
   t.strictSame([[...worker.executing], worker.begun.slice(1)], [[bad], [bad, bad]])
 })
 
@@ -222,6 +224,9 @@ t.test('a clone acts as the node until the original returns, and is then rejecte
   t.ok(worker.peer.ready())
 })
 
+// Each scenario restores a data directory from before a node replaced its key, so that the node and the cluster disagree about
+// the key. The restored directory is the node's own, except in `only manager`, where it is the manager's. In `retired root`, a CA
+// rotation causes the new key, and otherwise age does. In `expired worker`, the restored certificate has also expired.
 for (const scenario of ['worker', 'expired worker', 'retired root', 'only manager', 'one of three managers'] as const)
   t.test(`after a snapshot from before a change of key, only a fresh join string helps: ${scenario}`, async (t) => {
     const { testCluster, calendar, manager, worker, addNode, skip } = await setUp(t, scenario === 'one of three managers' ? 3 : 1)
@@ -252,6 +257,7 @@ for (const scenario of ['worker', 'expired worker', 'retired root', 'only manage
     const before = await stored()
     const [messages, giveUp] = [[] as unknown[], new AbortController()]
     const logger = { ...silentLogger, warn: (...args: unknown[]) => void messages.push(args) }
+    // This join string must not suffice: for a worker its token predates the snapshot, and for a manager it has the wrong role.
     const join = await (role === 'manager' ? manager.peer.tokens.rotate('worker') : manager.peer.invite('worker'))
     const started = node.start({ join, logger, signal: giveUp.signal }).catch((error: Error) => messages.push(error.message))
     await pass(15_000)

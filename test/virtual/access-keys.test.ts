@@ -36,6 +36,7 @@ t.test('a key works on every manager and after the leader’s death, until it is
   await first.namespaces.create({ name: 'shop' })
   const make = (name: string) => second.access.create({ name, role: 'deployer', namespace: 'shop' })
   const [ci, retained] = await Promise.all([make('ci'), make('kept')])
+  // The anchor is the part of a key by which a client recognises the cluster's root CA.
   t.equal(parseAccessString(ci.key).anchor, parseAccessString(retained.key).anchor)
   await t.rejects(make('ci'), { code: 'ERR_SKEIN_ALREADY_EXISTS' })
   await t.rejects(connect(withAddressOf(ci.key, worker)), { message: /not as a manager that knows this access key/ })
@@ -58,6 +59,7 @@ t.test('a key works on every manager and after the leader’s death, until it is
   }
   const used = await eventually('a use', async () => (await first.access.list()).items.find(({ lastUsedAt }) => lastUsedAt))
   t.match(used, { name: 'ci', namespace: 'shop', role: 'deployer', reach: 'namespace', createdBy: second.name })
+  // The last use is recorded only to the hour.
   t.equal((used.lastUsedAt as Date).getTime() % 3_600_000, 0)
 
   await third.access.revoke('ci')

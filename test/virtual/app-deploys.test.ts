@@ -32,6 +32,8 @@ async function votersOf(peer: Peer): Promise<string[]> {
   return (await peer.nodes.list()).items.flatMap(({ name, raft }) => (raft === 'leader' || raft === 'voter' ? [name] : []))
 }
 
+// Each row is the number of instances, and whether they have data directories. As many new instances join before the old ones
+// stop.
 for (const [count, hasDisks] of [
   [3, true],
   [3, false],
@@ -69,6 +71,7 @@ for (const [count, hasDisks] of [
     await stopped
     t.ok(clock.now() - beforeMs < 4_000, 'they exit soon after their jobs')
     await first.kv.put('order', 'paid')
+    // A stopped instance stays in the node list only if it has a directory to return with.
     t.equal((await first.nodes.list()).items.length, hasDisks ? 2 * count : count)
     t.strictSame(logged(/could not leave|is running at|voters were updated/), [])
   })
@@ -90,6 +93,7 @@ t.test('a stopping instance without a disk keeps its job through a pause while i
   await eventually('the job runs', async () => job !== undefined)
   const stopped = old.stop()
   await pass(1_000)
+  // Partitions the old instance from the others until `heal` is called.
   const heal = split([old], others)
   await pass(500)
   await fresh.start({ join: `skein://${token}@${others[0].peer.address}` })
@@ -112,7 +116,7 @@ t.test('a manager that resigned votes again after a restart', async (t) => {
   t.strictSame(await votersOf(fresh), ['m0', 'm1'])
 })
 
-t.test('fixed managers keep their votes, and the last one logs how to regain the quorum', async (t) => {
+t.test('managers that stop without a replacement keep their votes, and the last one logs how to regain the quorum', async (t) => {
   const [{ start, logged }, dirs] = [await fleet(t, 3), [freshDir(t), freshDir(t), freshDir(t)]]
   const [last, ...others] = (await Promise.all(dirs.map((dir, at) => start(at, { dir, expect: 3 })))) as [Peer, ...Peer[]]
   await last.kv.increment('orders')
@@ -124,6 +128,7 @@ t.test('fixed managers keep their votes, and the last one logs how to regain the
   t.equal(await last.kv.increment('orders'), 2)
 })
 
+// A development directory holds a cluster that one peer bootstrapped alone, without `join`.
 t.test('a development directory is refused or warned of, and keeps its data', async (t) => {
   const [{ start, logged }, dir] = [await fleet(t, 1), freshDir(t)]
   const laptop = await start(0, { dir, join: undefined })
@@ -224,6 +229,7 @@ t.test('three idle managers of five stop at once, and the other two keep the quo
   const { start } = await fleet(t, 5)
   const up = (...ats: number[]) => Promise.all(ats.map((at) => start(at, { expect: 3, dir: freshDir(t) })))
   const [old, [stayer]] = [await up(0, 1, 2), await up(3, 4)]
+  // Spy on the call by which a manager has the leader record that it is stopping.
   const [{ record }, recorded] = [OwnVote.prototype, new Set<string>()]
   t.capture(OwnVote.prototype, 'record', async function (this: OwnVote, id: string, isStopping: boolean) {
     await record.call(this, id, isStopping)

@@ -16,6 +16,7 @@ async function startRecordingWarnings(t: Test, options: PeerOptions = {}) {
   return { peer, lines }
 }
 
+/** Whether the cluster raises the alert that its state exists only in memory. */
 async function isInMemory(peer: Peer): Promise<boolean> {
   await peer.problems()
   await pass(11_000)
@@ -23,6 +24,7 @@ async function isInMemory(peer: Peer): Promise<boolean> {
 }
 
 t.test('a lone bootstrap warns only in production, and with a directory only once', async (t) => {
+  // Starts a peer, and returns its warnings and whether that alert is listed.
   const outcomeOf = async (options: PeerOptions) => {
     const { peer, lines } = await startRecordingWarnings(t, options)
     const isListed = await isInMemory(peer)
@@ -33,6 +35,7 @@ t.test('a lone bootstrap warns only in production, and with a directory only onc
   t.same(await outcomeOf({}), ['', false])
   process.env.NODE_ENV = 'production'
   t.match(await outcomeOf({}), [/join is not set.*Without dir/, true])
+  // This label declares that running in memory is intended.
   t.same(await outcomeOf({ labels: { [inMemoryLabel]: 'true' } }), ['', false])
   const dir = freshDir(t)
   t.match(await outcomeOf({ dir }), [/join is not set.*a join string$/, false])
@@ -96,7 +99,7 @@ t.test('a revocation names the keys that survive it, and a rotation names ca rot
   await createWith(await createWith(ann.key, 'spare', 'admin'), 'board', 'viewer')
   t.match(await skein('access revoke ann'), [0, /^warning: the access keys that ann has created still work: spare, board; /])
   await peer.access.create({ name: 'ann', role: 'admin' })
-  t.same(await skein('access revoke ann'), [0, ''], 'a namesake has created none')
+  t.same(await skein('access revoke ann'), [0, ''], 'a new key with the same name has created no keys')
   await peer.access.revoke('spare')
   t.match(lines, [/still work: board;/])
   t.same(await skein('token rotate worker'), [0, ''])

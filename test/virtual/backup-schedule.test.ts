@@ -51,6 +51,7 @@ t.test('a backup that an election interrupts is repeated at once, and each new l
   const others = managers.filter((each) => each !== first)
   const { nextAt = new Date() } = await client.backups.schedule(spec)
   let heal: (() => void) | undefined
+  // Cut the leader off as soon as it begins to write its backup.
   const watcher = watch(join(dir, 'runs'), { persistent: false }, () => {
     heal ??= split([first], others)
   })
@@ -58,7 +59,7 @@ t.test('a backup that an election interrupts is repeated at once, and each new l
   await pass(nextAt.getTime() - clock.wallMs() + 100)
   t.match(await runs(), [{ state: 'unfinished' }])
   const { peer } = await leaderOf({ managers: others })
-  const { name } = await eventually('it is made up', async () => (await peer.backups.status()).lastGood)
+  const { name } = await eventually('the new leader has repeated the backup', async () => (await peer.backups.status()).lastGood)
   t.ok(clock.wallMs() < nextAt.getTime() + 20_000, 'before the next scheduled time')
   heal?.()
   await pass(2_000)
@@ -75,6 +76,8 @@ t.test("retention removes this cluster's old and abandoned backups, and nothing 
   const { client } = await startCluster(t, { managers: 1 })
   const { dir, spec, runs } = targetIn(t)
   const { cluster } = await client.clusterStatus()
+  // Creates an unfinished backup of the cluster `owner` that began 25 hours ago, and was last written `silentMs` ago. `random` is
+  // its name's suffix.
   const plant = (owner: string, silentMs: number, random: string): string => {
     const [name, at] = [runName(Math.floor(clock.wallMs()) - 9e7, owner, random), new Date(Date.now() - silentMs)]
     mkdirSync(join(dir, 'runs', name))
@@ -82,6 +85,7 @@ t.test("retention removes this cluster's old and abandoned backups, and nothing 
     utimesSync(join(dir, 'runs', name, 'head'), at, at)
     return name
   }
+  // The first counts as abandoned, the second is still being written, and the third belongs to another cluster.
   const [, alive, foreign] = [plant(cluster, 8e6, '000000'), plant(cluster, 0, '000001'), plant('strangerstra', 8e7, '000002')]
   writeFileSync(join(dir, 'runs/notes.txt'), '')
   await client.backups.schedule({ ...spec, keep: { last: 2, daily: 0, weekly: 0 } })
@@ -164,7 +168,8 @@ t.test('a scheduled directory can be set again while a manager is away', async (
 })
 
 t.test('below feature level 6, backups and schedules are refused before anything is written', async (t) => {
-  // Use three managers, because one that bootstraps alone starts at the highest feature level, whatever its labels.
+  // The feature level numbers the set of features that all managers support, and the label keeps it at 5. Use three managers,
+  // because one that bootstraps alone starts at the highest level, whatever its labels.
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const options = {
     join: `skein://${makeFoundingToken()}@${addresses.join(',')}`,

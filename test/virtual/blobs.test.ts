@@ -50,6 +50,7 @@ t.test('a deploy uploads files again if they were garbage-collected after its pl
   const { stacks } = await startPeer(t, {})
   await stacks.deploy(stackOf('old'))
   await stacks.remove('old')
+  // `confirm` runs between the plan and the deploy, and waits long enough for the unused files to be collected.
   await t.resolves(stacks.deploy(stackOf('new'), { confirm: () => pass(30_000).then(() => true) }))
 })
 

@@ -38,6 +38,7 @@ t.test('a bug report needs the cluster admin role but no quorum, and lists what 
   await using admin = await connect(key)
   const report = await admin.bugReport()
   t.same(namesOf(report), ['m3', 'w1', 'w2'])
+  // Without a quorum, the state may be stale, so its "current" version is listed as missing.
   t.same(
     report.missing.map(({ what }) => what),
     [...['events', 'nodes', 'problems', 'services', 'tasks'].map((what) => `current ${what}`), 'log of m1', 'log of m2'],

@@ -45,6 +45,7 @@ t.test('managers, workers and clients share a cache that never enters the log', 
   t.strictSame(await other.getMany(['k0', 'long']), [undefined, false])
 
   const large = Array.from({ length: 20 }, (_, at) => `large${at}`)
+  // The limit for an encoded value is 1 MiB, which these just meet.
   await Promise.all(large.map((key) => cache.set(key, 'x'.repeat(MiB - 5))))
   t.equal((await cache.getMany(large)).join('').length, 20 * (MiB - 5), 'more than a link carries in one message')
   for (const unstorable of ['x'.repeat(MiB), undefined]) {
@@ -79,6 +80,7 @@ t.test('bad input is refused at the call, and fails no other call', async (t) =>
   await t.rejects(cache.deleteMany(Array(10_001).fill('k')), { code: 'ERR_SKEIN_TOO_LARGE' })
   await t.rejects(cache.set('k', 1, { signal: AbortSignal.abort() }), { code: 'ERR_SKEIN_ABORTED' })
   t.equal(await cache.get('k'), undefined)
+  // Too many unsent bytes: the 64th MiB is accepted, and the 65th is refused.
   const burst = await Promise.allSettled(Array.from({ length: 65 }, () => cache.set('k', new Uint8Array(MiB - 5))))
   t.match(burst.slice(63), [{ value: true }, { reason: { code: 'ERR_SKEIN_BUSY' } }])
   await peer.stop()
@@ -126,6 +128,7 @@ t.test('a leader that is cut off serves no old value, and acknowledges no write'
   await cache.set('k', 'old')
   const heal = split([old], others)
   const [beganMs, inDoubt] = [clock.now(), cache.set('k', 'new')]
+  // The old leader still believes that it leads, but reports a miss after 250 ms.
   t.strictSame([await cutOff.get('k'), old.peer.leading, clock.now() - beganMs], [undefined, true, 250])
   t.equal(await inDoubt, false, 'a set without a response is retried as a delete')
   t.strictSame([await cache.get('k'), await cache.set('k', 'newer')], [undefined, true])
@@ -164,6 +167,7 @@ t.test('namespaces share the memory fairly and nothing else, and a purge removes
   await Promise.all([own.set('k', 'default'), blog.set('k', 'b'.repeat(600_000))])
   t.equal(await shop.get('k'), undefined)
   for (let count = 0; count < 100; count++) await shop.set(`${count}`, new Uint8Array(100_000))
+  // Beside blog's 600 kB, 14 entries of 100 kB fit into 2 MiB. The shop has evicted only its own.
   t.match((await app.caches.status()).items, { length: 1, 0: { namespace: 'shop', entries: 14, evictions: 86 } })
   await shop.clear()
   t.strictSame([await own.get('k'), ((await blog.get('k')) as string).length], ['default', 600_000])

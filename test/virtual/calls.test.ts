@@ -34,6 +34,7 @@ async function start(t: Teardown) {
 }
 
 t.test('every public method has a row in the table of calls', async (t) => {
+  // `rows` and `lastRows` form a shared table, keyed by method name, with which other tests call every method.
   t.strictSame([...methodsOf((await start(t)).peer).keys()].sort(), Object.keys({ ...rows, ...lastRows }).sort())
 })
 
@@ -42,6 +43,7 @@ t.test('calls on the leader copy their input at once, and return copies', async 
   const spec = { ...specOf('web'), labels: { customer: 'ada' } }
   const created = services.create(spec)
   spec.labels.customer = 'bob'
+  /** Mutates the result in place, which must not reach the stored service. */
   overwrite(await created)
   const updated = await services.update('web', (edited) => Object.assign(edited, { mode: { replicas: 2 } }))
   t.match(updated.spec, { labels: { customer: 'ada' }, mode: { replicas: 2 } })
@@ -53,6 +55,7 @@ t.test('calls on the leader copy their input at once, and return copies', async 
 
 t.test('a waiting call warns at once why a task does not start, and its error gives the same reason', async (t) => {
   const { peer, logged } = await start(t)
+  // Each row is: a spec that cannot run, the early warning, and the message of the final error.
   for (const [spec, cause, message] of [
     [specOf('typo'), /^typo\.1 cannot start on a: /, /; typo\.1 cannot start on a: /],
     [

@@ -8,6 +8,8 @@ import { depends_on, job, resultCodeOf } from './migrating-shop.js'
 import { stackOf, startRecordingCluster } from './stopping.js'
 import { eventually, pass } from './support.js'
 
+// Each row is: a name, the migration's `deploy` settings, and whether the deploy call waits. Through `depends_on`, `web` starts
+// only after `migrate` has completed.
 for (const [kind, deploy, wait] of [
   ['job', job, true],
   ['job of a detached deploy', job, false],
@@ -36,6 +38,8 @@ for (const [kind, deploy, wait] of [
     t.equal(messages.length, 1, 'a completed migration is not cancelled')
   })
 
+// A pre-deploy task is a command that must succeed before a service's new version starts. Each row is the update's failure
+// action, and the error expected from `stacks.start`. With undefined, that call is left out.
 for (const [failure_action, code] of [
   ['rollback', 'ERR_SKEIN_ROLLED_BACK'],
   ['pause', 'ERR_SKEIN_UPDATE_PAUSED'],

@@ -18,6 +18,8 @@ const filesOf = (services: object, more = {}) => ({ name: 'app', text: JSON.stri
 /** Only the engine of h2 has the network `proxy` and the volume `app_db`. */
 async function setUp(t: Teardown) {
   const { client } = await startCluster(t, { managers: 1 })
+  // `probeCode` is the exit code of every health check. `started` lists the service of each started task, and `stop` makes the
+  // latest server exit with 0.
   const state = { probeCode: 0, started: [] as string[], stop: () => {} }
   for (const name of ['h1', 'h2']) {
     const inline = inlineDriver({
@@ -89,6 +91,7 @@ t.test("a plan follows the engines' volumes and networks, and a namespace needs 
     filesOf({ a: { image, volumes: ['db:/db'] }, b: { image, volumes: ['db:/db'] } }, { volumes: { db: {} } }),
   )
   t.strictSame(new Set(JSON.stringify(stored.services.map(({ steps }) => steps)).match(/"h\d"/g)), new Set(['"h2"']))
+  // `differences` lists where the stack would behave differently than under Compose.
   t.strictSame(
     stored.differences.map(({ topic }) => topic),
     ['node', 'restart', 'names'],
@@ -115,6 +118,7 @@ t.test("a plan follows the engines' volumes and networks, and a namespace needs 
 
 t.test('below feature level 7, Compose mode is refused, and a plan still lists the differences', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  // The feature level numbers the set of features that all managers support. The label keeps it at 6.
   const options = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '6' } }
   const [client] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]
   await eventually('the level is 6', async () => (await client.clusterStatus()).level === 6)
@@ -141,6 +145,8 @@ for (const mode of stackModes)
         },
       },
       async prepare(task, signal) {
+        // As the real driver does, ask the leader before mounting. `existing` lists the paths that have had data, and must not be
+        // created again.
         const admission = await leader.admit(task.id, [], signal)
         folder.exists ||= admission.type === 'go' && !admission.existing.includes('/srv/media')
         if (folder.exists) return await inline.prepare(task, signal)

@@ -103,7 +103,7 @@ t.test('without any quorum writes are refused, and watches go on once there is o
     await client.kv.put('after', '1')
     return true
   })
-  await eventually('the watch tells them', async () => seen.includes('after'))
+  await eventually('the watch reports the write', async () => seen.includes('after'))
   t.notOk(seen.includes('in-vain'))
   await end()
 })

@@ -66,6 +66,7 @@ t.test(
     const { peer, skein } = await startShop(t, { 'x-skein-snapshots': { cron: '@yearly', keep: 2 } })
     const take = (pin = false) => peer.volumes.copy('shop_db', { wait: true, pin })
     const first = await take()
+    // `displaces` lists the snapshots that retention deletes to make way for this one.
     t.match(first.retention, { keep: 2, displaces: [], expiresAt: Date })
     t.equal(first.retention?.expiresAt?.getUTCFullYear(), new Date(clock.wallMs()).getUTCFullYear() + 2)
     t.equal(first.warnings, undefined)
@@ -138,6 +139,7 @@ t.test('a new schedule says once that its retention covers earlier backups', asy
 
 t.test('pinning a backup is refused below feature level 8', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  // The feature level numbers the set of features that all managers support. The label keeps it at 7.
   const founding = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '7' } }
   const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...founding, listen })))) as [Peer]
   await eventually('level 7', async () => (await peer.clusterStatus()).level === 7)
@@ -177,7 +179,7 @@ t.test('a snapshot that is deleted outside skein is logged', async (t) => {
   await eventually('it is missed', () => pass(30_000).then(() => lost().length === 1))
 })
 
-t.test('the removal of an unbound volume names its nodes if there are several', async (t) => {
+t.test('removing a volume that no service has tied to a node names its nodes, if there are several', async (t) => {
   const { h1, h2, skein } = await startShop(t)
   for (const host of [h1, h2]) host.write('everywhere/file', '')
   h1.write('here/file', '')
@@ -283,6 +285,7 @@ t.test("a backup through a namespace's handle says that it holds all namespaces"
 
 t.test('a restored cluster remembers expect, so that a replaced manager loses its vote', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  // `expect` is the number of managers that bootstrap the cluster, and so the number of voters to keep.
   const founding = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3 }
   const old = await Promise.all(addresses.map((listen) => startPeer(t, { ...founding, listen, dir: freshDir(t) })))
   const file = join(freshDir(t), 'a.backup')

@@ -63,6 +63,7 @@ const textsOf = ({ warnings }: { warnings: readonly { why: string }[] }) => warn
 
 t.test('ensure warns when it ignores a spec that differs from the running one', async (t) => {
   const { peer, state } = await setUp(t)
+  // `ensure` creates or updates a service, but ignores a spec that the service has had before.
   const ensure = async (spec: ServiceSpec) => (await peer.services.ensure(spec, waiting)).warnings
   const version = (V: string, replicas = 1) => inlineSpec('web', { mode: { replicas } }, { env: { V } })
   for (const spec of [version('1'), version('1'), version('2'), version('2')]) t.equal(await ensure(spec), undefined)
@@ -119,6 +120,7 @@ t.test('a deploy warns when a moved tag restarts a service with data', async (t)
 t.test('an update that must stop the only task first says so', async (t) => {
   const { peer, cli } = await setUp(t)
   const all = ((await peer.nodes.get('n1')).description?.resources.cpuNanos ?? 0) / 1e9
+  // Version `V` of a service that reserves this share of the only node's CPUs.
   const shopOf = (V: number, share: number, more = {}) => {
     const resources = { reservations: { cpus: String(all * share) } }
     const deploy = { resources, update_config: { order: 'start-first' }, ...more }
@@ -205,6 +207,7 @@ t.test('a service that a takeover has left stopped is a problem until the next d
   await pass(90_000)
   t.strictSame(await titles(), [], "an operator's scale")
   await peer.services.scale('shop_db', 1)
+  // `setAside` scales the service to zero and marks it, as a deploy does while another service takes over from it.
   await peer.services.update('shop_db', setAside)
   await pass(90_000)
   t.strictSame(await titles(), ['shop_db stays stopped after an interrupted deploy'])

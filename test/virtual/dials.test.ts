@@ -35,6 +35,10 @@ async function behindFirewalls(t: Teardown) {
   return { ...testCluster, m1, m2, m3, w1, closed, counts, allMayLose }
 }
 
+/**
+ * The result of doctor's check `name`, for the question whether `node` may be stopped: `fine`, `watch` (a warning) or `stop` (do
+ * not proceed).
+ */
 const finding = async (peer: Peer, node: string, name: string) =>
   (await peer.doctor({ node })).findings.find(({ check }) => check === name)
 
@@ -91,6 +95,7 @@ t.test('a node whose advertised address leads to another node cannot be promoted
 t.test('control.json contains the listening address, not the advertised one', async (t) => {
   const dir = freshDir(t)
   await startPeer(t, { name: 'm1', dir, advertise: `127.0.0.1:${await freePorts(1)}` })
+  // control.json tells the local CLI how to connect to the peer.
   await using client = await connect(JSON.parse(readFileSync(`${dir}/control.json`, 'utf8')).url)
   t.equal((await client.clusterStatus()).name, 'm1')
 })

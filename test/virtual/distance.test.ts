@@ -35,6 +35,10 @@ function delayed(transport: Transport, oneWayMs: (to: string) => number): Transp
   }
 }
 
+/**
+ * Starts the managers, and a client whose URL lists the given hosts in that order. `discover` lets it also use managers that the
+ * URL lacks. `leaderTripMs` is the round trip between the client and the leader.
+ */
 async function start(t: Test, input: readonly string[], { discover = false, leaderTripMs = tripMs } = {}) {
   const board = new MemoryNetwork(clock)
   const at = (host: string) =>
@@ -112,7 +116,7 @@ t.test('a client moves to the leader once, and no call or change is lost or repe
   )
   await pass(11_000)
   t.equal(await tripsAfter(10), 2)
-  t.equal(dialled.length, dials, 'it stays')
+  t.equal(dialled.length, dials, 'the client opens no further connection')
   over.abort()
   await watching
 })

@@ -24,6 +24,7 @@ t.test('frequent failovers are a problem, and rolling restarts are not', async (
   }
   const actions: string[] = []
   for await (const { kind, action } of (await settled()).peer.events()) if (kind === 'leader') actions.push(action)
+  // The first election and the six planned handovers are all recorded as ordinary.
   t.same(actions, Array(7).fill('elected'))
 
   for (let count = 0; count < 6; count++) {
@@ -38,6 +39,7 @@ t.test('frequent failovers are a problem, and rolling restarts are not', async (
     (await peer.problems()).items.find(({ id }) => id === 'elections'),
     { detail: /^6 unplanned elections/ },
   )
+  // `watch` is doctor's warning level.
   t.match(
     (await peer.doctor()).findings.find(({ check }) => check === 'elections'),
     { state: 'watch' },

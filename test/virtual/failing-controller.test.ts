@@ -10,6 +10,7 @@ import { Store } from '../../lib/protocol/store/store.js'
 import { eventually, pass, startCluster } from './support.js'
 
 t.test('a controller that keeps throwing is listed until it succeeds, and the others work on', async (t) => {
+  // The controller for root CA rotation calls this method.
   const { stepRotation } = JoinServer.prototype
   const restore = () => void Object.assign(JoinServer.prototype, { stepRotation })
   t.teardown(restore)
@@ -22,15 +23,21 @@ t.test('a controller that keeps throwing is listed until it succeeds, and the ot
   t.same(await listed(), [])
   await pass(65_000)
   t.match(await listed(), { length: 1, 0: { id: 'keeper/root rotation', kind: 'host', detail: 'on m1: broken' } })
+  // Another controller has expired the key meanwhile.
   t.notOk(await client.kv.get('brief', { stale: true }))
   restore()
   await pass(30_000)
   await eventually('the problem ends', async () => (await listed()).length === 0)
 })
 
+// Each row is: a title, the error with which every call from the leader to a node's Docker engine fails, and the expected alerts.
 for (const [title, error, expected] of [
   ['a lasting bug in the work on volumes or disks is listed', new TypeError('broken'), ['keeper/disks', 'keeper/slot volumes']],
-  ["a failing engine is not a keeper's fault", new SkeinError('ERR_SKEIN_PRECONDITION', 'silent', { what: 'engine' }), []],
+  [
+    'an unresponsive engine raises no controller alert',
+    new SkeinError('ERR_SKEIN_PRECONDITION', 'silent', { what: 'engine' }),
+    [],
+  ],
 ] as const)
   t.test(title, async (t) => {
     const { nodes, call } = NodeEngines.prototype

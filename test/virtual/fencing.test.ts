@@ -119,7 +119,7 @@ t.test(
     const second = await eventually('another runs', async () => testCluster.runsOf(fenced.id)[1])
     t.not(second.node, first.node)
     t.ok(first.endedMs !== undefined && first.endedMs < second.beganMs, 'the first had ended, by itself')
-    t.ok(unfenced !== undefined && unfenced.endedMs === undefined, 'and what need not be fenced runs on there')
+    t.ok(unfenced !== undefined && unfenced.endedMs === undefined, 'the task without self-fencing keeps running there')
     testCluster.heal()
     const reported = await eventually('the worker reports the fencing', async () => {
       const { items } = await m1.peer.tasks.list({ service: 'fenced' })

@@ -1,7 +1,7 @@
 /**
  * A fake Docker host for tests in virtual time. Its tasks are functions, but its volumes and host paths are real files under a
- * temporary directory. Data is copied between hosts by the same code that moves real volumes. A "pass" in the data calls is one
- * round of such copying.
+ * temporary directory. It implements the calls by which the leader inspects and transfers a node's data, and copies files with
+ * the same code that moves real volumes.
  */
 // Virtual time would run on while these modules are read from the disk.
 import '../../lib/features/rebuild/restore-volume.js'
@@ -35,6 +35,7 @@ export class FileHost {
   /** The services whose containers have been created, in order. */
   readonly started: string[] = []
   readonly #root: string
+  /** The peer's side of the driver interface, through which it reaches the leader and other nodes. */
   #host: EngineStoreHost | undefined
 
   constructor(t: Teardown) {
@@ -71,6 +72,7 @@ export class FileHost {
       abilities: ['images', 'mounts', 'networks'],
       store: { calls: this.#calls(), data: async () => data, connect },
       prepare: async (task, signal) => {
+        // As the real driver does, wait until the leader allows the task to mount its data.
         while ((await this.#host?.admit(task.id, [], signal))?.type !== 'go') await pass(250)
         for (const mount of task.spec.mounts ?? []) {
           if ((mount.type !== 'bind' && mount.type !== 'volume') || existsSync(this.at(mount.source ?? ''))) continue
@@ -101,6 +103,7 @@ export class FileHost {
       inspectData: async ({ sources }) =>
         sources.map((source) => {
           const state = this.#stateOf(this.at(source))
+          // A mark tells a volume from a later one of the same name. Here all existing data has the same mark.
           const [isEmpty, mark] = [isPath(source) && state !== 'data', state === 'missing' ? '' : 'id:1']
           return { state: state === 'missing' ? state : 'present', mark, isEmpty, isOurs: true, writers: [] }
         }),
@@ -108,12 +111,19 @@ export class FileHost {
     return calls as EngineStore['calls']
   }
 
+  /**
+   * The calls for transfers. `places` are the volumes and host paths to copy, and a pass is one round of copying. The sending
+   * node offers a stream (`offerPass`), the receiving node reads it (`startPass`), and the leader collects the result
+   * (`readPass`). `offerUpload` accepts a client's import. Sizes are made up.
+   */
   #dataCalls(): DataCalls {
     const bulk = () => this.#host?.data as DataHost
+    // Serves a stream to other nodes, and returns the address and ticket with which they open it.
     const offer = (served: Partial<Parameters<DataHost['offer']>[0]>) => {
       const { node, address, ticket } = bulk().offer(served as Parameters<DataHost['offer']>[0])
       return { node, address, ticket }
     }
+    // A snapshot stores each of its volumes in a subdirectory, named by `part`.
     const rootOf = ({ source, part }: DataPlace) => join(this.at(source), String(part ?? ''))
     const receive = async (locations: readonly DataPlace[], frames: Iterable<Uint8Array> | AsyncIterable<Uint8Array>) => {
       for (const location of locations) mkdirSync(dirname(rootOf(location)), { recursive: true })
@@ -145,6 +155,7 @@ export class FileHost {
           write: async (_offset, chunks) => {
             const [piece, stored] = [await buffer(chunks), uploads.get(id) ?? []]
             uploads.set(id, [...stored, piece])
+            // An empty piece ends the upload.
             if (piece.length > 0) return null
             await receive(places, stored)
             if (this.isFailing) throw new Error('the host has crashed')
@@ -163,6 +174,7 @@ export class FileHost {
   }
 }
 
+/** Encodes all files under `roots` for sending. With `have`, this is an export, and the frames carry a tar archive. */
 async function* framesFrom(roots: readonly string[], { have }: { readonly have?: Uint8Array }): AsyncGenerator<Uint8Array> {
   try {
     const changes: Iterable<MirrorChange> = sendChanges(roots, new RemoteIndex(), { withExtents: have !== undefined })

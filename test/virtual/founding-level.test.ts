@@ -1,3 +1,8 @@
+/**
+ * The feature level numbers the set of features that all managers support. A cluster that several managers bootstrap together
+ * (`expect: 3`) starts at level 1, and the level rises once all of them have registered. Tests that calls which need a higher
+ * level still succeed right after startup.
+ */
 import t from 'tap'
 import { makeFoundingToken } from '../../lib/index.js'
 import { freePorts, freshDir, startPeer } from './support.js'
@@ -21,5 +26,6 @@ t.test('each bootstrapping manager can use features of a higher feature level st
   )
   t.strictSame(results.map(({ count }) => count).sort(), [1, 2, 3])
   t.equal(new Set(results.map(({ id }) => id)).size, 1, 'one service')
+  // `fence` is the lock's fencing token, which increases with each acquisition.
   t.equal(new Set(results.map(({ fence }) => fence)).size, 3, 'each founder held the lock')
 })

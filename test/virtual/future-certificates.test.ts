@@ -43,6 +43,7 @@ for (const managerCount of [1, 3])
         t.ok(await areReady(first.peer, nodes.length))
         const { items } = await first.peer.nodes.list()
         const daysLeft = items.map(({ load }) => Math.round((Number(load?.certificateEnds) - calendar.nowMs) / dayMs))
+        // Certificates last 90 days, so each must have been issued at the corrected date.
         t.ok(
           daysLeft.every((days) => days === 90),
           `certificates end in ${daysLeft} days`,

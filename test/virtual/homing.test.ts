@@ -1,6 +1,7 @@
 /**
- * Each worker prefers one manager, chosen by a hash of both ids, to carry its session with the leader. Tests that the worker
- * fails over when that manager stops, and moves back ("homes") some time after it returns. `pass(ms)` advances virtual time.
+ * Each worker prefers one manager, chosen by a hash of both ids, to relay its session: the registration with the leader over
+ * which it gets its tasks. Tests that the worker fails over when that manager stops, and moves back some time after it returns.
+ * `skein_session_away` is 1 while it uses another manager, and `pass(ms)` advances virtual time.
  */
 import { createHash } from 'node:crypto'
 import t from 'tap'
@@ -42,10 +43,11 @@ t.test('a worker returns to its restarted manager without losing its session or 
   t.equal(back.address, preferred.address)
   const moves = (): unknown => worker.metrics().skein_session_moves_total
   await eventually('all three are in touch', async () => (await queried.clusterStatus()).quorum.reachable === 3)
-  t.equal(moves(), 0, 'nothing is hurried')
+  t.equal(moves(), 0, 'the worker does not move back at once')
+  // A worker waits `settleMs`, and then moves at a random time within `spreadMs`.
   await pass(settleMs + spreadMs)
-  await eventually('it went home', async () => moves() === 1)
-  await eventually('where it stays', async () => worker.metrics().skein_session_away === 0)
+  await eventually('the session has moved back', async () => moves() === 1)
+  await eventually('the session uses the preferred manager', async () => worker.metrics().skein_session_away === 0)
 
   await queried.services.scale('stay', 3)
   await eventually('new tasks reach it there', async () => (await running()).length === 3)

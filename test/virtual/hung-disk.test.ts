@@ -58,7 +58,10 @@ for (const role of ['leader', 'follower', 'worker'])
     await pass(30_000)
     t.same(await titlesOf(client), [`The disk of ${node.name} takes no writes`])
     await client.kv.put('during', '1')
+    // `mayLose` is how many more managers can fail without losing the quorum.
     t.equal(other.peer.status().quorum.mayLose, role === 'worker' ? 1 : 0)
+    // With `node`, doctor says whether that node can safely be stopped. With `health`, it says whether the cluster is free of
+    // outages.
     t.match(await client.doctor({ node: other.name }), { safe: role === 'worker' })
     t.match(await client.doctor({ node: node.name }), { safe: true }, 'it may itself be stopped')
     t.match(await client.doctor({ health: true }), { safe: true }, 'lost redundancy is no outage')
@@ -125,6 +128,7 @@ await t.test('a rollout succeeds despite a hung disk, and a task that cannot be 
 await t.test('the hung disk of the only manager stops no task, and fails the health check', async (t) => {
   const { client, managers } = await startCluster(t, { managers: 1 })
   const m1 = managers[0] as TestNode
+  // A self-fencing task is stopped when its node has had no contact with a leader for this long.
   await client.services.create({ name: 'db', task: { ...task, selfFenceAfterMs: 20_000 } }, { wait: true })
   const repair = hang(t, m1)
   await pass(60_000)

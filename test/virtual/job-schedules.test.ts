@@ -9,29 +9,32 @@ import { restoreBackup, writeBackup } from '../../lib/index.js'
 import { split } from '../cluster/test-nodes.js'
 import { connect, eventually, freshDir, pass, startCluster, startPeer } from './support.js'
 
-t.test('a schedule never fires twice for one time when the leader is cut off, and job progress reaches the new leader', async (t) => {
-  const { managers, client } = await startCluster(t)
-  const [leader, others] = [managers.slice(0, 1), managers.slice(1)]
-  t.equal(leader[0]!.peer.status().leader, leader[0]!.peer.id)
-  const [ticks, slow] = [createQueue(others[0]!.peer, 'ticks'), createQueue(others[0]!.peer, 'slow')]
-  const ran: string[] = []
-  await ticks.configure({ keepCompleted: 0 })
-  ticks.work(({ id, attempt }) => void (attempt === 1 && ran.push(id)))
-  slow.work(({ progress }) => {
-    progress('half')
-    return pass(15_000)
-  })
-  await slow.add(null, { id: 'one' })
-  await createQueue(client, 'ticks').schedule('tick', null, { cron: '* * * * * *' })
-  await client.stop()
-  await eventually('it fires', async () => ran.length >= 2)
-  const heal = split(leader, others)
-  await eventually('it fires under the next leader', async () => ran.length >= 6)
-  await eventually('the progress is back', async () => (await slow.get('one'))?.progress === 'half')
-  heal()
-  await slow.result('one')
-  t.strictSame(ran, [...new Set(ran)].sort())
-})
+t.test(
+  'a schedule never fires twice for one time when the leader is cut off, and job progress reaches the new leader',
+  async (t) => {
+    const { managers, client } = await startCluster(t)
+    const [leader, others] = [managers.slice(0, 1), managers.slice(1)]
+    t.equal(leader[0]!.peer.status().leader, leader[0]!.peer.id)
+    const [ticks, slow] = [createQueue(others[0]!.peer, 'ticks'), createQueue(others[0]!.peer, 'slow')]
+    const ran: string[] = []
+    await ticks.configure({ keepCompleted: 0 })
+    ticks.work(({ id, attempt }) => void (attempt === 1 && ran.push(id)))
+    slow.work(({ progress }) => {
+      progress('half')
+      return pass(15_000)
+    })
+    await slow.add(null, { id: 'one' })
+    await createQueue(client, 'ticks').schedule('tick', null, { cron: '* * * * * *' })
+    await client.stop()
+    await eventually('it fires', async () => ran.length >= 2)
+    const heal = split(leader, others)
+    await eventually('it fires under the next leader', async () => ran.length >= 6)
+    await eventually('the progress is back', async () => (await slow.get('one'))?.progress === 'half')
+    heal()
+    await slow.result('one')
+    t.strictSame(ran, [...new Set(ran)].sort())
+  },
+)
 
 t.test('a backup restores schedules, which go on in the new cluster', async (t) => {
   const [old, file, dir] = [await startPeer(t, {}), join(freshDir(t), 'backup'), freshDir(t)]
@@ -61,6 +64,7 @@ t.test('a namespace has its own schedules and events, within its quotas, until i
   await events.ready
   for (const id of ['a', 'b']) await own.schedule(id, 'own', { everyMs })
   await other.schedule('other', null, { everyMs, runsMax: 1 })
+  // A schedule counts as one job in the quota.
   await t.rejects(own.schedule('c', null, { everyMs }), { code: 'ERR_SKEIN_OVER_QUOTA', detail: { quota: 'queueJobs' } })
   const calls: Promise<unknown>[] = [viewer.schedules(), viewer.unschedule('a'), viewer.events()[Symbol.asyncIterator]().next()]
   await Promise.all(calls.map((call) => t.rejects(call, { code: 'ERR_SKEIN_FORBIDDEN' })))
@@ -91,6 +95,7 @@ t.test('a schedule that keeps skipping is a problem, and setting a finished sche
   const isListed = async () => (await peer.problems()).items.some(({ title }) => /billing keeps skipping/.test(title))
   const schedule = async () => (await queue.schedules()).items[0]!
   let runs = 0
+  // The first job hangs, and a schedule skips its times while its previous job is unfinished.
   queue.work(() => (++runs === 1 ? new Promise(() => {}) : undefined), { concurrency: 5 })
   await set()
   await pass(25_000)

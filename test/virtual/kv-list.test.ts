@@ -63,6 +63,7 @@ t.test('the JSON and text helpers, touch, list options and locks.with work, also
 
     for (const key of ['k', 'k/a', 'k/b', 'k/c', 'k/d', 'l']) await kv.put(key, new Uint8Array(600 * 1024))
     await t.rejects(kv.getJson('k'), { code: 'ERR_SKEIN_PRECONDITION' })
+    // Each row is the list options, and the last letters of the keys expected under `k/`.
     const cases = [
       [{ limit: 3 }, 'abc'],
       [{ limit: 0 }, ''],

@@ -22,6 +22,7 @@ async function statesOf(peer: Peer, of: readonly TestNode[]): Promise<readonly s
   })
 }
 
+/** Whether the brake keeps all these nodes from being declared down. */
 const areHeld = async (peer: Peer, silent: readonly TestNode[]): Promise<boolean> =>
   (await statesOf(peer, silent)).every((message) => message.startsWith('degraded: unresponsive along with many other nodes'))
 
@@ -98,7 +99,7 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   await t.rejects(follower.peer.kv.put('who', 'the smaller half', { deadlineMs: 2_000 }), 'and takes no write')
   await leader.peer.kv.put('who', 'the larger half')
   await pass(pauseToleranceMs)
-  await eventually('the others are given up', async () =>
+  await eventually('the minority side is marked down', async () =>
     (await statesOf(leader.peer, away)).every((message) => message.startsWith('down')),
   )
   // Wait for the records too, because they decide which of two attempts in a slot is kept.
@@ -124,7 +125,7 @@ t.test('a cluster partitioned for longer than every timeout reunites with one ru
   })
   t.equal(testCluster.managers.filter(({ peer }) => peer.leading).length, 1)
   t.same(slotsOf(executing(testCluster.nodes)), slots)
-  t.same(executing(main), during, 'nothing at home was stopped, begun or moved back')
+  t.same(executing(main), during, 'no task on the majority side was stopped, started or moved back')
   t.same(executing(away), pinnedTasks, 'what was replaced is stopped; what was not goes on')
   t.same(begun(away), atAway, 'and was not begun again')
   const { running } = await attempts(leader.peer)

@@ -12,6 +12,10 @@ import { depends_on, inline, job, releaseOutcomesOf, resultCodeOf, Shop, shopOf,
 import { eventually, pass, startCluster } from './support.js'
 
 const hourMs = 3_600_000
+/**
+ * The migration's `deploy:` settings for its two forms: a Swarm job, or a plain service that others wait for. `resultCodeOf`
+ * turns a call into its error code or 'succeeds'.
+ */
 const kinds = Object.entries({ job, 'one-shot service': {} })
 
 for (const [kind, settings] of kinds) {
@@ -97,6 +101,7 @@ for (const [kind, settings] of kinds) {
     await client.nodes.drain(nodes[0]?.name ?? '', { timeoutMs: 5_000 })
     await pass(10_000)
     const { items } = await client.tasks.list({ service: 'shop_migrate' })
+    // `isKept` means that the drain lets this task run to its end.
     t.match(progressOfShutdown(items).progress.ending, [{ name: 'shop_migrate.1', isKept: true }])
     await pass(85_000)
     t.strictSame(shop.log, ['1 done', '2 done'])

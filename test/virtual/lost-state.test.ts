@@ -101,6 +101,7 @@ for (const role of ['worker', 'manager'] as const) {
     const dir = freshDir(t)
     await (await startPeer(t, { name: 'w1', dir, join: invitation })).stop()
     await again.stop()
+    // Restart the leader from the copy that was made before the node joined.
     await startPeer(t, { dir: before })
     await t.rejects(createPeer({ dir }), {
       code: 'ERR_SKEIN_NOT_FOUND',

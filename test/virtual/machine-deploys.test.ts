@@ -88,6 +88,10 @@ async function deployment(t: Teardown, codes: readonly (AppRelease | undefined)[
   }
 }
 
+/**
+ * A proposal of 100 adds 100 under `plain` and `v1`, and 99 under `v2`. New code must not replay commands that older code has
+ * applied: it takes the state over from a checkpoint.
+ */
 const [plain, v1, v2] = [{ fee: 0 }, { version: 1, fee: 0 }, { version: 2, fee: 1 }]
 const stopped = { code: 'ERR_SKEIN_MACHINE_FAILED', detail: { machine: 'till', step: 'replay' } }
 
@@ -108,7 +112,11 @@ t.test('acknowledged state survives a rolling deploy under the traffic of an old
   isDeploying = false
   await traffic
   sums.push(await old.propose(100))
-  t.match(sums.map((sum, at) => sum - (sums[at - 1] ?? 0)).join(' '), /^100( 100)*( 99)+$/, 'the fee begins once')
+  t.match(
+    sums.map((sum, at) => sum - (sums[at - 1] ?? 0)).join(' '),
+    /^100( 100)*( 99)+$/,
+    'the results switch from the old code to the new exactly once',
+  )
   t.same(await Promise.all([0, 1, 2].map(cluster.read)), Array(3).fill(sums.at(-1)))
   t.equal(await old.query(null), sums.at(-1))
   t.ok(cluster.app(0).till.seen.has('command 1') && cluster.app(0).till.seen.has('checkpoint 1'))
@@ -210,6 +218,7 @@ t.test('another manager takes the checkpoints of a leader whose snapshot throws'
   t.equal(await cluster.propose(leader, 1), 1, 'the first checkpoint')
   const listed = async () => (await peer.machines.list()).items[0]
   t.match((await listed())?.faults, [{ manager: `m${leader}`, message: /out of ink/ }])
+  // Large commands make a checkpoint due. `tailCommands` counts the commands since the last one.
   const encode = (amount: number) => Buffer.from(String(amount).padEnd(300_000))
   const padded = await peer.replicate('till', { codec: { ...json, encode, version: 1 } })
   await eventually('a checkpoint that is due', async () => {

@@ -22,6 +22,8 @@ t.test('among 640 writers a bad call fails alone, and the others survive a resta
 
   const leader = managers.find(({ peer }) => peer.leading)!
   await Promise.all(managers.map((each) => each.stop()))
+  // The first log entry of a batch holds all its data, and each further put has a one-byte entry. The dump must still show the
+  // put for such an entry. A write's version is its log index.
   const { index = 0 } = (await dumpRaftDir(leader.dir)).find((line) => line.sizeBytes === 1 && written.has(line.index ?? 0)) ?? {}
   t.match(await dumpRaftDir(leader.dir, { from: index, to: index }), [{ ops: [`kv.put ${written.get(index)}`] }])
 

@@ -12,6 +12,7 @@ import { connect, pass, startCluster } from './support.js'
 
 t.test('a rollback reports that rerunning the old migration failed, and still restores the services', async (t) => {
   const { peer, deploy, serving } = await startShop(t)
+  // `job` holds the `deploy:` settings that make the migration a job which is never retried.
   for (const version of [1, 2]) await deploy(version, job)
   await t.rejects(peer.stacks.rollback('shop'), { message: /unknown migration/ })
   t.strictSame([...serving], [1])

@@ -46,6 +46,8 @@ t.test("a deploy that breaks the namespace's rules reports the offending lines, 
   for (const call of [team.stacks.plan, team.stacks.deploy]) {
     const error = await call(source).catch((error) => error)
     t.equal(error.code, 'ERR_SKEIN_INVALID_STACK', error.message)
+    // The offending lines are: privileged, the host path, port 22, the route's host, the priority, the process driver and the
+    // subnet.
     t.strictSame(
       error.detail.problems.map(({ line }: { line: number }) => line),
       [4, 9, 12, 13, 15, 18, 21],
@@ -78,6 +80,7 @@ t.test('the quota applies to the final state of a deploy or rollback', async (t)
   await t.rejects(deploy(`two: ${idle(4)}`), /uses 4 of 4 and would need 4 more/)
   await t.rejects(deploy(`two: ${idle(5)}`, { prune: true }), /uses 4 of 4 and would need 1 more/)
 
+  // A deploy may exceed the quota until it prunes. Abort this one before then, so that both `one` (4 tasks) and `two` (3) remain.
   const stop = new AbortController()
   const onProgress = ({ type }: { readonly type: string }): void => void (type === 'waiting' && stop.abort())
   await t.rejects(deploy(`two: ${idle(3)}`, { prune: true, signal: stop.signal, onProgress }), { code: 'ERR_SKEIN_ABORTED' })

@@ -45,6 +45,7 @@ t.test('namespaces can use the same names without sharing anything, and a recrea
     t.equal(await each.kv.increment('n', at, { requestId: 'n' }), at)
     await each.kv.put('c', 'here', { ephemeral: true })
     t.strictSame(await entriesOf(each), [`a=${at}`, `b=${at}`, 'c=here', `n=${at}`])
+    // The adapter for node-cron lets only the first caller run a given execution. Each namespace has its own first caller.
     t.ok(await runCoordinator(each).shouldRun('report', 1))
     await hold(each, 'door')
     t.equal(await pay(each, at + 1), at + 1)
@@ -54,6 +55,7 @@ t.test('namespaces can use the same names without sharing anything, and a recrea
     messages.push(subscription)
   }
   await new Promise((resolve) => blog.singleton('poller', resolve))
+  // `duties` lists locks, singletons and cron jobs. Overall there are three locks and the singleton.
   t.match((await shop.duties.list()).items, { length: 1, 0: { name: 'door', waiting: [] } })
   t.equal((await everywhere.duties.list()).items.length, 4)
   t.match((await shop.machines.list()).items, { length: 1, 0: { name: 'ledger', namespace: 'shop' } })
@@ -80,6 +82,7 @@ t.test('namespaces can use the same names without sharing anything, and a recrea
   await t.rejects(client.namespaces.remove('shop'), {
     message: /keys: "a", .*locks and duties: door, last; state machines: ledger/,
   })
+  // `evict` takes all of a namespace's locks and duties from their holders. It is refused in `default`.
   await t.rejects(client.duties.evict(), { code: 'ERR_SKEIN_PRECONDITION' })
   await Promise.all([once(lock.signal, 'abort'), peer.namespace('shop').duties.evict()])
   for await (const { key } of shop.kv.list('')) await shop.kv.delete(key)

@@ -27,6 +27,10 @@ async function setUp(t: Teardown) {
   return { peer, stacks: peer.stacks, started, commands }
 }
 
+/**
+ * A stack in which `web` depends on `db`, with these commands. `more` extends those two or adds services, and `top` adds
+ * top-level sections.
+ */
 function filesOf(db: string, web: string, more: { db?: object; web?: object; [other: string]: unknown } = {}, top = {}) {
   const services = { ...more, db: inline(db, more.db), web: inline(web, { depends_on: ['db'], ...more.web }) }
   return { name: 'shop', text: JSON.stringify({ services, ...top }) }
@@ -150,7 +154,7 @@ t.test('a rollback passes over a release that lacked services', async (t) => {
   t.equal(await commands(), 'db1,web1')
 })
 
-t.test("prepared images count towards a namespace's quota", async (t) => {
+t.test('the images that stacks.pull records count towards the releaseBytes quota of a namespace', async (t) => {
   const { peer } = await setUp(t)
   await peer.namespaces.create({ name: 'team', quota: { releaseBytes: 1_000 } })
   const services = (count: number) =>

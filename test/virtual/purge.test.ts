@@ -21,6 +21,7 @@ function counter() {
 }
 
 const peer = await startPeer(t, { machines: { counter } })
+/** Adds 1 to the namespace's own replicated counter, and returns the sum. */
 const count = async (name: string) => await (await peer.namespace(name).replicate('counter', { codec })).propose(1)
 const { namespaces } = peer
 const purge = { purge: true }

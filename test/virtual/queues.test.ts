@@ -58,6 +58,7 @@ t.test('jobs, results and commits of the maximum size fit into their Raft comman
   await using _ = big.work(
     ({ commit }) => {
       commit(checks, writes)
+      // The result is stored together with the commit's key-value checks and writes.
       return result
     },
     { concurrency: 2 },

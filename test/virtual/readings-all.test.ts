@@ -23,6 +23,7 @@ if (!skip) {
   symlinkSync(fileURLToPath(new URL('../../../node_modules', import.meta.url)), join(scratch, 'node_modules'))
 }
 
+// Each case is a small Compose project, with its files, flags and expected warning.
 for (const [name, each] of Object.entries({ ...differing, ...deliberate }))
   t.test(name, { skip }, async (t) => {
     const { client, cwd, run } = await startSite(t, each)
@@ -41,6 +42,7 @@ for (const [name, each] of Object.entries({ ...differing, ...deliberate }))
     await run(`deploy -y ${flags}`)
     const [web] = await specsIn(client)
     t.equal(web?.name, before[0]?.name, 'the name stays')
+    // The opt-in changes nothing if the case has no `compose` value, or if it concerns the stack's name, which is always kept.
     const keepsAll = each.compose === undefined || earlier.name !== 'shop'
     t.strictSame(web && each.probe(web, undefined), keepsAll ? each.swarm : each.compose, 'the opt-in sticks')
   })

@@ -13,6 +13,10 @@ import { type Case, differing } from '../features/stacks/compose/readings/cases.
 import { specsIn, startSite } from './readings-support.js'
 
 const envFile = differing["an override's env_file"] as Case
+/**
+ * Each service as its name, its mode and the value of A. The mode (`compose` or `swarm`) decides how a stack runs, and is
+ * separate from its reading.
+ */
 const stateOf = async (client: Client) =>
   (await specsIn(client)).map((spec) => `${spec.name} ${modeOfService(spec)} ${spec.task.env?.A}`).join()
 

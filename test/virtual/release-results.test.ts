@@ -1,7 +1,10 @@
 /**
  * A release is one deploy of a stack. Tests that the deploy call, `stacks.follow` and `stacks.history` agree on its outcome and
- * warnings, in virtual time (`pass`). `startShop(t, ms)` provides a stack with a migration, which takes `ms` in version 2 and
- * fails for the versions in `broken`. `reports` lists the versions in which its cron job ran.
+ * warnings, in virtual time (`pass`).
+ *
+ * `startShop(t, ms)` provides a stack with a migration, which takes `ms` in version 2. It fails for the versions in `broken`, and
+ * if a newer one has already run. The arguments of `deploy` are the version, the migration's `deploy:` settings, call options and
+ * extra services. `reports` lists the versions in which the stack's cron job ran.
  */
 import t from 'tap'
 import type { StackEvent } from '../../lib/index.js'
@@ -40,6 +43,7 @@ t.test('a failed deploy has its warnings in its result, in follow and in the his
   const { peer, deploy, broken } = await startShop(t)
   const more = { idle: inline('serve1') }
   await deploy(1, job, {}, more)
+  // A service that was scaled to 0 by hand makes the next deploy warn.
   await peer.services.scale('shop_idle', 0)
   broken.add(2)
   const events: StackEvent[] = []
@@ -62,6 +66,7 @@ t.test('a release stores 16 KiB of warnings, and counts the rest', async (t) => 
     ...(line === 99 && { about: 'volume' }),
   }))
   const { warnings, omitted } = storedWarnings(notes)
+  // Each warning takes about 1 KiB. The one with a subject (`about`) is stored first, although it came last.
   t.strictSame([warnings.length, omitted, warnings[0]?.about], [15, 85, 'volume'])
 })
 

@@ -187,7 +187,7 @@ t.test('a node that was drained for its stop takes tasks again; one that an oper
   await back.stop({ drain: true })
   await manager.nodes.label('w', { seen: 'yes' })
   const again = await startPeer(t, { dir })
-  t.equal(await availability(), 'active', 'a label says nothing of its tasks')
+  t.equal(await availability(), 'active', 'a label change does not make the drain permanent')
   await again.stop({ drain: true })
   await manager.nodes.drain('w')
   await startPeer(t, { dir })

@@ -1,7 +1,10 @@
 /**
  * Tests that subscribers miss no broadcast or queue event when managers stop gracefully, as in a rolling deploy of an app that
- * embeds skein. After a leader failure, they are notified of a gap instead. `startTraffic(t, sender, subscribers)` returns a
- * function that stops the traffic and checks its delivery. `pass(ms)` advances virtual time.
+ * embeds skein. After a leader failure, they are notified of a gap instead, which `listen` records as 'gap'.
+ *
+ * `startTraffic(t, sender, subscribers)` keeps broadcasting numbered messages and running queue jobs. It returns a function that
+ * stops them, and asserts that each subscriber received exactly what was sent, in order. `rollUnderTraffic(t, 1)` does that while
+ * three managers restart in turn, once. `pass(ms)` advances virtual time.
  */
 import t from 'tap'
 import { split } from '../cluster/test-nodes.js'
@@ -51,6 +54,7 @@ t.test('a longer timeoutMs lets a running cron job finish during a stop', async 
         await pass(6_000)
         steps.push(signal.aborted ? 'aborted' : 'finished')
       })
+      // The schedule is 29 February, so the run is triggered by hand.
       await eventually('it is requested', () => manager.duties.run(name).then(() => true))
       await eventually('it runs', async () => steps.length > 0)
       await app.stop({ timeoutMs })

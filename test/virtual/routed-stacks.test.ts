@@ -44,6 +44,7 @@ t.test('--routed routes the default network, and the stack keeps that until it i
   await stacks.rollback('shop')
   await stacks.remove('shop', { keepSettings: true })
   await stacks.deploy(shop({ front: {}, local: { 'x-skein-routed': false } }))
+  // Create networks through the Docker-compatible API. Only the one labelled with this stack becomes routed.
   const create = networkRoutes({ cluster: peer } as never).find(({ pattern }) => pattern === 'POST /networks/create')
   for (const stack of ['shop', 'blog'])
     await create?.handle({ body: async () => ({ Name: `${stack}_docker`, Labels: { [stackLabel]: stack } }) } as never)
@@ -114,6 +115,7 @@ t.test('plans and first deploys suggest --routed on several nodes', async (t) =>
 
 t.test('below feature level 9, routed networks are refused, and other files still deploy', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  // The feature level numbers the set of features that all managers support. The label keeps it at 8.
   const options = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '8' } }
   const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]
   await eventually('the level is 8', async () => (await peer.clusterStatus()).level === 8)

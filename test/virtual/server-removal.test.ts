@@ -12,6 +12,7 @@ import { eventually, startCluster } from './support.js'
 async function checkResultOf(client: Client, names: readonly string[], { force = false } = {}): Promise<string> {
   const { items } = await client.nodes.list()
   const staying = items.filter(({ name }) => !names.includes(name))
+  // The servers to remove, each described as reachable and known to the CLI's context.
   const leavers = items
     .filter((node) => !staying.includes(node))
     .map((node) => ({ target: node.name, node, info: freshServer(1), failure: undefined, isKnown: true }))

@@ -37,7 +37,10 @@ function projectIn(dir: string, members: object, name = 'shop') {
   return { name, file }
 }
 
-/** The stack is deployed on h1, from its project directory there. */
+/**
+ * Starts the workers h1 and h2, and deploys the stack on h1 from its project directory there. `data` maps every file to its
+ * expected content, `enter` adds a worker, and `lose` stops h1 and removes it from the cluster.
+ */
 async function setUp(t: Test, members: object = services, namespace?: string) {
   const { client: admin } = await startCluster(t, { managers: 1 })
   const [h1, h2, dir] = [new FileHost(t), new FileHost(t), freshDir(t)]
@@ -241,6 +244,7 @@ for (const rehearse of [false, true])
 t.test('a backup below level 8 names the project files, and its stack follows a rebuild', async (t) => {
   const [h1, fresh, dir, home] = [new FileHost(t), new FileHost(t), freshDir(t), freshDir(t)]
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  // The feature level numbers the set of features that all managers support. The label keeps it at 7.
   const founding = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '7' } }
   const own = { name: 'h1', dir: freshDir(t), drivers: [h1.driver()] }
   const founders = addresses.map((listen, at) => startPeer(t, { ...founding, listen, ...(at === 0 && own) }))
@@ -269,6 +273,7 @@ t.test('a project file that cannot be saved fails no backup, and its last backup
   truncateSync(h1.at(`${dir}/html/index.html`), 101 * 2 ** 20)
   rmSync(h1.at(`${dir}/web.conf`))
   symlinkSync('html', h1.at(`${dir}/web.conf`))
+  // `leftOut` lists what a backup lacks, and `cure` is the advice, which here names the last backup that has it.
   t.match((await client.backups.run(target)).leftOut, [
     { mount: '/html', why: /more than 100 MiB/, cure: holder },
     { mount: '/web.conf', why: /symbolic link/ },
@@ -281,7 +286,7 @@ t.test('a project file that cannot be saved fails no backup, and its last backup
   t.strictSame([(await runs())[1], await problems()], [holder, ['Backups miss /html, /web.conf of shop_web']])
   const skipped = { volumes: { '/html': 'skip', '/web.conf': 'skip' } }
   await client.stacks.deploy(projectIn(dir, { web: { ...services.web, 'x-skein-backup': skipped } }))
-  await eventually('the holder is removed', async () => !(await runs()).includes(holder))
+  await eventually('the last backup with those files is removed', async () => !(await runs()).includes(holder))
   t.strictSame(await problems(), [])
 })
 
@@ -348,6 +353,8 @@ t.test('a stack does not move back to outdated project files, and a restart from
   t.strictSame([await nodesOf(client), h1.read(conf)], [['h1'], 'edited'])
 })
 
+// The stack moves to h2, which is then lost. h1 still has the project file, and its data directory as a `replaced` copy.
+// `volumes.bind` tells the cluster to use that directory again.
 for (const way of ['move', 'restore', 'import'] as const)
   t.test(`after the loss of the new node, ${way} names what the old node has kept`, async (t) => {
     const { client, h1, second, dir, target } = await setUp(t, {

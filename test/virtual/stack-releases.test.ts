@@ -19,8 +19,10 @@ function driversCounting(runs: string[] = []) {
   return [inlineDriver({ functions })]
 }
 
+/** One service as YAML. `more` adds service keys, and `deploy` adds keys to its `deploy:` section. */
 const service = (more = '', command = 'serve', deploy = ''): string =>
   `{x-skein-driver: inline, command: ${command}, deploy: {update_config: {monitor: 100ms, failure_action: rollback}, ${deploy}}, ${more}}`
+/** The stack `shop` with these services. `key` is the content of its secret, if it has one. */
 const stackOf = (services: Readonly<Record<string, string>>, key?: string) => ({
   name: 'shop',
   text: `services: {${Object.entries(services).map(([name, text]) => `${name}: ${text}`)}}\n${key ? 'secrets: {key: {file: key}}' : ''}`,
@@ -143,6 +145,7 @@ t.test('the outcome of a detached deploy is recorded, and an existing stack with
   await peer.stacks.deploy(stackOf({ web: service('', 'crash') }), { wait: false })
   await awaitOutcome('3 failed')
   t.match(await peer.stacks.rollback('shop'), { rollbackTo: 2, release: 4 })
+  // `isFound` marks the release that records the stack as it was before its first deploy.
   t.match((await peer.stacks.history('shop')).items.at(-1), { number: 1, isFound: true, outcome: 'succeeded' })
   await peer.stacks.rollback('shop', { to: 1 })
   t.equal(await tagOf(peer), 'v0')
@@ -174,6 +177,8 @@ t.test('deploys of one stack write in turn, and an overtaken deploy prunes nothi
 
 t.test('a confirmed deploy is refused after an earlier deploy has written, but one with --yes wins', async (t) => {
   const peer = await startPeer(t, { drivers: driversCounting() })
+  // Two deploys make their plans, and the later one is confirmed only after the earlier one has finished. `acceptsAny` is what
+  // --yes sets.
   const race = async (tag: string, o: { readonly acceptsAny?: boolean }): Promise<void> => {
     let later: Promise<unknown> | undefined
     const earlier = peer.stacks.deploy(stackOf({ web: web(`${tag}-earlier`) }), {

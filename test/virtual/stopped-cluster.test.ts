@@ -1,6 +1,7 @@
 /**
  * Tests that a stopped service stays stopped when the cluster is restored from a backup, and that stopping needs feature level 8.
- * `holdLabel` keeps a cluster at a lower feature level. `pass(ms)` advances virtual time.
+ * The feature level numbers the set of features that all managers support, and `holdLabel` keeps it lower. `pass(ms)` advances
+ * virtual time.
  */
 import { pathToFileURL } from 'node:url'
 import t from 'tap'

@@ -13,6 +13,8 @@ const job = { job: { completions: 1 } }
 const withCommand = (command: string) => (was: ReturnType<typeof spec>) => ({ ...was, task: spec('', command).task })
 
 t.test('a stop keeps the spec and the slots, frees the nodes, and lasts until a start', async (t) => {
+  // Three managers, and two workers that run the tasks. `spec` takes a service's name and command, and `waiting` is
+  // `{ wait: true }`.
   const { client, changeLeader, takeEvents } = await startRecordingCluster(t, 2)
   const { services, tasks, nodes } = client
   const task = { ...spec('', 'serve web').task, resources: { reserve: { memoryBytes: 1e6 } } }
@@ -124,12 +126,13 @@ t.test('a stop freezes a rollout and its deadline, and rejects the call that wai
   t.strictSame(
     takeEvents().sort(),
     ['+v1', '+v1', '+v2', '+v2', '+v2', '-v1', '-v1'],
-    'only one slot starts on the unproven version',
+    'only one replica starts on the new version, and the rollout then replaces the others',
   )
 })
 
 t.test('a stop ends the pre-deploy task, and a restart runs it again', async (t) => {
   const { client, changeLeader, takeEvents, log } = await startRecordingCluster(t)
+  // A pre-deploy task must succeed before the service's version starts. It runs as the job `web-pre-deploy`.
   await client.services.create(spec('web', 'serve web', { preDeploy: { command: ['work', 'schema', '20000'] } }))
   await eventually('it runs', async () => log.length > 0)
   await t.rejects(client.services.stop('web-pre-deploy'), { message: /one-off job/ })

@@ -13,6 +13,7 @@ import { eventually, pass } from './support.js'
 
 const plain = (web = 'serve web', db = 'serve db', more = {}) =>
   stackOf({ db: { command: db }, web: { command: web, depends_on: ['db'] }, ...more })
+/** A stack whose `web` starts only after the job `migrate` has completed. */
 const migrating = (version: number, migration = `work m${version} 20000`, more = {}) =>
   stackOf({
     migrate: { command: migration, deploy: job },
@@ -126,6 +127,7 @@ t.test('with start, the old version does not run while the new one waits', async
 })
 
 t.test('with start, a failure follows the update policy', async (t) => {
+  // Each row is: the failure action, the deploy's error, and how often the old version starts.
   for (const [failure_action, code, running] of [
     ['rollback', 'ERR_SKEIN_ROLLED_BACK', 1],
     ['pause', 'ERR_SKEIN_UPDATE_PAUSED', 0],

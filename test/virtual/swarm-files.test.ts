@@ -28,6 +28,7 @@ const top = {
 const textOf = (services: object) => JSON.stringify({ services, ...top }, null, 1)
 const files = { 'app.env': 'SAME=hush\nQUOTED="hush"\n' }
 
+/** The reported differences, one on each line, for a stack whose services `a` and `b` have these extra keys. */
 async function differences(a: object, b?: object): Promise<string> {
   const stack = await loadStackText(textOf({ a: { ...app, ...a }, b: { ...app, ...b } }), { stack: 'shop', files })
   return swarmDifferencesOf(stack, await configTextsOf(stack, stack.services), [])
@@ -36,6 +37,7 @@ async function differences(a: object, b?: object): Promise<string> {
 }
 
 async function setUp(t: Teardown) {
+  // The fake engine reports database files only in the volume shop_data.
   const calls = {
     listVolumes: async () => [],
     lookAtVolumes: async ({ names }: { names: readonly string[] }) =>
@@ -131,6 +133,7 @@ t.test('several writers of a database are a problem, until one is left', async (
   const { peer, deploy } = await setUp(t)
   const listed = async () => (await peer.problems()).items.filter(({ id }) => id.startsWith('writers/'))
   const mounting = (volume: string, more = {}) => ({ ...app, volumes: [volume], ...more })
+  // These raise no alert. Storage counts as a database by its files, or by a well-known mount path such as /data/db.
   const sound = {
     web: mounting('uploads:/srv', two),
     own: mounting('slot:/var/lib/mysql', two),

@@ -27,9 +27,11 @@ t.test('DEBUG=skein:swim shows probes, a suspicion and a death', async (t) => {
       eventually(pattern, async () => lines.some((line) => new RegExp(pattern).test(line))),
       pattern,
     )
+  // A ping goes over UDP (datagram) or the peers' connection (link).
   await shows(`${m1}: ping \\d+ to ${w1} \\((datagram|link)\\)`)
   await shows(`${m1}: ack \\d+ from ${w1}`)
   split(workers.slice(0, 1), [...managers, ...workers.slice(1)])
+  // Without an ack, a peer asks another to ping on its behalf. It then suspects the target, and finally declares it dead.
   await shows(`ping-req \\d+ for ${w1} to `)
   await shows(`${m1}: ${w1} is suspect.* \\(incarnation \\d+\\): \\w+ .*no response`)
   await shows(`${m1}: ${w1} is dead`)

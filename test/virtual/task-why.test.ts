@@ -28,5 +28,6 @@ t.test('a command that waits for a crashing task prints the failure once', async
   const ended = run(deps, 'service create --name app --driver inline --timeout 20s -- crash')
   await pass(15_000)
   t.match(deps.err().match(/^app\.1 failed.*/gm), { length: 1, 0: /no such module/ })
+  // The exit code for a timeout.
   t.equal(await ended, 124)
 })

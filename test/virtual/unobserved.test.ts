@@ -54,6 +54,7 @@ async function setUp(t: Teardown, managers = 1) {
     task: { driver: 'engine', command: [command], ...more },
     update: { monitorMs, order: 'selfFenceAfterMs' in more ? 'stop-first' : 'start-first', progressDeadlineMs: 10_000 },
   })
+  // Waits until the replica's nth task is in this state.
   const reaches = (generation: number, state = 'running') =>
     eventually(`task ${generation} is ${state}`, async () =>
       (await tasks.list({ service: 'web' })).items.some((task) => task.generation === generation && task.observed === state),
@@ -79,6 +80,8 @@ async function setUp(t: Teardown, managers = 1) {
   return { ...cluster, services, engine, specOf, reaches, begin, deploy }
 }
 
+// Each row is: the outage, the new version's command, extra task settings, and the reason that the waiting rollout must show.
+// `selfFenceAfterMs` makes a node stop the task when it has lost contact with the cluster for that long.
 for (const [outage, command, more, reason] of [
   ['away', 'fails-checks', { health }, /the engine/],
   ['away', 'exits', { selfFenceAfterMs: 20_000 }, /the engine is away/],

@@ -14,10 +14,18 @@ import { connect, eventually, pass, startCluster, startPeer, type Teardown } fro
 
 type Exec = (options: ExecOptions) => Promise<number>
 const hang: Exec = ({ signal }) => once(signal, 'abort').then(() => 1)
+/**
+ * An exec that fails with this message. As in the real drivers, `classifyExecError` decides whether that is the task's fault or
+ * means that it was not reached.
+ */
 const failure =
   (message: string): Exec =>
   (options) =>
     Promise.reject(classifyExecError(new Error(message), 'pod', options))
+/**
+ * With the suffix `Local (0.0.0.0:0)`, the node itself has no route, which is not the task's fault. Without it (`noHost`), the
+ * probe counts as failed.
+ */
 const noRoute = 'connect EHOSTUNREACH 10.0.0.2:80 - Local (0.0.0.0:0)'
 const noHost: Exec = () => Promise.reject(Object.assign(new Error('connect EHOSTUNREACH 10.0.0.2:80'), { code: 'EHOSTUNREACH' }))
 const check = { command: ['true'], intervalMs: 500, timeoutMs: 500, retries: 1 }

@@ -11,39 +11,48 @@ import { clock, eventually, pass, startCluster } from './support.js'
 import { testEndings } from './work-endings.js'
 
 t.setTimeout(120_000)
-// One case of the matrix in `work-endings-all.test.ts`: the work runs on a manager, and all nodes stop at once.
+// Runs jobs and cron callbacks on a manager, with handlers that finish quickly, react to their abort signal, or hang. All nodes
+// then stop at once, and restart. Only work that really finished may be recorded as done: the other jobs must run again, and the
+// other cron runs must be recorded as `lost`.
 testEndings(t, 'manager', ['stop of all'])
 
-t.test('a stopping manager waits only for another stopping peer that needs its vote, and at most for its own timeoutMs', async (t) => {
-  const { managers, client } = await startCluster(t)
-  const [m1, m2, m3] = managers as [TestNode, TestNode, TestNode]
-  let isRunning = false
-  createQueue(m3.peer, 'long').work(async ({ signal }) => {
-    isRunning = true
-    await pause(clock, 3_600_000, signal)
-    isRunning = false
-  })
-  await createQueue(client, 'long').add(1)
-  await eventually('the job runs', async () => isRunning)
-  const busy = m3.stop()
-  await m1.stop()
-  t.ok(isRunning, 'the first manager has left at once, because a quorum remains')
-  let hasLeft = false
-  const second = m2.peer.stop({ timeoutMs: 10_000 }).then(() => (hasLeft = true))
-  await pass(8_000)
-  t.notOk(hasLeft, 'the second stays')
-  await pass(8_000)
-  t.ok(hasLeft, 'until its own time is over')
-  await Promise.all([second, busy])
+t.test(
+  'a stopping manager waits only for another stopping peer that needs its vote, and at most for its own timeoutMs',
+  async (t) => {
+    const { managers, client } = await startCluster(t)
+    const [m1, m2, m3] = managers as [TestNode, TestNode, TestNode]
+    let isRunning = false
+    createQueue(m3.peer, 'long').work(async ({ signal }) => {
+      isRunning = true
+      await pause(clock, 3_600_000, signal)
+      isRunning = false
+    })
+    await createQueue(client, 'long').add(1)
+    await eventually('the job runs', async () => isRunning)
+    const busy = m3.stop()
+    await m1.stop()
+    t.ok(isRunning, 'the first manager has left at once, because a quorum remains')
+    let hasLeft = false
+    const second = m2.peer.stop({ timeoutMs: 10_000 }).then(() => (hasLeft = true))
+    await pass(8_000)
+    t.notOk(hasLeft, 'the second stays')
+    await pass(8_000)
+    t.ok(hasLeft, 'until its own time is over')
+    await Promise.all([second, busy])
 
-  await Promise.all(managers.map((each) => each.start()))
-  const worker = createQueue(client, 'long').work(({ signal }) => pause(clock, 3_600_000, signal).then(() => (isRunning = false)))
-  await eventually('the client has the job', async () => (await client.queues.jobs('long')).items[0]?.node?.startsWith('client'))
-  isRunning = true
-  await Promise.all(managers.map((each) => each.stop()))
-  t.ok(isRunning, 'no manager waits for a worker that is not stopping')
-  await worker.stop({ timeoutMs: 0 })
-})
+    await Promise.all(managers.map((each) => each.start()))
+    const worker = createQueue(client, 'long').work(({ signal }) =>
+      pause(clock, 3_600_000, signal).then(() => (isRunning = false)),
+    )
+    await eventually('the client has the job', async () =>
+      (await client.queues.jobs('long')).items[0]?.node?.startsWith('client'),
+    )
+    isRunning = true
+    await Promise.all(managers.map((each) => each.stop()))
+    t.ok(isRunning, 'no manager waits for a worker that is not stopping')
+    await worker.stop({ timeoutMs: 0 })
+  },
+)
 
 t.test('a stop keeps a lock for the jobs and cron runs of another namespace', async (t) => {
   const { managers } = await startCluster(t)
@@ -59,6 +68,7 @@ t.test('a stop keeps a lock for the jobs and cron runs of another namespace', as
     })
   createQueue(shop, 'q').work(() => work('of-job', 5_000))
   shop.cron('report', '0 0 29 2 *', () => work('of-run', 3_600_000))
+  // `duties.run` triggers the cron callback by hand.
   const [job] = await Promise.all([createQueue(observer, 'q').add(1), shop.duties.run('report')])
   await eventually('both run', async () => starts === 2)
   await m3.stop()

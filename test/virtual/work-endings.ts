@@ -12,7 +12,10 @@ import { connectOver } from '../../lib/peer/client/connect.js'
 import { split, type TestNode } from '../cluster/test-nodes.js'
 import { clock, eventually, pass, startCluster } from './support.js'
 
-/** A queue job, or a cron callback with one of the two `missed` policies. */
+/**
+ * A queue job, or a cron callback with one of the two `missed` policies: `run-once` repeats a run that was lost, and `skip` does
+ * not.
+ */
 const kinds = ['job', 'skip', 'run-once'] as const
 const endings = ['stop of one', 'stop of all', 'kill during the stop', 'lost lease', 'timeout'] as const
 
@@ -102,6 +105,7 @@ export function testEndings(
         ({ name, behaviour }: Case) =>
         async (signal: AbortSignal) => {
           starts.set(name, (starts.get(name) ?? 0) + 1)
+          // Only the first attempt shows the behaviour. A repeat returns at once.
           if (starts.get(name) === 1 && (await behaviours[behaviour](signal))) completed.add(name)
         }
       for (const each of cases) registerHandler(within(app), each, work(each), timeoutMs)
@@ -122,11 +126,13 @@ export function testEndings(
       if (ending === 'kill during the stop') {
         const stopped = app.stop()
         await pass(200)
+        // To the other nodes, a partition that never heals looks like a kill.
         split([appNode], others)
         await stopped
       }
       if (ending === 'lost lease') {
         const heal = split([appNode], others)
+        // Long enough for the lease to expire, which is the time-limited claim under which a process holds its work.
         await pass(16_000)
         heal()
       }

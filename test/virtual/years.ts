@@ -93,6 +93,7 @@ export async function simulateThreeYears(t: Test, seed: number): Promise<void> {
     await machine.peer.stop()
     await meanwhile?.()
     await advanceDays(days)
+    // Certificates last 90 days. A worker whose certificate has expired needs a join string to return.
     await machine.start(days > 80 && workers.includes(machine) ? join : undefined)
     await pass(checkIntervalMs)
   }

@@ -14,7 +14,10 @@ const peers = [fileURLToPath(new URL('../../virtual/app-deploys.test.js', import
 const paxos = [fileURLToPath(new URL('../../peer/founding/paxos.test.js', import.meta.url))]
 const members = 'control/manager/members'
 
-/** `test` selects a test in `program`. Without them, the simulation must fail. */
+/**
+ * `test` selects a test in `program`. Without them, the seeded deploy simulation runs. It prints "expected ok" if a deploy that
+ * should lose nothing has another outcome, and "got empty" if a second, empty cluster was bootstrapped.
+ */
 const mutants: Record<string, Mutation & { readonly fails: RegExp; readonly program?: string[]; readonly test?: string }> = {
   'a manager keeps its vote while jobs drain': {
     file: `${members}/own-vote`,

@@ -1,6 +1,6 @@
 /**
- * Tests `SharedIntervals`, which runs many periodic callbacks on few timers. A round is the group of callbacks on one timer.
- * `clock.pending` counts timers, and `clock.stall` simulates a blocked event loop.
+ * Tests `SharedIntervals`, which runs many periodic callbacks on few timers. A round is the group of up to 64 callbacks on one
+ * timer. `clock.pending` counts timers, and `clock.stall` simulates a blocked event loop.
  */
 import t from 'tap'
 import { SharedIntervals } from '../../../lib/base/async/shared-intervals.js'
@@ -24,7 +24,7 @@ t.test('a hundred callbacks run once per period on two timers', async (t) => {
     new Array<number>(100).fill(10),
   )
   for (const end of cancels) end()
-  t.equal(clock.pending, 0, 'a round without links has no timer')
+  t.equal(clock.pending, 0, 'a round without callbacks has no timer')
 })
 
 t.test('a callback first runs within one period and receives its due time', async (t) => {

@@ -1,3 +1,7 @@
+/**
+ * Tests the retry of file operations on Windows, where virus scanners briefly keep new files open. The delays double from 10 ms
+ * to 2,560 ms, which makes 5,110 ms in all.
+ */
 import t from 'tap'
 import { codeOf } from '../../../lib/base/errors.js'
 import { retryWhileBusy } from '../../../lib/base/storage/busy-files.js'

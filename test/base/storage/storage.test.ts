@@ -126,7 +126,7 @@ t.test('with whenDamaged: empty, a damaged database is emptied and stays marked 
     await t.rejects(
       LevelStorage.open(dir, { whenDamaged: 'empty' }),
       { code: 'ERR_SKEIN_DIR_IN_USE' },
-      'what is held is left alone',
+      'a database that is in use is not emptied',
     )
     await storage.batch(
       [

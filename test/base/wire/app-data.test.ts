@@ -1,6 +1,7 @@
 /**
- * Tests how values from an app are serialised. `packData` returns the bytes, or a description of why the value is rejected.
- * `new Converted(x)` is an object whose `toJSON` returns `x`.
+ * Tests how values from an app are serialised. `packData(value, name, limitBytes)` returns the bytes, or a description of why the
+ * value is rejected. `new Converted(x)` is an object whose `toJSON` returns `x`. `sentValues` is a shared set of samples, and
+ * `receivedValues` is the plain data that they must arrive as.
  */
 import { runInNewContext } from 'node:vm'
 import t from 'tap'

@@ -107,7 +107,7 @@ const rejections: readonly (readonly [title: string, hex: string, fault: RegExp]
   ['a number cut short', 'cb0000', /ends early/],
   ['two values', '0101', /too many/],
   ['an extension type', 'd40100', /not used/],
-  ['the token nobody may use', 'c1', /not used/],
+  ['the reserved type byte', 'c1', /not used/],
 ]
 for (const [title, hex, fault] of rejections) {
   t.test(`${title}: refused`, async (t) => {

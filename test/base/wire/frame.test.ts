@@ -1,4 +1,9 @@
-/** Tests how messages between peers are split into frames and reassembled. Channels, such as RPC and Raft, share one connection. */
+/**
+ * Tests how messages between peers are split into frames and reassembled. Channels, such as RPC and Raft, share one connection.
+ *
+ * The header's bytes are: 0 the protocol version, 1 the channel, 2 the flags (1 means that more frames follow), 3 reserved, and 4
+ * to 7 the payload length. The first argument of `framesOf` is the version.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { isSkeinError } from '../../../lib/base/errors.js'

@@ -4,6 +4,7 @@ import { knownFields } from '../../../lib/base/wire/index.js'
 
 t.test('a reader takes the fields it knows, ignores marked ones and refuses others by name', async (t) => {
   const known = { name: 1, hint: 1 }
+  // Each case is a received message and what is read from it. Only the keys of `known` matter.
   const cases: [unknown, unknown][] = [
     [{ name: 'a' }, { name: 'a' }],
     [

@@ -5,7 +5,8 @@ import { defineFault, findVictims, planVictims, type VictimSelector } from '../f
  * and address joins.
  */
 export const exchange = defineFault<{ readonly who: VictimSelector }>({
-  // Destroying managers faster than their replacements become voters would lose the quorum permanently.
+  // An infinite pause between occurrences means one per fault period. Destroying managers faster than their replacements become
+  // voters would lose the quorum permanently.
   restMs: Number.POSITIVE_INFINITY,
   plan: (random) => ({ who: planVictims(random) }),
   async make({ who }, deps) {
@@ -13,6 +14,7 @@ export const exchange = defineFault<{ readonly who: VictimSelector }>({
     const [victim] = await findVictims(who, deps)
     if (victim === undefined) return false
     print(`${victim.name} is gone for good`)
+    // Keeps the harness from restarting the machine until it has been wiped.
     victim.isAway = true
     await machines.kill(victim)
     replace(victim)

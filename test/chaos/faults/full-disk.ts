@@ -6,6 +6,7 @@ import { between, defineFault, findVictims, pause, planVictims, type VictimSelec
  */
 export const fullDisk = defineFault<{ readonly who: VictimSelector; readonly restBytes: number; readonly forMs: number }>({
   needs: 'disk',
+  /** The longest pause between two occurrences. */
   restMs: 10_000,
   plan: (random) => ({ who: planVictims(random), restBytes: between(random, 0, 200_000), forMs: between(random, 2_000, 8_000) }),
   async make({ who, restBytes, forMs }, deps, signal) {

@@ -2,6 +2,7 @@ import { between, defineFault, findVictims, machinesCount, names, pause, planVic
 
 /** A chaos fault that sends SIGKILL to one, two or all managers, then restarts them from their data directories. */
 export const kill = defineFault<{ readonly who: VictimSelector; readonly forMs: number }>({
+  /** The longest pause between two occurrences. */
   restMs: 9_000,
   plan(random) {
     const chance = random()

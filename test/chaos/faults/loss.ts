@@ -12,6 +12,7 @@ export const loss = defineFault<{
   readonly forMs: number
 }>({
   needs: 'packet filter',
+  /** The longest pause between two occurrences. */
   restMs: 8_000,
   plan: (random) => ({
     who: planVictims(random, between(random, 1, 6)),

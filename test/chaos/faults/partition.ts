@@ -17,6 +17,7 @@ interface Plan {
 /** A chaos fault that silently drops all packets between some machines, often for longer than any link or election timeout. */
 export const partition = defineFault<Plan>({
   needs: 'network',
+  /** The longest pause between two occurrences. */
   restMs: 5_000,
   plan(random) {
     const { order, isLeader } = planVictims(random)

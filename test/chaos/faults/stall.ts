@@ -2,6 +2,7 @@ import { between, defineFault, findVictims, names, pause, planVictims, type Vict
 
 /** A chaos fault that freezes one or two managers with SIGSTOP, and later resumes them. */
 export const stall = defineFault<{ readonly who: VictimSelector; readonly forMs: number }>({
+  /** The longest pause between two occurrences. */
   restMs: 7_000,
   plan: (random) => ({ who: planVictims(random, random() < 0.8 ? 1 : 2), forMs: between(random, 200, 4_000) }),
   async make({ who, forMs }, deps, signal) {

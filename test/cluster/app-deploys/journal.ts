@@ -1,6 +1,9 @@
 /**
  * Checks that redeploying an app loses no writes or jobs, and never gives a lock two holders. Every instance of the test app,
  * `instance.mjs`, appends lines of the form `kind value node` to a shared file, the journal.
+ *
+ * `key` is an acknowledged write. `job`, `busy` and `done` are a job that was added, begun and finished. `lock` is written
+ * repeatedly by the lock's holder, with its fencing token, a number that rises with each acquisition. `error` is a failed call.
  */
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -58,6 +61,7 @@ export class Journal {
       [],
       `none of ${keys.length} writes and ${jobs.length} jobs is lost`,
     )
+    // Holders overlapped if two nodes logged the same token, or an older token follows a newer one.
     const overlaps = locks.filter(({ value, node }, at) => {
       const before = locks[at - 1]
       return before !== undefined && (value === before.value ? node !== before.node : Number(value) < Number(before.value))

@@ -1,7 +1,10 @@
 /**
- * Redeploys an app that embeds a manager, replacing all its processes with new ones on empty disks. The old ones run long jobs,
- * and are killed 10 s after SIGTERM. Each logs its writes, jobs and locks to a shared `Journal`, which then checks that nothing
- * was lost.
+ * Redeploys an app that embeds a manager, replacing its three processes with new ones on empty disks: one by one (`rolling`) or
+ * all at once (`surge`). The old ones run long jobs, and are killed 10 s after SIGTERM. `thread: true` runs skein in a worker
+ * thread.
+ *
+ * Each process logs its writes, jobs and locks to a shared `Journal`. `untilActive` waits until every process has done all three.
+ * `check` asserts that every acknowledged key exists, that every job finishes, and that the lock never had two holders.
  */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'

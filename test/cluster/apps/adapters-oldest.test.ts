@@ -4,5 +4,10 @@ import { register } from 'node:module'
 import 'tap'
 import '../support.js'
 
+/**
+ * This hook resolves socket.io, express-session, @fastify/session and express-rate-limit to their oldest supported versions. The
+ * suite then checks that sessions, rate limits and socket.io events are shared between three peers, and how each fails without a
+ * quorum.
+ */
 register('./adapters/oldest.js', import.meta.url)
 await import('./adapters.test.js')

@@ -1,6 +1,10 @@
-// Tests skein's session stores, rate limit store and socket.io adapter with the real npm packages, on three peers. `socketServer`
-// starts a socket.io server with a connected client: `names()` lists the clients of all servers, `counts(n)` waits until n
-// servers are known, and `notes` holds the events that its client received.
+// Tests skein's session stores, rate limit store and socket.io adapter with the real npm packages, on three peers. The imported
+// `test…` functions start HTTP or socket.io servers on those peers, and check that what one stores or emits is seen by the
+// others.
+//
+// `socketServer` starts a socket.io server with a connected client: `names()` lists the clients of all servers, `counts(n)` waits
+// until n servers are known, and `notes` holds the events that its client received. `collectAcks` has the clients reply with
+// their names, and `who` the other servers. A server that sends nothing for `silenceMs` is considered gone.
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -77,18 +81,20 @@ await t.test('socket.io requests that outlast an outage include the servers that
   ended.resolve()
   t.strictSame(await responses, [['a', 'b'], ['a', 'b'], ['b']])
   for (const response of await Promise.all(early))
-    t.match(String(response), /^failed$|b$/, 'an earlier question is never partial')
+    t.match(String(response), /^failed$|b$/, 'a request from before the timeout fails or includes every server')
 })
 
 await t.test('without a quorum', slow, async (t) => {
   const [, peer] = members
   const deadlineMs = 200
   const sessions = []
+  // `/as-ada` logs in as the user ada.
   for (const start of Object.values(sessionApps)) {
     const { cookie } = await visit(`${await start(t, peer, {}, handlerOf())}/as-ada`)
     sessions.push({ cookie, url: await start(t, peer, { deadlineMs }, handlerOf()) })
   }
   const logger = { warn() {}, error() {} }
+  // On a store error, the first limiter fails closed and the second fails open.
   const closed = await limitedApp(t, peer, {}, { deadlineMs })
   const open = await limitedApp(t, peer, { passOnStoreError: true, logger }, { deadlineMs })
   const a = await socketServer(t, peer, 'a', { prefix: 'alone/', deadlineMs })

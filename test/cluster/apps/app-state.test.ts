@@ -23,6 +23,7 @@ const main = fileURLToPath(new URL('../../../npm/cli.js', import.meta.url))
 const skein = async (...args: string[]) =>
   (await promisify(execFile)(process.execPath, [main, ...args, '--connect', managerUrl])).stdout
 const textOf = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
+/** Formats a watch event as `key=value`, or as `key=` for a removal. */
 const lineOf = (change: KeyChange) => ('key' in change ? [`${change.key}=${'value' in change ? textOf(change.value) : ''}`] : [])
 const history = async (cluster: Cluster) => (await collectUntil(cluster.events(), () => false)).map(({ text }) => text)
 

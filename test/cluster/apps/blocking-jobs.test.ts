@@ -1,6 +1,9 @@
-// Tests queue jobs that block the event loop for longer than their worker's lease, on three real manager processes.
-// `app.call(name)` runs a command of blocking-app.ts over IPC, and `jobHistory` lists the job's starts. "A listener" is a
-// follower whose job honours its abort signal.
+// Tests queue jobs that block the event loop for longer than their worker's lease, the claim that it must keep renewing to retain
+// its jobs. The job must still complete, with at most one rerun, while the other two manager processes accept writes.
+//
+// `app.call(name)` runs a command in an app process: `work` starts a queue worker, `add` adds the one job, `state` reads its
+// state and `write` puts a key. `jobHistory` lists the job's starts. "A listener" is a follower whose job honours its abort
+// signal. `thread: true` runs skein in a worker thread.
 //
 // features/queues/hand-back tests the same in virtual time.
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,7 +1,9 @@
 /**
- * Tests the shared cache and large pub/sub messages over real sockets: with threads, the CLI, metrics and an upgrade.
- * `ReleaseYard` runs peers of an older release, or of this build (`this`). `level.hold()` keeps the cluster's feature level from
- * rising until `level.release()`.
+ * Tests the shared cache and large pub/sub messages over real sockets: with the CLI, metrics and an upgrade. `thread: true` runs
+ * skein in a worker thread. `ReleaseYard` runs peers of an older release, or of this build (`this`).
+ *
+ * The feature level numbers the set of features that all managers support, and rises after an upgrade. `level.hold()` keeps it
+ * from rising until `level.release()`.
  */
 
 import { execFile } from 'node:child_process'
@@ -35,6 +37,7 @@ t.test('a peer and a client with threads share a cache, which an operator sees a
 
   t.match(await skein('cache resize 2M'), /may use 2/)
   await t.rejects(skein('cache resize 1M'), { message: /2 MiB/ })
+  // The cache has room for only one large entry, so `k` and `a` are evicted.
   for (const key of ['a', 'b']) t.equal(await there.set(key, large), true)
   t.match(await skein('cache show'), /^shop: .*entries 1, hits 1, misses 1, evictions 2$/m)
   const metrics = await (await fetch(`http://${peer.monitoring?.address}/metrics`)).text()

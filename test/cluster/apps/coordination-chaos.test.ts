@@ -1,6 +1,10 @@
 // Tests duties (work that must run in one process at a time) and queue jobs in real processes, under kills, pauses, partitions
-// and clock shifts. `app.call('compete')` makes a process compete for the duties. `history` records their holders, and `resumed`
-// waits until the work runs again. SKEIN_ROUNDS=10 repeats the faults.
+// (`cut`) and clock shifts. SKEIN_ROUNDS=10 repeats the faults.
+//
+// `compete` makes a process compete for a lock, two singletons, two cron jobs (one named `run-once`) and a callback that runs on
+// the leader (`leader`). Each holder logs an action every 100 ms to `history`, and `resumed` waits until all run again.
+// `violations` finds holders that acted after their successor began, and cron occurrences that were wrongly started twice.
+// `runJobs` adds and runs queue jobs, and `jobViolations` compares their log with the cluster's final counts.
 import t from 'tap'
 import { type App, AppProcesses, resumed } from '../../features/coordination/app-processes.js'
 import { violations } from '../../features/coordination/history.js'
@@ -13,7 +17,7 @@ const rounds = Number(process.env.SKEIN_ROUNDS ?? 1)
 t.setTimeout(rounds * 800_000)
 
 t.test(
-  'holders never overlap, no time starts twice, and no job is lost or completed twice',
+  'holders never overlap, no cron occurrence starts twice, and no job is lost or completed twice',
   { timeout: rounds * 300_000 },
   async (t) => {
     await using cluster = new AppProcesses<Commands>()
@@ -64,6 +68,7 @@ for (const hasDirs of [false, true]) {
     async (t) => {
       await using cluster = new AppProcesses<Commands>()
       const { history } = cluster
+      // Bootstraps a cluster, and returns a function that starts one more process.
       const startPod = await cluster.found(hasDirs)
       const live = new Set(cluster.apps)
       for (const app of live) await app.call('compete', leaseMs)

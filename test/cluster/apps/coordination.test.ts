@@ -1,5 +1,6 @@
-// Tests locks and duties (leader callbacks, singletons and cron jobs) through the public API, over real connections and disks. A
-// fence is a fencing token, which must increase with every new holder.
+// Tests locks and duties through the public API, over real connections and disks. A duty is work that runs in one process at a
+// time: an `onLeader` callback, a singleton or a cron job. A turn is one process's time as the holder, and its signal aborts when
+// that ends. A fence is a fencing token, which must increase with every new holder.
 
 import '../../support/short-watch.js'
 import { execFile } from 'node:child_process'

@@ -1,6 +1,10 @@
 /**
- * Tests app-defined replicated state machines on real peers. The test machine, `Ledger`, adds a command's amount to an account
- * and returns the new balance. A checkpoint is a stored snapshot of a machine, and the tail is the commands since then.
+ * Tests state machines: an app's own objects, which every manager keeps identical by applying the same commands through Raft.
+ * `propose` submits a command, `query` works from any peer or client, and `read` looks at a manager's local copy. A checkpoint is
+ * a stored snapshot of a machine, and the tail is the commands since then.
+ *
+ * The test machine, `Ledger`, adds a command's amount to an account and returns the new balance. For the account `map` it returns
+ * a Map, which cannot be sent to another process. The command `large` is big enough to trigger a checkpoint.
  */
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
@@ -45,7 +49,7 @@ t.test('managers, a worker and a client share one ledger, also when the leader s
   t.equal(await b.ledger.propose(payAda, { requestId: 'six' }), 6)
   t.equal(await b.ledger.read(() => b.machine.balances.get('ada'), { consistency: 'stale' }), 6, 'a manager sees its own command')
   t.equal(await c.ledger.read(() => c.machine.balances.get('ada'), { consistency: 'lease' }), 6)
-  t.same(worker.machine.applied, [], 'the machine of a worker is dormant')
+  t.same(worker.machine.applied, [], 'a worker applies no commands')
   for (const each of [worker.ledger, remote])
     await t.rejects(each.read(String), { code: 'ERR_SKEIN_PRECONDITION', message: /not a manager; use query/ })
 

@@ -1,8 +1,10 @@
 /**
  * Calls every public method from a leader, a follower, a worker, a client and a peer in a worker thread. All must get equivalent
- * results, and no input or result may share memory with skein. A row gives one method's arguments and expectations.
+ * results, and no input or result may share memory with skein. Uses real sockets and real time, because the thread needs them.
  *
- * Uses real sockets and real time, because the thread needs them.
+ * A row gives one method's arguments (`input`) and expectations: `fails` is the error code, `isRead` demands identical values,
+ * and `readBack` fetches what was stored. `use` turns a result into plain data. `peerRows` are methods that a client lacks, and
+ * `lastRows` remove objects and stop the callers.
  */
 import { once } from 'node:events'
 import { inspect } from 'node:util'
@@ -14,6 +16,7 @@ import { methodsOf } from './methods.js'
 import { lastRows, peerRows, type Row, rows, storedValue, task } from './rows.js'
 import { formOf, instrumentArguments, overwrite, overwritten } from './values.js'
 
+/** `form` lists the undefined fields and the byte array classes in a result, and `text` is the whole result, printed. */
 type Outcome = { readonly code: string | undefined; readonly form: readonly string[]; readonly text: string }
 
 t.setTimeout(600_000)
@@ -42,6 +45,7 @@ const callers = new Map(
 )
 let leader = first
 
+/** Reads a stream to its end, disposes of a handle, and returns any other result unchanged. */
 async function dataOf(result: unknown): Promise<unknown> {
   if (typeof result !== 'object' || result === null) return result
   const isGenerator = Reflect.get(result, Symbol.toStringTag) === 'AsyncGenerator'
@@ -62,6 +66,7 @@ async function callAndMutate(method: string, row: Row, name: string, mistakes: S
   let [value, code]: [unknown, string | undefined] = [undefined, undefined]
   try {
     const result = callers.get(name)?.get(method)?.(...args)
+    // Overwrites the buffers in the arguments, and reports any later read of their properties.
     reuse()
     value = await (row.use ?? dataOf)((await result) as never)
   } catch (error) {

@@ -60,6 +60,7 @@ const onOwnService = (...args: unknown[]): Row => ({
   input: async ({ leader, name }) => [await leader.services.get(name), ...args],
 })
 const missing = (...args: unknown[]): Row => ({ ...call('missing', ...args), fails: 'ERR_SKEIN_NOT_FOUND' })
+/** A call that fails because its feature has not been set up. */
 const unconfigured: Row = { ...call(o), fails: 'ERR_SKEIN_NOT_FOUND' }
 const rejected = (row: Row): Row => ({ ...row, fails: 'ERR_SKEIN_PRECONDITION' })
 const envOf =
@@ -71,6 +72,7 @@ const labelOf =
   async ({ leader, name }: Context) =>
     (await leader[kind].get(name)).labels.value
 const keyOf = ({ leader, name }: Context) => leader.kv.getText(name)
+/** Waits for a one-off task to exit. */
 const exitOf = (run: { wait(): unknown }) => run.wait()
 
 async function first(items: AsyncIterable<{ readonly type?: string }>): Promise<unknown> {

@@ -256,7 +256,7 @@ t.test('the API server has the permissions and namespace of its cluster connecti
   ]
   for (const line of lines) t.equal((await viewer.request(line, line.startsWith('POST') ? body : undefined)).status, 403, line)
   await peer.access.revoke('viewer')
-  await eventually('the end of the key', async () => (await viewer.request('GET /nodes')).status === 403)
+  await eventually('the revoked key is refused', async () => (await viewer.request('GET /nodes')).status === 403)
 })
 
 t.test(

@@ -105,6 +105,7 @@ t.test('exec applies backpressure when the client does not read, and ends the co
   const flood = `echo $$ > ${dir}/pid; while head -c 1000000 /dev/zero; do echo >> ${dir}/megabytes; done`
   const { socket } = await attach(web, { Cmd: ['sh', '-c', flood] })
   const written = `cat ${dir}/megabytes 2>/dev/null | wc -l`
+  // Exits with the number of megabytes written if that has stopped growing, and otherwise with 255.
   const stalls = `a=$(${written}); sleep 0.5; [ -e ${dir}/pid ] && [ $a = $(${written}) ] || exit 255; exit $a`
   const megabytes = await eventually('the output stalls', async () => {
     const count = await peer.tasks.exec('web', ['sh', '-c', stalls])

@@ -1,6 +1,10 @@
 /**
- * Tests which writes through the Docker Engine API overtake (supersede) a skein deploy of the same stack that is in progress,
+ * Tests which writes through skein's Docker Engine API overtake (supersede) a skein deploy of the same stack that is in progress,
  * making it fail. The API is served from a client connection, as in `skein docker-socket`.
+ *
+ * Docker's API has no stack requests, so the command is inferred. A fresh spec with the stack's label means
+ * `docker stack deploy`, while sending back an inspected spec means `docker service update`. Deleting the stack's last service
+ * means `docker stack rm`.
  */
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'

@@ -1,6 +1,7 @@
 /**
  * Tests services and tasks through skein's emulation of the Docker Engine API. No node has a Docker engine, so container tasks
- * stay pending and only process tasks run. `filtered` builds Docker's `filters` query parameter.
+ * stay pending and only process tasks run. `filtered` builds Docker's `filters` query parameter. The docker CLI shows progress
+ * with the `_up-to-date` filter, which selects the tasks of the current spec. A `note` is free text stored with an object.
  */
 import '../../support/short-watch.js'
 import { writeFileSync } from 'node:fs'
@@ -27,58 +28,61 @@ async function update(name: string, change: (spec: Awaited<ReturnType<typeof ins
   return await api.request(`POST /services/${name}/update?version=${Version.Index}${query}`, Spec)
 }
 
-t.test('a service refers to its networks, secrets and configs by id, and resending the original spec writes nothing', async (t) => {
-  const [network, secret, config] = await Promise.all([
-    peer.networks.create({ name: 'front', note: 'n' }),
-    peer.secrets.create({ name: 'key', data: 'x', note: 's' }),
-    peer.configs.create({ name: 'conf', data: 'x', note: 'c' }),
-  ])
-  t.strictSame([network.note, secret.note, config.note], ['n', 's', 'c'])
-  await t.rejects(peer.networks.create({ name: 'large', note: 'n'.repeat(8_193) }), { code: 'ERR_SKEIN_INVALID_SPEC' })
-  const File = { Name: 'f', UID: '0', GID: '0', Mode: 0o444 }
-  const uses = {
-    Secrets: [{ File, SecretID: secret.id, SecretName: 'key' }],
-    Configs: [{ File, ConfigID: config.id, ConfigName: 'conf' }],
-  }
-  const sent = container(
-    'web',
-    { Env: ['A=hush'], ...uses },
-    { Labels: { 'com.docker.stack.namespace': 's' }, Networks: [{ Target: 'front' }] },
-  )
-  Object.assign(sent.TaskTemplate, { Placement: { Constraints: ['node.hostname == m1'] } })
-  const { status, body } = await api.request('POST /services/create', sent)
-  const first = await inspect('web')
-  t.strictSame([status, body], [201, { ID: first.ID }])
-  t.hasStrict(first.Spec.TaskTemplate, { ...sent.TaskTemplate, Networks: [{ Target: network.id }] })
-  t.strictSame((await peer.services.get('web')).spec.placement, { constraints: ['node.name== m1'] })
-  t.match((await peer.stacks.list()).items, [{ name: 's' }])
+t.test(
+  'a service refers to its networks, secrets and configs by id, and resending the original spec writes nothing',
+  async (t) => {
+    const [network, secret, config] = await Promise.all([
+      peer.networks.create({ name: 'front', note: 'n' }),
+      peer.secrets.create({ name: 'key', data: 'x', note: 's' }),
+      peer.configs.create({ name: 'conf', data: 'x', note: 'c' }),
+    ])
+    t.strictSame([network.note, secret.note, config.note], ['n', 's', 'c'])
+    await t.rejects(peer.networks.create({ name: 'large', note: 'n'.repeat(8_193) }), { code: 'ERR_SKEIN_INVALID_SPEC' })
+    const File = { Name: 'f', UID: '0', GID: '0', Mode: 0o444 }
+    const uses = {
+      Secrets: [{ File, SecretID: secret.id, SecretName: 'key' }],
+      Configs: [{ File, ConfigID: config.id, ConfigName: 'conf' }],
+    }
+    const sent = container(
+      'web',
+      { Env: ['A=hush'], ...uses },
+      { Labels: { 'com.docker.stack.namespace': 's' }, Networks: [{ Target: 'front' }] },
+    )
+    Object.assign(sent.TaskTemplate, { Placement: { Constraints: ['node.hostname == m1'] } })
+    const { status, body } = await api.request('POST /services/create', sent)
+    const first = await inspect('web')
+    t.strictSame([status, body], [201, { ID: first.ID }])
+    t.hasStrict(first.Spec.TaskTemplate, { ...sent.TaskTemplate, Networks: [{ Target: network.id }] })
+    t.strictSame((await peer.services.get('web')).spec.placement, { constraints: ['node.name== m1'] })
+    t.match((await peer.stacks.list()).items, [{ name: 's' }])
 
-  t.strictSame((await api.request(`POST /services/web/update?version=${first.Version.Index}`, sent)).body, { Warnings: null })
-  t.strictSame(await inspect('web'), first)
-  await update('web', () => undefined)
-  t.ok((await inspect('web')).Version.Index > first.Version.Index, 'a spec that is sent back counts as a write')
-  t.equal((await peer.services.get('web')).specVersion, 1)
+    t.strictSame((await api.request(`POST /services/web/update?version=${first.Version.Index}`, sent)).body, { Warnings: null })
+    t.strictSame(await inspect('web'), first)
+    await update('web', () => undefined)
+    t.ok((await inspect('web')).Version.Index > first.Version.Index, 'a spec that is sent back counts as a write')
+    t.equal((await peer.services.get('web')).specVersion, 1)
 
-  await peer.services.scale('web', 2)
-  t.strictSame((await inspect('web')).Spec, { ...first.Spec, Mode: { Replicated: { Replicas: 2 } } })
-  const pending = await eventually(
-    'the tasks are explained',
-    async () => (await tasksOf({ label: ['com.docker.stack.namespace=s'] }))[1]?.Status.Err,
-  )
-  t.match(pending, /^no suitable node \((?!no suitable)/)
-  t.notOk((await inspect('web')).Spec.UpdateConfig)
-  t.hasStrict((await inspect('web?insertDefaults=true')).Spec, { UpdateConfig: { Parallelism: 1, FailureAction: 'pause' } })
+    await peer.services.scale('web', 2)
+    t.strictSame((await inspect('web')).Spec, { ...first.Spec, Mode: { Replicated: { Replicas: 2 } } })
+    const pending = await eventually(
+      'the tasks are explained',
+      async () => (await tasksOf({ label: ['com.docker.stack.namespace=s'] }))[1]?.Status.Err,
+    )
+    t.match(pending, /^no suitable node \((?!no suitable)/)
+    t.notOk((await inspect('web')).Spec.UpdateConfig)
+    t.hasStrict((await inspect('web?insertDefaults=true')).Spec, { UpdateConfig: { Parallelism: 1, FailureAction: 'pause' } })
 
-  const { spec } = await peer.services.update('web', (was) => ({ ...was, task: { ...was.task, env: { A: 'hush hush' } } }))
-  t.ok(spec.note)
-  t.hasStrict((await inspect('web')).Spec.TaskTemplate.ContainerSpec, { Env: ['A=hush hush'], ...uses })
+    const { spec } = await peer.services.update('web', (was) => ({ ...was, task: { ...was.task, env: { A: 'hush hush' } } }))
+    t.ok(spec.note)
+    t.hasStrict((await inspect('web')).Spec.TaskTemplate.ContainerSpec, { Env: ['A=hush hush'], ...uses })
 
-  const viewer = await connect((await peer.access.create({ name: 'eye', role: 'viewer' })).key)
-  t.teardown(() => viewer.stop())
-  const restricted = await startApi(t, viewer)
-  t.notMatch(JSON.stringify([await viewer.services.list(), await inspect('web', restricted)]), /hush/)
-  t.equal((await restricted.request('POST /services/create', container('other'))).status, 403)
-})
+    const viewer = await connect((await peer.access.create({ name: 'eye', role: 'viewer' })).key)
+    t.teardown(() => viewer.stop())
+    const restricted = await startApi(t, viewer)
+    t.notMatch(JSON.stringify([await viewer.services.list(), await inspect('web', restricted)]), /hush/)
+    t.equal((await restricted.request('POST /services/create', container('other'))).status, 403)
+  },
+)
 
 t.test('bad requests get the same errors as from Docker, and change nothing', async (t) => {
   const [port] = await freePorts(1)
@@ -150,25 +154,33 @@ t.test('a process service is scaled, force-updated, updated and rolled back as t
   t.hasStrict((await peer.services.get('proc')).spec, { priority: 2, update: policy })
 })
 
-t.test('a rollback restores the previous spec, even if only routes changed, and warns when it removes an access rule', async (t) => {
-  const route = { host: 'undo.test' }
-  const { spec } = await peer.services.create({ name: 'undo', task: { command: ['a'] }, mode: { replicas: 0 }, routes: [route] })
-  for (const [command, paths] of [
-    ['a', 'routes'],
-    ['b', 'task.command, routes'],
-  ] as const) {
-    await peer.services.update('undo', () => ({
-      ...spec,
-      task: { command: [command] },
-      routes: [{ ...route, deny: ['10.0.0.1'] }],
-    }))
-    const { PreviousSpec } = await inspect('undo')
-    const { body } = await update('undo', () => undefined, '&rollback=previous')
-    t.strictSame(body.Warnings, [`the rollback changes ${paths}`, 'undo: the guard deny comes off route undo.test/'])
-    t.strictSame([(await inspect('undo')).Spec, (await peer.services.get('undo')).spec], [PreviousSpec, spec])
-  }
-  await peer.services.remove('undo')
-})
+t.test(
+  'a rollback restores the previous spec, even if only routes changed, and warns when it removes an access rule',
+  async (t) => {
+    const route = { host: 'undo.test' }
+    const { spec } = await peer.services.create({
+      name: 'undo',
+      task: { command: ['a'] },
+      mode: { replicas: 0 },
+      routes: [route],
+    })
+    for (const [command, paths] of [
+      ['a', 'routes'],
+      ['b', 'task.command, routes'],
+    ] as const) {
+      await peer.services.update('undo', () => ({
+        ...spec,
+        task: { command: [command] },
+        routes: [{ ...route, deny: ['10.0.0.1'] }],
+      }))
+      const { PreviousSpec } = await inspect('undo')
+      const { body } = await update('undo', () => undefined, '&rollback=previous')
+      t.strictSame(body.Warnings, [`the rollback changes ${paths}`, 'undo: the guard deny comes off route undo.test/'])
+      t.strictSame([(await inspect('undo')).Spec, (await peer.services.get('undo')).spec], [PreviousSpec, spec])
+    }
+    await peer.services.remove('undo')
+  },
+)
 
 t.test('a client that polls an update sees its rollback before it sees the old tasks as up to date', async (t) => {
   const [trigger, policy] = [`${freshDir(t)}/fail`, { monitorMs: 1 }]
@@ -213,6 +225,7 @@ t.test("a global job's progress shows no task until each has its node", async (t
 
 t.test('a task is starting until its version has accepted a connection', async (t) => {
   const labels = { 'skein.awaited-routes': '0' }
+  // The task has a port but never listens on it.
   await peer.services.create({ name: 'deaf', labels, ports: [{}], task: { command: ['sleep', '600'] } })
   await eventually('it runs', async () => (await peer.services.get('deaf')).running === 1)
   t.match(await tasksOf({ service: ['deaf'] }), [{ Status: { State: 'starting' } }])

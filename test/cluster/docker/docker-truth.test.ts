@@ -38,6 +38,7 @@ t.test('a deploy warns that an unchanged job does not run again', async (t) => {
 t.test('the name of a stack secret resolves to the generation whose data the client sent', async (t) => {
   const Labels = { [stackLabel]: 's' }
   await peer.secrets.create({ name: 's_key', data: 'one', labels: Labels })
+  // Secrets are immutable, so a stack's changed secret is stored under a new name. Each such version is a generation.
   await peer.secrets.create({ name: 's_key-2', data: 'two', labels: { ...Labels, 'skein.generation-of': 's_key' } })
   await peer.services.create({ name: 's_a', mode: { replicas: 0 }, task: { command } })
   const send = (data: string) => write('/secrets/s_key', { Name: 's_key', Labels, Data: btoa(data) })
@@ -62,6 +63,7 @@ t.test('an unchanged deploy looks the tag up again only while tasks are missing'
     await api.request('POST /services/create', spec)
     digest = `sha256:${'1'.repeat(64)}`
     await write(`/services/${spec.Name}`, spec)
+    // Without replicas the old digest (all 0) stays. With one pending replica the new digest (all 1) is used.
     t.equal((await peer.services.get(spec.Name)).spec.task.image, `${Image}@sha256:${String(Replicas).repeat(64)}`)
     await peer.services.remove(spec.Name)
   }

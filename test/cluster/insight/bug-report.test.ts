@@ -77,6 +77,7 @@ t.test('no planted value reaches the report, although errors, events and logs qu
     { name: 'nowhere', task, placement: { constraints: ['node.labels.a==MARKER-constraint'] } },
   ]
   for (const spec of specs) await m1.services.create({ ...spec, restart: { when: 'none' } })
+  // First prove that the values do appear in logs, alerts, tasks and events. Otherwise a clean report would show nothing.
   const quoted = 'output env argument program health ready hook run constraint job-data duty'.split(' ')
   await eventually('the unfiltered sources quote the values', async () => {
     const sources: unknown[] = [logged, await m1.problems(), await m1.tasks.list()]

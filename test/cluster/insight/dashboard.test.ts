@@ -143,6 +143,7 @@ t.test('jobs follow the roles and namespaces of skein queue, and a read-only lin
   const confined = await serveDashboard(shop)
   t.teardown(() => confined.stop())
   const byLink = (address: string) => openSession(address, address.split('=')[1]!)
+  // A target is `namespace/queue`. The second is a queue in `default` whose name imitates the first.
   const [own, other] = ['shop/mail', 'default/shop/mail']
   const jobOf = (target: string) => `job/${encodeURIComponent(target)}?id=${id}`
   const app = await openSession(url, await keyOf('app', 'coordinator'))

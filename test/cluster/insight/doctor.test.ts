@@ -51,7 +51,7 @@ t.test('skein doctor reports that stopping a second manager is unsafe while one 
   t.equal(degraded.safe, false)
   t.match(degraded.quorum, { text: '2 of 3 managers respond, and 2 are needed', remedy: 'bring back m3' })
   t.equal((await runDoctor('m2')).quorum.state, 'stop')
-  t.equal((await runDoctor('m3')).quorum.state, 'fine', 'the one that is away may stay away')
+  t.equal((await runDoctor('m3')).quorum.state, 'fine', 'stopping the manager that is already down is safe')
 
   await m2.stop()
   await eventually('the last one has no leader', async () => (await m1.clusterStatus()).quorum.reachable === 1)

@@ -37,6 +37,7 @@ t.test('a log response reports what it omits, and a worker serves its own logs w
   const foreign = await client.namespace('shop').services.create(specOf('till'), { wait: true })
   for (let line = 0; line < 400; line++) writers.get('chatty')?.('x'.repeat(10_000))
 
+  // Columns: service, options, and the expected lines and notices. Only `coverage: true` asks for the `tailed` notice.
   const cases = [
     ['web', { tail: 1 }, ['three']],
     ['web', { tail: 1, coverage: true }, ['three', 'tailed']],

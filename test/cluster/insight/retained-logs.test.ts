@@ -34,6 +34,7 @@ t.test('service logs can be searched after the tasks are gone and the node has r
   for (const ref of [first?.id ?? '', 'web.1']) t.same(await texts(tasks.logs(ref, { streams: ['stderr'] })), ['payment refused'])
   await t.rejects(texts(tasks.logs('web.2')), { code: 'ERR_SKEIN_NOT_FOUND' })
   const all = await search('0')
+  // A search returns the newest 10,000 of the 15,000 matches, then the notice.
   t.same([all.length, Number(all[0]), all.at(-1)], [10_001, 5_001, 'cut '])
   await t.rejects(async () => await search('x'.repeat(257)), { code: 'ERR_SKEIN_INVALID_OPTION', message: /256/ })
   await t.rejects(search('x', { follow: true, until: new Date() }), { code: 'ERR_SKEIN_INVALID_OPTION', message: /follow/ })

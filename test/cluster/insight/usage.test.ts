@@ -53,6 +53,7 @@ const processTreeCommand = [
   `(x=$(head -c 33554432 /dev/zero | tr '\\0' x); while :; do head -c 5000000 /dev/zero | cksum; sleep 0.2; done) >/dev/null & wait`,
 ]
 const onC = { constraints: [`node.id == ${c.id}`] }
+/** Autoscaling makes skein scrape the `jobs` gauge from the task's /metrics. Its two series add up to 7. */
 const autoscale = { min: 1, max: 1, metric: { name: 'jobs', target: 10 } }
 await a.namespaces.create({ name: 'shop', allow: ['all'] })
 await Promise.all([
@@ -184,6 +185,7 @@ await t.test('top shows an admin everything, and a tenant only its own', slow, a
   await a.namespace('shop').services.remove('family')
 })
 
+// The history has one point for each fixed interval, called a step.
 await t.test('the next leader has the last hour of usage history', slow, async (t) => {
   const failedIn = async (peer: Peer, of: Parameters<Peer['usage']['history']>[0]) =>
     (await peer.usage.history(of)).points.find(({ errorsPerSecond }) => errorsPerSecond)

@@ -38,6 +38,7 @@ t.test('a backup is written, listed and verified, and then counts as the last go
   const { code, out, err } = await skein(`backup --to ${url} --format json`)
   t.equal(code, 0, err)
   const { name } = JSON.parse(out) as { name: string }
+  // Listing and verifying need no running cluster.
   const alone = { SKEIN_DIR: join(cwd, 'none') }
   t.match((await skein(`backups ls ${url}`, alone)).out, new RegExp(`${name} .* complete`))
   t.match(await skein(`backups verify ${url}`, alone), { code: 0, out: `✔ backup ${name}` })

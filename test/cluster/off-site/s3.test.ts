@@ -34,6 +34,7 @@ t.test('listing follows pagination, with any characters in the prefix', async (t
     (await open({ prefix }).list('runs/')).map(({ key }) => key),
     keys,
   )
+  // One upload and three pages.
   t.equal(server.seen.length, 4)
   const page =
     '<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>a</NextContinuationToken></ListBucketResult>'
@@ -67,6 +68,7 @@ t.test('a backup succeeds although every request fails once', async (t) => {
   }
 })
 
+// A backup waits out an outage of up to 15 minutes, without reading the volume again.
 for (const [minutes, isOutlasted] of [
   [14, true],
   [16, false],
@@ -122,7 +124,7 @@ t.test('a rejected request is not retried, and its error shows no credentials', 
     t.notMatch(inspect(error, { depth: null }), 'the-secret')
   }
   t.equal(server.seen.length, rejections.length)
-  t.equal(await target.get('a'), undefined, 'a missing key is no refusal')
+  t.equal(await target.get('a'), undefined, 'a missing object is not an error')
   server.sessionToken = 'token'
   await open({ sessionToken: 'token' }).put('a', body)
   t.match(server.seen.at(-1)?.request.headers.authorization, /SignedHeaders=[^,]*x-amz-security-token/)
@@ -133,6 +135,7 @@ t.test('the region and the time are learnt from the server, and Object Lock gets
   Object.assign(server, { region: 'eu-central-1', aheadMs: -3 * 3_600_000, hasObjectLock: true })
   await target.put('a', body)
   await target.put('b', body)
+  // Two uploads, and one retry each to correct the region and the clock.
   t.equal(server.seen.length, 4)
   t.same(await target.get('b'), Buffer.concat(body))
   server.fault = (_, response) => sendS3Error(response, 403, 'RequestTimeTooSkewed')
@@ -173,8 +176,10 @@ t.test("a refusal has the provider's message, without the credentials and the lo
 
 t.test('a target is accepted only if it lists what was written', async (t) => {
   const { server, open, target } = await start(t)
+  // `markTarget` validates a backup destination by writing to it and listing what it wrote.
   const mark = (to = target) => markTarget({} as never, to, { isInUse: false, signal: new AbortController().signal })
   const inRuns = () => [...server.objects.keys()].filter((name) => name.includes('runs/'))
+  // Both endpoints wrongly include the bucket's name, the second URL-encoded.
   for (const [path, advice] of [
     ['vault', /remove the bucket's name from AWS_ENDPOINT_URL/],
     ['%76ault', /was written, but is not listed/],
@@ -182,7 +187,7 @@ t.test('a target is accepted only if it lists what was written', async (t) => {
     const wrong = open({ endpoint: `${server.s3.endpoint}/${path}` })
     await t.rejects(mark(wrong), advice)
     await t.rejects(write(wrong, { volumes: { rows: Buffer.concat(body) } }), advice)
-    t.same(inRuns(), [], 'nothing stays to be billed')
+    t.same(inRuns(), [], 'no objects are left behind')
   }
   server.fault = ({ key, request }, response) => {
     if (key !== '') return false

@@ -7,6 +7,7 @@ import { markerKey } from '../../../lib/features/backup/off-site/layout.js'
 import { type S3RequestRecord, S3StandIn, sendS3Error } from '../../support/s3-stand-in.js'
 import { eventually, startPeer } from '../support.js'
 
+/** Setting a schedule checks the bucket with a marker object. Stalling that request stalls the call. */
 const isMarkerRequest = ({ key }: S3RequestRecord) => key.endsWith(markerKey)
 
 async function start(t: Test) {
@@ -15,6 +16,7 @@ async function start(t: Test) {
   return { server, peer, backups: peer.backups, target: { url: 's3://vault/a', s3: server.s3, passphrase: 'correct horse' } }
 }
 
+// Columns: the moment, the request that is stalled, and how many of the three old backups are deleted all the same.
 for (const [during, method, removed] of [
   ['an upload', 'PUT', 0],
   ['the first removal', 'DELETE', 1],

@@ -1,3 +1,7 @@
+/**
+ * Tests the audit log on real peers. A client with a manager's join string is logged as `operator`, and one with a worker's as
+ * `app`. `hunter2` marks values that must never be logged.
+ */
 import { join } from 'node:path'
 import t from 'tap'
 import { type AuditEntry, type Cluster, connect, restoreBackup, writeBackup } from '../../../lib/index.js'

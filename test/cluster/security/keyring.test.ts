@@ -72,6 +72,7 @@ t.test('a worker cut off from managers for two key rotations stays alive, and ge
     await eventually(`key ${to}`, async () => who.every((peer) => currentKeyNumber(peer) === to))
   }
   await rotate(1, all)
+  // Silently drops this worker's traffic with the manager.
   for (const name of [manager.id, manager.address]) away.faults.set(name, 'silent')
   await rotate(2, [manager, other])
   await rotate(3, [manager, other])
@@ -182,11 +183,12 @@ t.test('the keys of a removed node are refused under any sender id', async (t) =
   }
   const malformedCount = (): number => Number(worker.peer.metrics().skein_swim_dropped_total)
   const sent = await sendUnderEach()
-  await eventually('a member’s packets are opened', async () => malformedCount() === sent)
+  await eventually('the packets are decrypted while the node is a member', async () => malformedCount() === sent)
 
   first.clock.jump(removalPeriodMs)
   await manager.nodes.remove(stolen.node, { force: true })
   await stolen.over
+  // Peers hold three keys (previous, primary and next), so it takes three rotations to replace all that the removed node knew.
   for (let rotation = 1; rotation <= 3; rotation++) {
     await eventually(`rotation ${rotation} after the removal`, async () =>
       all.every((peer) => currentKeyNumber(peer) === rotation),
@@ -198,8 +200,8 @@ t.test('the keys of a removed node are refused under any sender id', async (t) =
   const before = dropped(worker.peer)
   await sendUnderEach()
   await eventually('every packet is dropped for its unknown key', async () => dropped(worker.peer) === before + sent)
-  t.equal(malformedCount(), sent, 'and none was opened')
-  t.equal(currentKeyNumber(manager), 3, 'with that the keys are clean: the next rotation is half a day away')
+  t.equal(malformedCount(), sent, 'and none was decrypted')
+  t.equal(currentKeyNumber(manager), 3, 'the fast rotations stop after the third')
   t.notOk(
     states.some((state) => state.endsWith(' down')),
     states.join(', '),

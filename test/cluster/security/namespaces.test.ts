@@ -1,3 +1,7 @@
+/**
+ * Tests the isolation of namespaces on a real peer. `namespace(name)` scopes the API to one, and `*` reads all that the caller
+ * may see. Unscoped calls use `default`, which is the only namespace open to a worker's join string.
+ */
 import '../../support/short-watch.js'
 import { once } from 'node:events'
 import t from 'tap'
@@ -51,6 +55,7 @@ t.test('two namespaces can use the same object names, and neither can see or cha
 
   const changes: Change[] = []
   for await (const change of shop.watch({ since })) {
+    // A mark says that the watch has caught up.
     if (change.type === 'mark') break
     changes.push(change)
   }

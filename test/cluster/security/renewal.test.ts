@@ -116,17 +116,18 @@ await t.test(
     t.same(await serials(), before, 'none before the window begins')
 
     calendar.advanceBy(6 * dayMs) // past the end of the renewal window
-    await eventually('everybody has another one', async () => {
+    await eventually('every node has a new certificate', async () => {
       const now = await serials()
       return now.every((serial, at) => serial !== before[at])
     })
-    for (const { validTo } of await certificates()) t.ok(Date.parse(validTo) > calendar.wallMs() + 89 * dayMs, 'of a whole life')
+    for (const { validTo } of await certificates())
+      t.ok(Date.parse(validTo) > calendar.wallMs() + 89 * dayMs, 'the new certificate has the full lifetime')
     await settled(transport)
     t.equal([...links].filter((link) => !transport.open.has(link)).length, 0, 'all links are still open')
     t.equal((await first.clusterStatus()).term, term, 'the same leader')
     over.abort()
     await watching
-    t.same(new Set(states.filter((state) => state !== 'ready')), new Set(), 'nobody was missed')
+    t.same(new Set(states.filter((state) => state !== 'ready')), new Set(), 'every node stayed ready')
 
     // The original certificates expire now, so only renewed ones can work.
     calendar.advanceBy(83 * dayMs)
@@ -170,7 +171,7 @@ t.test(
     const one = again[0] as Peer
     t.equal(Buffer.from((await one.kv.get('kept'))?.value ?? '').toString(), 'through the winter')
     await one.kv.put('kept', 'and the spring')
-    await eventually('all are renewed, for good', async () => {
+    await eventually('every manager has stored a certificate with the full lifetime', async () => {
       const retained = await Promise.all(
         [...dirs.values()].map(async (dir) => (await new KeyStore(dir).read(undefined))?.certificate),
       )
@@ -193,7 +194,7 @@ t.test(
     const options = { name: 'w2', dir: freshDir(t), join: await one.invite('worker') }
     const newcomer = await createPeerOver({ clock: calendar }, options)
     t.teardown(() => newcomer.stop())
-    t.equal(newcomer.role, 'worker', 'and takes in newcomers')
+    t.equal(newcomer.role, 'worker', 'a new worker can join')
   },
 )
 
@@ -228,7 +229,7 @@ t.test(
     t.equal(worker.role, 'worker')
 
     leaderClock.advanceBy(-3 * dayMs)
-    await eventually('it is one', async () => worker.role === 'manager')
+    await eventually('the promotion completes', async () => worker.role === 'manager')
     await worker.kv.put('still', 'one cluster')
     const newcomer = await createPeerOver({ clock: otherClock }, { name: 'w3', dir: freshDir(t), join })
     t.teardown(() => newcomer.stop())

@@ -101,7 +101,7 @@ t.test('with a passphrase, no file reveals a key, and the peer starts only with 
   const peer = await startPeer(t, { dir, passphrase, availability: 'drain' })
   await storeMarkers(peer)
   const control = join(dir, 'control.json')
-  if (hasTmpfs()) t.ok(lstatSync(control).isSymbolicLink(), 'nor the key by which commands reach it while it runs')
+  if (hasTmpfs()) t.ok(lstatSync(control).isSymbolicLink(), 'the credentials for the CLI are only a symlink into tmpfs')
   else t.notOk(existsSync(control))
   await peer.stop()
   const keys = await new KeyStore(dir).read(passphrase)

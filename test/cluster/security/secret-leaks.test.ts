@@ -113,7 +113,7 @@ t.test('no log segment, snapshot, database, metric or log line of any peer shows
   t.same(filesWith(plaintext, dirs), [], 'while its task runs')
   const bait = `${dirs[0]}/raft/bait`
   writeFileSync(bait, `x${plaintext}`)
-  t.same(filesWith(plaintext, dirs), [bait], 'the same search finds it where it lies open')
+  t.same(filesWith(plaintext, dirs), [bait], 'the search finds a planted plaintext copy')
   rmSync(bait)
 
   await m1.peer.services.remove('reader')

@@ -71,7 +71,7 @@ t.test('a root rotation interrupts nothing, and a node that was offline reconnec
   await watching
   t.notOk(
     states.some((state) => state === 'w1 down' || state === 'm2 down'),
-    `nobody was taken for dead: ${states.join()}`,
+    `no running node was marked down: ${states.join()}`,
   )
 
   // The old join string pins a retired root and may be refused. The new join string always works.
@@ -103,7 +103,7 @@ t.test(
     // The quorum now depends on a manager whose certificate comes from a retired root.
     await second.stop()
     const back = await startPeer(t, { dir: dirs.m3 })
-    await eventually('a write is taken by the two', async () => {
+    await eventually('the two remaining managers commit a write', async () => {
       await back.kv.put('taken', 'by two', { deadlineMs: 2_000 })
       return true
     })
@@ -157,7 +157,7 @@ t.test(
     await t.rejects(
       pool.dial(peer.address),
       { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'retired-root' } },
-      'an older one',
+      'a superseded certificate of the old root is rejected',
     )
     credentials.replace({ own: early })
     const last = await renew()
@@ -180,7 +180,7 @@ t.test('a rotated token is refused as revoked, and nodes that joined with it sta
 })
 
 t.test(
-  'a client with a worker’s token reads and uses keys, and operates nothing; with the manager’s it operates',
+  'a worker token lets a client read and use the key-value store, but only a manager token lets it change the cluster',
   { timeout: 180_000 },
   async (t) => {
     const peer = await startPeer(t, { name: 'm1' })
@@ -233,6 +233,7 @@ t.test('tokens and root keys are encrypted at rest, and only the owner can read 
   for (const file of files(dir)) {
     const bytes = readFileSync(file)
     for (const secret of secrets) t.notOk(bytes.includes(secret), `${file} shows no token`)
+    // The hex string is the start of a private key in PKCS #8 DER.
     if (!file.endsWith('keys.json'))
       t.notOk(bytes.includes(Buffer.from('3041020100301306', 'hex')), `${file} shows no private key`)
   }
@@ -311,7 +312,7 @@ t.test(
       )
     }
     const isCutDown = (): Promise<boolean> =>
-      eventually('only as many are left as may be under way at once', async () => open.size <= handshakesMax)
+      eventually('connections beyond the handshake limit are closed', async () => open.size <= handshakesMax)
     let opened = 0
     for (; opened < 1_000; opened += 100) await flood(100)
     await isCutDown()
@@ -321,7 +322,7 @@ t.test(
       await flood(100)
       if (opened % 1_000 === 0) await peer.kv.put('flood', String(opened))
     }
-    t.equal(opened, floodTotal, 'each was taken before it was cut off')
+    t.equal(opened, floodTotal, 'every connection was accepted')
     await isCutDown()
     const after = bytesInUse()
     const perConnection = (of: 'script' | 'process'): number => Math.round((after[of] - before[of]) / floodTotal)

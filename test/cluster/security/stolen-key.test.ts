@@ -72,59 +72,54 @@ async function rejectedMethods(link: Link, role: LinkRole): Promise<string[]> {
 const forbiddenMethodsOf = (role: LinkRole): string[] =>
   [...linkMethods.keys()].filter((method) => linkMethods.get(method)?.scopes[role] === undefined)
 
-t.test(
-  'over a raw link every certificate reaches the methods of its row, and no other, at every manager and worker',
-  async (t) => {
-    const leader = await startPeer(t, { name: 'm1' })
-    const [asManager, asWorker] = [await leader.invite('manager'), await leader.invite('worker')]
-    const follower = await startPeer(t, { name: 'm2', join: asManager })
-    const worker = await startPeer(t, { name: 'w1', join: asWorker })
-    const { token } = parseJoinString(asWorker)
-    const pools: readonly (readonly [LinkRole, LinkPool])[] = [
-      ['worker', await thief(t, asWorker)],
-      ['app', await client(t, asWorker)],
-      ['operator', await client(t, asManager)],
-      ['newcomer', rawPool(t, { own: undefined, trust: trustOfToken(token) })],
-    ]
-    t.ok(forbiddenMethodsOf('worker').length > 20)
-    for (const [role, pool] of pools) {
-      for (const peer of [leader, follower, worker]) {
-        const link = await pool.dial(peer.address)
-        t.same(await rejectedMethods(link, role), forbiddenMethodsOf(role), `${role} at ${peer.name}`)
-        link.close('asked')
-      }
+t.test('managers and workers allow each certificate role exactly its declared methods', async (t) => {
+  const leader = await startPeer(t, { name: 'm1' })
+  const [asManager, asWorker] = [await leader.invite('manager'), await leader.invite('worker')]
+  const follower = await startPeer(t, { name: 'm2', join: asManager })
+  const worker = await startPeer(t, { name: 'w1', join: asWorker })
+  const { token } = parseJoinString(asWorker)
+  // A newcomer has no certificate yet.
+  const pools: readonly (readonly [LinkRole, LinkPool])[] = [
+    ['worker', await thief(t, asWorker)],
+    ['app', await client(t, asWorker)],
+    ['operator', await client(t, asManager)],
+    ['newcomer', rawPool(t, { own: undefined, trust: trustOfToken(token) })],
+  ]
+  t.ok(forbiddenMethodsOf('worker').length > 20)
+  for (const [role, pool] of pools) {
+    for (const peer of [leader, follower, worker]) {
+      const link = await pool.dial(peer.address)
+      t.same(await rejectedMethods(link, role), forbiddenMethodsOf(role), `${role} at ${peer.name}`)
+      link.close('asked')
     }
-    t.equal((await leader.nodes.list()).items.length, 4, 'and nothing came of it')
-  },
-)
+  }
+  t.equal((await leader.nodes.list()).items.length, 4, 'the calls added or removed no node')
+})
 
-t.test(
-  'a stolen worker’s key drains its node and takes that back, but no operator’s drain, whichever peer it asks',
-  async (t) => {
-    const leader = await startPeer(t, { name: 'm1' })
-    const asWorker = await leader.invite('worker')
-    const follower = await startPeer(t, { name: 'm2', join: await leader.invite('manager') })
-    const pool = await thief(t, asWorker)
-    const links = await Promise.all([leader, follower].map(({ address }) => pool.dial(address)))
-    for (const [at, link] of links.entries()) {
-      let requests = 0
-      const setAvailability = async (availability: string, more: object = {}): Promise<unknown> => {
-        const requestId = `thief-${at}-${requests++}`
-        const envelope = { params: { ref: thiefId, availability }, requestId, deadlineMs: 20_000, forwarded: false, ...more }
-        return await link.call('control.nodes.availability', envelope, { deadlineMs: 20_000 })
-      }
-      t.match(await setAvailability('drain'), { availability: 'drain' })
-      t.match(await setAvailability('active'), { availability: 'active' })
-      await follower.nodes.drain(thiefId)
-      const rejected = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word/ }
-      for (const availability of ['active', 'pause'])
-        await t.rejects(setAvailability(availability), rejected, `${availability} at ${at === 0 ? 'the leader' : 'a follower'}`)
-      await t.rejects(setAvailability('active', { by: 'client' }), rejected, 'the claimed caller is ignored')
-      t.equal((await leader.nodes.get(thiefId)).availability, 'drain')
-      await leader.nodes.activate(thiefId)
+t.test('a stolen worker key can drain and reactivate its own node, but cannot undo a drain by an operator', async (t) => {
+  const leader = await startPeer(t, { name: 'm1' })
+  const asWorker = await leader.invite('worker')
+  const follower = await startPeer(t, { name: 'm2', join: await leader.invite('manager') })
+  const pool = await thief(t, asWorker)
+  const links = await Promise.all([leader, follower].map(({ address }) => pool.dial(address)))
+  for (const [at, link] of links.entries()) {
+    let requests = 0
+    const setAvailability = async (availability: string, more: object = {}): Promise<unknown> => {
+      const requestId = `thief-${at}-${requests++}`
+      const envelope = { params: { ref: thiefId, availability }, requestId, deadlineMs: 20_000, forwarded: false, ...more }
+      return await link.call('control.nodes.availability', envelope, { deadlineMs: 20_000 })
     }
-  },
-)
+    t.match(await setAvailability('drain'), { availability: 'drain' })
+    t.match(await setAvailability('active'), { availability: 'active' })
+    await follower.nodes.drain(thiefId)
+    const rejected = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word/ }
+    for (const availability of ['active', 'pause'])
+      await t.rejects(setAvailability(availability), rejected, `${availability} at ${at === 0 ? 'the leader' : 'a follower'}`)
+    await t.rejects(setAvailability('active', { by: 'client' }), rejected, 'the claimed caller is ignored')
+    t.equal((await leader.nodes.get(thiefId)).availability, 'drain')
+    await leader.nodes.activate(thiefId)
+  }
+})
 
 t.test('leader, followers and workers refuse a removed node and close its links', async (t) => {
   const leader = await startPeer(t, { name: 'm1' })
@@ -226,8 +221,6 @@ t.test('a root rotation revokes a stolen manager join string and operator certif
   await idle.ended
   await t.rejects(connect(old), { message: /take the join string again/ })
   // A client that knows only the new root trusts a manager once the manager has renewed.
-  await using operator = await eventually('the next string opens the cluster', async () =>
-    connect(await leader.invite('manager')),
-  )
+  await using operator = await eventually('the new join string works', async () => connect(await leader.invite('manager')))
   t.equal((await operator.nodes.list()).items.length, 2)
 })

@@ -76,6 +76,7 @@ t.test(
       fs.readdirSync(dir, { recursive: true }).filter((name) => fs.lstatSync(join(dir, `${name}`)).uid !== owner)
     const rejection = { code: 1, text: /ERR_SKEIN_DIR_UNUSABLE: .*belongs to the user with id 424.*sudo -u/ }
     t.match(await skein('up --no-docker --dir owned'), rejection)
+    // Each command with its expected exit code.
     const lines = [
       ['restore saved --dir owned', 0],
       ['restore saved --dir owned', 1],
@@ -98,7 +99,7 @@ t.test(
 )
 
 t.test(
-  "root runs a peer in a person's new directory, also twice",
+  'root can start and restart a peer in a new directory owned by a regular user',
   { skip: process.getuid?.() !== 0 && 'not root' },
   async (t) => {
     fs.mkdirSync(join(top, 'mounted'))
@@ -113,6 +114,7 @@ t.test(
 
 t.test('a worker whose files are replaced keeps its task, asks for a restart, and is promoted after it', async (t) => {
   await using manager = await createPeer({ name: 'm', dir: join(top, 'm') })
+  // Makes a private installation of skein, whose files the test can delete as an npm upgrade would.
   const main = install(join(top, 'package'))
   const start = async () => up(t, `--dir w --name w --join ${await manager.invite('worker')}`, {}, main)
   const worker = await start()

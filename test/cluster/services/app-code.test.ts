@@ -47,7 +47,7 @@ t.test('aborting one call does not affect other calls', { timeout: 120_000 }, as
   const pending = client.kv.get('a', { signal: hasty.signal })
   const patient = client.kv.get('b', { deadlineMs: 3_000 })
   const rejected = t.rejects(patient, { code: 'ERR_SKEIN_UNREACHABLE' })
-  await eventually('the silent one was dialled', async () => sockets.size > 0)
+  await eventually('the unresponsive server was dialled', async () => sockets.size > 0)
   hasty.abort()
   await t.rejects(pending, { code: 'ERR_SKEIN_ABORTED' })
   await rejected

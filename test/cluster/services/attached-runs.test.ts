@@ -86,6 +86,7 @@ t.test('unsupported attach and copy requests are rejected with the reason', asyn
 const deploy = { update_config: { monitor: '0s' } }
 const talks = (text: string) => ({ command: ['sh', '-c', `echo ${text}; exec sleep 999`], deploy })
 
+// `stacks.run` corresponds to `docker compose run`.
 t.test('stacks.run deploys only the dependencies that are missing or stopped', async (t) => {
   const source = (db: object) => ({
     name: 'shop',
@@ -107,7 +108,7 @@ t.test('stacks.run deploys only the dependencies that are missing or stopped', a
   t.match(
     await peer.services.get('shop_db'),
     { stopped: undefined, specVersion: 2, running: 1 },
-    'a stopped one starts as the files say',
+    'a stopped dependency starts with its current definition',
   )
   await peer.stacks.stop('shop')
   t.match(await first(source(talks('two')), 'db', ['echo', 'beside']), { text: 'beside' })

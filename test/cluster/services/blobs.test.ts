@@ -1,6 +1,7 @@
 /**
  * Tests uploading, replicating, repairing and backing up blobs: image layers or uploaded files that the cluster stores under
- * their digest.
+ * their digest. A holder is a node with an encrypted copy. Only a node whose task needs the blob gets the key to read it.
+ * `SERVICE_ID.1.1` is the id of a service's first task.
  */
 import '../../support/short-watch.js'
 import { createHash, randomBytes } from 'node:crypto'
@@ -58,6 +59,7 @@ async function startNode(t: Teardown, name: string, options: PeerOptions = {}) {
   return { peer, dir, copies, fetch }
 }
 
+/** A service on `node` whose image is the blob with the digest `stored`. */
 function serviceUsingBlob(stored: string, node: string): ServiceSpec {
   const task = { driver: 'idle', command: ['idle'], image: 'app', localImage: { name: 'app', ids: {}, stored } }
   return { name: 'app', task, placement: { constraints: [`node.name == ${node}`] } }
@@ -96,13 +98,18 @@ t.test(
 
     const [damaged = ''] = m1.copies()
     writeFileSync(damaged, readFileSync(damaged).fill(0, 1_000_000, 1_000_010))
-    t.equal(digestOf(await w2.fetch(task, digest)), digest, 'the leader relays from a holder that only dials out')
+    t.equal(
+      digestOf(await w2.fetch(task, digest)),
+      digest,
+      'the leader relays the intact copy from w1, which accepts no connections',
+    )
 
     await w1.peer.stop()
     await client.nodes.remove('w1', { force: true })
     await eventually('the blob is back on two nodes', async () => {
       await client.blobs.put(bytes).catch(() => undefined)
       await w2.fetch(task, digest)
+      // A copy is intact if its file name is the hash of its contents.
       const copies = [...m1.copies(), ...w2.copies()].filter((path) => path.endsWith(digestOf(readFileSync(path)).slice(7)))
       return copies.length === 2 || undefined
     })
@@ -129,7 +136,8 @@ t.test('an upload outlives the leader, and a restore names the image that its ba
   await stopped
   await eventually('the survivors hold it', async () => others.every(({ copies }) => copies().length === 1) || undefined)
   await peer.services.create({ ...serviceUsingBlob(digest, 'new'), mode: { replicas: 0 } })
-  // The spec that a deploy writes below feature level 5.
+  // The spec that a deploy writes for older managers (below feature level 5). It has no blob, and is tied to the node that built
+  // the image. That node's id is gone after a restore, so it must be found by its name, `new`.
   const task = { driver: 'idle', command: ['idle'], image: 'old', localImage: { name: 'old', ids: { new: digest } } }
   await peer.services.create({ name: 'old', task, placement: { constraints: ['node.id == gone'] } })
 

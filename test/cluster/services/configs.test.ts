@@ -12,7 +12,7 @@ import type { InlineContext } from '../../../lib/runtime/drivers/index.js'
 import { eventually, freshDir, startPeer } from '../support.js'
 
 t.test(
-  'a config is read by operators and by the task that names it, lies beside that task while it runs, and outlives its managers',
+  'a config is readable by operators, exists as a file while its task runs, and survives a manager restart',
   { timeout: 180_000 },
   async (t) => {
     const dir = freshDir(t)
@@ -38,7 +38,7 @@ t.test(
     })
     await t.rejects(manager.services.create(specWith(['large', 'typo'])), { code: 'ERR_SKEIN_NOT_FOUND', message: /config typo/ })
     await manager.services.create(specWith([{ config: 'app.conf', target: '/etc/app/app.conf' }, 'large']))
-    const path = await eventually('its line', async () => {
+    const path = await eventually('the task logs its config directory', async () => {
       for await (const { text } of manager.services.logs('web')) if (text.startsWith('/')) return text
       return undefined
     })
@@ -56,7 +56,7 @@ t.test(
     for (const request of requests) await t.rejects(request(), { code: 'ERR_SKEIN_FORBIDDEN' })
     await manager.services.remove('web')
     await eventually('the task is gone', async () => (await manager.tasks.list()).items.length === 0)
-    t.notOk(existsSync(path), 'its files went with it')
+    t.notOk(existsSync(path), 'the config files are removed with the task')
     await manager.configs.remove('large')
     t.match(await manager.configs.update('app.conf', { labels: { of: null, tier: 'front' } }), { labels: { tier: 'front' } })
 

@@ -1,7 +1,11 @@
 /**
- * Tests a cluster of identically configured managers, bootstrapped with `expect`, under what a hosting platform does to them:
- * scaling, pauses, crashes and new addresses. `up` and `down` start and stop instances by index. A pod is a manager in a child
- * process, which `stop` suspends and `goOn` resumes.
+ * Tests a cluster of identically configured managers under what a hosting platform does to them: scaling, pauses, crashes and new
+ * addresses. `expect: 3` makes the first three bootstrap the cluster together, and `managers` sets how many vote in Raft. An
+ * absent manager loses its vote while there are more than three voters. One without a data directory gives it up whenever it
+ * stops.
+ *
+ * `up` and `down` start and stop instances by index. A pod is a manager in a child process, which `stop` suspends and `goOn`
+ * resumes.
  */
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -104,6 +108,7 @@ t.test('leave removes a manager or a worker permanently, but not the last manage
   await t.rejects(last.leave(), { code: 'ERR_SKEIN_STOPPED' })
 })
 
+// A fencing token rises with each acquisition of a lock, so that an external database can reject a former holder.
 t.test('fencing tokens increase across bootstraps of in-memory clusters, and stay small with data directories', async (t) => {
   const fenceOf = async (peer: Peer | undefined): Promise<bigint> => (await (peer as Peer).locks.acquire('row')).fence
   await using app = await deployment(t, false)

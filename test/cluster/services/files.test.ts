@@ -63,6 +63,7 @@ secrets: { key: { file: ./key.txt } }`
   await stacks.deploy(source, { onProgress: (event: StackEvent) => event.type === 'warning' && warnings.push(event.text) })
   t.equal(await request('cat node_modules/dep/version'), 'two')
   t.match(warnings.join('\n'), /s_app: what the process wrote .* on m: rows\.db/)
+  // Each uploaded version has a folder here. Files that a process wrote into a replaced version are saved under `written`.
   const code = join(dir, 'tasks', 'code')
   await eventually('the old folder is removed', async () => readdirSync(code).length === 2 && existsSync(join(code, 'written')))
   const [aside = ''] = readdirSync(join(code, 'written'))
@@ -114,6 +115,7 @@ t.test('a deploy from another checkout keeps the existing data directories and u
   t.match(await peer.stacks.plan(checkOut('bare', mounts, built)), { hasChanges: false })
   const more = { ...mounts, logs: './data/logs:/logs:ro' }
   await peer.stacks.deploy(checkOut('seeded', more, { ...built, 'data/seed': 's' }))
+  // The expected mounts of db, logs and web: two bind mounts in the checkout `name`, and uploaded files.
   const below = (name: string) => [
     { source: join(root, name, 'data') },
     { source: join(root, name, 'data/logs') },
@@ -127,6 +129,7 @@ t.test('a deploy from another checkout keeps the existing data directories and u
   await peer.namespaces.create({ name: 'team' })
   const team = peer.namespace('team')
   const shared = { backup: './data:/data:ro', db: './data:/data' }
+  // In a tenant's namespace, the relative directory becomes a named volume instead of a host path.
   const volume = { type: 'volume', source: 's_dir.data' }
   for (const files of [{}, { 'data/seed': 's' }]) {
     await team.stacks.deploy(checkOut('team', shared, files))
@@ -141,7 +144,9 @@ t.test('the data of a removed stack is found from another checkout', async (t) =
   const mount = { type: 'bind', source: '/new/data', target: '/data', createSource: true } as const
   const specs = [{ name: 's_db', task: { image: 'app', mounts: [mount] } }]
   const [group] = groupsOf('s', [{ service: 's_db', path: mount.source, name: 'data', target: mount.target }], specs)
-  // Columns: the known data locations (mostly `path@slot`), and the paths that must be recognised as another checkout's.
+  // The stack is now deployed from /new. Columns: the data locations that the cluster remembers (mostly `path@service.replica`),
+  // and the paths that must be recognised as the same directory in another checkout. None is reported if data also exists at the
+  // new path or under /skein-files, or if the stack or directory name differs.
   const cases = [
     [['/old/data@s_db.1', '/old/data@s_db.2'], ['/old/data']],
     [['/old/data@s_db.1', '/new/data@s_db.1'], []],

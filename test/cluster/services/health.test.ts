@@ -84,6 +84,7 @@ await t.test('a failing task gets no connections, unless no task is healthy', as
       health: { http: { path: '/up', port: 'web' }, intervalMs: 50, retries: 100_000 },
     },
   })
+  // Waits until exactly these replicas, by number, receive requests and are listed as eligible endpoints.
   const servedBy = (slots: string) =>
     eventually(`slots ${slots} serve`, async () => {
       const responses = new Set<string>()

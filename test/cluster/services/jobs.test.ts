@@ -1,6 +1,7 @@
 /**
  * Tests jobs (services that run to completion), one-off commands, pre-deploy tasks and global services, with real processes on
- * three managers.
+ * three managers. A pre-deploy task, such as a migration, must succeed before a version's tasks start. The CLI exits with 3 after
+ * a rollback, and with 4 after a failure without one.
  */
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'

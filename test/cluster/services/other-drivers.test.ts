@@ -1,5 +1,6 @@
-// Tests third-party runtime drivers. A driver declares its abilities, such as `images` or `mounts`, and receives only the tasks
-// that it can run. A driver without a declaration receives its tasks as they were specified.
+// Tests third-party runtime drivers, the plugins that run a node's tasks. A driver declares its abilities, such as `images` or
+// `mounts`, and receives only the tasks that it can run. A driver without a declaration receives its tasks as they were
+// specified. A remote driver runs tasks elsewhere, such as in Kubernetes. `ReleaseYard` runs peers of an older release.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -45,7 +46,10 @@ t.test('declared abilities decide where a task runs, and whether its image tag i
   ]
   const listen = '127.0.0.1:0'
   const manager = await startPeer(t, { name: 'poor', listen, drivers: [poor, undeclared, idleDriver('plain', [])] })
-  await eventually('level 5', async () => (await manager.nodes.get('poor')).description?.driverAbilities)
+  await eventually(
+    'the node reports its driver abilities',
+    async () => (await manager.nodes.get('poor')).description?.driverAbilities,
+  )
   const wait = { wait: true, deadlineMs: 60_000 }
   const update = { monitorMs: 1 }
 
@@ -66,7 +70,11 @@ t.test('declared abilities decide where a task runs, and whether its image tag i
   await startPeer(t, { name: 'rich', listen, join: await manager.invite('worker'), drivers: [rich] })
   await eventually('db runs', async () => (await manager.services.get('db')).running === 1)
   t.match(rich.prepared[0]?.spec.mounts, [{ source: 'data-1' }])
-  t.match((await manager.volumes.list()).items, [{ name: 'data-1', nodeName: 'rich' }], 'the volume holds the task on its node')
+  t.match(
+    (await manager.volumes.list()).items,
+    [{ name: 'data-1', nodeName: 'rich' }],
+    'the volume is recorded on the node of its task',
+  )
   await t.rejects(manager.volumes.remove('data-1', { force: true }), /is used by db/)
   await manager.services.remove('db')
   await eventually('db has stopped', async () => (await manager.volumes.get('data-1')).services.length === 0)
@@ -96,7 +104,10 @@ t.test('a remote driver states the size of its node, explains a delay, and gets 
     },
   }
   const peer = await startPeer(t, { name: 'gate', drivers: [remote] })
-  await eventually('level 5', async () => (await peer.nodes.get('gate')).description?.driverAbilities)
+  await eventually(
+    'the node reports its driver abilities',
+    async () => (await peer.nodes.get('gate')).description?.driverAbilities,
+  )
   t.strictSame((await peer.nodes.get('gate')).description?.resources, { cpuNanos: 640e9, memoryBytes: 2 ** 42 })
 
   const task = { driver: 'kubernetes', image: `web@${digest}` }

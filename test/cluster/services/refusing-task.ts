@@ -2,6 +2,15 @@
  * A cleartext HTTP/2 (h2c) server for testing the proxy's retries. For the path /HOW/TIMES/BYTES/NAME, it aborts the first TIMES
  * requests in the way HOW, after BYTES of their body, and echoes later requests. The response header `seen` counts the requests
  * for that path. Node cannot send every kind of GOAWAY, so a TCP relay in front writes that frame.
+ *
+ * HOW is `refuse` (REFUSED_STREAM), `reset` (INTERNAL_ERROR), `cut` (the connection closes) or a GOAWAY. `goaway` and `calm`
+ * (ENHANCE_YOUR_CALM) say that the request was not processed, and `accepted` that it may have been.
+ */
+
+/**
+ * A cleartext HTTP/2 (h2c) server for testing the proxy's retries. For the path /HOW/TIMES/BYTES/NAME, it aborts the first TIMES
+ * requests in the way HOW, after BYTES of their body, and echoes later requests. The response header `seen` counts the requests
+ * for that path. Node cannot send every kind of GOAWAY, so a TCP relay in front writes that frame.
  */
 const program = `
 const net = require('net'), seen = {}, outers = {}, ignore = () => {}

@@ -59,6 +59,8 @@ t.test('a registry that is not listed as insecure is never asked without TLS', a
 })
 
 t.test('clients may not read a password, and a worker may ask only for itself', async (t) => {
+  // `operator` and `app` are clients with a manager's and a worker's join string. The scope `own` limits an RPC to the caller's
+  // node.
   for (const role of ['operator', 'app'] as const)
     t.match(authorize(role, 'control.images.credentials'), { code: 'ERR_SKEIN_FORBIDDEN' })
   t.equal(authorize('worker', 'control.images.credentials'), 'own')

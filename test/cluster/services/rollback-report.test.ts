@@ -44,6 +44,7 @@ t.test('each rollback of a service prints its changes, without secret values', a
   })
   t.strictSame(await allowOf('web'), allow)
 
+  // Leaves the rollout waiting for manual promotion, so that it can be aborted.
   await skein('service update web --env-add V=next --canary-promote manual --detach')
   t.match(await skein('rollout abort web'), { code: 0, err: /- env V.*canary-promote/s })
 })

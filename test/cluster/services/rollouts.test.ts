@@ -1,6 +1,7 @@
 /**
  * Tests rolling updates through the CLI, under 200 requests a second. The fleet is three managers and two workers in child
- * processes, and the tasks are real HTTP servers. A slot is one replica's stable identity, such as `web.2`.
+ * processes, and the tasks are real HTTP servers. A slot is one replica's stable identity, such as `web.2`. A plan is a dry run.
+ * The CLI exits with 3 after an automatic rollback, 4 if a rollout fails or pauses, and 1 for other errors.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -225,7 +226,7 @@ await t.test('the next leader continues a rollout at its step', slow, async (t) 
   })
   await allServe('v5')
   const { specVersion } = await cluster.services.get('web')
-  t.equal((await tasks()).filter((task) => task.specVersion === specVersion).length, 3, 'no slot was exchanged twice')
+  t.equal((await tasks()).filter((task) => task.specVersion === specVersion).length, 3, 'no replica was replaced twice')
 })
 
 await t.test('a drain loses no request, respects minRunning, and lists the tasks that it had to stop', slow, async (t) => {

@@ -31,7 +31,7 @@ async function linesOf(peer: Pick<Cluster, 'services'>, service: string): Promis
 }
 
 t.test(
-  'a secret is sealed wherever it lies, reaches only the task that names it, and is gone after',
+  'a secret is encrypted at rest, reaches only the task that uses it, and its files are removed afterwards',
   { timeout: 180_000 },
   async (t) => {
     const logged: unknown[] = []
@@ -67,7 +67,7 @@ t.test(
     })
     const service = await manager.services.create(spec)
     for await (const { phase } of manager.services.converge('web', { monitorMs: 100 })) if (phase === 'converged') break
-    const [dir = '', size, largeSize] = await eventually('its lines', async () => {
+    const [dir = '', size, largeSize] = await eventually('the task logs its secret directory and sizes', async () => {
       const lines = await linesOf(manager, 'web')
       return lines.length === 3 ? lines : undefined
     })
@@ -88,7 +88,7 @@ t.test(
       await manager.nodes.list(),
       service,
     ]
-    t.notOk(hasTrace(JSON.stringify(displayed), plaintext), 'no answer shows it')
+    t.notOk(hasTrace(JSON.stringify(displayed), plaintext), 'no API response contains the plaintext')
     const requests: readonly (() => Promise<unknown>)[] = [worker, other, await client(t, join)].flatMap(({ secrets }) => [
       () => secrets.create({ name: 'mine', data: 'x' }),
       () => secrets.get('db-password'),
@@ -103,20 +103,20 @@ t.test(
     t.same(filesWith(plaintext, dirs), [], 'in use: in no file of any peer')
     await manager.services.remove('web')
     await eventually('the task is gone', async () => (await manager.tasks.list()).items.length === 0)
-    t.notOk(existsSync(dir), 'its files went with it')
+    t.notOk(existsSync(dir), 'the secret files are removed with the task')
     await manager.secrets.remove('db-password')
     await t.rejects(manager.secrets.get('db-password'), { code: 'ERR_SKEIN_NOT_FOUND' })
 
     await manager.secrets.create({ name: 'db-password', data: `${plaintext}2` })
     await manager.services.create(spec)
     for await (const { phase } of manager.services.converge('web', { monitorMs: 100 })) if (phase === 'converged') break
-    const [again = ''] = await eventually('its lines', async () => {
+    const [again = ''] = await eventually('the task logs its secret directory and sizes', async () => {
       const lines = await linesOf(manager, 'web')
       return lines.length === 3 ? lines : undefined
     })
     t.ok(existsSync(again))
     await worker.stop()
-    t.notOk(existsSync(dirname(again)), 'nothing outlives its peer')
+    t.notOk(existsSync(dirname(again)), 'the secret files are removed when the peer stops')
     await other.stop()
     await manager.stop()
     t.same(filesWith(plaintext, dirs), [], 'stopped: in no file of any peer')
@@ -124,7 +124,7 @@ t.test(
     t.notOk(hasTrace(inspect(logged, { depth: 10, maxStringLength: null }), plaintext), 'nor in the logs')
     const bait = `${dirs[0]}/bait`
     writeFileSync(bait, `x${plaintext}`)
-    t.same(filesWith(plaintext, dirs), [bait], 'the same search finds it where it lies open')
+    t.same(filesWith(plaintext, dirs), [bait], 'the search finds a planted plaintext copy')
   },
 )
 
@@ -153,7 +153,7 @@ async function secretDirs(cluster: Cluster, count: number): Promise<readonly str
 
 t.test(
   'secret files vanish when one or all peers are killed, and the current leader sends them again',
-  { timeout: 180_000, skip: process.platform === 'linux' ? false : 'a guardian finds processes in /proc' },
+  { timeout: 180_000, skip: process.platform === 'linux' ? false : 'the cleanup after a killed peer needs /proc' },
   async (t) => {
     const fleet = await openFleet()
     t.teardown(() => fleet.stop())
@@ -173,7 +173,7 @@ t.test(
     const second = await secretDirs(cluster, 4)
     await fleet.start(leader)
     const third = await secretDirs(cluster, 5)
-    t.equal(third.filter((dir) => !second.includes(dir)).length, 1, 'the new leader opened it for the new task alone')
+    t.equal(third.filter((dir) => !second.includes(dir)).length, 1, 'only the new task has a new secret directory')
 
     await Promise.all(fleet.peers.map((machine) => fleet.kill(machine)))
     await cluster[Symbol.asyncDispose]()

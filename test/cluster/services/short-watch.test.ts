@@ -1,6 +1,7 @@
 /**
- * A rollout monitors each new task for a while before it trusts it. The test suite shortens that period (`trialMs`) from the
- * default of 5 s to 1 s.
+ * A rollout monitors each new task for failures before it counts the task as updated. The test suite shortens the period that
+ * rollouts actually wait (`trialMs`) to 1 s. This checks that the override is active, and that it changes neither the real
+ * default (`defaultMonitorMs`, 5 s) nor a service's stored update policy.
  */
 import '../../support/short-watch.js'
 import t from 'tap'

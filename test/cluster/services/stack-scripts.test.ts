@@ -44,6 +44,7 @@ await t.test('a deploy that only scales one service resumes no rollout of anothe
 
 await t.test('nothing is pruned, and no route moves, before the successor works', async (t) => {
   const route = { 'x-skein-routes': ['shop.test'] }
+  // The running services that declare an HTTP route.
   const holders = async () =>
     (await services.list()).items.filter(({ spec, running }) => spec.routes?.length && running > 0).map(({ name }) => name)
   await stack('deploy', 'r', { old: { ...server, ...route } })
@@ -51,6 +52,7 @@ await t.test('nothing is pruned, and no route moves, before the successor works'
     t.has(await stack(`deploy ${flags}`, 'r', { blue: { ...broken, ...route } }), { code: 4 })
     t.strictSame(await holders(), ['r_old'])
   }
+  // This service runs but never listens.
   const deaf = { ...good, ...route, deploy: { update_config: { monitor: '100ms', 'x-skein-progress-deadline': '1s' } } }
   t.match(await stack('deploy --prune', 'r', { deaf }), { code: 4, error: { message: /r_deaf does not serve its route/ } })
   t.strictSame(await holders(), ['r_deaf', 'r_old'], 'both declare the route')
@@ -78,6 +80,7 @@ await t.test('a route moves in one write, so no request finds it missing', async
   await services.update('m_blue', (spec) => ({ ...spec, ports: [{}] }), { wait: true })
   const [blue, green] = [await services.get('m_blue'), await services.get('m_green')]
   const since = (await services.list()).version
+  // `takeFrom` names the services from which the new spec may take over a route.
   const takeBack = (takeFrom: string[]) =>
     services.replace('m_blue', { ...green.spec, name: 'm_blue' }, blue.version, { takeFrom })
   await t.rejects(takeBack(['m_blue']), { code: 'ERR_SKEIN_PORT_IN_USE' }, 'only from the named services')
@@ -92,6 +95,7 @@ await t.test('a route moves in one write, so no request finds it missing', async
     if (change.type === 'set') written.push(`${change.object.id} ${Math.ceil(change.version)}`)
   }
   const versionsOf = (id: string, all: string[]) => all.filter((each) => each.startsWith(id)).map((each) => each.split(' ')[1])
+  // The write that takes the route from `green` must have the same version as a write to `next`, so that both are one commit.
   const [input] = versionsOf(green.id, written)
   t.ok(input !== undefined && versionsOf(next.id, written).includes(input), written.join())
 })

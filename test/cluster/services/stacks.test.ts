@@ -49,6 +49,7 @@ secrets: {key: {file: key.txt}}`
     return unanswered()
   }
   await t.rejects(stacks.deploy(source, { confirm: leave, signal: giveUp.signal }), { code: 'ERR_SKEIN_ABORTED' })
+  // Confirms, but blocks the event loop until after the deadline.
   const late = (): boolean => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 310) === 'timed-out'
   await t.rejects(stacks.deploy(source, { confirm: late, deadlineMs: 300 }), { code: 'ERR_SKEIN_TIMEOUT' })
   await t.rejects(

@@ -1,6 +1,7 @@
-// Tests `thread: true`, which runs the peer in a worker thread, while the app blocks its main event loop. The app must keep its
-// locks, and must see a lost lock's signal as aborted without a turn of the event loop. `block` and `blockUntil` block
-// synchronously.
+// Tests `thread: true`, which runs the peer in a worker thread, while the app blocks its main event loop. Locks and running jobs
+// are held under a lease, which expires unless it is renewed within `leaseMs`. The thread keeps renewing it, until a block lasts
+// longer than `hangMs`. The app must see a lost lock's signal as aborted without a turn of the event loop. `block` and
+// `blockUntil` block synchronously.
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { promisify } from 'node:util'
@@ -64,6 +65,7 @@ t.test('a peer and a client whose event loop is blocked', async (t) => {
     const signals = [lock.signal, job.signal, (await shop.locks.acquire('b', { leaseMs })).signal]
     const seen: boolean[] = []
     for (const signal of signals) signal.addEventListener('abort', () => seen.push(signals.every(({ aborted }) => aborted)))
+    // Forcibly ends the leases in this namespace.
     const evicted = peer.namespace('shop').duties.evict()
     await flushCalls()
     t.ok(blockUntil(() => lock.signal.aborted && job.signal.aborted))

@@ -198,7 +198,7 @@ for (const thread of [false, true]) {
       })()
       await t.rejects(peer.stop({ drain: true, tasks: 'keep' }), { code: 'ERR_SKEIN_INVALID_OPTION' })
       await client.stop()
-      // These take the numbers that the task's pipes had.
+      // These reuse the file descriptor numbers of the task's pipes, which the stopping peer must not close again.
       const files = Array.from({ length: 64 }, () => openSync(drivers, 'r'))
       stopping.abort()
       t.equal(peer.ready(), false)

@@ -1,6 +1,9 @@
-// The harness of the chaos tests of `thread: true`. Real app processes compete for duties (work that must run in one process at a
-// time) and run queue jobs, while faults hit the current holder. An app whose event loop is blocked keeps polling its abort
-// signals and records each that has not aborted, so `violations` can detect two holders at once.
+// The harness of the chaos tests of `thread: true`, which runs skein in a worker thread. Real app processes compete for duties
+// (work that must run in one process at a time) and run queue jobs, while faults hit the current holder. `app.call` runs a
+// command in a process: `block` blocks its event loop, `cut` partitions it, and `status` responds only once a block has ended.
+//
+// A holder logs actions to `history` until its abort signal fires, even while blocked. `violations` finds actions after a
+// successor began, and `jobViolations` finds jobs that were lost or completed twice. `resumed` waits until all duties run again.
 import type { Test } from 'tap'
 import { type App, AppProcesses, resumed } from '../../features/coordination/app-processes.js'
 import { violations } from '../../features/coordination/history.js'
@@ -16,6 +19,10 @@ interface Fault {
   repair?(app: Victim): unknown
 }
 
+/**
+ * A holder loses its duties if it does not renew its lease within `leaseMs`. The thread renews it during a block of up to
+ * `hangMs`.
+ */
 const [leaseMs, hangMs] = [2_000, 8_000]
 const compete = (app: Victim) => app.call('compete', leaseMs).then(() => app.call('runJobs', leaseMs))
 const restart = (app: Victim) => app.start().then(() => compete(app))

@@ -1,6 +1,6 @@
 /**
- * Tests the warnings for an HTTP route whose access rules or certificate would not work as the user expects, for example because
- * a published port bypasses the rules.
+ * Tests the warnings for an HTTP route whose access rules (such as the IP list `allow`) or certificate would not work as the user
+ * expects, for example because a published port bypasses the rules. A problem is one of skein's built-in alerts.
  */
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -62,6 +62,7 @@ t.test('forwarded headers from an untrusted private address are a problem for a 
   for (const spec of [routeOf('open'), routeOf('direct', { allow }), routeOf('behind', { allow })])
     await peer.services.create(spec)
   await eventually('the routes are served', async () => (await request('behind').catch(() => undefined))?.headers.location)
+  // Behind a load balancer that is not trusted, `allow` checks the balancer's address, so it would admit every client.
   const forwarded = { 'x-forwarded-for': '203.0.113.7' }
   await request('open', forwarded)
   await request('direct')
@@ -72,7 +73,7 @@ t.test('forwarded headers from an untrusted private address are a problem for a 
   t.match(problems, [{ title: /^behind gets requests through a proxy/, remedy: /--trusted-proxy 127.0.0.1$/ }])
   t.equal(problems.length, 1)
   await peer.services.update('behind', () => routeOf('behind', { allow: ['127.0.0.1'] }))
-  await eventually('a rule for the balancer itself ends it', async () => (await listed()).length === 0)
+  await eventually('allowing exactly the address of the balancer resolves the problem', async () => (await listed()).length === 0)
 })
 
 t.test('the leader warns about a certificate from a different ACME server', async (t) => {

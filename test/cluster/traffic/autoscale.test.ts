@@ -94,7 +94,7 @@ t.test('a connection wakes a service, and keeps it awake while it is open', slow
   await a.services.create({ ...spec, name: 'inner', ports: [{ name: 'echo' }] }, { wait: true })
   await asleep('inner')
   const { host, port } = await b.endpoints.address('inner')
-  t.ok(await requestTcp(host, port), 'a name wakes its service')
+  t.ok(await requestTcp(host, port), 'a connection by service name wakes the service')
   await asleep('inner')
   t.ok(isReady())
   t.equal(String(await exchange(socket, 'still there')), 'still there')

@@ -1,6 +1,7 @@
 /**
- * Tests readiness checks and canary deploys through the CLI, with real tasks behind the proxies of two nodes. Exit code 3 means
- * that the update was rolled back, and 4 here means that a canary is waiting to be promoted.
+ * Tests readiness checks and canary deploys through the CLI, with real tasks behind the proxies of two nodes. A canary runs the
+ * new version beside the old one and gets `percent` of the requests, until it is promoted to a full rollout, by hand or after a
+ * set time. Exit code 3 means that the update was rolled back, and 4 here means that a canary is waiting to be promoted.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { request } from 'node:http'

@@ -1,4 +1,7 @@
-/** A deploy returns once the real proxies serve its routes. */
+/**
+ * Tests that a deploy returns only once each node's HTTP proxy has confirmed that it serves the new routes. A proxy that cannot
+ * confirm causes a warning. Node `b` has its HTTP ports disabled, so it must not be waited for.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import t from 'tap'

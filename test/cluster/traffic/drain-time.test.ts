@@ -1,7 +1,10 @@
 /**
- * Tests connection draining: which open connections delay a task's stop signal, and which are closed early. Tasks run on the node
- * `near`, and are also reached through the proxy of `far`. The cases check the order of events: a drain that ran to its time
- * limit would also cut the open request, which has the same limit.
+ * Tests connection draining: which open connections delay a task's stop signal, and which are closed early. A drain lasts up to
+ * `drainMs`, by default 30 s. If no other task serves and `drainMs` is not set, it waits only for requests and active transfers:
+ * WebSockets and event streams are closed, and idle TCP connections are not waited for.
+ *
+ * Tasks run on the node `near`, and are also reached through the proxy of `far`. The cases check the order of events: a drain
+ * that ran to its time limit would also cut the open request, which has the same limit.
  */
 import { once } from 'node:events'
 import { type Agent, type IncomingMessage, request } from 'node:http'
@@ -46,6 +49,10 @@ t.teardown(async () => {
 const promptMs = 20_000
 type EntryPoint = { readonly host: string; readonly port?: number; readonly agent?: Agent; readonly name: string }
 
+/**
+ * Deploys a service, and returns the ways to reach it: its HTTP route on either node, an app's http.Agent, and its published TCP
+ * port.
+ */
 async function serve(name: string, more: Partial<ServiceSpec> = {}) {
   const published = await freePort()
   const task = { command: [process.execPath, '-e', server] }

@@ -43,7 +43,7 @@ t.test(
     const watching = (async () => {
       for await (const changes of w1.endpoints.watch({ service: 'web', signal: stop.signal }))
         for (const { prev, next } of changes) {
-          t.same(seen.get((next ?? prev)?.task ?? ''), prev, 'a change begins where the last one ended')
+          t.same(seen.get((next ?? prev)?.task ?? ''), prev, 'each change carries the previous value')
           if (next === undefined) seen.delete(prev?.task ?? '')
           else seen.set(next.task, next)
         }
@@ -75,7 +75,7 @@ t.test(
     await t.rejects(manager.networks.remove('a'), { code: 'ERR_SKEIN_PRECONDITION', message: /used by web/ })
 
     // Endpoints appear before their tasks are recorded as running. Wait for both, because a scale-down keeps the running slot.
-    await eventually('both run by the record', async () => (await manager.services.get('web')).running === 2)
+    await eventually('both tasks are recorded as running', async () => (await manager.services.get('web')).running === 2)
     await manager.services.scale('web', 1)
     for (const peer of [manager, w1, w2].filter(({ id }) => id === manager.id || id === one?.node))
       await eventually('one endpoint', async () => endpointsOf(peer, 'web').length === 1)
@@ -92,7 +92,7 @@ t.test(
 )
 
 t.test(
-  'a worker that is cut off gets no new connections and has its endpoint back after; without managers all goes on as it was',
+  'the endpoint of a partitioned worker is ineligible until it reconnects, and endpoints outlast the managers',
   { timeout: 180_000 },
   async (t) => {
     const faults = new LinkFaults()
@@ -120,7 +120,7 @@ t.test(
     const usable = (): number => w1.endpoints.list({ service: 'web' }).filter(({ eligible }) => eligible).length
 
     faults.set(anyPeer, 'silent')
-    await eventually('one is not to be used', async () => usable() === 1)
+    await eventually('the partitioned endpoint is ineligible', async () => usable() === 1)
     faults.heal(anyPeer)
     await eventually('both again', async () => usable() === 2)
 
@@ -131,7 +131,7 @@ t.test(
     for (const peer of [manager, w1, w2])
       await eventually('back from its directory', async () => endpointsOf(peer, 'web').join() === ready)
     const after = w1.endpoints.list({ service: 'web' }).filter(({ node }) => node === w2.id)
-    t.not(after[0]?.task, before[0]?.task, 'by another attempt')
+    t.not(after[0]?.task, before[0]?.task, 'the endpoint belongs to a new task')
 
     await manager.stop()
     t.equal(endpointsOf(w1, 'web').join(), ready)
@@ -171,6 +171,6 @@ t.test(
     await cluster.services.scale('web', 12)
     const others = (): readonly Endpoint[] => late.endpoints.list({ service: 'web' }).filter(({ node }) => node !== worker?.id)
     await eventually('twelve, as the newcomer sees it', async () => others().length === 12)
-    t.equal(late.endpoints.list({ service: 'web' }).length, 12, 'and none of the dead')
+    t.equal(late.endpoints.list({ service: 'web' }).length, 12, 'no endpoint of the killed node is listed')
   },
 )

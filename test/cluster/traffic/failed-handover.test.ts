@@ -1,6 +1,7 @@
 /**
  * Tests stack deploys that move an HTTP route from one service (the holder) to another (the successor). The holder must keep a
- * route with an access rule until the successor has it, or a wider route would serve that path unprotected.
+ * route with an access rule, here the IP list `allow` on /admin, until the successor has it. Otherwise the route for the whole
+ * host would serve that path unprotected.
  */
 import { once } from 'node:events'
 import t from 'tap'
@@ -26,6 +27,7 @@ t.test('a route with an access rule stays with its holder if the successor is ro
     stacks.deploy({ name: 'shop', text: JSON.stringify({ services: { web, office } }) }, o)
   const [site, own] = [{ host: 'shop.test' }, { host: 'office.test' }]
   const admin = { ...site, path: '/admin', allow: ['10.0.0.0/8'] }
+  // Its pre-deploy command fails, so its update is rolled back.
   const successor = { ...service('serve', own, admin), environment: { TAG: '2' }, 'x-skein-pre-deploy': { command: 'crash' } }
   await deploy(service('serve', site, admin), service('serve', own))
   for (const [name, office, wait] of [
@@ -55,6 +57,7 @@ t.test('a dependency is updated first, and drops its protected route only after 
     office: { ...service('serve', admin), depends_on: ['web'] },
   }
   await deploy(files)
+  // Records the order in which `office` gains /admin and `web` loses it.
   const movedAt = new Map<string, number>()
   for await (const change of peer.watch({ kinds: ['service'], since })) {
     if (change.type !== 'set') continue

@@ -15,7 +15,9 @@ const service = (...routes: object[]) => ({
   deploy: { update_config: { monitor: '100ms', failure_action: 'rollback' } },
 })
 const [site, own] = [{ host: 'shop.test' }, { host: 'office.test' }]
+/** The test connects from loopback, so 403 proves that this rule is enforced. */
 const admin = { ...site, path: '/admin', allow: ['10.0.0.0/8'] }
+/** A change whose pre-deploy command fails, which fails the deploy. */
 const failing = { environment: { TAG: '2' }, 'x-skein-pre-deploy': { command: [process.execPath, '-e', 'process.exit(1)'] } }
 const dependant = { ...service(own, admin), depends_on: ['web'] }
 const ports = [{ published: await freePort() }]
@@ -47,7 +49,7 @@ for (const [name, before, after] of [
     await t.rejects(deploy({ ...after, office: { ...after.office, ...failing } }), { code: 'ERR_SKEIN_ROLLED_BACK' })
     t.equal(await statusOf('/admin'), 403)
     const broken = { ...service(), ...failing }
-    await t.rejects(deploy({ ...after, broken }), 'the successor works, and still waits')
+    await t.rejects(deploy({ ...after, broken }), 'an unrelated service fails the deploy, so web keeps the route')
     t.match((await peer.services.get('shop_web')).spec.routes?.at(-1), admin)
     t.same(await Promise.all(['/', '/admin', '/ADMIN'].map(statusOf)), [200, 403, 403])
     await peer.services.remove('shop_broken')

@@ -165,7 +165,7 @@ for (const node of [near, far]) {
     const before = (await counts()).pushed
     request('/endless').pause()
     for (let count = 0; count < 300; count++) if ((await status(node)) !== 200) t.fail('another client is served')
-    t.ok((await counts()).pushed - before < 40, 'the megabytes that socket buffers hold')
+    t.ok((await counts()).pushed - before < 40, 'the task sent no more than the socket buffers hold')
   })
 
   t.test(`${node} delivers an answer that comes before the upload ends`, async (t) => {
@@ -224,6 +224,7 @@ t.test('a certificate that expires soon or cannot be obtained causes an event, a
   t.match(metrics, /^skein_route_certificate_end_seconds\{host="safe.test"\} \d{10}$/m)
   t.match(metrics, /^skein_route_certificate_ok\{host="lost.test"\} 0$/m)
   const [authority, { items: nodes }] = [await b.ca.show(), await a.nodes.list()]
+  // Computes the findings of `skein doctor`, in which `watch` is a warning.
   const findings = findSafety({
     status: a.status(),
     nodes,

@@ -34,6 +34,7 @@ t.teardown(async () => {
 export const http = (host: string, path = '/') => `http://${host}:${httpPort}${path}`
 export const https = (host: string, path = '/') => `https://${host}:${httpsPort}${path}`
 export const web = (path = '/') => http('web.test', path)
+/** Waits until the request gets status 200, and returns that response. */
 export const serves = (...args: Parameters<typeof get>) =>
   eventually(`${args[1]} answers`, () =>
     get(...args).then(
@@ -41,6 +42,7 @@ export const serves = (...args: Parameters<typeof get>) =>
       () => undefined,
     ),
   )
+/** Waits until this counter of the peer's proxy is above zero. */
 export const counted = (peer: Peer, name: string) =>
   eventually(`${name} is counted`, () => peer.metrics()[`skein_ingress_${name}_total`])
 /** Diagnoses a URL as `skein why` does, and returns the first step that fails, if any. */

@@ -39,6 +39,7 @@ for (const node of [near, far]) {
     t.has(response.seen, { url: '/a?b=c', headers: { host: `web.test:${httpPort}`, 'x-forwarded-for': '127.0.28.9' } })
     t.equal(response.seen.headers['x-private'], undefined)
     t.same(response.headers['set-cookie'], ['a=1', 'b=2'])
+    // The fixture's second route is `*.apps.test/api`. It strips that prefix, and limits bodies to 10 bytes.
     t.has((await get(node, http('x.apps.test', '/api?q'))).seen, { url: '/?q', headers: { 'x-forwarded-prefix': '/api' } })
     t.equal((await get(node, http('x.apps.test', '/apiary'))).status, 404)
     t.has(await get(node, web(), { method: 'HEAD' }), { status: 200, body: '' })
@@ -66,6 +67,7 @@ for (const node of [near, far]) {
   })
 
   t.test(`${node} shows a failed response as failed`, async (t) => {
+    // On these paths the task sends no valid response, and on /cut an incomplete one.
     for (const path of ['/drop', '/odd']) t.equal((await get(node, web(path))).status, 502)
     await t.rejects(get(node, web('/cut')).then(({ status }) => status === 502 && Promise.reject(new Error('502'))))
   })

@@ -2,8 +2,10 @@
  * Tests HTTP/2, gRPC, trusted proxies and access logs. The tasks run on the node `near`. The node `far` reaches them through a
  * tunnel, and trusts `balancer` as a proxy. A response's `seen` is the request as the task received it.
  *
- * The service `shy` aborts the first TIMES requests for /HOW/TIMES/BYTES after BYTES of their body, for example with
- * REFUSED_STREAM or GOAWAY.
+ * The service `shy` aborts the first TIMES requests for /HOW/TIMES/BYTES after BYTES of their body, and counts attempts in the
+ * header `seen`. `refuse` (REFUSED_STREAM), `goaway` and `calm` (GOAWAYs) guarantee that the request was not processed, so the
+ * proxy retries it up to four times. After `accepted` (a GOAWAY that covers the stream), `reset` or `cut` (a closed connection)
+ * it must not retry.
  */
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect as connectHttp2, type OutgoingHttpHeaders } from 'node:http2'
@@ -174,7 +176,11 @@ for (const [node, scheme] of [
     t.match(plain, { status: 200, body: 'ab' }, 'a client of HTTP/1.1')
     for (const plan of ['accepted/1/2', 'reset/1/2', 'cut/1/2', 'refuse/5/2'])
       t.equal((await request(session, fields(plan), 'ab')).status, 502, plan)
-    t.equal((await request(session, fields(`refuse/1/${long.length}`), long)).status, 502, 'more was sent than the copy holds')
+    t.equal(
+      (await request(session, fields(`refuse/1/${long.length}`), long)).status,
+      502,
+      'a body that outgrew the retry buffer is not retried',
+    )
   })
 
   t.test(`${node} serves HTTP/2 from a task of HTTP/1.1`, async (t) => {
@@ -251,6 +257,8 @@ t.test('a rate limit is per node, uses X-Forwarded-For only from trusted proxies
     (await get(node, `http://rate.test:${httpPort}/none/0/0`, { localAddress, headers: { 'x-forwarded-for': named } })).status
   for (const node of [near, far])
     await eventually('the route exists', async () => (await from(node, '127.0.30.7', '').catch(() => 0)) === 429)
+  // Columns: node, source address, X-Forwarded-For and expected status. Each client may send one request, and the two IPv6
+  // addresses count as one client because they share a prefix.
   for (const [node, address, named, status] of [
     [far, balancer, '2001:db8::1', 200],
     [far, balancer, '2001:db8::2', 429],

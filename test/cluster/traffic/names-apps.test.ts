@@ -126,7 +126,7 @@ t.test('no request fails during an update', async (t) => {
   await t.resolves(Promise.all(load))
 })
 
-t.test('a task that refuses is passed over, and a port that no task has is an error', async (t) => {
+t.test('a task that refuses connections is skipped, and a port that no task has is an error', async (t) => {
   await deploy(manager, { name: 'half', task: { command, env: { DEAF: '1' } }, ports: [{}], mode: { replicas: 2 }, placement })
   const task = await firstResponse('half')
   t.same(
@@ -153,7 +153,7 @@ t.test('an announced app is reached by its name', async (t) => {
   t.equal(await firstResponse('api'), 'announced')
 })
 
-t.test("SKEIN_SVC_ leads to the stack's own service, and outlasts the proxy", async (t) => {
+t.test('SKEIN_SVC_ variables lead to the services of the same stack, also after a proxy restart', async (t) => {
   const main = fileURLToPath(new URL('../../../npm/cli.js', import.meta.url))
   await promisify(execFile)(process.execPath, [main, '--dir', dir, 'stack', 'deploy', '-c', 'stack.json', '--detach', 'shop'], {
     cwd,

@@ -20,6 +20,7 @@ const host = '127.0.0.1'
 const many = Array.from({ length: 200 }, (_, at) => `10.0.0.${at}`)
 const query = dns.encode({ id: 7, questions: [{ type: 'A', name: 'Web' }] })
 
+/** Starts a DNS server. For each name, `resolve` gives either its addresses or the upstream servers to forward the query to. */
 async function serve(resolve: DnsZone['resolve']) {
   const [port, counters] = [await freePort(), new IngressCounters()]
   const server = new DnsServer({ resolve, waitFor: () => undefined }, counters)
@@ -80,6 +81,7 @@ t.test('malformed packets are dropped and counted', async (t) => {
   const client = connect(port, host).resume()
   client.write('GET / HTTP/1.1\r\n\r\n')
   await once(client, 'close')
+  // Six datagrams and the HTTP request.
   t.equal(counters.metrics().skein_ingress_dns_malformed_total, 7)
 })
 

@@ -106,7 +106,7 @@ t.test('a worker that does not listen opens no port, runs tasks, serves logs, an
   await eventually('four members', async () => [first, second, worker].every((peer) => peer.metrics().skein_members === 4))
   t.equal((await first.nodes.get('w1')).address, '')
   await using client = await connect((JSON.parse(readFileSync(join(dir, 'control.json'), 'utf8')) as { url: string }).url)
-  t.equal((await client.services.get('talk')).name, 'talk', 'its control file leads to a manager')
+  t.equal((await client.services.get('talk')).name, 'talk', 'the URL that the CLI reads from its directory leads to a manager')
   await worker.stop()
   await eventually('it is down', async () => (await first.nodes.get('w1')).state === 'down')
   const again = await startPeer(t, { dir, listen: 'none' })

@@ -35,11 +35,20 @@ t.test('a 0.6.0 proxy never serves a pending path without authentication', { ski
     0,
     ['shop.test', 'club.test'].map((host) => ({ host, path: '/admin', basicAuth: { secret: 'staff' } })),
   )
-  await eventually('the login has arrived', async () => (await request('shop.test', '/admin')).status === 401)
+  await eventually(
+    'the proxy requires authentication for /admin',
+    async () => (await request('shop.test', '/admin')).status === 401,
+  )
   for (const path of ['/admin', '/admin/users', '/ADMIN', '/admin;x']) {
     t.equal((await request('shop.test', path)).status, 401, path)
     t.equal((await request('shop.test', path, 'staff')).seen.task, web, 'web still serves it')
-    t.equal((await request('club.test', path, 'member')).status, 503, 'one route cannot have two logins')
+    // Both the wider route's and the pending path's basic auth apply here. A request cannot satisfy both, so the proxy fails
+    // closed.
+    t.equal(
+      (await request('club.test', path, 'member')).status,
+      503,
+      'a path with two conflicting basic auth rules is not served',
+    )
   }
   t.equal((await request('club.test', '/', 'member')).status, 200)
   const { broken } = await cluster.why(`http://club.test:${port}/admin`, { address: '127.0.0.1' })

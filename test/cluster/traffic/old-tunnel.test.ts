@@ -1,5 +1,6 @@
-// Tests flow control in the tunnel between the proxies of two releases. Release 0.8.0 has a fixed window, and must accept the
-// larger credit that this build (`this`) grants. `startHop` adds latency between the two nodes.
+// Tests flow control in the tunnel through which one node's proxy reaches a task on another node. The receiver grants credit: the
+// bytes that the sender may have in flight. Release 0.8.0 has a fixed window, and must accept the larger credit that this build
+// (`this`) grants. `ReleaseYard` runs peers of either release, and `startHop` is a relay that adds latency between the two nodes.
 import { randomBytes } from 'node:crypto'
 import { connect as connectTcp } from 'node:net'
 import t from 'tap'
@@ -37,6 +38,7 @@ t.test('large transfers pass between this proxy and one of 0.8.0, from either si
   await using cluster = await connect(manager)
   const large = randomBytes(12 * 1024 * 1024)
 
+  // The task runs on the node with this role, and the client connects to the other node, so all data crosses the tunnel.
   for (const [role, host] of Object.entries({ worker: '127.0.0.1', manager: '127.0.0.2' })) {
     const port = await freePort()
     const placement = { constraints: [`node.role==${role}`] }

@@ -20,7 +20,7 @@ import { deploy, exchange, greet, requestTcp, requestUdp } from '../../support/r
 const options = { skip: process.platform !== 'linux' && 'proxies are kept only on Linux', timeout: 240_000 }
 t.setTimeout(300_000)
 
-t.test("a front door serves through its peer's restarts and upgrades", options, async (t) => {
+t.test('an ingress node keeps serving while its peer is restarted and upgraded', options, async (t) => {
   const [home, edgeAddress] = [t.testdir(), '127.0.40.2']
   const [port, httpPort] = [await freePort(), await freePort()]
   const manager = await createPeer({ name: 'back', listen: '127.0.40.1:0', httpPort, logger: silentLogger })
@@ -34,6 +34,7 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
   const program = install(`${home}/software`)
   const nodeFlags = ['--dir', `${home}/door`, '--listen', `${edgeAddress}:${await freePort()}`, '--http-port', String(httpPort)]
   const join = ['--join', await manager.invite('worker'), '--no-docker']
+  // Starts the peer, and returns a function that stops it with a signal.
   const up = async (...flags: string[]) => {
     const child = spawn(process.execPath, [program, 'up', ...nodeFlags, ...join, ...flags], {
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -45,6 +46,7 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
       return once(child, 'exit')
     }
   }
+  // One entry for each proxy process that can outlive the peer.
   const proxies = () => readdirSync(`${home}/door/proxy`)
   const agent = new Agent({ keepAlive: true })
   t.teardown(() => agent.destroy())
@@ -55,8 +57,9 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
   }
 
   let stopPeer = await up('--keep-tasks')
-  await eventually('the door is open', () => Promise.all([post(), requestTcp(edgeAddress, port)]).catch(() => false))
+  await eventually('the node forwards traffic', () => Promise.all([post(), requestTcp(edgeAddress, port)]).catch(() => false))
   const [first] = await eventually('the proxy is kept', () => proxies().length > 0 && proxies())
+  // A connection to the echo service that must survive every restart.
   const held = await greet(edgeAddress, port)
   const failures: unknown[] = []
   const over = new AbortController()
@@ -78,6 +81,7 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
   await stopPeer('SIGTERM')
   install(`${home}/software`)
   stopPeer = await up('--keep-tasks')
+  // The upgrade starts a new proxy, while the old one still serves its open connection.
   t.equal(proxies().length, 2)
   await stopPeer('SIGTERM')
   stopPeer = await up()
@@ -91,7 +95,7 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
 
   stopPeer = await up('--keep-tasks')
   await eventually(
-    'the door is open',
+    'the node forwards traffic',
     async () => proxies().length > 0 && (await requestTcp(edgeAddress, port).catch(() => false)),
   )
   await stopPeer('SIGTERM')

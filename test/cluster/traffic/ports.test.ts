@@ -301,6 +301,7 @@ t.test('traffic between nodes is encrypted unless both trust the network', async
   await addTapped('trusting', trusting, true)
   await deploy(a, { name: 'private', placement: on(owner), ports: [{ published }] })
   await responds(wary, published)
+  // `hello` is part of the echo exchange, so finding it in the recording means plaintext.
   t.notOk(Buffer.concat(seen).includes('hello'), 'encrypted if one node does not trust the network')
   await responds(trusting, published)
   t.ok(Buffer.concat(seen).includes('hello'), 'plain if both do')

@@ -204,6 +204,7 @@ t.test(
     })
     await a.services.create({ name: 'rate', task, routes: [{ host }], mode: { replicas: 0 } })
     t.teardown(() => a.services.remove('rate'))
+    // `mark` is a new host, whose redirect shows that the proxy has received this update.
     const setLimit = async (requests: number, mark: string) => {
       const routes = [{ host: mark, redirectTo: host }, { host }, login(requests)]
       await a.services.update('rate', (spec) => ({ ...spec, routes, task: { ...task, env: { mark } } }))
@@ -227,7 +228,7 @@ t.test(
     )
     t.match(JSON.stringify(await a.why(url(host, '/login'), { address: far })), '2 in 86400 s, and 2 at once')
     await setLimit(3, 'third.test')
-    t.equal((await request(host, '/login')).status, 401, 'another limit begins anew')
+    t.equal((await request(host, '/login')).status, 401, 'a changed limit resets the count')
   },
 )
 
@@ -391,7 +392,7 @@ t.test("a stack's plan and deploy make the secret for the users in a label", asy
   const stack = { name: 's', text: JSON.stringify({ services: { app: { command: 'true', deploy: { replicas: 0, labels } } } }) }
   await t.resolves(a.stacks.plan(stack))
   await a.stacks.deploy(stack)
-  await t.resolves(eventually('the guard answers', async () => (await request('label.test')).status === 401))
+  await t.resolves(eventually('the route requires authentication', async () => (await request('label.test')).status === 401))
 })
 
 t.test('forward auth in a namespace can use only its own services, and viewers see no hashes or tokens', async (t) => {

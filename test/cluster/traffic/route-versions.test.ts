@@ -1,6 +1,9 @@
-// Tests two versions of a service behind one route during a canary. Each version gets its own route settings, and a file under
-// `assets` is served by whichever version has it. Also tests `why`, which diagnoses a URL. The imported `a` is a manager, and
-// `far` is the address of a worker's proxy.
+// Tests two versions of a service behind one HTTP route during a canary, in which each gets half of the requests. Each version
+// gets its own route settings. A GET or HEAD under the path `assets` is served by whichever version has the file, even if a
+// sticky cookie ties the client to the other. Also tests `why`, which diagnoses a URL.
+//
+// The imported `a` is a manager whose service `web` serves web.test, and `far` is the address of a worker's proxy. A response's
+// `seen` is its parsed JSON body.
 import t from 'tap'
 import type { Route, ServiceSpec } from '../../../lib/index.js'
 import { eventually } from '../../support/engine.js'
@@ -58,6 +61,7 @@ t.test('each version gets its own settings, and the requests for its assets', as
 })
 
 t.test('why names the service that a path waits for', async (t) => {
+  // A new path stays with the route for the whole host until its own service is ready.
   await a.services.create({ name: 'api', task, mode: { replicas: 0 }, routes: [{ host: 'web.test', path: '/api' }] })
   const { steps } = await a.why(http('web.test', '/api'), { address: far })
   t.match(

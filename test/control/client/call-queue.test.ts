@@ -21,6 +21,7 @@ t.test('a queued call keeps its original bytes and its deadline, and a rejected 
   const [value, cancel] = [Buffer.from('a'), new AbortController()]
   const put = (key: string, o: Partial<CallHead> = {}) =>
     queue.call('kv.put', { key, value }, { requestId: key, deadlineMs: 10_000, ...o })
+  // These calls fill the limit, so the next three are queued. A call may be queued for half of its deadline.
   const first = Array.from({ length: 128 }, () => put('first'))
   const hasty = t.rejects(put('hasty', { deadlineMs: 2_000 }), { code: 'ERR_SKEIN_BUSY', message: /not sent/ })
   const aborted = t.rejects(put('aborted', { signal: cancel.signal }), { code: 'ERR_SKEIN_ABORTED' })
@@ -32,6 +33,7 @@ t.test('a queued call keeps its original bytes and its deadline, and a rejected 
   await setImmediate()
   responded.resolve()
   await Promise.all([...first, hasty, aborted, patient])
+  // Each entry is `key value deadlineMs`. The first is the lease renewal, which has no key or value.
   t.same(sent, ['undefined undefined 5', 'patient a 9000'])
 })
 
@@ -43,6 +45,10 @@ t.test('the calls in flight double while responses are prompt, and fall back whe
     return new Promise<void>((respond) => inFlight.push(respond))
   }
   const queue = new CallQueue({ call } as unknown as ControlCaller, clock)
+  /**
+   * Makes `calls` calls at once. Each round responds to all calls in flight after the next latency. Returns the number in flight
+   * in each round.
+   */
   async function roundsOf(calls: number, latenciesMs: readonly number[]): Promise<number[]> {
     for (let count = 0; count < calls; count++)
       void queue.call('kv.delete', { key: 'k' }, { requestId: 'r', deadlineMs: 100_000 })
@@ -55,7 +61,10 @@ t.test('the calls in flight double while responses are prompt, and fall back whe
     }
     return sizes
   }
+  // The response to a call that was queued raises the limit by one if it took under a second, and otherwise lowers it by one. The
+  // limit stays between 128 and 900.
   t.same(await roundsOf(3_080, [5, 5, 5, 5, 5, 2_000, 2_000, 5]), [128, 128, 256, 512, 900, 900, 128, 128])
   t.same(await roundsOf(200, [5, 5]), [128, 72], 'the next burst starts small again')
+  // The time that a queued call has left is rounded down to tenths of its deadline.
   t.same([...deadlines], [100_000, 90_000], 'waiting calls get equal deadlines, so they can be batched')
 })

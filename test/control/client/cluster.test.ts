@@ -30,12 +30,12 @@ t.test('an invalid deadline or request id is refused by name before the call is 
 })
 
 t.test('a controller given as a signal is refused with the remedy', async (t) => {
-  const { kv } = clusterOver({ call: async () => t.fail('nothing travels') } as unknown as ControlCaller, new ManualClock())
+  const { kv } = clusterOver({ call: async () => t.fail('no call may be sent') } as unknown as ControlCaller, new ManualClock())
   await t.rejects(kv.get('k', { signal: new AbortController() as never }), { message: /^kv.get: signal: .*controller's signal/ })
 })
 
 t.test('a key with a lone surrogate is refused', async (t) => {
-  const caller = { call: async () => t.fail('nothing travels') }
+  const caller = { call: async () => t.fail('no call may be sent') }
   const { kv } = clusterOver(caller as unknown as ControlCaller, new ManualClock())
   const cut = 'user:😀'.slice(0, 6)
   for (const call of [kv.get(cut), kv.put(cut, '1'), kv.delete(cut)] as readonly Promise<unknown>[])
@@ -105,6 +105,7 @@ t.test('every call refuses unknown options by name before sending, and accepts t
   }
   for (const [name, call] of Object.entries(calls)) {
     const rejection = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'singal' }, message: /did you mean signal\?/ }
+    // An unknown option is accepted if its value is undefined. The error `taken` shows that the call succeeded.
     await t.rejects(
       async () => await call({ singal: undefined, signal: undefined }).then(() => Promise.reject(new Error('taken'))),
       {
@@ -129,9 +130,12 @@ t.test('every call refuses unknown options by name before sending, and accepts t
     data: Buffer.of(1),
   }
   for (const kind of [secrets, configs])
-    await t.resolves(kind.update('a', { ...read, labels: { zone: 'eu' } }), 'a change may be made from what was read')
+    await t.resolves(
+      kind.update('a', { ...read, labels: { zone: 'eu' } }),
+      'an update accepts the read-only fields of a fetched object',
+    )
   const found = await Promise.all(['web', 'api'].map(services.get as (name: string, index: number) => Promise<unknown>))
-  t.equal(found.length, 2, 'the index that `map` passes is no mistake')
+  t.equal(found.length, 2, 'the index that `map` passes in place of options is accepted')
   await t.rejects(networks.create({ name: 'a', lables: {} } as never), {
     code: 'ERR_SKEIN_INVALID_OPTION',
     detail: { option: 'lables' },

@@ -1,7 +1,10 @@
 /**
  * Tests how a client waits for a service to converge, which means that all its replicas run the current spec, and the errors when
- * it does not. A fake RPC caller supplies the service and its tasks. A task is `away` if its node is down, and a response is
- * `stale` if its manager has no quorum.
+ * it does not. The phase is `rolling` until they all run, `verifying` while they must stay up for `monitorMs`, then `converged`.
+ *
+ * A fake RPC caller supplies the service and its tasks. A task is one attempt (`generation`) to run a replica (`slot`). It is
+ * `current` if it has the current spec, `away` if its node is down, and `exhausted` if it has no restart attempts left. A
+ * response is `stale` if its manager has no quorum.
  */
 import t from 'tap'
 import type { Clock } from '../../../lib/base/clock.js'
@@ -54,6 +57,8 @@ t.test('a replica on a down node does not count as running', async (t) => {
 
 t.test('a task that starts between reading the service and listing its tasks has not yet passed its port check', async (t) => {
   const task = { name: 'web.1', slot: 1, why: '', specVersion: 1, current: true, observed: 'running', desired: 'running' }
+  // The leader checks that a service with routes accepts connections. With `running: 0`, the service was read before its task
+  // started, so it cannot show the result of that check yet.
   for (const running of [0, 1]) {
     const service = { id: 's', name: 'web', spec: { routes: [{ host: 'web.test' }] }, desired: 1, specVersion: 1, running }
     const caller = {

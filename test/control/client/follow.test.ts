@@ -50,6 +50,8 @@ t.test('several services are followed over one watch, and a failure hides none o
 })
 
 t.test('a service counts as converged once its tasks have run for the monitor period of a rolling update', async (t) => {
+  // Without `knowsPages`, the fake acts like a manager of release 0.1.0, whose task lists have no pages and no timestamp. The
+  // monitor period, for which a task must stay up, is 5 s by default.
   for (const knowsPages of [true, false]) {
     const tables = new FakeTables()
     tables.knowsPages = knowsPages

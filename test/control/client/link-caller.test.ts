@@ -195,7 +195,11 @@ t.test('a client switches to another manager when its manager is demoted', async
   t.equal(await new LinkCaller({ ...deps, isClient: true }).call('kv.put', put, head), 7)
   t.same(requests, ['m1', 'm2'])
   Object.assign(links[0] as Link, { isUp: true })
-  await t.rejects(new LinkCaller(deps).call('kv.put', put, head), { code: 'ERR_SKEIN_FORBIDDEN' }, 'a worker means itself')
+  await t.rejects(
+    new LinkCaller(deps).call('kv.put', put, head),
+    { code: 'ERR_SKEIN_FORBIDDEN' },
+    'a worker gets the error, because its own role is what is forbidden',
+  )
 })
 
 t.test('followed logs resume on another manager, and other logs are not retried', async (t) => {
@@ -214,6 +218,7 @@ t.test('followed logs resume on another manager, and other logs are not retried'
   const caller = new LinkCaller({ clock: instantClock, random: () => 0.5, choice, stopping: new AbortController().signal })
   const lines = caller.stream('logs', { service: 'web', follow: true, tail: 1 }, undefined)
   t.match([await lines.next(), await lines.next()], [{ value: { text: '50000' } }, { value: { text: '51000' } }])
+  // The second request starts 30 s before the last line received, and the repeated line is dropped.
   t.same(requests, [
     { service: 'web', follow: true, tail: 1 },
     { service: 'web', follow: true, sinceMs: 20_000 },

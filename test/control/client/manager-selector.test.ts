@@ -112,6 +112,7 @@ t.test('after a switch to a faster manager, calls in progress stay with the prev
   const { choice, first, responses, chosen } = selectorOver({ m1: { leader: 'm2' }, m2: { leader: 'm2' } }, 'm2')
   const reasons: string[] = []
   choice.onMove(({ reason }) => reasons.push(reason))
+  // Reports a response that took 300 ms. With this fake, any response starts the search for a faster manager.
   choice.onResponse(first, 300)
   await setImmediate()
   t.equal(await chosen(), 'm2')

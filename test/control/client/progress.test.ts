@@ -1,6 +1,7 @@
 /**
- * Tests how a waiting client computes progress from a list of tasks. The trial period is how long a new task must run before it
- * counts as successful. `taskOf(service, slot)` makes a running task; a slot is one replica.
+ * Tests how a client that waits for a service or a node drain computes progress from a list of tasks. A service's goal is reached
+ * when its `desired` number of slots (replicas) run the current spec, and no other task is still stopping. The trial period is
+ * how long a new task must run before it counts as successful. `taskOf(service, slot)` makes a running task.
  */
 import t from 'tap'
 import { progressOfService, progressOfShutdown, trialLeftMs, trialMs } from '../../../lib/control/client/follow/progress.js'
@@ -23,29 +24,29 @@ const cases: readonly {
   readonly tasks: readonly Task[]
   readonly is: string
 }[] = [
-  { name: 'nothing is planned yet', desired: 1, tasks: [], is: 'open' },
+  { name: 'no task exists yet', desired: 1, tasks: [], is: 'open' },
   { name: 'every slot runs', desired: 2, tasks: [taskOf('web', 1), taskOf('web', 2)], is: 'reached' },
   { name: 'no replicas are wanted', desired: 0, tasks: [], is: 'reached' },
   {
-    name: 'a process of a smaller service still stops',
+    name: 'a task is still stopping after a scale-down',
     desired: 1,
     tasks: [taskOf('web', 1), taskOf('web', 2, { desired: 'remove' })],
     is: 'open, ends: web.2',
   },
   {
-    name: 'a process of the version before still stops',
+    name: 'a task of the previous version is still stopping',
     desired: 1,
     tasks: [taskOf('web', 1, { desired: 'shutdown', current: false }), taskOf('web', 1, { generation: 2 })],
     is: 'open, ends: web.1',
   },
   {
-    name: 'what is to stop was never given to a node',
+    name: 'the task to stop was never assigned to a node',
     desired: 0,
     tasks: [taskOf('web', 1, { desired: 'remove', observed: 'pending', node: undefined })],
     is: 'reached',
   },
   {
-    name: 'what is to stop is on a node that is down',
+    name: 'the task to stop is on a node that is down',
     desired: 0,
     tasks: [taskOf('web', 1, { desired: 'remove', away: true })],
     is: 'reached, away: web.1',
@@ -57,13 +58,13 @@ const cases: readonly {
     is: 'open, gave up: web.1',
   },
   {
-    name: 'a slot gave up, and which slots a scale-down takes is not decided',
+    name: 'a slot gave up, but a pending scale-down may still remove it',
     desired: 2,
     tasks: [taskOf('web', 1), taskOf('web', 2, { observed: 'failed', exhausted: true }), taskOf('web', 3)],
     is: 'open',
   },
   {
-    name: 'the slot that gave up goes',
+    name: 'the slot that gave up is being removed',
     desired: 2,
     tasks: [taskOf('web', 1), taskOf('web', 2, { observed: 'failed', exhausted: true, desired: 'remove' }), taskOf('web', 3)],
     is: 'reached',
@@ -92,6 +93,8 @@ t.test('a drain waits for every task that has not ended, whatever its desired st
 
 t.test('the newest task determines the remaining trial time', (t) => {
   const since = (ms: number): Task => taskOf('web', 1, { updatedAt: new Date(ms) })
+  // The arguments: the tasks in their trial period, how long the client has watched them run, the leader's wall clock, and the
+  // length of the period. The longer of the watched time and the newest task's age counts as elapsed.
   t.equal(trialLeftMs({ onTrial: [] }, 0, 9_000, 5_000), 0)
   t.equal(trialLeftMs({ onTrial: [since(1_000), since(7_000)] }, 0, 9_000, 5_000), 3_000)
   t.equal(

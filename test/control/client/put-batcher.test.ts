@@ -1,4 +1,8 @@
-/** Tests `PutBatcher`, which combines a client's concurrent `kv.put` calls into one `kv.puts` call. */
+/**
+ * Tests `PutBatcher`, which combines a client's concurrent `kv.put` calls into one `kv.puts` call. A put resolves to the key's
+ * version, which is its index in the Raft log. The setup uses two indexes, so versions start at 3. `sent` lists the RPC methods
+ * that reach the manager.
+ */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
@@ -56,7 +60,7 @@ t.test('concurrent puts share a call, and each gets its own version or error', a
   const rejected = { reason: { code: 'ERR_SKEIN_INVALID_OPTION', message: /^key: expected at least one/ } }
   t.match(await putAll('a', 'b', '', 'c'), [{ value: 3 }, { value: 4 }, rejected, { value: 6 }])
   t.same(sent, ['kv.puts'])
-  t.match(await putAll('c'), [{ value: 6 }], 'a retry alone finds the outcome of a gathered put')
+  t.match(await putAll('c'), [{ value: 6 }], 'an unbatched retry gets the result of the batched put')
 })
 
 t.test('calls keep their order, and a reused buffer keeps each value', async (t) => {
@@ -87,7 +91,11 @@ t.test('any number of puts is split into batches that a manager accepts', async 
   t.equal(sent.length, 4)
   sent.length = 0
   await Promise.all(Array.from({ length: 3_000 }, (_, at) => kv.put(`k${at}`, 'v')))
-  t.equal(sent.filter((method) => method === 'kv.puts').length, 4, 'the rest counts against the limit on calls')
+  t.equal(
+    sent.filter((method) => method === 'kv.puts').length,
+    4,
+    'at most four full batches are in flight, and the other puts are sent singly',
+  )
 })
 
 t.test('a partly written batch is never reported as refused', async (t) => {
@@ -126,6 +134,7 @@ t.test(
 
 t.test('a malformed batch is refused', async (t) => {
   const value = Uint8Array.of(1)
+  // A valid entry is `[requestId, key, bytes]`.
   for (const put of [['', 'k', value], ['r', '\ud800', value], ['r', 'k', 'text'], ['r', 'k'], null])
     t.throws(() => readParams('kv.puts', { puts: [put] }), { code: 'ERR_SKEIN_INVALID_OPTION' })
 })
@@ -142,7 +151,12 @@ t.test('while a put awaits its response, the puts of separate callbacks share a 
   const puts = ['a', 'b', 'c', 'd', 'e'].map((key) => setImmediate(key).then(put))
   await setImmediate()
   await setImmediate()
-  t.same(sent, ['kv.put 1', 'kv.put 1', 'kv.puts 0', 'kv.put 1', 'kv.puts 2'], 'once the manager is known to accept groups')
+  // Each entry is the method and its number of puts. The empty batch checks whether the manager supports `kv.puts`.
+  t.same(
+    sent,
+    ['kv.put 1', 'kv.put 1', 'kv.puts 0', 'kv.put 1', 'kv.puts 2'],
+    'batching starts once the manager is known to support it',
+  )
   responded.resolve()
   t.same(await Promise.all(puts), [1, 1, 1, 1, 1])
 })

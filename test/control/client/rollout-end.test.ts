@@ -1,9 +1,14 @@
-/** Tests which pauses, rollbacks and later deploys interrupt a client that waits for a service to converge. */
+/**
+ * Tests which pauses, rollbacks and later deploys interrupt a client that waits for a service's rolling update (rollout) to
+ * finish. `rolloutInterruptionOf` returns the reason why the wait fails, or undefined if there is none.
+ */
 import t from 'tap'
 import { rolloutInterruptionOf } from '../../../lib/control/client/follow/rollout-end.js'
 import type { Rollout } from '../../../lib/protocol/contract/service-state.js'
 
 t.test('a wait fails only for a rollout that concerns its caller', async (t) => {
+  // Version 2 failed and was rolled back to the spec of version 1, which returns as version 3 because versions only rise.
+  // `isDismissed` below means that the service has been deployed or scaled since the rollback.
   const back = { specVersion: 3, phase: 'rolled-back', rollback: { from: 2, to: 1, isAutomatic: true } }
   const requested = { ...back, rollback: { ...back.rollback, isAutomatic: false } }
   // Columns: the case, the service's rollout, the spec version that the caller waits for (if any), and the expected interruption.

@@ -188,9 +188,9 @@ t.test('an abort ends the wait for unresolved names, for DNS and for a response'
   const forever = async (): Promise<never> => await new Promise(() => undefined)
   const clock = new ManualClock()
   const waits: readonly [string, CallManagersOptions['addresses'], () => Promise<Link>][] = [
-    ['names that name nobody', new SeedResolver(['gone:1'], fakeLookup(new Map()), clock), forever],
-    ['a name service', new SeedResolver(['slow:1'], forever, clock), forever],
-    ['an answer', ['a:1'], async () => link(forever)],
+    ['a name that does not resolve', new SeedResolver(['gone:1'], fakeLookup(new Map()), clock), forever],
+    ['a DNS lookup that hangs', new SeedResolver(['slow:1'], forever, clock), forever],
+    ['a manager that never responds', ['a:1'], async () => link(forever)],
   ]
   for (const [what, addresses, dial] of waits) {
     const stop = new AbortController()

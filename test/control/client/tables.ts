@@ -14,7 +14,10 @@ export function serviceOf(name: string, more: Partial<Service> = {}): Service {
   return { ...base, ...more }
 }
 
-/** A healthy running task on w1, with the given slot and overrides. */
+/**
+ * A healthy running task on the node w1. `slot` is the replica's number, and `generation` counts the attempts to run it. The task
+ * has the `current` spec, has not `exhausted` its restart attempts, and is not on an offline node (`away`).
+ */
 export function taskOf(serviceName: string, slot: number, more: Partial<Task> = {}): Task {
   const generation = more.generation ?? 1
   return {

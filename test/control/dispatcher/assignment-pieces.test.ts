@@ -9,6 +9,7 @@ import { decode, encode } from '../../../lib/base/wire/index.js'
 import { type AssignmentPiece, joinPieces, piecesOf } from '../../../lib/protocol/contract/peers/assignment-pieces.js'
 import type { AssignedTask, Assignments } from '../../../lib/protocol/contract/peers/session.js'
 
+/** A message that assigns `tasks` tasks and removes `removed` others. The tasks share one spec of each size in `specBytes`. */
 function messageOf(specBytes: readonly number[], tasks: number, removed: number): Assignments {
   const specs = specBytes.map((bytes) => ({ env: { LARGE: 'x'.repeat(bytes) } }) as unknown as AssignedTask['spec'])
   const set = Array.from({ length: tasks }, (_, slot): AssignedTask => {

@@ -72,6 +72,7 @@ t.test('later messages hold only changes that concern the worker', async (t) => 
 
 t.test('applying every incremental message gives the same state as a complete message', async (t) => {
   fc.assert(
+    // `commands` generates random sequences of store commands. `checks` decides after which of them the worker gets a message.
     fc.property(commands, fc.infiniteStream(fc.boolean()), (all, checks) => {
       const tables = new Tables()
       const id = nodeIds[0] as string

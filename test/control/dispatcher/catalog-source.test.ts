@@ -71,6 +71,7 @@ t.test('a worker that reads updates at any pace ends up with the same ready task
 })
 
 t.test("a hostname resolves on every node, unless it is another service's name", async (t) => {
+  // Maps a container's `hostname` to the DNS names that its service gets. `#` stands for a replica's number.
   for (const [hostname, names] of Object.entries({
     Shop: ['shop', 'web'],
     'a.test': ['web'],
@@ -90,6 +91,7 @@ t.test("a hostname resolves on every node, unless it is another service's name",
 })
 
 t.test('a container stays listed as away while the cluster waits for its node’s skein process to return', async (t) => {
+  // Columns: the task (a container or a plain process), the recorded reason why its node is down, and whether it stays listed.
   for (const [task, message, isListed] of [
     [{ image: 'web' }, 'stopped; its containers keep running', true],
     [{ image: 'web' }, 'its process died', true],
@@ -123,6 +125,7 @@ t.test('a worker that is far behind gets the whole catalog, and then only change
 t.test('a path keeps its access rule while a task of the version that had the rule should still run', async (t) => {
   const { submit, tasks, table, follow } = await cluster(1)
   const [site, admin] = [{ host: 'shop.test' }, { host: 'shop.test', path: '/admin', allow: ['10.0.0.0/8'] }]
+  // Submits an operation, and returns the paths of the service's catalog routes that have an IP allowlist.
   const guardedAfter = async (op: Op) => {
     await submit(op)
     follow()
@@ -131,14 +134,14 @@ t.test('a path keeps its access rule while a task of the version that had the ru
   const update = (changes: object) => guardedAfter({ op: 'service.update', id, spec: { ...spec, ...changes } })
   await submit({ op: 'cluster.level', level: 6 })
   await update({ routes: [site, admin] })
-  t.same(await update({ routes: [site] }), [], 'without a new version, a guard comes off at once')
+  t.same(await update({ routes: [site] }), [], 'an access rule is removed at once if no task has to be replaced')
   await update({ routes: [site, admin] })
   t.same(await update({ routes: [site], task: { command: ['next'] } }), ['/admin'])
   const office = { name: 'office', task: spec.task, routes: [admin] }
   t.same(
     await guardedAfter({ op: 'service.create', id: 'office000000', spec: office }),
     [`/admin;${id}`],
-    'another service has the path',
+    'if another service takes the path, the rule is kept under a path suffixed with the service id',
   )
   t.same(await guardedAfter({ op: 'service.remove', id: 'office000000' }), ['/admin'])
   t.same(await guardedAfter({ op: 'tasks.desire', tasks, desired: 'shutdown' }), [])
@@ -147,6 +150,8 @@ t.test('a path keeps its access rule while a task of the version that had the ru
 t.test('a container gets traffic only as a last resort while its engine is down, but not while its disk is full', async (t) => {
   const { submit, follow, table, tasks } = await cluster(1, { image: 'web' })
   await submit({ op: 'tasks.observe', updates: tasks.map((task) => ({ task, state: 'running', message: '' })) })
+  // Columns: the status of the node's Docker driver (`runtime` is set if the engine responds), and whether the task is marked as
+  // a last resort.
   for (const [docker, isFailing] of [
     [{ trouble: 'the engine is down' }, true],
     [{ runtime: 'Docker 28', trouble: 'the disk is full' }, undefined],

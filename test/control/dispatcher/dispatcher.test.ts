@@ -1,9 +1,10 @@
 /**
  * Tests the leader's `Dispatcher`, with which workers register (`open`), send heartbeats (`beat`), report task states and stream
- * their assignments. `start` and `stop` are the gain and loss of leadership.
+ * their assignments. `start` and `stop` are the gain and loss of leadership, and `linkDown` reports a broken connection.
  *
- * A node that misses heartbeats is `degraded` (it gets no new tasks), and `down` after the pause tolerance of 30 s. "The brake"
- * delays that when many nodes stop responding together.
+ * After 3 s without a heartbeat a node is `degraded` (it gets no new tasks), and after the pause tolerance of 30 s it is `down`.
+ * "The brake" delays that by keeping nodes degraded for a minute when many stop responding together. Store operations refer to
+ * tasks by number, and workers by an id of the form `service.replica.attempt`.
  */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -60,6 +61,7 @@ async function setUp(
     confirm,
   })
   const view = harness.store.view()
+  // Awaits `work`, advancing the clock by up to 100 ms so that batched writes are committed.
   const during = async <T>(work: Promise<T>): Promise<T> => {
     let settled = false
     const done = (): void => {
@@ -206,6 +208,7 @@ t.test('a worker that sends no heartbeats is down after the pause tolerance, and
 t.test(
   'a new leader keeps nodes that membership reports alive, and marks down those that several members report as failed',
   async (t) => {
+    // `accusers` is the number of SWIM members that report the state, and `heardMs` is when the node itself was last heard from.
     const members = new Map<string, MemberLiveness>([
       [a, { state: 'alive', accusers: 0, isRefused: false, sinceMs: 0, heardMs: 0 }],
       [b, { state: 'failed', accusers: 3, isRefused: false, sinceMs: 0, heardMs: -5_000 }],
@@ -283,8 +286,8 @@ t.test('time during which the leader was suspended does not count as silence', a
   const before = dispatcher.silentMs(a)
   clock.stall(70_000)
   await pass(2_500)
-  t.same(states(), ['ready', 'ready'], 'they have their time to beat again')
-  t.ok(dispatcher.silentMs(a) - before < 5_000, 'the stall does not count towards fencing either')
+  t.same(states(), ['ready', 'ready'], 'both nodes get time to send another heartbeat')
+  t.ok(dispatcher.silentMs(a) - before < 5_000, 'silentMs excludes the stall too')
   await pass(35_000)
   t.same(states(), ['degraded', 'degraded'], 'the brake holds both nodes for the full time')
   await pass(60_000)
@@ -423,7 +426,7 @@ t.test(
     t.equal(log.length, before, 'a duplicate report is not proposed')
 
     const foreign = await report(a, session, [{ id: 'service00001.3.1', state: 'running', message: '' }])
-    t.same(foreign, { forget: ['service00001.3.1'] }, 'it is another node’s, and does not run here')
+    t.same(foreign, { forget: ['service00001.3.1'] }, 'the worker must forget a task that belongs to another node')
     t.match(view.taskById('service00001.3.1'), { observed: 'assigned' })
     for (const state of ['orphaned', 'remove', 'pending'] as const) {
       await t.rejects(report(a, session, [{ id, state, message: '' }]), { code: 'ERR_SKEIN_BAD_MESSAGE' }, state)
@@ -468,7 +471,7 @@ t.test('a report that could not be recorded is not acknowledged, and marking a n
   t.same(states(), ['ready', 'unknown'], 'nothing could be recorded')
   fail(undefined)
   await pass(1100)
-  t.same(states(), ['down', 'down'], 'the pending verdict is recorded')
+  t.same(states(), ['down', 'down'], 'the failed writes are retried')
   await open(a, hello)
   t.equal(states()[0], 'ready')
   t.match(view.taskById('service00001.1.1'), { observed: 'assigned' })
@@ -490,7 +493,7 @@ t.test('repeated leadership changes leak no resources', async (t) => {
     t.equal(clock.pending, 0)
   }
   await pass(10_000)
-  t.equal(states()[0], 'ready', 'a manager that does not lead judges nobody')
+  t.equal(states()[0], 'ready', 'a manager that does not lead marks no node down')
 })
 
 t.test('a new leader records existing gossip rows at once, then follows their changes', async (t) => {
@@ -549,7 +552,7 @@ t.test('a node that left is down, but may report its tasks until it registers ag
   const end = { id: 'service00001.1.1', state: 'shutdown', message: 'the peer stopped' } as const
   await report(a, session, [end])
   t.match(view.taskById(end.id), { observed: 'shutdown', message: 'the peer stopped' })
-  t.equal(states()[0], 'down', 'no sign of life')
+  t.equal(states()[0], 'down', 'a report does not make the node ready again')
   const invalid = { code: 'ERR_SKEIN_SESSION_INVALID' }
   await t.rejects(dispatcher.beat(a, session), invalid)
   await t.rejects(report(a, 'another', [end]), invalid)
@@ -558,6 +561,8 @@ t.test('a node that left is down, but may report its tasks until it registers ag
   await dispatcher.stop()
 })
 
+// If a cluster's only manager is restored from a VM snapshot, it reuses task ids. A worker of an older release cannot tell two
+// tasks with one id apart, so tasks assigned in this term are withheld until it has received its full task list.
 t.test('a single manager sends an older worker new tasks only once it has dropped earlier tasks with the same ids', async (t) => {
   const { dispatcher, open, report, submit, view } = await setUp()
   const manager = { id: 'node00000003', name: 'm', availability: 'active', labels: {}, address: 'm:1', raftId: 1 } as const

@@ -33,7 +33,7 @@ t.test('a refused dial is reported once and not repeated', async (t) => {
   confirmations.confirm('a', 500)
   confirmations.confirm('unknown', 500)
   await pass(499)
-  t.same(dialled, [], 'a process that dies closes its links before its port')
+  t.same(dialled, [], 'the dial is delayed, because a dying process closes its connections before its port')
   await pass(1)
   await pass(5_000)
   t.same(dialled, ['a:1'])

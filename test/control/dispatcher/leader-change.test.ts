@@ -89,6 +89,7 @@ async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => Memb
   }
   t.same(counts.other, [])
   t.equal(counts.open, workers, `all have a session after ${seconds} s`)
+  // The default rate limit is a burst of 500, plus 200 a second.
   t.ok(openAtOnce <= 500 + 200, `${openAtOnce} were let in within a second`)
   t.ok(seconds > 30, 'registration outlasts the pause tolerance')
   t.ok(counts.busy > workers, `${counts.busy} registration attempts were deferred`)

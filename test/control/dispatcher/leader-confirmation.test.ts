@@ -51,7 +51,7 @@ t.test('without a quorum the confirmation ages, and rounds are retried one at a 
   rounds[0]?.resolve()
   await flush()
   clock.advance(5_000)
-  t.equal(rounds.length, 2, 'the second has no answer')
+  t.equal(rounds.length, 2, 'no round starts while the second is pending')
   rounds[1]?.reject(new Error('no quorum'))
   await flush()
   clock.advance(1_000)
@@ -65,6 +65,7 @@ t.test('a confirmation also ages while the machine is suspended', async (t) => {
   const { rounds, confirmation } = startConfirming(clock)
   rounds[0]?.resolve()
   await flush()
+  // Only the wall clock jumps ahead, as it does after a suspend.
   clock.aheadMs = 3_600_000
   t.equal(confirmation.agoMs(), 3_600_000)
   confirmation.end()

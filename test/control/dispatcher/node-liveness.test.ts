@@ -1,8 +1,10 @@
 /**
- * Tests `evaluateNodes`, with which the leader decides whether each node is ready, degraded (no new tasks) or down.
+ * Tests `evaluateNodes`, with which the leader decides whether each node is ready, degraded (no new tasks) or down. Without other
+ * evidence, a node is degraded after 3 s without a heartbeat (the grace period), and down after 30 s (the pause tolerance).
  *
  * "Accusers" are the members of the SWIM failure detector that report a node's state. "The brake" holds nodes in `degraded` for a
- * minute if a third of them stop responding together, because the leader itself may be partitioned.
+ * minute if a third of them stop responding together, because the leader itself may be partitioned. In a result, `held` lists the
+ * nodes that would be down without the brake, and `wakeAtMs` is when to evaluate again.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -24,7 +26,7 @@ interface NodeInput {
   readonly message?: string
   /** `expected` means that the node has not registered with this leader. Default: `registered`. */
   readonly session?: LivenessSignals['session']
-  /** When the node's last heartbeat arrived. Default: now. */
+  /** When the node's last heartbeat arrived or, for an `expected` node, when the leader began to wait for it. Default: now. */
   readonly heardMs?: number
   /** `heardMs`, moved forward by any time that the leader was stalled. Default: `heardMs`. */
   readonly silentFromMs?: number
@@ -33,7 +35,10 @@ interface NodeInput {
   readonly endedMs?: number
   /** Whether a dial was refused after the link ended. Default: true. */
   readonly isConfirmed?: boolean
-  /** What the SWIM failure detector reports about the node. */
+  /**
+   * What the SWIM failure detector reports: the node's `state` since `sinceMs`, when its last packet arrived (`heardMs`), and
+   * whether its host refused a connection (`isRefused`).
+   */
   readonly member?: Partial<MemberLiveness>
 }
 
@@ -94,11 +99,7 @@ t.test('silence of 4 s degrades a worker and moves nothing; past 30 s it is down
   t.equal(stateAt(29_999, { heardMs: 0 }), 'degraded')
   t.equal(stateAt(30_000, { heardMs: 0 }), 'down')
   t.equal(stateAt(4_100, { state: 'degraded', heardMs: 4_050 }), 'ready', 'and it is ready again when it is heard')
-  t.equal(
-    stateAt(4_000, { state: 'down', session: 'expected', heardMs: 0 }),
-    'down',
-    'one that is down is not made better by less silence',
-  )
+  t.equal(stateAt(4_000, { state: 'down', session: 'expected', heardMs: 0 }), 'down', 'a down node stays down until it registers')
 })
 
 t.test('a broken link and a refused dial mark a node down within a second, unless it has made contact since', async (t) => {
@@ -144,8 +145,12 @@ t.test(
     const refused = { state: 'failed', accusers: 2, isRefused: true, sinceMs: 5_000, heardMs: 2_000 } as const
     t.equal(stateAt(5_000, { heardMs: 2_000, member: refused }), 'down')
     t.equal(stateAt(5_000, { heardMs: 4_800, member: refused, ended: 'reset', endedMs: 4_990 }), 'down', 'its link broke off too')
-    t.equal(stateAt(5_900, { heardMs: 4_800, member: refused }), 'degraded', 'a node that can dial out and not be dialled')
-    t.equal(stateAt(5_900, { heardMs: 5_800, member: refused }), 'ready', 'and its beat')
+    t.equal(
+      stateAt(5_900, { heardMs: 4_800, member: refused }),
+      'degraded',
+      'the node may be behind NAT, so its next heartbeat is awaited',
+    )
+    t.equal(stateAt(5_900, { heardMs: 5_800, member: refused }), 'ready', 'that heartbeat makes it ready')
     t.equal(stateAt(6_300, { heardMs: 4_800, member: refused }), 'down')
   },
 )
@@ -211,6 +216,7 @@ t.test('when a third of the nodes stop responding together, none is marked down 
   )
   t.equal(held.length, 3)
   t.match(changes[0]?.message, /cut off/)
+  // The hold ends 60 s after the last node's grace period: 600 + 3,000 + 60,000 ms.
   t.same(
     evaluate(63_599, [...silent, ...well]).changes.map(({ state }) => state),
     ['degraded', 'degraded', 'degraded'],
@@ -223,7 +229,7 @@ t.test('when a third of the nodes stop responding together, none is marked down 
   t.same(
     fewer.map(({ state }) => state),
     ['down', 'down'],
-    'two of eight are taken for what they seem',
+    'two of eight nodes are too few to engage the brake',
   )
 })
 
@@ -291,6 +297,8 @@ t.test('the brake ignores nodes that are already down', async (t) => {
 
 t.test("containers are awaited for 5 s in all, also if a new leader's grace period came first", async (t) => {
   const task = { desired: 'running', observed: 'running' } as Task
+  // Containers outlive their node's skein process, so the leader waits for it to return before replacing them. Returns when that
+  // wait ends, for a node that was reported dead at `sinceMs` and marked down at `nowMs`. The leader's term began at 10 s.
   const awaitedMs = (sinceMs: number, nowMs: number) => {
     const member = { state: 'failed', accusers: 2, isRefused: true, sinceMs, heardMs: 8_000 } as const
     const [decision] = evaluate(nowMs, [{ state: 'unknown', session: 'expected', heardMs: 10_000, member }]).changes

@@ -73,6 +73,7 @@ t.test('a row cannot move a task back to an earlier state', async (t) => {
 
 t.test('a load report expires after three periods on the local clock', async (t) => {
   const load = { count: 1, cpu: 0.5, memoryFreeBytes: 1, unreservedCpuNanos: 1, unreservedMemoryBytes: 1, tasks: 0, lagMs: 1 }
+  // Workers also gossip their load, once every `loadPeriodMs`. The second argument is the report's age.
   t.equal(freshLoad(load, 3 * loadPeriodMs), load)
   t.equal(freshLoad(load, 3 * loadPeriodMs + 1), undefined)
   t.equal(freshLoad(undefined, 1), undefined)
@@ -102,7 +103,7 @@ t.test('for any rows: only known tasks of the row’s owner advance, and a secon
     for (const task of view.tasks()) {
       const was = before.get(task.handle)
       if (was === undefined || (task.observed !== was.observed && !canAdvance(was.observed, task.observed)))
-        t.fail('a state fell')
+        t.fail('a task moved back to an earlier state')
     }
     const again = findInRows(rows, view).filter(({ task, state }) =>
       updates.some((one) => one.task === task && one.state === state),

@@ -15,6 +15,8 @@ const find = (id: string): Uint8Array | undefined => {
 }
 
 t.test('a worker that follows the feed holds exactly the needed payloads, and receives none twice', async (t) => {
+  // Each step sets the needed payloads and the size limit of a message. `beginsAnew` starts a new stream, which resends
+  // everything.
   const step = fc.record({ needed: fc.subarray(ids), beginsAnew: fc.boolean(), availableBytes: fc.integer({ min: 1, max: 50 }) })
   const run = (): void =>
     fc.assert(
@@ -62,7 +64,7 @@ t.test('a large payload is sent in pieces, and can be dropped and restarted midw
   t.same(
     feed.next(new Set(['a', 'b']), 3, () => undefined),
     [{ id: 'b' }],
-    'removed meanwhile',
+    'a payload that was removed midway is sent without data',
   )
 })
 

@@ -121,7 +121,7 @@ t.test('large secrets arrive complete and in order, with task updates between th
     t.equal(next.appliesTo, messages.length)
     messages.push(next)
   }
-  t.match(messages[1], { set: [{ desired: 'shutdown' }] }, 'while nearly all is still to come')
+  t.match(messages[1], { set: [{ desired: 'shutdown' }] }, 'the task update does not wait for the remaining pieces')
   const sizes = new Map<string, number>()
   for (const { secrets = [] } of messages) {
     t.ok(sizeOf(secrets) <= 32 * 1024)
@@ -164,7 +164,10 @@ t.test('a node receives its tasks’ configs once, and drops them when the last 
   const feed = new AssignmentFeed(here)
   const { configs } = allOf(feed, view)
   t.same([...new Set(configs.map(({ id }) => id))], ['config000001'])
-  t.ok(Buffer.alloc(secretBytes, 1).equals(Buffer.concat(configs.map(({ data }) => data ?? Buffer.of()))), 'as it is')
+  t.ok(
+    Buffer.alloc(secretBytes, 1).equals(Buffer.concat(configs.map(({ data }) => data ?? Buffer.of()))),
+    'the config arrives unchanged',
+  )
   t.same(configsOf(new AssignmentFeed(there).complete(view, [])), ['config000002'])
   t.same(configsOf(new AssignmentFeed('node00000009').complete(view, [])), [])
   await submit({ op: 'tasks.observe', updates: [{ task: 1, state: 'failed', message: '' }] })

@@ -105,9 +105,10 @@ t.test(
     t.equal(opened.length, workersTotal, 'all are in')
     for (let fromMs = 0; fromMs < 36_000; fromMs += 1_000) {
       const within = opened.filter((atMs) => atMs >= fromMs && atMs < fromMs + 1_000).length
+      // The default limit is a burst of 500, plus 200 a second. The 100 is slack.
       t.ok(within <= 500 + 200 + 100, `${within} in the second from ${fromMs}`)
     }
-    t.ok((opened.at(-1) as number) < 34_000, 'and the bucket is used: it takes about 5,000 / 200 s')
+    t.ok((opened.at(-1) as number) < 34_000, 'registration takes about 5,000 / 200 s')
     t.ok(rejections < 6 * workersTotal, `${rejections} refusals`)
     t.equal(rejectedBeats, 0)
     t.ok(beats > 10 * workersTotal)
@@ -119,6 +120,7 @@ t.test(
 t.test('a worker that retries constantly is deferred and does not displace other workers', async (t) => {
   const admission = new RegistrationLimit(seededRandom(1), { burst: 50, perSecond: 10 })
   let admitted = 0
+  // The second argument identifies the worker, which also has a limit of its own.
   for (let attempt = 0; attempt < 1_000; attempt++) if (admission.tryAdmit(attempt / 2, 'greedy') === undefined) admitted++
   t.equal(admitted, 5)
   for (let other = 0; other < 45; other++) t.equal(admission.tryAdmit(500, `honest${other}`), undefined)

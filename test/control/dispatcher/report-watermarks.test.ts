@@ -1,16 +1,18 @@
 /**
  * Tests the leader's watermark for each node (`untilMs`): the time up to which all failures of its tasks are in the store.
- * Rollouts need it to know that a new task has survived.
+ * Rolling updates need it to know that a new task has survived, and `request` the time that they wait for.
  *
- * Each heartbeat vouches for the time of the one before it. A gap is a time during which the worker could not observe a task.
- * `reporting` starts a task report, and returns the function that settles it.
+ * A worker reports only changes, and a heartbeat may overtake such a report. So each heartbeat confirms ("vouches for") only the
+ * time of the one before it. It may also carry `lagMs`, the age of the last ping that the worker's drivers (such as Docker)
+ * answered, and gaps: times during which the worker could not observe a task. `reporting` starts a task report, and returns the
+ * function that settles it.
  */
 import t from 'tap'
 import { ReportWatermarks } from '../../../lib/control/dispatcher/report-watermarks.js'
 
 /**
  * The node `n`, registered at time 0. `beat(atMs)` records a heartbeat and returns the interval until the next one, normally 900
- * ms. `reached` collects the watermark whenever the planners are woken.
+ * ms. `reached` collects the watermark whenever it passes a requested time, or a gap opens or closes.
  */
 function registered() {
   const reached: number[] = []
@@ -22,6 +24,7 @@ function registered() {
 t.test('a requested time is confirmed by two heartbeats right after it', async (t) => {
   const { marks, reached, beat } = registered()
   marks.request('n', 2_000)
+  // The leader schedules one heartbeat for 2 ms after the requested time, and the next after the minimum interval of 150 ms.
   t.strictSame([900, 1_800, 2_002, 2_152].map(beat), [900, 202, 150, 900])
   t.strictSame(reached, [2_002])
 })
@@ -50,12 +53,13 @@ t.test('the watermark does not advance past a report in flight, or the report th
 t.test('heartbeats confirm nothing while the worker may be waiting for its engine', async (t) => {
   const { marks, reached, beat } = registered()
   marks.request('n', 1_000)
+  // A worker waits for an unresponsive Docker engine before it reports the tasks as failed, so the next 6.5 s confirm nothing.
   marks.recordDriverTrouble('n', 0)
   for (let atMs = 1_000; atMs <= 8_000; atMs += 1_000) beat(atMs)
   t.strictSame(reached, [7_000])
 })
 
-t.test("a heartbeat vouches only up to the drivers' last answered ping, and needs no timer for a troubled node", async (t) => {
+t.test('a heartbeat with lagMs confirms the time up to the last answered ping, even while a driver has trouble', async (t) => {
   const { marks, beat } = registered()
   marks.recordDriverTrouble('n', 0)
   beat(900)
@@ -73,6 +77,8 @@ t.test('a gap gets the wider bounds, wakes the planners when it opens and closes
   report(2_700, { beganAgoMs: 1_400 })
   marks.registered('n', 3_000, 900)
   beat(3_900)
+  // The worker measured the ages at some time between two heartbeats. To be safe, a gap's start counts back from the earlier one
+  // (900 - 500), and its end from the later one (4,800 - 300).
   t.strictSame([marks.gapsOn('n').get('a'), reached.length], [{ sinceMs: 400, why: 'away' }, 1])
   report(4_800, { beganAgoMs: 3_500, endedAgoMs: 300 })
   report(5_700, { beganAgoMs: 4_400, endedAgoMs: 1_200 })

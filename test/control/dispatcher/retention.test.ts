@@ -17,7 +17,11 @@ const specOf = (version: number, task = {}, more = {}): ServiceSpec => ({
   ...more,
 })
 
-/** The service is at version 2, and each version has its own image. */
+/**
+ * Returns the container keys and the slots that nodes must keep, given overrides for the service and for each task. The service
+ * is at version 2. Each version has its own image and so its own key. Version 1's key is kept while the update may still roll
+ * back, or while a slot last ran that version.
+ */
 function retentionWith(service: object, input: readonly object[]) {
   const running = { service: 'db', slot: 1, specVersion: 2, node: 'a', desired: 'running', observed: 'running', message: '' }
   const tasks = input.map((task, at) => ({ ...running, generation: at + 1, ...task }))
@@ -36,7 +40,7 @@ const stopped = { desired: 'shutdown', observed: 'shutdown', exitCode: 0 }
 t.test('keys and slots are retained without any task history', async (t) => {
   // Columns: the case, overrides for the service, overrides for each task, and the expected number of keys and retained slots.
   for (const [name, service, tasks, keyCount, slots] of [
-    ['all earlier tasks are reaped', {}, [{ observed: 'pending', node: undefined }], 1, [1]],
+    ['the records of all earlier tasks are deleted', {}, [{ observed: 'pending', node: undefined }], 1, [1]],
     ['no task at all', {}, [], 1, [1]],
     ['an update may still fail', { rollout: { phase: 'updating' } }, [{}], 2, [1]],
     ['an update is paused', { rollout: { phase: 'paused' } }, [{}], 2, [1]],
@@ -44,7 +48,7 @@ t.test('keys and slots are retained without any task history', async (t) => {
     ['an update has not run yet', {}, [{ ...stopped, specVersion: 1 }], 2, [1]],
     ['scaled down', {}, [{ desired: 'remove' }, { slot: 2 }], 1, [2]],
     ['scaled to zero', { spec: specOf(2, {}, { mode: { replicas: 0 } }) }, [], 1, []],
-    ['asleep', { autoscaled: { replicas: 0 } }, [], 1, [1]],
+    ['autoscaled to zero', { autoscaled: { replicas: 0 } }, [], 1, [1]],
   ] as const) {
     const found = retentionWith(service, tasks)
     t.strictSame([found?.keys.length, found?.slots.map(({ slot }) => slot)], [keyCount, slots], name)
@@ -52,6 +56,8 @@ t.test('keys and slots are retained without any task history', async (t) => {
 })
 
 t.test('a slot has moved once a task has run elsewhere', async (t) => {
+  // The slot ran on node a, and its next task is on b. Columns: that task's state, and the node where the slot last ran. `failed`
+  // has no exit code here, so it means a failure to start.
   for (const [observed, node] of [
     ['ready', 'a'],
     ['rejected', 'a'],
@@ -62,12 +68,15 @@ t.test('a slot has moved once a task has run elsewhere', async (t) => {
 })
 
 t.test('a discard changes the key, and a failing container is replaced unless keepsFailingContainers is set', async (t) => {
+  // `discards` counts the requests to discard the service's containers. `failuresMax` is how often a reused container may fail.
   t.notSame(retentionWith({ discards: 1 }, [{}])?.keys, retentionWith({}, [{}])?.keys)
   t.equal(retentionWith({}, [])?.failuresMax, 3)
   t.equal(retentionWith({ keepsFailingContainers: true }, [])?.failuresMax, undefined)
 })
 
 t.test('a deploy warns that a routed network prevents reuse, unless the service expects none', async (t) => {
+  // On a routed network, the IP address and host name belong to the task, so its container cannot be reused. The second argument
+  // below lists the routed networks.
   const spec = specOf(1, { networks: ['mesh'] })
   t.match(routedContainerWarnings([spec], ['mesh']), [{ type: 'warning', text: /mesh, so every restart erases/ }])
   t.strictSame(routedContainerWarnings([spec], ['other']), [])

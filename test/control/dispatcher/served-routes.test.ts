@@ -31,8 +31,9 @@ interface Write {
 }
 
 /**
- * A cluster at this feature level in which `web` runs with these routes. `write` creates or updates a service. `at(path)` returns
- * how a request would be routed, and `who(...paths)` the service's name and access rules for each path.
+ * A cluster in which `web` runs with these routes. Pending routes need feature level 7; a lower level means that some manager
+ * runs an older release. `write` creates or updates a service. `at(path)` returns how a request would be routed, and
+ * `who(...paths)` the service's name and access rules for each path. The route `{}` covers the whole host.
  */
 async function shop(first: readonly Route[], level = 7) {
   const { store, submit } = await openHarness()
@@ -69,6 +70,7 @@ t.test('a broader route serves a pending path with the access rules of both rout
   await write('office', [admin])
   t.same(who('/', '/admin'), ['web allow', 'web allow basicAuth'])
   t.match(who('/ADMIN'), [/^web .*basicAuth/])
+  // `findSwitches` lists the alerts about pending routes.
   t.match([...findSwitches({ view: store.view() } as ProblemContext)], [{ detail: 'shop.test/admin stays with web' }])
   await perform('routes.switch', 'office')
   t.same(who('/admin'), ['office basicAuth'])
@@ -80,7 +82,11 @@ t.test('a pending path admits nobody if the access rules of both routes cannot b
     const { write, at } = await shop([wider])
     await write('office', [{ ...admin, path: '/app/admin' }])
     const { route, service } = at('/app/admin') ?? {}
-    t.equal(service?.users?.find(({ secret }) => secret === route?.basicAuth?.secret)?.text, '', 'a login without users')
+    t.equal(
+      service?.users?.find(({ secret }) => secret === route?.basicAuth?.secret)?.text,
+      '',
+      'the route requires a password, and its list of users is empty',
+    )
   }
 })
 
@@ -126,6 +132,7 @@ t.test('a service keeps a protected path for a successor that comes later', asyn
 })
 
 t.test('old tasks keep their basic authentication, whichever way the new version removes it', async (t) => {
+  // Each case has the routes of the old version, those of the new version, and the path and host of a request.
   const cases: Record<string, [readonly Route[], readonly Route[], path: string, host?: string]> = {
     'for another rule': [[admin], [{ path: '/admin', allow }], '/admin'],
     'for a wider login': [[{ basicAuth: users }, admin], [{ basicAuth: users }], '/admin'],

@@ -24,6 +24,8 @@ t.test('heartbeat intervals are jittered, and never exceed heartbeatMs', async (
 })
 
 t.test('the time until a process counts as dead depends on how its link ended', async (t) => {
+  // A refused or reset connection allows 1 s to reconnect, or one heartbeat interval if that is shorter. A clean close allows one
+  // interval. A connection that timed out (`silent`) or that this side ended (`local`) proves nothing.
   t.equal(provenDeadMs('refused', settings), 1000)
   t.equal(provenDeadMs('reset', { heartbeatMs: 5000 }), 1000)
   t.equal(provenDeadMs('reset', { heartbeatMs: 200 }), 200)
@@ -59,13 +61,15 @@ t.test('the earliest of the strongest link failures counts, until the node makes
   const sessions = make()
   const session = sessions.register('a', 0)
   const ended = () => sessions.liveness('a')?.ended
+  // From weakest to strongest evidence of a crash: `silent` (timed out), `closed`, `reset`, `refused`. `confirm` records that the
+  // node's host then refused a new connection.
   sessions.linkDown('a', 'closed', 10)
   sessions.linkDown('a', 'reset', 20)
   sessions.linkDown('a', 'reset', 30)
   sessions.linkDown('a', 'silent', 40)
   t.same(ended(), { evidence: 'reset', atMs: 20, isConfirmed: false })
   sessions.beat('a', session, 50)
-  t.equal(ended(), undefined, 'a beat over another link proves that it lives')
+  t.equal(ended(), undefined, 'a heartbeat over another connection clears the failure')
   sessions.linkDown('a', 'reset', 60)
   sessions.linkUp('a')
   t.equal(ended(), undefined)
@@ -88,7 +92,7 @@ t.test('a closed link is no evidence against a worker that is looking for the le
   t.same(
     sessions.liveness('a')?.ended,
     { evidence: 'reset', atMs: 10, isConfirmed: false },
-    'a link that breaks is a sign of death all the same',
+    'a reset connection still counts as evidence',
   )
 })
 
@@ -106,7 +110,7 @@ t.test('a delayed heartbeat from before the link ended does not clear the link f
   const sessions = new WorkerSessions(seededRandom(1))
   const session = sessions.register('a', 0)
   sessions.linkDown('a', 'reset', 1_000)
-  t.equal(sessions.beat('a', session, 950), true, 'it is a beat all the same')
+  t.equal(sessions.beat('a', session, 950), true, 'the heartbeat is still accepted')
   t.match(sessions.liveness('a'), { heardMs: 950, ended: { evidence: 'reset' } })
   sessions.beat('a', session, 1_040)
   t.same(sessions.liveness('a'), { session: 'registered', heardMs: 1_040, silentFromMs: 1_040, ended: undefined })

@@ -1,4 +1,8 @@
-/** Tests `StatusBatch`, with which the leader combines many status reports into few Raft proposals. */
+/**
+ * Tests `StatusBatch`, with which the leader combines many task status reports into few Raft proposals. `add` takes
+ * `[key, status]` pairs, and resolves once they are committed. One proposal is in flight at a time, and proposals are 50 ms apart
+ * unless a batch is full.
+ */
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { StatusBatch } from '../../../lib/control/dispatcher/status-batch.js'
@@ -42,7 +46,7 @@ t.test('the first status after an idle period is proposed at once, and later sta
   await later
   clock.advance(1000)
   const quiet = batch.add([['d', 4]])
-  t.same(values()[2], [4], 'quiet again: at once again')
+  t.same(values()[2], [4], 'after another idle period a status is proposed at once')
   proposed[2]?.response.resolve()
   await quiet
   t.equal(clock.pending, 0)

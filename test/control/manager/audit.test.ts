@@ -1,4 +1,9 @@
-/** Tests the audit log: which entries a full log evicts, that entries leak no secrets, and how refused calls are batched. */
+/**
+ * Tests the audit log: which entries a full log evicts, that entries leak no secrets, and how refused calls are batched.
+ *
+ * The log holds `auditEntriesMax` entries. Each namespace's changes form one group, and its refusals another. A group keeps
+ * `auditShare` entries until they are the oldest of all, so a flood in one group does not erase the others.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -40,7 +45,7 @@ t.test(
     t.same(
       [sizeOf(), sizeOf('n0')],
       [auditEntriesMax, auditEntriesMax / 250],
-      'small groups go by age, so silent namespaces make room',
+      'once all groups are within their share, the oldest entries are evicted',
     )
     t.ok(auditEntriesMax / 250 < auditShare)
   },
@@ -49,6 +54,7 @@ t.test(
 t.test('an entry contains no secret value that the caller sent', async (t) => {
   const secret = 'hunter2'
   const spec = { name: 'web', task: { image: 'nginx', env: { A: secret }, command: [secret] } }
+  // Columns: the method, its parameters, and the entry's expected `name` and `detail`.
   const calls = [
     ['services.create', { spec }, 'web', 'image nginx'],
     ['secrets.create', { name: 'key', data: secret }, 'key', ''],
@@ -71,7 +77,11 @@ t.test('an entry contains no secret value that the caller sent', async (t) => {
   const rejection = (head: Parameters<typeof describeRejection>[3], error: Error) =>
     describeRejection(new Tables(), 'services.create', { spec }, head, error)
   t.match(rejection({ principal }, invalidSpec), { detail: /^image nginx, task.env$/, error: invalidSpec.code })
-  t.equal(rejection({ principal: { role: 'operator' } }, invalidSpec), undefined, 'a typing mistake of an operator is no refusal')
+  t.equal(
+    rejection({ principal: { role: 'operator' } }, invalidSpec),
+    undefined,
+    'an invalid spec from an operator is not audited',
+  )
   const forbidden = new SkeinError('ERR_SKEIN_FORBIDDEN', '', { role: 'deployer', verb: '' })
   t.match(rejection({ principal, namespace: 'blog' }, forbidden), { namespace: 'shop', detail: /namespace blog/ })
 })
@@ -88,6 +98,8 @@ t.test('a flood of refusals takes few commands, and every refusal is counted', a
   clock.advance(50)
   await Promise.all(added)
   rejections.stop()
+  // The first refusal is written at once. The next batch names 50 callers, each with 10 entries and one that counts the rest. One
+  // more entry counts all other callers.
   t.same(
     reports.map(({ length }) => length),
     [1, 50 * 11 + 1],

@@ -1,6 +1,7 @@
 /**
- * Data in `db/` may be lost, duplicated or old. A manager must still rebuild its tables from the log, and must either recover its
- * own tasks or detect their loss.
+ * Damages each page of a manager's LevelDB database (`db/`) in turn, and reopens the manager. The database holds a copy of the
+ * cluster's tables, and the tasks of the manager's own node. The tables must be rebuilt exactly from the intact Raft log. The
+ * tasks must be in a state that was once written, or their loss must be detected (`hasForgotten`).
  */
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -57,7 +58,10 @@ function bytesOf({ store }: StoreReplica): string {
 
 const stateOf = (rows: readonly StoredTask[]): string => rows.map(({ report }) => `${report.id} ${report.state}`).join()
 
-/** Runs a manager that writes keys and tasks, then stops. Records every state of its tasks in `history`. */
+/**
+ * Runs a manager that writes keys and tasks, then stops. Records every state of its tasks in `history`, and returns its
+ * serialised tables.
+ */
 async function runManager(dir: string, name: string, history: Set<string>): Promise<string> {
   const opened = await open(dir)
   const { raft, store, tasks } = opened
@@ -88,6 +92,7 @@ async function runManager(dir: string, name: string, history: Set<string>): Prom
   return bytes
 }
 
+/** Ways to damage the page at offset `at`. `now` is the file's content, and `old` its content after an earlier run. */
 const damages: Readonly<Record<string, (now: Buffer, old: Buffer | undefined, at: number) => Buffer>> = {
   zeroed: (now, _, at) => splice(now, at, Buffer.alloc(pageBytes)),
   doubled: (now, _, at) => splice(now, at, now.subarray(Math.max(0, at - pageBytes), Math.max(pageBytes, at))),

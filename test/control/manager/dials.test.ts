@@ -1,6 +1,9 @@
 /**
  * Tests the leader's connectivity survey, in which nodes dial (try to connect to) each other, and the figure that depends on it:
- * how many voters the cluster may lose without losing its quorum.
+ * how many Raft voters the cluster may lose without losing its quorum.
+ *
+ * In a node's round, it dials the managers and, if it is a worker, the leader dials it. `survey.book` holds the results:
+ * `untried` lists the nodes without a result yet, and `undiallable` those that run but accept no connections.
  */
 import { setImmediate as tick } from 'node:timers/promises'
 import t from 'tap'
@@ -19,6 +22,8 @@ t.test('failureTolerance agrees with a brute-force search, in every network of u
   for (const voters of ['ab', 'abc', 'abcd', 'abcde'].map((names) => names.split(''))) {
     const groups = subsets(voters)
     const pairs = groups.filter(({ length }) => length === 2) as unknown as NodePair[]
+    // `cut` lists the pairs that cannot connect. A quorum is a majority without such a pair. The tolerance is one less than the
+    // smallest set of voters whose loss breaks every quorum.
     const wrong = subsets(pairs).filter((cut) => {
       const quorums = groups.filter(
         (its) => 2 * its.length > voters.length && !cut.some((pair) => pair.every((id) => its.includes(id))),
@@ -103,7 +108,7 @@ t.test('a healthy worker dials the managers in every fourth round, and on reques
     await pass(30)
     rounds.push(counts.dials)
   }
-  t.same(rounds, [7, 7, 7, 10, 7], 'six dials between the managers, one of the worker, and three by it')
+  t.same(rounds, [7, 7, 7, 10, 7], 'six dials between the managers, one to the worker, and in the fourth round three from it')
   closed.add('n1')
   await survey.runRound('n3')
   t.equal(survey.book.failures('n3'), 1)
@@ -112,25 +117,30 @@ t.test('a healthy worker dials the managers in every fourth round, and on reques
   t.equal(survey.book.failures('n3'), 0, 'a failed dial is repeated in the next turn')
 })
 
-t.test('a node is told that its port is closed, even through another manager, and a frozen node does not count as closed', async (t) => {
-  const { survey, closed, unlinked, frozen, reported, pass } = surveyOf(6)
-  closed.add('n3').add('n4')
-  unlinked.add('n4')
-  frozen.add('n5')
-  await pass(5)
-  t.same(reported.get('n4'), { isDiallable: false, except: ['n3', 'n4'] })
-  t.same(survey.book.untried(), ['n5'])
-  t.same([survey.isClosed('n3:1'), survey.isClosed('n5:1')], [true, false])
-  closed.clear()
-  await pass(11)
-  t.same(reported.get('n4'), { isDiallable: true, except: [] })
-})
+t.test(
+  'a node is told that its port is closed, even through another manager, and a frozen node does not count as closed',
+  async (t) => {
+    const { survey, closed, unlinked, frozen, reported, pass } = surveyOf(6)
+    closed.add('n3').add('n4')
+    unlinked.add('n4')
+    frozen.add('n5')
+    await pass(5)
+    // `except` tells such a node which nodes cannot be dialled.
+    t.same(reported.get('n4'), { isDiallable: false, except: ['n3', 'n4'] })
+    t.same(survey.book.untried(), ['n5'])
+    t.same([survey.isClosed('n3:1'), survey.isClosed('n5:1')], [true, false])
+    closed.clear()
+    await pass(11)
+    t.same(reported.get('n4'), { isDiallable: true, except: [] })
+  },
+)
 
 t.test('a refused role change blames the port only if the node does not lag', async (t) => {
   const { survey, closed, pass } = surveyOf(4)
   closed.add('n1').add('n2').add('n3')
   await pass(5)
   const node = (id: string) => ({ id, name: id, address: `${id}:1` }) as Node
+  // The checks before a promotion and a demotion. Columns: the node's event loop lag, and the advice expected in the error.
   for (const [sustainedLagMs, message] of [
     [0, /open port 1 /],
     [400, /reduce the CPU load on .* and check again$/],
@@ -143,6 +153,7 @@ t.test('a refused role change blames the port only if the node does not lag', as
 
 t.test('voters of an older release are judged by the count of their links', async (t) => {
   const { survey, older, counts, pass } = surveyOf(3)
+  // An older release cannot dial on request. Its status only says how many voters it reaches (`linksOfOlder`).
   older.add('n1').add('n2')
   t.same(survey.quorum(), { voters: 3, reachable: 3, mayLose: 1, unknown: true })
   await pass(1)

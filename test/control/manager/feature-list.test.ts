@@ -11,6 +11,7 @@ import { features } from '../../features/problems/problem-context.js'
 const empty = featureList({} as FeatureDeps, {})
 
 t.test('a list that lacks a handler, a hook or an ending does not compile', async (t) => {
+  // `features` is the real, complete list. Each case below removes one part of it.
   const { 'kv.put': handler, ...handlers } = features.handlers
   const { dataHint: hook, ...offers } = features.offers
   const { queue: ending, ...endings } = features.endings

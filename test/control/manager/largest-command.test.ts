@@ -1,4 +1,7 @@
-/** Sends the largest allowed command through the store, encryption, the disk log, replication and a restart. */
+/**
+ * Sends a Raft command of the largest allowed size (`commandBytesMax`) through the store, encryption ("sealing"), the disk log,
+ * replication and a restart. `Cluster` runs three Raft peers.
+ */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { EncryptedMachine } from '../../../lib/control/manager/replica/encrypted-machine.js'
@@ -16,7 +19,7 @@ const ids = [1, 2, 3]
 const clock = new ManualClock()
 const [by, requestId] = ['client', 'the-largest']
 
-/** Starts a peer on its log, with a store that is built from it. */
+/** Starts a peer on its log, with a store that is built from it. `founding` bootstraps a new cluster. */
 async function start(cluster: Cluster, id: number, founding?: 'founding'): Promise<Store> {
   const log = new LogSealing(sealing)
   const late: { raft?: RaftRunner } = {}

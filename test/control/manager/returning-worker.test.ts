@@ -1,4 +1,8 @@
-/** Tests the tasks of a disconnected worker, with store, dispatcher, reconciler and agents on one virtual clock. */
+/**
+ * Tests what happens to the tasks of a worker that is cut off, marked down after 30 s, and then returns. The real store,
+ * dispatcher (worker sessions), reconciler (task planning) and worker agents run on one manual clock. `FakeDriver` only pretends
+ * to run tasks.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -95,7 +99,7 @@ async function setUp(t: { teardown(action: () => unknown): void }) {
     await submit({ op: 'service.create', id: 'service00001', spec: { name: 'web', mode: { replicas }, task } })
     await pass(2_000)
   }
-  // One line for each task: `slot.generation desired observed node`.
+  // One line for each task: `replica.attempt`, its desired state, its last reported state, and its node.
   const picture = (): string[] =>
     [...store.view().tasks()].map(
       ({ slot, generation, desired, observed, node }) => `${slot}.${generation} ${desired} ${observed} ${node ?? '-'}`,
@@ -153,7 +157,7 @@ t.test('a task that died with its worker does not count as running when the work
   t.match(picture()[0], '1.1 shutdown shutdown')
   await pass(5_000)
   t.match(picture()[1], `1.2 running running ${a}`)
-  t.same(again.starts(), ['start service00001.1.2'], 'the lost attempt is not made again')
+  t.same(again.starts(), ['start service00001.1.2'], 'only the replacement is started')
   await submit({ op: 'service.remove', id: 'service00001' })
   await pass(1_000)
   await again.stop()

@@ -54,6 +54,10 @@ export class BenchCluster {
   readonly #reaping: Planner = (view, nowMs) => planReaping(view, nowMs, this.silence)
   #index = 0
 
+  /**
+   * `taskHistory` is the number of ended tasks kept for each slot. `level` is the cluster's feature level, which enables the
+   * behaviour of later releases.
+   */
   constructor({ taskHistory = defaultClusterSettings.taskHistory, level = 2 } = {}) {
     const settings = { ...defaultClusterSettings, taskHistory }
     this.apply({ op: 'cluster.found', id: 'cluster00000', access: someAccess, settings }, { op: 'cluster.level', level })
@@ -186,6 +190,7 @@ export class BenchCluster {
     for (let pass = 0; this.pass().length > 0; pass++) {
       if (pass >= passesMax) throw new Error(`still planning after ${passesMax} passes`)
     }
+    // Also check that no ended task still reserves capacity for a replacement.
     const steps = unreplacedTasks(this.tables, Number.POSITIVE_INFINITY)
     let step = steps.next()
     while (!step.done) step = steps.next()

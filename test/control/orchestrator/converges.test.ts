@@ -209,7 +209,7 @@ class Scenario {
         if (next.length === 0) break
         this.#applyAndCheck(next)
       }
-      if (ops.length > 0) assert.deepEqual(plan(), [], 'a plan leaves nothing for its own second look')
+      if (ops.length > 0) assert.deepEqual(plan(), [], 'planning again yields no operations')
     }
     this.#checkSlots()
     return busy
@@ -245,6 +245,10 @@ class Scenario {
     }
   }
 
+  /**
+   * Checks that each service has one slot per replica, and that no slot has more tasks meant to run than allowed. `mayComeBack`
+   * lists the tasks on down nodes that would continue if their node returned.
+   */
   #checkSlots(): void {
     for (const service of this.cluster.tables.services()) {
       const slots = new Map<number, number>()
@@ -257,6 +261,7 @@ class Scenario {
         )
       const count = slots.size + this.#countDelayedSlots(service.id, slots)
       const replicas = this.#desiredOf(service.id).replicas
+      // A scale-down may wait for `provenMs` to see which new tasks are stable.
       const mayHaveMore = this.cluster.nowMs < service.updatedAtMs + provenMs
       assert.ok(count === replicas || (count > replicas && mayHaveMore), `${count} slots, wished for are ${replicas}`)
     }
@@ -279,7 +284,7 @@ class Scenario {
     for (const { id, state } of this.#hasRollouts ? [...cluster.tables.nodes()] : [])
       if (state === 'unknown') cluster.nodeState(id, 'ready')
     for (let round = 0; ; round++) {
-      assert.ok(round < 500, 'it comes to rest')
+      assert.ok(round < 500, 'the cluster converges')
       const planned = this.pass()
       const acted = cluster.obey()
       if (planned || acted) continue
@@ -290,6 +295,10 @@ class Scenario {
     }
   }
 
+  /**
+   * Checks the final state: each replica runs the current spec on a suitable node or has a reason not to, removed tasks are gone,
+   * and no node is overcommitted. A service with an unfinished rolling update is skipped.
+   */
   checkConverged(): void {
     const { cluster } = this
     const { explanations } = planPlacement(cluster.tables, cluster.nowMs)
@@ -389,6 +398,7 @@ class Scenario {
 }
 
 t.test('a quarantine that ends without a restart delay starts the next task in the same plan', async (t) => {
+  // A task whose nodes keep dying right after its start is quarantined: its next attempt is delayed by ten minutes.
   const scenario = new Scenario()
   scenario.addNode(1, 'a')
   scenario.addNode(1, 'a')
@@ -400,6 +410,7 @@ t.test('a quarantine that ends without a restart delay starts the next task in t
   t.match([...scenario.cluster.tables.tasks()].at(-1), { generation: 4, desired: 'running' })
 })
 
+// Runs at an early feature level, and at that of this release.
 for (const level of [2, ownSoftware.level])
   t.test(
     `after any events at level ${level}, planning is idempotent, safe at every step, and reaches the desired state`,
@@ -417,7 +428,7 @@ for (const level of [2, ownSoftware.level])
             for (const each of events) scenario.happens(each)
             scenario.converge()
             scenario.checkConverged()
-            assert.equal(scenario.pass(), false, 'and stays there')
+            assert.equal(scenario.pass(), false, 'nothing is planned after convergence')
             scenario.checkSpread()
           },
         ),

@@ -10,6 +10,10 @@ import { BenchCluster } from './bench-cluster.js'
 
 const gibibyte = 2 ** 30
 
+/**
+ * Three nodes labelled `disk: ssd`, and a running service with these constraints. `meantToRun` lists its tasks that should run,
+ * and `inSlot(web, 1)` all attempts (generations) of its first replica, oldest first. An evicted task is recorded as `rejected`.
+ */
 function running(constraints: readonly string[], replicas = 2): { cluster: BenchCluster; web: string } {
   const cluster = new BenchCluster()
   for (const name of ['n0', 'n1', 'n2']) cluster.node(name, { labels: { disk: 'ssd' } })

@@ -64,6 +64,10 @@ interface Scenario {
   readonly phases: readonly Phase[]
 }
 
+/**
+ * `contacts` tracks how long ago this leader last replied to the worker, and `confirmation` how long ago a quorum last confirmed
+ * its leadership.
+ */
 interface Leader {
   readonly contacts: NodeContacts
   readonly confirmation: LeaderConfirmation
@@ -100,6 +104,7 @@ async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scena
   const task: FencedTask = { id: 'web.1.1', afterMs }
   let hasTask = false
   let stopsAtMs: number | undefined
+  // The worker's side: it calls `stop` once `afterMs` has passed since the last confirmed contact.
   const fence = new Fence({
     clock: workerClock,
     tasks: () => (hasTask && stopsAtMs === undefined ? [task] : []),
@@ -109,6 +114,7 @@ async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scena
     },
   })
   const elected: Leader[] = []
+  // Elects a new leader, whose clock runs at this rate.
   const begin = (own: number, roundMs: number): void => {
     const its = new DriftingClock(clock, own)
     const nth = elected.length + 1
@@ -124,6 +130,8 @@ async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scena
     elected.push({ contacts: new NodeContacts(its), confirmation, sessions: new Set() })
     confirmation.begin(1_000)
   }
+  // Delivers the worker's request to a leader. The reply carries `ledAgoMs`, the age of that leader's last quorum confirmation.
+  // The worker backdates the contact by that much, so a deposed leader cannot keep the task running.
   const arrive = (action: 'open' | 'beat', { before, backMs, passes }: Phase, sent: ReturnType<typeof momentOf>): void => {
     const leader = elected.at(-1 - before)
     if (leader === undefined) return
@@ -156,13 +164,14 @@ async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scena
     for (let at = 1_000; at < phase.forMs; at += 1_000) clock.after(phaseMs + at, () => send('beat', phase))
     phaseMs += phase.forMs
   }
+  // The leader's side: it starts the replacement once it has not replied to the worker for this long.
   const waitMs = fencedAfterMs({ ...plainTask, stopGraceMs: graceMs }, afterMs)
   for (;;) {
     clock.advance(stepMs)
     for (let tick = 0; tick < 4; tick++) await Promise.resolve()
     const leader = elected.at(-1) as Leader
     if (leader.contacts.silentMs('worker') >= waitMs) break
-    assert(clock.now() < 600_000, 'at last another is started')
+    assert(clock.now() < 600_000, 'a replacement starts eventually')
   }
   for (const { confirmation } of elected) confirmation.end()
   fence.close()
@@ -173,7 +182,7 @@ t.test('a replacement never starts before the old task has stopped, and starts e
   await fc.assert(
     fc.asyncProperty(scenario, async (each) => {
       const { startedAtMs, overAtMs } = await simulate(each)
-      assert(overAtMs !== undefined, 'it was stopped')
+      assert(overAtMs !== undefined, 'the old task was stopped')
       assert(overAtMs <= startedAtMs, `over at ${overAtMs}, the next at ${startedAtMs}`)
     }),
     { numRuns: 150 },

@@ -37,6 +37,7 @@ function singleTaskCluster(shape: ServiceShape = {}, taskHistory?: number): Sing
   const first = cluster.running(web)[0] as Task
   const node = first.node as string
   let cutAtMs: number | undefined
+  // `silence` tells the planners how long the leader has had no contact with a node.
   cluster.silence = (id) => (id === node && cutAtMs !== undefined ? cluster.nowMs - cutAtMs : 0)
   return {
     cluster,
@@ -71,7 +72,7 @@ t.test('the replacement of a task on a down node prepares early and starts when 
   cluster.nodeState(node, 'down')
   cluster.settle()
   t.same(cluster.picture(web), ['1.1 running running', '1.2 ready ready'])
-  t.equal(cluster.wakeAtMs(), cluster.nowMs - 8_000 + fenceWaitMs, 'it knows when to look again')
+  t.equal(cluster.wakeAtMs(), cluster.nowMs - 8_000 + fenceWaitMs, 'the planner wakes when the wait ends')
   pass(fenceWaitMs - 8_001)
   t.notOk(starts())
   pass(1)
@@ -167,7 +168,7 @@ t.test('on a reachable node, only a self-fencing predecessor is waited for indef
     }
     t.equal(starts(), !isFenced)
     cluster.settle()
-    t.ok(starts(), 'and starts when it is over')
+    t.ok(starts(), 'the replacement starts once its predecessor has stopped')
     t.equal(cluster.running(web).length, 1)
   }
 })

@@ -87,7 +87,7 @@ class Scenario {
     this.cluster.nowMs += 3_600_000
     this.cluster.settle()
     const after = [...this.cluster.tables.tasks()].filter(({ observed }) => !isTerminal(observed))
-    assert.deepEqual(after, before, 'and stays where it is')
+    assert.deepEqual(after, before, 'no task moves afterwards')
   }
 }
 
@@ -121,6 +121,8 @@ for (const [end, policy] of [
 }
 
 t.test('a task that every node rejects is tried on each node, then as often as its policy allows', async (t) => {
+  // Columns: the restart limit, the number of nodes, and the expected attempts: one per node or one more than the limit,
+  // whichever is greater.
   for (const [attemptsMax, nodes, attempts] of [
     [3, 1, 4],
     [3, 2, 4],

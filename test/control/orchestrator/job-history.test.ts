@@ -18,6 +18,7 @@ import { specOf } from './bench-cluster.js'
 import { JobCluster } from './job-cluster.js'
 
 const minuteMs = 60_000
+/** A job that runs every minute and is never restarted. `more` adds to its mode. */
 const modeOf = (schedule: Partial<Schedule> = {}, more = {}) => ({
   mode: { job: {}, schedule: { cron: '* * * * *', ...schedule }, ...more },
   restart: { when: 'none' as const },
@@ -73,6 +74,7 @@ t.test('a deadline also ends a run that finds no node, fails its dependants, and
   cluster.after(5_000)
   cluster.node('late')
   cluster.settle()
+  // `gate` is the state of a service's `dependsOn` conditions.
   t.match([status(), cluster.running(id).length, cluster.present(web).gate], [{ state: 'failed' }, 0, { state: 'failed' }])
   cluster.apply(...retryFailedOps(cluster.tables, id))
   cluster.settle()
@@ -176,6 +178,8 @@ t.test('a drain lets jobs finish within its time, and stops global services last
 })
 
 t.test('a schedule continues after a fast clock is corrected, and runs no scheduled time twice', async (t) => {
+  // The clock jumps from minute 20 to minute 140, and is then set back by two hours. Columns: the schedule, and the minutes for
+  // which runs are expected, in order of execution.
   for (const [cron, expected] of [
     ['* * * * *', [140, 21, 22, 23]],
     ['0 2 * * *', [120]],

@@ -27,6 +27,7 @@ function started(shape: ServiceShape): { cluster: JobCluster; job: string } {
 
 await t.test('a job that has succeeded is not read again until it changes', async (t) => {
   const { cluster, job } = started({ mode: { job: {} } })
+  // The number of succeeded tasks in the cached result of the finished job. Undefined if there is no valid cached result.
   const settled = () => settledRunOf(cluster.tables, cluster.tables.service(job)!)?.succeeded.length
   cluster.end(job, 'complete')
   t.equal(settled(), 1)
@@ -43,6 +44,7 @@ await t.test('through failures and drains, a job keeps to `parallel` and succeed
   const size = fc.integer({ min: 1, max: 5 })
   const events = fc.array(fc.constantFrom('complete', 'failed', 'drain', 'active', 'wait'), { maxLength: 20, size: 'max' })
   const property = fc.property(size, size, events, (completions, parallel, events) => {
+    // The job has one slot for each of its `completions`, and a slot's task is restarted until it succeeds.
     const { cluster, job } = started({ mode: { job: { completions, parallel } }, restart: { when: 'any', attemptsMax: 0 } })
     const done: number[] = []
     for (const what of [...events, ...Array.from({ length: 5 }, () => ['wait', 'complete'] as const).flat()]) {
@@ -69,6 +71,7 @@ await t.test('a job fails after three restarts of a slot, and a new deploy conti
   }
   t.same(cluster.present(job).job, { state: 'failed', completed: 1, exitCode: 1 })
   t.same(cluster.inSlot(job, 3), [])
+  // This is what deploying the unchanged spec does.
   cluster.apply(...retryFailedOps(cluster.tables, job))
   cluster.settle()
   t.same(
@@ -109,25 +112,29 @@ await t.test('a global job runs once on each node, also on a late one, and count
   t.has(cluster.present(job).job, { state: 'failed', completed: 3 })
 })
 
-await t.test('a schedule skips the times during a run, and makes one run of the times without a leader', async (t) => {
-  const { cluster, job } = started({ mode: everyMinute })
-  t.equal(cluster.present(job).job?.state, 'scheduled')
-  cluster.after(minuteMs)
-  cluster.after(3 * minuteMs)
-  cluster.end(job, 'complete')
-  t.same(cluster.picture(job), ['1.1 shutdown complete'])
-  cluster.after(100 * minuteMs)
-  cluster.end(job, 'complete')
-  t.equal(cluster.tasks(job).length, 2)
-  for (let run = 0; run < 10; run++) {
+await t.test(
+  'a schedule skips the times that fall during a run, and runs once for all the times missed without a leader',
+  async (t) => {
+    const { cluster, job } = started({ mode: everyMinute })
+    t.equal(cluster.present(job).job?.state, 'scheduled')
     cluster.after(minuteMs)
+    cluster.after(3 * minuteMs)
     cluster.end(job, 'complete')
-  }
-  t.same(
-    cluster.tasks(job).map(({ generation }) => generation),
-    [8, 9, 10, 11, 12],
-  )
-})
+    t.same(cluster.picture(job), ['1.1 shutdown complete'])
+    cluster.after(100 * minuteMs)
+    cluster.end(job, 'complete')
+    t.equal(cluster.tasks(job).length, 2)
+    for (let run = 0; run < 10; run++) {
+      cluster.after(minuteMs)
+      cluster.end(job, 'complete')
+    }
+    // The task history keeps the last five runs.
+    t.same(
+      cluster.tasks(job).map(({ generation }) => generation),
+      [8, 9, 10, 11, 12],
+    )
+  },
+)
 
 await t.test('`replace` ends the earlier run before the next run starts', async (t) => {
   const { cluster, job } = started({ mode: { job: {}, schedule: { cron: '* * * * *', overlap: 'replace' } } })

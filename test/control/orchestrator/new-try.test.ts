@@ -24,6 +24,7 @@ function fail(cluster: BenchCluster, web: string, slot = 1): void {
   cluster.settleWithin()
 }
 
+/** The tasks that should run, as `slot.attempt state`. A task that waits for its restart delay is `ready`. */
 const picture = (cluster: BenchCluster, web: string): string[] =>
   cluster.meantToRun(web).map(({ slot, generation, observed }) => `${slot}.${generation} ${observed}`)
 
@@ -35,6 +36,7 @@ t.test('a new try restarts exhausted slots, keeps running tasks, and resets the 
   fail(c, web, 2)
   t.same(picture(c, web), ['2.2 running'])
 
+  // The operations of a new try.
   const ops = retryFailedOps(c.tables, web)
   t.same(ops, [{ op: 'service.restart', id: web, tasks: 'failed' }])
   c.apply(...ops)
@@ -44,7 +46,7 @@ t.test('a new try restarts exhausted slots, keeps running tasks, and resets the 
 
   for (const slot of [1, 2]) {
     fail(c, web, slot)
-    t.equal(exhaustedTask(c.tables, web, slot), undefined, 'one restart again')
+    t.equal(exhaustedTask(c.tables, web, slot), undefined, 'the slot may restart once more')
     fail(c, web, slot)
     t.match(slotEnd(c.tables, web, slot), { kind: 'exhausted', reason: '1 of 1 restarts used up' })
   }
@@ -92,7 +94,11 @@ t.test('a restart of all tasks replaces one running task at a time, and each onc
   t.same(picture(c, web), ['1.2 running', '2.2 running', '3.2 running', '4.2 running'])
   c.apply({ op: 'service.restart', id: web, tasks: 'failed' })
   c.settleWithin()
-  t.same(picture(c, web), ['1.2 running', '2.2 running', '3.2 running', '4.2 running'], 'what runs is current again')
+  t.same(
+    picture(c, web),
+    ['1.2 running', '2.2 running', '3.2 running', '4.2 running'],
+    'a new try leaves the running tasks alone',
+  )
 })
 
 t.test('a new try takes effect even if an older plan then shuts down the failed task', async (t) => {

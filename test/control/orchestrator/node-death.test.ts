@@ -1,9 +1,11 @@
 /**
- * Tests the backoff for a task whose nodes keep dying soon after it starts, and which may be the cause. After too many deaths the
- * task is quarantined: it is retried only every ten minutes.
+ * Tests the backoff for a task whose nodes keep dying within a minute of its start, and which may be the cause. The first death
+ * causes no delay. If the task has killed half of the nodes, or more than its restart limit, it is quarantined: it is retried
+ * only every ten minutes. That takes three deaths, or two within 5 s of the start. `deathsText` is the explanation shown to the
+ * user.
  *
  * In the simulated `BenchCluster`, `observe` reports a task's state, `settle` plans and moves tasks to their desired states, and
- * `settleWithin` also advances time.
+ * `settleWithin` also advances time. `level` is the cluster's feature level, which selects the behaviour of a release.
  */
 import t from 'tap'
 import { delayText, retryFailedOps, slotEnd, waitsFor } from '../../../lib/control/orchestrator/index.js'
@@ -21,6 +23,7 @@ function killNode(cluster: BenchCluster, web: string, uptimeMs = 1_000): number 
   return nextStartMs(cluster, web) - diedMs
 }
 
+/** Advances the clock to the start of the newest attempt, and returns that time. */
 function nextStartMs(cluster: BenchCluster, web: string): number {
   cluster.settle()
   cluster.nowMs = newest(cluster, web).startAfterMs ?? 0
@@ -111,7 +114,7 @@ t.test('a lone node that loses its power again and again runs its task each time
   t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), 'its node died 5 times while it ran there')
   cluster.observe(newest(cluster, web), 'failed')
   cluster.settleWithin()
-  t.equal(newest(cluster, web).observed, 'running', 'the one restart is still there')
+  t.equal(newest(cluster, web).observed, 'running', 'the node deaths used up no restart attempt')
   cluster.observe(newest(cluster, web), 'failed')
   cluster.settleWithin()
   t.match(slotEnd(cluster.tables, web, 1), { kind: 'exhausted' })
@@ -143,6 +146,7 @@ t.test('two deaths that may be a coincidence keep a task off the last worker for
   t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '3 nodes died while they ran it')
 })
 
+// Columns: the case, the number of nodes, the restart limit (0 for none), and the expected delay after each death.
 for (const [what, nodes, attemptsMax, waits] of [
   ['two of three nodes', 3, 0, [0, 600_000]],
   ['half of the nodes', 8, 0, [0, 5_000, 10_000, 600_000, 600_000]],
@@ -183,7 +187,7 @@ for (const level of [2, 3]) {
     const backMs = cluster.nowMs
     t.equal(nextStartMs(cluster, web) - backMs, 5_000)
     t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '2 nodes died while they ran it')
-    t.equal(killNode(cluster, web), 600_000, 'the evidence stays')
+    t.equal(killNode(cluster, web), 600_000, 'the earlier deaths still count')
   })
 
   t.test(`a quarantine names its remedy, and a deploy without changes ends it, at level ${level}`, async (t) => {

@@ -49,6 +49,7 @@ t.test('a node that returns within the wait keeps its container', async (t) => {
   cluster.settle()
   cluster.nodeState(node, 'ready')
   cluster.settleWithin()
+  // The format is `replica.attempt desired observed`, so the first attempt still runs.
   t.strictSame(cluster.picture(web), ['1.1 running running'])
 })
 

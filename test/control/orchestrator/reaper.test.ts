@@ -10,6 +10,10 @@ import { orphanAfterMs } from '../../../lib/control/orchestrator/reaper.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
+/**
+ * A one-node cluster that keeps `taskHistory` ended tasks per slot, and whose only replica has failed `crashes` times. Each
+ * restart is a new task with the next generation.
+ */
 function crashing(taskHistory: number, crashes: number, shape: ServiceShape = { restart: { delayMs: 0 } }) {
   const cluster = new BenchCluster({ taskHistory })
   cluster.nodes(1)
@@ -32,7 +36,7 @@ t.test('each slot keeps its newest ended tasks, up to taskHistory', async (t) =>
 
 t.test('a history limit of 0 keeps only running tasks', async (t) => {
   const { cluster, web } = crashing(0, 3)
-  t.same(generations(cluster, web), [3, 4], 'with the last failure on each node, until the task ran for a minute')
+  t.same(generations(cluster, web), [3, 4], 'the last failure on each node is kept until the new task has run for a minute')
   cluster.settleWithin()
   t.same(generations(cluster, web), [4])
 })

@@ -1,7 +1,8 @@
 /**
- * Tests the `Reconciler`, the leader's loop that runs the planners and submits their operations as Raft commands. `caughtUp`
- * resolves once the leader has applied all earlier log entries. `BenchCluster` provides the store's tables, and helpers that add
- * nodes and services.
+ * Tests the `Reconciler`, the leader's loop that runs the planners and submits their operations as Raft commands. A planner is a
+ * pure function that compares the store's tables with the desired state; each calls `view` once per pass. `caughtUp` resolves
+ * once the leader has applied all earlier log entries. `BenchCluster` provides the tables, and helpers that add nodes and
+ * services.
  */
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
@@ -86,7 +87,7 @@ t.test('nothing is planned until the leader has caught up, even if catching up n
     bench.cluster.tasks('web000000000').map(({ generation }) => generation),
     [1],
   )
-  t.equal(requests.length, 2, 'once is enough')
+  t.equal(requests.length, 2, 'it does not catch up again after a success')
   await bench.reconciler.stop()
 })
 
@@ -158,6 +159,7 @@ t.test('the reconciler wakes when a delay ends', async (t) => {
   const [task] = bench.cluster.tasks(web) as [Task]
   bench.apply({ op: 'tasks.observe', updates: [{ task: task.handle, state: 'failed', message: 'exit code 1' }] })
   await bench.clock.advance(4_990)
+  // During the restart delay, the replacement's desired state is `ready`: it may prepare but not start.
   t.equal(bench.cluster.meantToRun(web)[0]?.desired, 'ready')
   await bench.clock.advance(20)
   t.equal(bench.cluster.meantToRun(web)[0]?.desired, 'running')
@@ -311,6 +313,7 @@ t.test('the next leader goes on where the last one stopped', async (t) => {
     bench.cluster.tasks(web).map(({ observed }) => observed),
     ['pending', 'pending'],
   )
+  // Run the planners directly, as the next leader would.
   bench.cluster.plan()
   t.same(
     bench.cluster.tasks(web).map(({ observed }) => observed),
@@ -335,6 +338,7 @@ t.test('after a command with an unknown outcome the reconciler catches up, so no
   }
   await bench.start()
   await bench.clock.advance(10_000)
+  // One task: the first attempt of replica 1, which should run and has been assigned to a node.
   t.same(bench.cluster.picture(web), ['1.1 running assigned'])
   await bench.reconciler.stop()
 })
@@ -351,7 +355,11 @@ t.test('a restarted cluster spreads its tasks again, and waits only briefly for 
     const [first, second, third] = nodes
     ready(first)
     await bench.clock.advance(500)
-    t.equal(bench.cluster.tasks(web).filter(({ node }) => node !== undefined).length, 0, 'not all to the first')
+    t.equal(
+      bench.cluster.tasks(web).filter(({ node }) => node !== undefined).length,
+      0,
+      'nothing is placed while only the first node is back',
+    )
     ready(second)
     if (!isOneAway) ready(third)
     await bench.clock.advance(isOneAway ? 2_600 : 100)

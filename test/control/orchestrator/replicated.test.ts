@@ -1,9 +1,10 @@
 /**
  * Tests the planning of replicated services: scaling, and replacing the tasks of lost or drained nodes. A slot is one replica,
- * and a task counts as stable after `provenMs`.
+ * and each attempt to run it is a task with the next generation. A task counts as stable after `provenMs`.
  *
  * In the simulated `BenchCluster`, `planServices` runs the service planner once, `plan` runs all planners until they are done,
- * and `settle` also moves tasks to their desired states. `picture` lists tasks as `slot.generation desired observed`.
+ * and `settle` also moves tasks to their desired states. `observe` reports a task's state. `picture` lists tasks as
+ * `slot.generation desired observed`; the desired state `ready` means that a task may prepare but not start.
  */
 import t from 'tap'
 import { provenMs } from '../../../lib/control/orchestrator/shrink.js'

@@ -8,7 +8,10 @@ import type { RestartPolicy } from '../../../lib/model/spec/service.js'
 import type { Task, TaskState } from '../../../lib/model/tasks/task.js'
 import { BenchCluster } from './bench-cluster.js'
 
-/** Ends the task `uptimeMs` after each start. Returns the delays between each end and the next start. */
+/**
+ * Ends the task in the state `end`, once after each of the `uptimes`. Returns the delays between each end and the next start.
+ * `latencyMs` passes before the leader plans.
+ */
 function restartDelays(restart: RestartPolicy, uptimes: readonly number[], end: TaskState = 'failed', latencyMs = 0): number[] {
   const cluster = new BenchCluster()
   cluster.nodes(1)
@@ -51,6 +54,7 @@ t.test('delays grow as well where planning is slow, and under each new leader', 
 })
 
 t.test('after a rejection, a task starts as soon as it is prepared', async (t) => {
+  // Columns: how the first task ends (`rejected` means that it never started), and the desired state of its prepared replacement.
   for (const [end, desired] of [
     ['rejected', 'running'],
     ['failed', 'ready'],

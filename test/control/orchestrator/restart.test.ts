@@ -34,6 +34,7 @@ function endAndRestart(cluster: BenchCluster, web: string, state: TaskState, aft
   cluster.settle()
 }
 
+/** Columns: the restart condition, the state in which the task ends (`rejected` means that it never started), and the outcome. */
 const restarts: readonly (readonly [RestartPolicy['when'], TaskState, 'again' | 'finished' | 'exhausted'])[] = [
   ['any', 'complete', 'again'],
   ['any', 'failed', 'again'],
@@ -92,7 +93,11 @@ t.test('a task rejected during its delay is not retried before the delay ends', 
   t.same(cluster.picture(web), ['1.1 shutdown rejected', '1.2 ready assigned'])
   cluster.nowMs += 100
   rejected()
-  t.same(cluster.picture(web), ['1.1 shutdown rejected', '1.2 shutdown rejected'], 'no third before its time')
+  t.same(
+    cluster.picture(web),
+    ['1.1 shutdown rejected', '1.2 shutdown rejected'],
+    'no third task is created before the delay ends',
+  )
   t.equal(cluster.wakeAtMs(), firstMs + 3_000)
   for (const endMs = firstMs + 600_000; cluster.nowMs < endMs; cluster.nowMs += 100) rejected()
   const { generation } = newest(cluster, web)
@@ -191,7 +196,7 @@ t.test('losing a node costs neither a delay nor an attempt', async (t) => {
     cluster.settle()
   }
   endAndRestart(cluster, web, 'failed', 60_000)
-  t.equal(newest(cluster, web).observed, 'running', 'the one restart is still there')
+  t.equal(newest(cluster, web).observed, 'running', 'the node losses used up no restart attempt')
 })
 
 t.test('a failure reported after the task was replaced does not count as an attempt', async (t) => {
@@ -291,7 +296,7 @@ t.test('an exhausted slot is tried again when the spec changes', async (t) => {
   cluster.settle()
   t.match(newest(cluster, web), { observed: 'running', specVersion: 2 })
   endAndRestart(cluster, web, 'failed')
-  t.equal(newest(cluster, web).observed, 'running', 'with attempts of its own')
+  t.equal(newest(cluster, web).observed, 'running', 'the new spec gets its own restart attempts')
 })
 
 t.test('a finished slot runs again for another program, not for another placement', async (t) => {

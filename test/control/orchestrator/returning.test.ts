@@ -143,7 +143,7 @@ t.test('a returning node keeps every running task that has not been replaced', a
         cluster.plan()
         for (const { handle } of wanted) assert.equal(cluster.tables.task(handle)?.desired, 'running')
         const slots = cluster.meantToRun(web).map(({ slot }) => slot)
-        assert.equal(new Set(slots).size, slots.length, 'one wished task in a slot, on nodes that are there')
+        assert.equal(new Set(slots).size, slots.length, 'at most one task per slot is meant to run on live nodes')
       }
       for (const node of nodes) cluster.nodeState(node, 'ready')
       cluster.settle()
@@ -163,8 +163,8 @@ for (const replacement of ['pending', 'assigned', 'ready', 'starting'] as const)
     cluster.observe(cluster.inSlot(web, 1)[0] as Task, 'complete')
     cluster.nodeState(node, 'ready')
     cluster.settle()
-    if (replacement === 'starting') t.equal(cluster.running(web)[0]?.generation, 2, 'what has begun goes on')
-    else t.same(cluster.picture(web), ['1.1 shutdown complete'], 'is not done again')
+    if (replacement === 'starting') t.equal(cluster.running(web)[0]?.generation, 2, 'a replacement that has started continues')
+    else t.same(cluster.picture(web), ['1.1 shutdown complete'], 'the job does not run again')
   })
 }
 

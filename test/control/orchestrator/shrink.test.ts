@@ -56,7 +56,10 @@ t.test('a scale-down does not wait where there is nothing to choose', async (t) 
   t.same(cluster.tasks(web), [])
 })
 
-/** The progress that a client waiting for the service would see. */
+/**
+ * The progress that a client waiting for the service would see. `isReached` ends its wait, and `exhausted` (a task with no
+ * restart attempts left) fails it.
+ */
 function clientProgressOf({ tables }: BenchCluster, id: string): ReturnType<typeof progressOfService> {
   const service = tables.service(id)
   assert.ok(service !== undefined)
@@ -104,6 +107,7 @@ t.test('a scale-down at any moment keeps the slots that run well, and reports no
       for (let idleSteps = 0; idleSteps < 3; ) {
         if (!isScaled && cluster.nowMs >= beganMs + scaledAtMs) {
           cluster.update(web, { replicas: goodSlots.length, restart })
+          // Also retry the failed slots, as a deploy does.
           const again = retryFailedOps(cluster.tables, web)
           if (again.length > 0) cluster.apply(...again)
           isScaled = true
@@ -115,7 +119,7 @@ t.test('a scale-down at any moment keeps the slots that run well, and reports no
         if (isScaled) assert.equal(clientProgressOf(cluster, web).exhausted, undefined)
         cluster.nowMs += stepMs
         idleSteps = isScaled && clientProgressOf(cluster, web).isReached ? idleSteps + 1 : 0
-        assert.ok(cluster.nowMs < beganMs + scaledAtMs + 20_000, 'it comes to its end')
+        assert.ok(cluster.nowMs < beganMs + scaledAtMs + 20_000, 'the scale-down finishes within 20 s')
       }
       assert.deepEqual(slots(cluster.running(web)), goodSlots)
     }),

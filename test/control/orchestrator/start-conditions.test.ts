@@ -1,9 +1,10 @@
 /**
- * Tests what a service waits for before it starts or updates: its `dependsOn` services and its pre-deploy task.
+ * Tests what a service waits for before it starts or updates: its `dependsOn` services, and its pre-deploy task (such as a
+ * migration), which runs as the job `web-pre-deploy`. A service's `gate` is the state of these conditions.
  *
  * In the simulated `JobCluster`, `plan` runs the planners, `settle` also moves tasks to their desired states, and `settleWithin`
  * and `after` advance time. `end` finishes a service's running tasks, and `present` is the service as the API shows it. `picture`
- * lists tasks as `slot.generation desired observed`.
+ * lists tasks as `replica.attempt desired observed`. The default command is `true`.
  */
 import t from 'tap'
 import { retryFailedOps } from '../../../lib/control/orchestrator/index.js'
@@ -38,7 +39,7 @@ await t.test('a service waits for a dependency to exist and to run, and later re
   t.same(cluster.picture(web), ['1.1 shutdown failed', '1.2 running running'])
 })
 
-/** Reports the service's newest task as starting, with a check that only its image has. */
+/** Reports the service's newest task as starting, with a health check from its image whose start period is five minutes. */
 function startSlowly(cluster: JobCluster, id: string): void {
   const message = legacyTaskText(startingReason({ command: ['check'], startPeriodMs: 300_000 }))
   cluster.plan()
@@ -111,6 +112,7 @@ await t.test('a pre-deploy task that takes too long fails, and the same deploy t
   cluster.settle()
   cluster.after(300_000)
   t.match(cluster.present(web).why, /pre-deploy task failed: did not end within 300000 ms/)
+  // This is what deploying the unchanged spec does.
   cluster.apply(...retryFailedOps(cluster.tables, web))
   cluster.settle()
   cluster.end(preDeployJobOf(cluster), 'complete')

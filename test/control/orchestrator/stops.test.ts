@@ -42,7 +42,7 @@ function scaled(sim: RolloutSimulation, replicas: number): RolloutSimulation {
   return sim.run(10_000)
 }
 
-/** Acts as if the image had a VOLUME. */
+/** Acts as if the image had a VOLUME, so each slot has data on its node. `hasLostItsSlot` says whether that data is given up. */
 function withData(sim: RolloutSimulation): RolloutSimulation {
   sim.tables.write({ kind: 'service', key: sim.id, record: { ...sim.web, imageVolumesVersion: 9 } })
   return sim
@@ -51,8 +51,10 @@ function withData(sim: RolloutSimulation): RolloutSimulation {
 const slotsOf = (tasks: readonly Task[]) => tasks.map(({ slot }) => slot)
 const runningSlots = (sim: RolloutSimulation) => slotsOf(sim.running(sim.id))
 const taskIn = (sim: RolloutSimulation, slot: number) => sim.running(sim.id).find((task) => task.slot === slot) as Task
+/** The number of replicas that the autoscaler must keep for now. */
 const neededIn = ({ tables, web, nowMs }: RolloutSimulation) => scalableOf(tables, web, nowMs, undefined)?.needed?.()
 
+/** Makes the tasks of these slots fail their readiness check. */
 function unready(sim: RolloutSimulation, ...slots: readonly number[]): RolloutSimulation {
   for (const slot of slots) sim.observe(taskIn(sim, slot), 'running', `not ready: no database`)
   return sim
@@ -144,6 +146,7 @@ t.test('slots with data return to their nodes, the most recently stopped one fir
 
 t.test('a restore starts the slot that ran, and not a parked one', async (t) => {
   const sim = scaled(unready(withData(simWith({ autoscale })), 1, 3), 1)
+  // Leaves the service as restoring a backup does: without tasks, and with all nodes down.
   sim.apply(...restoreOps(sim.tables, sim.id))
   for (const id of sim.nodeIds) sim.nodeState(id, 'ready')
   t.same(runningSlots(sim.run()), [2])
@@ -152,6 +155,7 @@ t.test('a restore starts the slot that ran, and not a parked one', async (t) => 
 t.test("a restore starts the slots that an operator's scale has left", async (t) => {
   const sim = unready(withData(simWith()), 2).deploy('v1', { replicas: 2 }).run(10_000)
   const { id, tables } = sim
+  // A backup stores the slots that are in use as parked.
   tables.write({ kind: 'service', key: id, record: parkedForBackup(tables, sim.web) })
   sim.apply(...restoreOps(tables, id))
   t.notOk(hasLostItsSlot(tables, { service: id, slot: 3 }))
@@ -203,6 +207,7 @@ t.test('a task that accepts no connection does not count towards minRunning', as
 
 t.test('a request starts the good version while a sleeping stop-first service is trying a bad one', async (t) => {
   const sim = scaled(simWith({ autoscale }), 0).deploy('hangs').run(5_000)
+  // The replica count that the autoscaler would choose at this request rate.
   const countAt = (requestsPerSecond: number) =>
     decideCount(scalableOf(sim.tables, sim.web, sim.nowMs, undefined)!, { requestsPerSecond }, undefined, 0).replicas
   t.same([countAt(0), countAt(0.1)], [1, 2])
@@ -227,6 +232,8 @@ t.test('a scale to one takes a starting canary away, and no timer promotes it th
 })
 
 t.test('a scale-down keeps a replica that its node can observe', async (t) => {
+  // Scales to one replica while slot 1 has a gap, a time in which its node cannot see the task. `untilMs` ends the gap. Returns
+  // the slot that stays.
   const retainedWith = (gap: { untilMs?: number }) => {
     const sim = simWith().deploy('v1', { replicas: 1 })
     const gaps = new Map([[taskId(sim.running(sim.id)[0] as Task), { sinceMs: 0, why: 'the engine is away', ...gap }]])
@@ -238,6 +245,7 @@ t.test('a scale-down keeps a replica that its node can observe', async (t) => {
 })
 
 t.test('a canary that has no slot is not reported as ready', async (t) => {
+  // Returns the rollout at this feature level. In the stage `watching`, a canary waits for its promotion.
   const stageAt = (level: number) => {
     const sim = new RolloutSimulation({ replicas: 3, routes, update: { ...update, canary: {} } }, { level })
       .deploy('deaf')

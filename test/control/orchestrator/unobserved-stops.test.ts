@@ -20,6 +20,7 @@ const update = { order: 'stop-first' } as const
 
 const taskIn = (sim: RolloutSimulation, slot: number) => sim.running(sim.id).find((task) => task.slot === slot) as Task
 
+/** Node reports that are all up to date, in which this task has the gap. */
 function reportsWith(task: Task, gap: ObservationGap) {
   return { ...instantReports, gapsOn: (node: string) => new Map(node === task.node ? [[taskId(task), gap]] : []) }
 }
@@ -37,6 +38,7 @@ function leastBesides(sim: RolloutSimulation, { handle }: Task): number {
   return Math.min(...Array.from({ length: 200 }, () => sim.run(50) && count()))
 }
 
+// Columns: the spec, and how many observed tasks must run at all times. A slot is one replica.
 for (const [shape, least] of [
   [{ replicas: 2 }, 1],
   [{ replicas: 3, availability: { minRunning: 2 } }, 2],
@@ -89,6 +91,7 @@ t.test('a move of data waits while the other task is unobserved', async (t) => {
   const id = cluster.service('db', mounting(2, ['data-{{.Task.Slot}}']))
   cluster.settle()
   const [moving, other] = cluster.running(id) as [Task, Task]
+  // Why the first task may not stop so that its volume can move to another node, or undefined if it may.
   const reasonWith = (gap: ObservationGap) =>
     stopBlockerOf(cluster.tables, boundVolumesOfTask(cluster.tables, moving), cluster.nowMs, reportsWith(other, gap))?.reason
   t.match(
@@ -116,6 +119,8 @@ t.test('a scale-down names the task whose report it awaits, and then keeps the t
 
 t.test('a new leader trusts a task after two heartbeats from a worker that sends no observations', async (t) => {
   const sim = new RolloutSimulation({ replicas: 1 }, { level: 9 })
+  // `ReportWatermarks` tracks the time up to which each node has reported on its tasks. Each heartbeat confirms the time of the
+  // one before it, so two are needed.
   const [task, marks] = [taskIn(sim, 1), new ReportWatermarks(sim.nowMs, () => {})]
   const reports = {
     ...instantReports,

@@ -1,8 +1,10 @@
 /**
- * Tests rolling updates at feature level 2, which has no rollout records or automatic rollback. A slot is one replica.
+ * Tests rolling updates at feature level 2, the behaviour while a cluster has managers of an early release: there are no rollout
+ * records and no automatic rollback. A slot is one replica. A new task must run for 5 s before more slots are updated.
  *
  * In the simulated `BenchCluster`, `plan` runs the planners, `obey` moves tasks to their desired states, `settle` repeats both,
- * and `settleWithin` also advances time. `picture` lists tasks as `slot.generation desired observed`.
+ * and `settleWithin` also advances time. `picture` lists tasks as `slot.generation desired observed`. The generation counts a
+ * slot's tasks, and the desired state `ready` means that a task may prepare but not start.
  */
 import t from 'tap'
 import { isCurrent } from '../../../lib/control/orchestrator/index.js'
@@ -25,6 +27,7 @@ const failure = (task: number): Op => ({
   updates: [{ task, state: 'failed', message: 'exited with code 3' }],
 })
 
+/** The spec version of each slot's current task. */
 const versions = (cluster: BenchCluster, web: string): number[] => cluster.meantToRun(web).map(({ specVersion }) => specVersion)
 
 t.test('a new spec replaces one running slot at a time, the next only when the replacement runs', async (t) => {
@@ -140,7 +143,7 @@ t.test('an update that fits only in place of what it replaces is carried out on 
   t.same(versions(cluster, web), [2, 2, 2, 2])
   cluster.update(web, shape('v3', 3))
   cluster.settleWithin()
-  t.same(versions(cluster, web), [2, 2, 2, 2], 'three do not fit where two were')
+  t.same(versions(cluster, web), [2, 2, 2, 2], 'a task with 3 CPUs does not fit in place of one with 2')
   t.equal(cluster.running(web).length, 4)
 })
 
@@ -217,7 +220,7 @@ for (const [how, lose] of [
     cluster.update(web, { replicas: 3, placement: { maxPerNode: 1 }, task: { command: ['v2'] } })
     cluster.settle()
     const served = (): number[] => cluster.running(web).map(({ specVersion }) => specVersion)
-    t.same(served(), [1, 1], 'it may find another')
+    t.same(served(), [1, 1], 'the update first waits for the lost slot to find another node')
     cluster.nowMs = cluster.wakeAtMs() as number
     cluster.settleWithin()
     t.same(served(), [2, 2])
@@ -315,11 +318,13 @@ t.test('a version that crashes soon after its start costs few slots, however oft
       }
     }
     const old = cluster.running(web).filter(({ specVersion }) => specVersion === 1).length
+    // The number of updated slots doubles for every 5 s that the new tasks survive: one, two, then four of the six.
     t.equal(old, { 1000: 5, 4000: 5, 6000: 4, 12000: 2 }[uptimeMs], `of six ${old} are left where it lives ${uptimeMs} ms`)
   }
 })
 
 t.test('a healthy version rolls out in steps that double', async (t) => {
+  // Columns: the replicas, and the number of 5 s waits that the update takes.
   for (const [replicas, steps] of [
     [1, 0],
     [3, 2],

@@ -43,6 +43,8 @@ t.test('a task reports a predecessor that may still run on an unreachable node',
   const { cluster, node, first, reported } = singleTaskCluster({
     task: { command: ['x'], selfFenceAfterMs: 20_000, stopGraceMs: 1_000 },
   })
+  // A task with `selfFenceAfterMs` stops itself once its node has had no contact with the leader for that long. The leader waits
+  // for that, the stop grace period and a margin: about 24 s, of which 8 s have passed.
   let silentMs = 8_000
   cluster.silence = (id) => (id === node ? silentMs : 0)
   cluster.nodeState(node, 'down')
@@ -72,5 +74,6 @@ t.test('a delay does not hide that a task waits for its data', async (t) => {
   cluster.observe(next, 'preparing', 'preparing')
   t.match(reported(), /^waits 9 s/)
   cluster.apply({ op: 'tasks.progress', tasks: [next.handle], message: `waits for its data: it is missing` })
+  // Without an explanation from `waitsFor`, the task's own message is shown.
   t.equal(reported(), undefined)
 })

@@ -103,6 +103,7 @@ export interface Damage {
   readonly startMs: number
 }
 
+/** The details of each type of anomaly. */
 export interface Anomalies {
   outage: Outage
   command: FailedCommand

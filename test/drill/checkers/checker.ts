@@ -101,6 +101,7 @@ export class DrillChecker {
       if (wasSaturated()) this.journal.busyAtMs = performance.now()
       const running = await runningOn(this.#hosts)
       this.journal.see(running.map(({ service, host }) => ({ role: roleOf(service), host: host.name })))
+      // `report` is the shop's scheduled job, whose containers come and go.
       const now = running.filter(({ service }) => service !== 'report').map(nameOf)
       const changes = [
         ...before.filter((each) => !now.includes(each)).map((each) => `-${each}`),
@@ -116,6 +117,7 @@ export class DrillChecker {
    * Checks that skein names the cause of each long gap, one gap at a time. One response counts for all gaps whose cause it names.
    */
   async #watchAlerting(): Promise<void> {
+    // The gaps whose cause skein has named, identified by their start times.
     const explained = new Set<number | undefined>()
     const isUnexplained = ({ failure }: Client): boolean =>
       failure !== undefined &&
@@ -132,6 +134,7 @@ export class DrillChecker {
       for (const { errand, failure } of this.#clients)
         if (alerts.some((each) => explains(each, { needs: needsOf(errand) }, this.journal.disturbances)))
           explained.add(failure?.gapStartMs)
+      // Release 0.4.0 has no list of alerts, so search the output of its diagnostic commands instead.
       for (const args of listed === 'no list' ? diagnosticCommandsFor(client.errand, client.door) : []) {
         if (!isUnexplained(client)) break
         const complaints = await complaintsOf(healthyHost, args)

@@ -93,6 +93,7 @@ export class Client {
     const id = ledger.nextId()
     expect(201, await sendHttp(this.door, 'PUT', `/api/${errand}s/${id}`, this.#agent))
     ledger.acknowledge(id)
+    // Read an earlier write back. `owes` is true if the shop must still have it.
     const old = ledger.sample()
     if (old === undefined) return
     const response = await sendHttp(this.door, 'GET', `/api/${errand}s/${old}`, this.#agent)

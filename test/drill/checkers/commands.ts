@@ -16,6 +16,7 @@ export interface IssuedCommand extends Pick<FailedCommand, 'startMs' | 'precondi
   readonly line: string
 }
 
+/** Describes the first of the running commands that has exceeded its time limit, or returns undefined. */
 export function findOverdue(open: Iterable<IssuedCommand>, { nowMs, repairedMs }: Journal): string | undefined {
   const overdue = [...open].find(({ startMs }) => nowMs > Math.max(startMs, repairedMs) + commandTimeoutMs)
   return overdue && `skein ${overdue.line} has not ended after ${commandTimeoutMs / 1_000} s without a fault`
@@ -27,6 +28,7 @@ export function findOverdue(open: Iterable<IssuedCommand>, { nowMs, repairedMs }
  */
 export function checkExit({ line, ...typed }: IssuedCommand, code: string | undefined, journal: Journal): string | undefined {
   const [resource = '', subcommand, volume] = line.split(' ')
+  // For a volume command, record whose data it moved or copied, and the outcome. An alert about a failed one is then tolerated.
   const store = resource === 'volume' ? (volume === 'shop_db-data' ? 'db' : 'cache') : undefined
   if (store !== undefined) journal.record(`${subcommand} ${store}`, code === undefined ? 'succeeded' : 'failed')
   const command = resource === 'backup' ? resource : `${resource} ${subcommand}`

@@ -19,6 +19,7 @@ export class DataChecker {
   readonly #hosts: readonly Host[]
   /** PostgreSQL's system identifier, which `initdb` generates. Undefined while the operator has asked for an empty database. */
   #identity: string | undefined
+  /** The ids of the database containers whose identifier has been checked. */
   readonly #identified = new Set<string>()
 
   constructor(hosts: readonly Host[]) {
@@ -39,6 +40,7 @@ export class DataChecker {
       if (writers.length > 1) throw new BrokenPromise('data', `two writers run: ${writers.map(nameOf).join(' and ')}`)
       const [writer] = writers
       if (writer === undefined) continue
+      // After its disk was destroyed (`isLost`), the service may start on any host.
       const owner = this.ledgers[errand].isLost ? undefined : this.owners[errand]
       if (owner !== undefined && owner !== writer.host.name && this.targets[errand] !== writer.host.name)
         throw new BrokenPromise('data', `${nameOf(writer)} runs without its data, which is on ${owner}`)

@@ -13,9 +13,12 @@ interface Placement {
 }
 
 export class Journal implements Circumstances {
+  /** The first action of the drill's current step. */
   action: Action['kind'] | undefined
+  /** The disturbances since the shop last recovered. `history` has those of the whole run. */
   disturbances: Disturbance[] = []
   readonly history: Disturbance[] = []
+  /** By role, the hosts on which it has run since the shop last recovered, or to which its data was sent. */
   readonly hosts = new Map<string, Set<HostName>>()
   readonly failedAtMs = new Map<string, number>()
   /** When the CPUs of the drill's own machine were last saturated. */
@@ -42,6 +45,7 @@ export class Journal implements Circumstances {
   /** Call this before the disturbance begins, and call the returned function once it is repaired. */
   disturb(kind: Disturbance['kind'], host?: HostName, fault?: Fault['kind']): () => void {
     const elsewhere = new Set(this.#running.filter((each) => each.host !== host).map(({ role }) => role))
+    // The roles that run only on this host, once for each replica.
     const soleHostOf = this.#running.map(({ role }) => role).filter((role) => !elsewhere.has(role))
     const disturbance = { kind, host, fault, soleHostOf, startMs: this.nowMs, repairedMs: Infinity }
     this.disturbances.push(disturbance)

@@ -17,6 +17,7 @@ export async function findLeftovers(host: Host): Promise<readonly string[]> {
     ...containers.map(({ service, id }) => `container ${id} of ${service}`),
     ...networks.filter(({ Name }) => !['bridge', 'host', 'none'].includes(Name)).map(({ Name }) => `network ${Name}`),
     ...(volumes.Volumes ?? []).filter(({ Name }) => Name !== 'shop_db-data').map(({ Name }) => `volume ${Name}`),
+    // `unit.user` is the account under which the peer runs.
     ...(await lines(`ps -o args= -U ${unit.user}`)).map((line) => `process ${line}`),
     ...(await lines('find /dev/shm /run/tmp -mindepth 1 -maxdepth 1')).map((line) => `file ${line}`),
     ...(await lines('iptables-save | grep -i skein')).map((line) => `rule ${line}`),

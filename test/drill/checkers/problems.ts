@@ -48,7 +48,9 @@ export function explains(alert: Alert, { needs }: Pick<Outage, 'needs'>, disturb
 
 /** Describes the first alert that none of the drill's exception rules tolerates. Call it when the shop is healthy. */
 export function findFalseAlarm(alerts: readonly Alert[], when: Moment, journal: Journal): string | undefined {
+  // Some alerts are tolerated after a step, but not at the end of the whole run (a "year").
   const isYearOver = when === 'at the end'
+  // The last argument makes an alert count once per disturbance, however often it is polled.
   const alarm = alerts.find((each) => !journal.excuse('alert', { ...each, isYearOver }, `${each.id} ${journal.history.length}`))
   return alarm && `all is well, but the list of problems says: ${alarm.text}`
 }

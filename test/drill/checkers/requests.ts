@@ -20,7 +20,10 @@ export interface Failure {
   readonly text: string
 }
 
-/** The services that must work for this kind of request. */
+/**
+ * The services that must work for this kind of request: nginx (`web`), the app and, for an order or a cart, the database or the
+ * cache. `kiosk` is a separate service that the autoscaling step uses.
+ */
 export function needsOf(errand: Failure['errand']): readonly string[] {
   return errand === 'kiosk' ? [errand] : ['web', 'app'].concat(storeOf[errand] ?? [])
 }
@@ -36,7 +39,11 @@ export class RequestChecker {
     this.#journal = journal
   }
 
-  /** @throws BrokenPromise */
+  /**
+   * Counts a failed request under the exception that covers it. The journal knows the faults and operations ("disturbances")
+   * since the shop last recovered, and `excuse` finds that exception.
+   * @throws BrokenPromise if there is none
+   */
   failed({ door, errand, startMs, endMs, gapStartMs, text }: Failure): void {
     const [first, second] = this.#journal.disturbances
     // An update of the database may cause only one gap, however long its command waits.

@@ -1,6 +1,7 @@
 /**
- * Checks, for the drill (the fault-injection test), that restarting peers which keep their tasks is seamless: no container is
- * replaced, and the database loses no connection. The drill's clients check the requests.
+ * Checks, for the drill (the fault-injection test), that restarting skein's processes with `--keep-tasks` is seamless: no
+ * container is replaced, and the database loses no connection. `work` performs the restarts. A violation throws `BrokenPromise`,
+ * which names the guarantee. The drill's clients check the requests.
  */
 import type { Host } from '../site/host.js'
 import { BrokenPromise } from '../transcript.js'
@@ -17,7 +18,8 @@ export async function checkSeamless(hosts: readonly Host[], journal: Journal, wo
   const after = await inspect(hosts)
   if (after.db !== before.db) throw new BrokenPromise('service', `${before.db} was not kept`)
   const replaced = before.running.filter(({ id }) => !after.running.some((each) => each.id === id))
-  // A replaced app abandons its sessions itself.
+  // The drill tolerates replaced containers on a host whose skein process it has crashed. A replaced app abandons its database
+  // sessions, so those are not compared either.
   if (replaced.length > 0 && replaced.every(({ host }) => journal.excuse('replaced task', { hosts: [host.name], startMs })))
     return
   if (after.containers !== before.containers)
@@ -26,6 +28,7 @@ export async function checkSeamless(hosts: readonly Host[], journal: Journal, wo
 }
 
 async function inspect(hosts: readonly Host[]) {
+  // `report` is a scheduled job, whose containers come and go.
   const running = (await runningOn(hosts)).filter(({ service }) => service !== 'report')
   const db = running.find(({ service }) => service === 'db')
   const lost = Number(db && (await exec(db, 'psql', '-U', 'shop', '-Atc', lostSessions)))

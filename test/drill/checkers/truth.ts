@@ -25,6 +25,7 @@ export async function findDifference(shop: Shop, hosts: readonly Host[]): Promis
 export async function findUnexpectedContainer(shop: Shop, running: readonly HostContainer[]): Promise<string | undefined> {
   for (const container of running) {
     const { service, labels } = container
+    // Skip the short-lived containers of the scheduled job and of the migration.
     if (service === 'report' || service.endsWith('-pre-deploy')) continue
     if (!(service in replicasOf(shop))) return `${nameOf(container)} still runs`
     if (service === 'db' && labels['shop.setting'] !== String(shop.dbSetting)) return `${nameOf(container)} has the old setting`
@@ -53,6 +54,7 @@ export function replicasOf({ names, replicas }: Shop): Readonly<Record<string, n
   return { db: 1, cache: 1, [names.app]: replicas, [names.web]: 2 }
 }
 
+/** True if the app's response shows the expected version, and a hash prefix of the expected secret. */
 function isFrom({ app }: Shop, response: string): boolean {
   const { version, key } = JSON.parse(response) as { version: string; key: string }
   return version === app.release && createHash('sha256').update(app.key).digest('hex').startsWith(key)

@@ -1,6 +1,9 @@
 /**
  * The autoscaling step of the drill (the fault-injection test). An extra service, `kiosk`, must grow to three containers under
  * load, scale to zero without it, and wake on a request. The containers are counted in the Docker engines.
+ *
+ * `operator` runs `skein` commands on the host `desk`. Its `insist` retries one until it succeeds, and `waitUntil` polls until
+ * the callback returns undefined instead of a reason to wait.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { sendHttp } from '../checkers/clients.js'
@@ -14,6 +17,7 @@ const creation = `service create --name kiosk --image nginx:1.28-alpine --route 
 /** Returns the function that removes the service again. */
 export async function autoscale(operator: Operator): Promise<() => Promise<void>> {
   const { hosts } = operator.site
+  // Sends one request through this host. A failure fails the drill, unless a concurrent fault excuses it.
   const visit = async (door: Host): Promise<void> => {
     const startMs = performance.now()
     const { status, body } = await sendHttp(door, 'GET', '/', false, 'kiosk.test').catch((error: Error) => ({

@@ -11,6 +11,10 @@ import type { Operator } from './operator.js'
 export const backupFile = '/srv/shop.backup'
 export const withPassphrase = { env: { SKEIN_PASSPHRASE: 'a bad year' } }
 
+/**
+ * Runs `skein backup`, with the images if the cluster builds them. Also saves what the operator expects after a restore: the
+ * shop's configuration, the app's earlier versions, whether its last deploy was rolled back, and the images built so far.
+ */
 export async function saveCluster(operator: Operator): Promise<Output> {
   const { shop, earlierApps, desk } = operator
   const output = await operator.skein(['backup', backupFile, ...(operator.builds ? ['--images'] : [])], withPassphrase)
@@ -25,6 +29,10 @@ export async function saveCluster(operator: Operator): Promise<Output> {
   return output
 }
 
+/**
+ * Runs `pg_dump`, and saves it with the ids of the orders that were acknowledged before it began. The dump is ignored while the
+ * database's data is lost (`isLost`) and awaits a restore. A truncated dump fails the drill.
+ */
 export async function saveDatabase(operator: Operator): Promise<Output> {
   const ledger = operator.checker.data.ledgers.order
   const [orders, wasLost] = [ledger.ids, ledger.isLost]

@@ -1,7 +1,11 @@
 /**
  * Runs the operator's changes (deploy, scale, drain and so on) in the drill, a chaos test of examples/shop on three hosts. Each
- * exit code is compared with the containers that really run. A mismatch throws `BrokenPromise`, which names the violated
- * guarantee, unless `journal.excuse` finds an allowed exception for it.
+ * exit code is compared with the containers that really run; `operator.shop` is what should run. A mismatch throws
+ * `BrokenPromise`, unless `journal.excuse` finds an allowed exception for it. `journal.disturb` announces an expected outage, and
+ * returns the function that ends it.
+ *
+ * The error names the violated guarantee: `truth` (exit codes are accurate), `progress` (commands finish without unexpected
+ * errors) or `candour` (skein explains failures).
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -42,6 +46,7 @@ export type FollowUp = (() => Promise<unknown>) | undefined
 
 export async function playChange(operator: Operator, change: Change, scene: Scene): Promise<FollowUp> {
   const { shop } = operator
+  // A unique number, which makes each new secret, label or setting differ from all earlier ones.
   const edit = operator.nextEdit()
   switch (change.kind) {
     case 'deploy': {
@@ -105,6 +110,7 @@ export async function deployGood(operator: Operator, next: Shop, scene: Scene, .
 
 /** Checks a command that should have led to `next`. If a fault made it fail, the operator deploys `next` afterwards. */
 async function conclude(operator: Operator, next: Shop, output: Output, scene: Scene): Promise<FollowUp> {
+  // From now on, `next` is what should run.
   operator.adopt(next)
   if (output.code !== 0) return deployAgain(operator)
   const { quietHosts, hasFault } = scene
@@ -150,6 +156,7 @@ async function findUnexcused(operator: Operator, shop: Shop): Promise<string | u
 /** Deploys a version that cannot work, and checks that the command fails. */
 async function deployBad(operator: Operator, next: Shop, ...flags: readonly string[]): Promise<FollowUp> {
   const isRenamed = next.names !== operator.shop.names
+  // The last argument tells the checker which failure to expect. A renamed service has no version to roll back to.
   const { code, stderr } = await operator.deploy(next, flags, isRenamed ? 'bad first version' : 'bad version')
   if (code === 0) throw new BrokenPromise('truth', 'the deploy of a version that cannot work exited 0')
   operator.mayBeRolledBack = true
@@ -206,6 +213,7 @@ async function rename(operator: Operator, { service, version }: Change & { kind:
 
 async function rollBack(operator: Operator, scene: Scene): Promise<FollowUp> {
   const { shop, earlierApps } = operator
+  // Tells the checker that skein may refuse this rollback.
   const precondition = earlierApps.length === 0 || operator.mayBeRolledBack ? 'no earlier version' : undefined
   const output = await operator.skein(['service', 'rollback', `shop_${shop.names.app}`], undefined, precondition)
   if (output.stderr.includes('ERR_SKEIN_PRECONDITION')) return undefined
@@ -237,6 +245,7 @@ async function rollBackStack(operator: Operator, next: Shop, scene: Scene): Prom
   return unfinished ?? conclude(operator, earlier, await operator.skein(['stack', 'rollback', 'shop']), scene)
 }
 
+/** Starts a rolling update, pauses it for `seconds`, checks that it is still paused, and resumes it. */
 async function pause(operator: Operator, seconds: number, scene: Scene): Promise<FollowUp> {
   const next = { ...operator.shop, app: await operator.release('good') }
   const service = `shop_${next.names.app}`

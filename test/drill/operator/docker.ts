@@ -43,6 +43,7 @@ export async function relabelWithDocker(operator: Operator, label: string): Prom
     pair,
     `shop_${app}`,
   )
+  // A failed update fails the drill, unless one of its rules tolerates that.
   operator.checkExit({ line: 'service update', startMs }, updated.code === 0 ? undefined : failureCode())
   if (updated.code !== 0) return updated
   const ended = await operator.skein(['rollout', 'status', '--wait', `shop_${app}`])
@@ -50,6 +51,7 @@ export async function relabelWithDocker(operator: Operator, label: string): Prom
   const listed = await docker(operator, 'ps', '--quiet', '--filter', `label=${pair}`)
   const [displayed, running] = [listed.stdout.split('\n').filter(Boolean), await runningOn(operator.site.hosts)]
   const { length } = running.filter(({ labels }) => labels['shop.label'] === label)
+  // `docker ps` must agree with the engines, unless a fault on one of the app's hosts excuses the difference.
   if (displayed.length !== length && !journal.excuse('wrong containers', { hosts: journal.hostsOf('app'), startMs }))
     throw new BrokenPromise('truth', `docker ps lists ${displayed.length} new containers, and ${length} run`)
   return ended

@@ -1,6 +1,7 @@
 /**
  * A check in the drill (the chaos test of examples/shop): exports the running stack as Kubernetes manifests, which must have the
- * app's current replica count and must not contain its secret.
+ * app's current replica count and must not contain its secret (`app.key`). `operator.shop` is what should be running.
+ * `BrokenPromise('truth')` fails the drill for a command that exited 0 with a wrong result.
  */
 import type { Output } from '../site/boot.js'
 import { BrokenPromise } from '../transcript.js'

@@ -26,6 +26,7 @@ export async function playFault(operator: Operator, fault: Fault, scene: Scene):
     transcript.record('  the registry is back')
     return repaired()
   }
+  // A fault names its host directly or by a role, such as `leader` or `db`.
   const host = scene.hostOf(fault.host)
   const play = async (): Promise<void> => {
     if (fault.kind === 'restart-peer') return await restartPeer(operator, host, fault.tasks, scene.isOverlapped === true)
@@ -79,10 +80,12 @@ async function powerCycle(host: Host, outage: () => Promise<void>): Promise<void
  * the cache's.
  */
 async function reinstall(operator: Operator, host: Host): Promise<void> {
+  // `owners` has the host of each kind of data, `targets` the destination of a move, and `ledgers` the acknowledged writes.
   const { owners, targets, ledgers } = operator.checker.data
   await host.cutPower()
   const lost = (['order', 'cart'] as const).filter((errand) => owners[errand] === host.name)
   const loss = { hosts: [host.name], startMs: performance.now() }
+  // Stop expecting the writes that were on this disk, until the data has been replaced.
   for (const errand of lost) ledgers[errand].isLost = operator.checker.journal.excuse('lost data', loss) !== undefined
   host.disk.wipe()
   await sleep(operator.rejoinAfterMs)

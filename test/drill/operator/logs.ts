@@ -10,6 +10,7 @@ interface Line {
   readonly node: string
   readonly at: string
   readonly text: string
+  /** Set if the line is a message from skein about the search, and not the app's output. */
   readonly notice?: string
 }
 
@@ -31,9 +32,11 @@ export async function recordLine(operator: Operator): Promise<() => Promise<void
     if (line === undefined || operator.shop.names.app !== app) return
     const found = await search(line.text, '--since', line.at, '--until', line.at)
     const times = found?.filter(({ task, notice }) => task === line.task && !notice).length
+    // A missing line is tolerated if its node's disk was destroyed or full, or the cluster was restored.
     if (!times && operator.checker.journal.excuse('lost log', { hosts: [line.node], startMs })) return
     // The result is undefined on a release or feature level without `--head`.
     const first = await search(line.text, '--since', line.at, '--head', '1', '--coverage')
+    // A search for the first match from that time must return the line, or a notice other than `tailed`.
     if (first?.some(({ at, notice }) => (notice ? notice !== 'tailed' : at === line.at)) === false)
       throw new BrokenPromise('data', `--head skips the line of ${line.at} without a notice: ${JSON.stringify(first)}`)
     if (times === 1) return operator.transcript.record(`  the logs still have "${line.text}" of ${line.task}`)

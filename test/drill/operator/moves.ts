@@ -17,6 +17,10 @@ const offSite = 'file:///srv'
  */
 type AfterRecovery = () => Promise<void>
 
+/**
+ * Moves the service's data to the next host. `owners` is where the checker last saw each kind of data in use, and `targets`
+ * allows it to appear on the new host.
+ */
 export async function moveData(
   operator: Operator,
   service: 'db' | 'cache',
@@ -28,6 +32,7 @@ export async function moveData(
   const to = hostAfter(owners[dataKind])
   targets[dataKind] = to
   checker.journal.recordHost(service, to)
+  // Tells the checker to tolerate an outage of the service until `repaired` is called.
   const repaired = checker.journal.disturb(service)
   const output = await operator.skein(['volume', 'move', service === 'db' ? database : `${shopDir}/data`, '--to', to])
   if (output.code === 0) {
@@ -64,6 +69,7 @@ export async function restoreCopy(
   const saveArgs = way === 'copy' ? ['volume', 'copy', database] : ['backup', '--to', offSite]
   const copied = await operator.skein(saveArgs, withPassphrase)
   if (copied.code !== 0 || losesDisk) return followUp
+  // The restore discards later orders. Expect none while it runs, and afterwards those acknowledged before the snapshot.
   ledger.isLost = true
   const from = way === 'copy' ? [] : ['--from', offSite]
   const repaired = checker.journal.disturb('db')

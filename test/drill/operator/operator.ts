@@ -38,6 +38,7 @@ export class Operator {
   earlierApps: App[] = []
   /** The app's last update may have been rolled back by skein, which then refuses a plain rollback. */
   mayBeRolledBack = false
+  /** The last cluster backup, with the values of this class's fields that a restore brings back. */
   backup:
     | {
         readonly bytes: Buffer
@@ -95,6 +96,10 @@ export class Operator {
     this.shop = shop
   }
 
+  /**
+   * Writes the shop's files on `desk` and deploys them, building the app's image if necessary. `precondition` is a known reason
+   * for the command to fail, such as a deliberately bad version.
+   */
   async deploy(shop: Shop, flags: readonly string[] = [], precondition?: IssuedCommand['precondition']): Promise<Output> {
     const { image, build } = shop.app
     const isBuilding = build !== undefined && !this.built.has(image)
@@ -132,6 +137,10 @@ export class Operator {
     if (unexpected !== undefined) throw new BrokenPromise('progress', unexpected)
   }
 
+  /**
+   * The failure's code as the exceptions list it, such as `PRECONDITION/no-rollback`. A rollback gets a reason if the migration
+   * (the pre-deploy task) caused it.
+   */
   async #codeOf({ stdout, stderr }: Output): Promise<string> {
     const [, code] = /^✖ (ERR_SKEIN_\w+|UNEXPECTED):/m.exec(stderr) ?? []
     if (code !== 'ERR_SKEIN_ROLLED_BACK') return failureCode(code, /"code":"ERR_SKEIN_\w+","reason":"([\w-]+)"/.exec(stdout)?.[1])

@@ -1,6 +1,10 @@
 /**
  * Recovers from destroyed disks and restores in the drill (the chaos test of examples/shop) by running exactly the commands that
  * skein's messages suggest. If skein suggests none, or the command does not help, the wait times out and the drill fails.
+ *
+ * `operator` runs commands on the host `desk`. Its `insist` retries one until it succeeds, and `waitUntil` polls until the
+ * callback returns undefined. `journal.disturb` announces an expected outage, and returns the function that ends it. A ledger
+ * lists the acknowledged writes that must exist, and `recover` resets that list after a loss.
  */
 import { runningOn } from '../checkers/containers.js'
 import { type Host, peerDir } from '../site/host.js'
@@ -14,6 +18,7 @@ export async function rejoin(operator: Operator, host: Host): Promise<void> {
   let joined: (() => void) | undefined
   await operator.waitUntil(`${host.name} has joined`, async () => {
     const { lastOutput } = host.peer
+    // While the old node still has the name, the join fails with a message that suggests `skein node rm`.
     const [command] = commandsIn(lastOutput, 'node rm')
     if (command !== undefined) {
       operator.transcript.record(`    ${host.name} says: ${lastOutput}`)
@@ -28,6 +33,7 @@ export async function rejoin(operator: Operator, host: Host): Promise<void> {
   joined?.()
 }
 
+/** The recovery in progress, which two rejoining hosts share. */
 const recoveries = new WeakMap<Operator, Promise<void>>()
 
 /**

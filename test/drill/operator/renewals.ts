@@ -33,10 +33,12 @@ export async function upgrade(operator: Operator): Promise<void> {
   const { checker, site, transcript } = operator
   await saveCluster(operator)
   const { hosts } = site
+  // Pin the cache to the host that has its data, for the duration of the upgrade.
   const constraint = `node.name==${checker.data.owners.cart}`
   await operator.insist(['service', 'update', 'shop_cache', '--constraint-add', constraint])
   for (const host of hosts) {
     operator.desk = hosts.find((each) => each !== host) ?? host
+    // Tells the checker to tolerate failures on this host until `repaired` is called.
     const repaired = checker.journal.disturb('host', host.name)
     transcript.record(`  ${host.name}: the old peer stops`)
     await host.peer.stop()
@@ -47,6 +49,7 @@ export async function upgrade(operator: Operator): Promise<void> {
     await operator.waitForCluster()
     await operator.waitUntil('the shop answers', () => checker.findUnserved())
   }
+  // The cluster's feature level rises once all managers run the new release.
   await operator.waitUntil('the level has risen', async () => {
     const { level } = (await operator.read<{ level?: number }>('status')) ?? {}
     return level !== undefined && level > previousFeatureLevel ? undefined : `it is ${level}`
@@ -68,12 +71,14 @@ export async function restore(operator: Operator): Promise<void> {
   const args = ['restore', backupFile, '--dir', peerDir, '--name', desk.name]
   const { code } = await operator.probe(args, { ...withPassphrase, asPeer: true })
   if (code !== 0) throw new BrokenPromise('truth', `the backup exited 0, but its restore exits ${code}`)
+  // Reset what the drill expects to its state at the time of the backup.
   operator.shop = backup.shop
   operator.built = new Set(backup.built)
   operator.earlierApps = [...backup.earlierApps]
   operator.mayBeRolledBack = true
   checker.journal.record('deploy app', backup.isRolledBack ? 'failed' : 'succeeded')
   await bootstrapCluster(operator)
+  // Wait for the database (`order`) and the cache (`cart`), running any commands that skein suggests to find their data.
   await Promise.all([waitForData(operator, 'order'), waitForData(operator, 'cart')])
   repaired()
 }

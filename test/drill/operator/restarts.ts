@@ -9,6 +9,7 @@ import { type Host, unit } from '../site/host.js'
 import type { PeerEnd } from '../steps.js'
 import type { Operator } from './operator.js'
 
+/** `end` says whether the peer (the host's skein process) stops its tasks, keeps them, or is killed. */
 export async function restartPeer(operator: Operator, host: Host, end: PeerEnd, isOverlapped: boolean): Promise<void> {
   const isSeamless = end !== 'stop-tasks' && !isOverlapped
   await setKeepTasks(operator, [host], end !== 'stop-tasks')
@@ -38,12 +39,17 @@ async function setKeepTasks(operator: Operator, hosts: readonly Host[], keepsTas
   }
 }
 
+/** Runs `work` while the drill's checker tolerates the failed requests that a restart of this host's peer causes. */
 async function withOutageAllowed({ checker }: Operator, host: Host, work: () => Promise<void>): Promise<void> {
   const repaired = checker.journal.disturb('peer', host.name, 'restart-peer')
   await work()
   repaired()
 }
 
+/**
+ * Runs `work` with no outage allowed. It first waits until all clients are served and the right containers run. `checkSeamless`
+ * then verifies that no container is replaced and no database connection is lost.
+ */
 async function seamlessly(operator: Operator, work: () => Promise<void>): Promise<void> {
   const { checker, site } = operator
   const untilSettled = (): Promise<void> =>
@@ -52,6 +58,7 @@ async function seamlessly(operator: Operator, work: () => Promise<void>): Promis
       async () => checker.findUnserved() ?? (await findDifference(operator.shop, site.hosts)),
     )
   await untilSettled()
+  // Earlier faults excuse nothing from here on, and the clients keep their WebSockets open.
   checker.journal.declareCalm()
   checker.holdsSocketsSinceMs = performance.now()
   await checkSeamless(site.hosts, checker.journal, async () => {
@@ -73,6 +80,7 @@ async function crash({ transcript, checker }: Operator, host: Host): Promise<voi
   transcript.record(`  ${host.name}: the peer is killed`)
   const repaired = checker.journal.disturb('crash', host.name)
   host.peer.kill()
+  // Wait for the restart delay of the peer's systemd unit.
   await sleep(Number(unit.words('RestartSec')) * 1_000)
   repaired()
 }

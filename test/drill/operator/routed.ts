@@ -1,6 +1,7 @@
 /**
- * A step of the drill (the chaos test of examples/shop): runs an extra global service on a routed network. After the step's
- * fault, its containers on all hosts must be able to ping each other.
+ * A step of the drill (the chaos test of examples/shop): runs an extra global service on a routed network, which gives each
+ * container an IP address that is reachable from other hosts. After the step's fault, its containers on all hosts must be able to
+ * ping each other. `operator.waitUntil` polls until its callback returns undefined, and fails the drill on a timeout.
  */
 import { exec, nameOf, runningOn } from '../checkers/containers.js'
 import type { Operator } from './operator.js'
@@ -10,6 +11,7 @@ const commands = {
   service: 'service create --name members --image nginx:1.28-alpine --mode global --network members',
 }
 
+/** Creates the network and the service. Returns the check and clean-up to run once the fault is repaired. */
 export async function runRoutedService(operator: Operator): Promise<() => Promise<void>> {
   for (const [kind, command] of Object.entries(commands))
     await operator.waitUntil(`the ${kind} of the members exists`, async () => {

@@ -32,6 +32,7 @@ export interface Shop {
   readonly names: { readonly app: 'app' | 'api'; readonly web: 'web' | 'front' }
   /** nginx refuses its configuration, and exits. */
   readonly isWebBroken: boolean
+  /** The value of a label on the database. Changing it forces an update of that service. */
   readonly dbSetting: number
   /** The app is deployed as a canary, behind `canaryHost`. */
   readonly isCanary?: boolean

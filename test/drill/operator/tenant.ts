@@ -2,6 +2,9 @@
  * A step of the drill (the chaos test of examples/shop): a second team deploys into its own namespace with an access key. Once
  * any fault is repaired, its quotas and isolation are tested, and the namespace is removed. `BrokenPromise('wall')` reports a
  * breach of namespace isolation.
+ *
+ * `operator` runs CLI commands: `skein` fails the drill on an unexpected error, `probe` accepts any exit code, `insist` retries
+ * until success, and `read` parses JSON. `waitUntil` polls until its callback returns undefined.
  */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -50,6 +53,7 @@ async function fillDisk(operator: Operator, name: string, key: string): Promise<
   })
   await operator.insist(['namespace', 'update', name, '--quota', 'volumeBytes=none'])
   await awaitTask(operator, key)
+  // Leave only 400 MiB free. skein must kill the writer before its loop ends on a full disk, which would exit 0.
   for (const { disk } of operator.site.hosts) disk.leave(400 * 1024 ** 2)
   const { code } = await operator.probe(
     [...shell, 'while head -c 10000000 /dev/zero >> /tmp/uploads; do sleep 0.5; done'],

@@ -18,11 +18,15 @@ export async function autoscale(operator: Operator): Promise<void> {
   const { journal } = sim.checker
   const { services } = terminal.cluster
   const count = (): number => sim.containers().filter((each) => each.program.role === 'kiosk' && isRunning(each)).length
+  // Sets the request rate, and polls until `wanted` containers run. The callback returns a reason to keep waiting, or undefined.
   const awaitReplicasAtLoad = (wanted: number, perSecond: number): Promise<void> => {
     sim.record(`the kiosk gets ${perSecond} requests a second`)
     return operator.until(async () => {
+      // `visitedAtMs` is the last time at which there was any load.
       sim.kiosk = { perSecond, visitedAtMs: perSecond + sim.kiosk.perSecond > 0 ? sim.time.nowMs : sim.kiosk.visitedAtMs }
       if (count() === wanted) return undefined
+      // Under load, each peer asks for the service to be woken, as its proxy would. Without load, a scale-down before
+      // `downAfterMs` fails the drill, unless a fault on a host explains the missing container.
       if (perSecond > 0)
         await Promise.all(sim.hosts.flatMap(({ peer }) => (peer?.isServing ? [peer.wake(spec.name).catch(rethrowBug)] : [])))
       else if (
@@ -37,6 +41,7 @@ export async function autoscale(operator: Operator): Promise<void> {
       return `the kiosk has ${count()} containers, not ${wanted}`
     })
   }
+  // `insist` retries until the call succeeds. The error code is accepted too, because an earlier attempt may have taken effect.
   await operator.insist(() => terminal.call('service create', () => services.create(spec), 'ERR_SKEIN_ALREADY_EXISTS'))
   await awaitReplicasAtLoad(3, 30)
   await awaitReplicasAtLoad(0, 0)

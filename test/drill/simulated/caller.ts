@@ -15,8 +15,16 @@ import type { CallOptions, Link } from './link.js'
 import type { Peer } from './peer.js'
 import type { PeerLinks } from './peer-links.js'
 
+/**
+ * A request as the client sends it. `deploy` identifies the deploy that makes the call, and may be sent as `deploy?`, which a
+ * manager may ignore.
+ */
 type SentEnvelope = ControlEnvelope & { readonly 'deploy?'?: ControlEnvelope['deploy'] }
 
+/**
+ * `own` has this process's simulated links (connections) to the managers. Calls go to a random manager, and stay with it while
+ * its link is up, unless `ManagerSelector` finds a better one among the `others`.
+ */
 export function callerOver(own: PeerLinks, random: Random, stopping: AbortSignal): ControlCaller {
   const known = new WeakMap<Link<Peer>, RealLink>()
   const links = (): readonly RealLink[] =>
@@ -38,6 +46,10 @@ export function callerOver(own: PeerLinks, random: Random, stopping: AbortSignal
   }
 }
 
+/**
+ * Wraps a simulated link as a real one. A simulated link carries a function, which runs on the peer at the other end and here
+ * calls its control API directly.
+ */
 function adapt(node: string, link: Link<Peer>): RealLink {
   const withoutPrefix = (method: string): string => method.replace('control.', '')
   const adapted = {

@@ -1,7 +1,10 @@
 /**
  * Runs the operator's changes (deploy, scale, drain and so on) in the simulated drill, a seeded chaos test of examples/shop. Each
- * checks the "truth" guarantee: a command that succeeds has done its work. `operator.files` is the last good configuration, and
- * `operator.wanted` is what should run, or undefined after a failed command.
+ * checks the "truth" guarantee: a command that succeeds has done its work. `checker.breaks` fails the run.
+ *
+ * `operator.files` is the last good configuration, and `operator.wanted` is what should run, or undefined after a failed command.
+ * `operator.disturbing` makes the checkers tolerate the outage that a command causes. A version's suffix, such as `-good` or
+ * `-crashing`, decides how its containers behave.
  */
 
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
@@ -70,6 +73,10 @@ export async function change(operator: Operator, action: Change): Promise<void> 
   }
 }
 
+/**
+ * Runs a CLI command, and resolves with whether it succeeded. If so, the engines must have healthy containers for all of
+ * `wanted`.
+ */
 function command({ sim, terminal }: Operator, line: string, ...wanted: readonly Wanted[]): Promise<boolean> {
   return checkCommand(sim, () => terminal.run(line), wanted)
 }
@@ -118,6 +125,7 @@ async function rollBack(operator: Operator): Promise<void> {
   const { name } = wanted.app
   const requests: Wanted[] = []
   const run = async () => {
+    // The second argument allows the command to fail because there is nothing to roll back to.
     const outcome = await terminal.run(
       `service rollback shop_${name}`,
       operator.hasEarlierVersion ? undefined : 'no earlier version',
@@ -146,10 +154,12 @@ async function drain(operator: Operator, { host: target, seconds }: Extract<Chan
   const host = operator.hostOf(target)
   const [{ length }, startMs] = [sim.story, sim.time.nowMs]
   const isDone = await command(operator, `node drain ${host.name}`)
+  // `story` is the event log, which includes the command's output.
   const hasWarned = sim.story
     .slice(length)
     .some((line) => new RegExp(`not waiting for \\S+: its node ${host.name} is down$`).test(line))
   const isLeft = isDone && [...host.engine.containers].some(isRunning)
+  // A container may remain only if the command warned that the node is down, and a fault of that host explains it.
   if (isLeft && !(hasWarned && sim.checker.journal.excuse('wrong containers', { hosts: [host.name], startMs })))
     sim.checker.breaks('truth', `${host.name} was drained, but a container still runs there`)
   await operator.sleep(seconds * 1_000)

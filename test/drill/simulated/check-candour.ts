@@ -18,7 +18,10 @@ const reactionMs = 5_000
 export async function watchCandour(sim: DrillSimulation, cluster: Cluster): Promise<never> {
   const { time, checker } = sim
   const { journal, service } = checker
+  // `gaps` holds the start of each current outage. Alerts are read from 5 s on, and may then be missing for another 5 s.
   const isUnavailable = (role: Server): boolean => time.nowMs - (service.gaps.get(role) ?? time.nowMs) > timeoutMs - reactionMs
+  // True if an alert accounts for the outage, or if none is required: while a replacement starts, or while the cluster is
+  // restored.
   const isExplained = (role: Server, alerts: readonly Alert[]): boolean => {
     if (alerts.some((each) => explains(each, { needs: [role] }, journal.disturbances))) return true
     const isStarting = sim.containers().some(({ program, state }) => program.role === role && state === 'starting')

@@ -1,12 +1,14 @@
 /**
  * Checks the data guarantee of the simulated drill, a seeded chaos test. The database and the cache start only on their own data
- * or a complete copy of it, unless the operator asks otherwise. Neither ever runs in two containers at once.
+ * or a complete copy of it, unless the operator asks otherwise. Neither ever runs in two containers at once. A volume's `content`
+ * is a number that changes with each write, so equal numbers mean equal data. `checker.breaks` fails the run.
  */
 import type { HostName } from '../steps.js'
 import { type Container, type Data, type Engine, isRunning } from './engine.js'
 import type { Program } from './programs.js'
 import type { DrillSimulation } from './simulation.js'
 
+/** The host and the volume with which a service last started. */
 interface DataOwner {
   readonly host: HostName
   readonly data: Data
@@ -37,6 +39,7 @@ export class DataChecker {
       checker.breaks('data', `${role} starts on ${host} while another container of it runs`)
   }
 
+  /** Called when a host's disk is destroyed. */
   destroyed({ host }: Engine): void {
     for (const owner of this.#owners.values()) owner.isDestroyed ||= owner.host === host
   }

@@ -1,6 +1,7 @@
 /**
- * Checks the progress guarantee of the simulated drill, a seeded chaos test. Every CLI command must finish in time, and may fail
- * only with an error code that the drill's list of exceptions allows.
+ * Checks the progress guarantee of the simulated drill, a seeded chaos test. Every CLI command must finish within five minutes of
+ * its start or of the last repair of a fault. It may fail only with an error code that a recorded fault explains, or that its
+ * `precondition` does: a known reason to fail, such as a version that was built to crash. `checker.breaks` fails the run.
  */
 import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js'
 import type { DeployFlags } from '../../../lib/frontends/cli/commands/stacks/stack-deploy.js'
@@ -59,6 +60,7 @@ export class CheckedTerminal extends Terminal {
   }
 }
 
+/** Reduces an error to the form in which the allowed failures are listed, such as `PRECONDITION/no-rollback`. */
 function codeOf(error: unknown): string {
   if (error === undefined) return failureCode()
   const { code, reason } = jsonFailure(error).error

@@ -62,7 +62,9 @@ export async function checkEnd(sim: DrillSimulation, operator: Operator): Promis
     if (!others.every((other) => isDeepStrictEqual(other, first) || isDeepStrictEqual(plain(other), plain(first))))
       checker.breaks('rest', `the managers differ in the row ${key}: ${JSON.stringify([first, ...others].map(plain))}`)
   }
+  // No alert may remain.
   await operator.awaitEmptyList('at the end')
+  // Stop checking availability, because the stack is about to be removed.
   checker.service.close()
   if (!(await operator.terminal.run('stack rm shop')).isDone) checker.breaks('rest', 'the stack could not be removed')
   if (sim.containers().some(isRunning)) checker.breaks('truth', 'the stack was removed, but a container still runs')

@@ -20,6 +20,7 @@ export class ServiceChecker {
     this.#sim = sim
   }
 
+  /** Outages are checked only between `open` and `close`. */
   open(): void {
     this.#isOpen = true
     this.check()
@@ -34,6 +35,7 @@ export class ServiceChecker {
     if (!this.#isOpen) return
     const { time, checker, hosts } = this.#sim
     for (const { name, engine } of hosts) for (const container of engine.containers) this.hostOf.set(container, name)
+    // The journal needs to know where each service runs, to decide which outages the fault of a host explains.
     checker.journal.see(
       hosts.flatMap(({ name: host, engine }) =>
         [...engine.containers].filter(({ state }) => state === 'healthy').map(({ program: { role } }) => ({ role, host })),
@@ -45,6 +47,8 @@ export class ServiceChecker {
       const gapStartMs = this.gaps.get(role)
       if (isServed) this.gaps.delete(role)
       if (gapStartMs === undefined) continue
+      // Fail the run unless a recent fault or operation explains the outage. The last argument makes each outage count once in
+      // the report.
       if (!checker.journal.excuse('outage', { needs: [role], startMs: time.nowMs, gapStartMs }, `${role} ${gapStartMs}`))
         checker.breaks('service', `${role} has had no healthy container for ${(time.nowMs - gapStartMs) / 1_000} s`)
     }

@@ -24,11 +24,14 @@ export async function checkCommand(
 ): Promise<boolean> {
   const { checker, time } = sim
   const healthy = () => sim.containers().filter(({ state }) => state === 'healthy')
+  // `sim.healed` logs every container that has become healthy, so its entries after `from` are those during the command.
   const [before, from, startMs] = [healthy(), sim.healed.length, time.nowMs]
   const { isDone } = await command()
+  // Whether the container's host had a fault, or was recovering from one, during the command.
   const isExcused = (container: Container): boolean =>
     checker.journal.excuse('wrong containers', { hosts: [checker.service.hostOf.get(container) ?? ''], startMs }) !== undefined
   for (const each of isDone ? wanted : []) {
+    // A faulty version is deployed as a canary that fails requests, so it must be rolled back.
     if (each.version.endsWith('faulty')) checker.breaks('truth', `the canary ${each.version} was promoted`)
     const { length } = healthy().filter((container) => matchesWanted(container, each))
     const lost = [...before, ...sim.healed.slice(from)].filter(

@@ -17,8 +17,11 @@ export interface Broken {
 }
 
 export class SimulationChecker {
+  /** Records the injected faults, and decides which failures they explain. */
   readonly journal = new Journal(() => this.#sim.time.nowMs)
+  /** Checks that the database and the cache start only on their own data. */
   readonly data: DataChecker
+  /** Checks that every service has a healthy, reachable container. */
   readonly service: ServiceChecker
   /** The programs of jobs that did their work. */
   readonly completed: Program[] = []
@@ -41,11 +44,12 @@ export class SimulationChecker {
     this.breaks('rest', `an error escaped: ${error instanceof Error ? error.stack : String(error)}`)
   }
 
-  /** Called whenever a container or a cable changes. */
+  /** Called whenever a container changes state, or a host is disconnected or reconnected. */
   check(): void {
     this.service.check()
   }
 
+  /** Called just before a container starts on this volume. */
   mounted(engine: Engine, container: Container, data: Data): void {
     this.data.mounted(engine, container, data)
   }

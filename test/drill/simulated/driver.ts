@@ -76,6 +76,7 @@ export class SimulatedDriver implements RuntimeDriver {
     )
   }
 
+  /** Receives the leader's list of the containers to keep for reuse after their tasks end. */
   retain(...list: Parameters<Layers['retain']>): void {
     this.#layers.retain(...list)
   }
@@ -97,6 +98,7 @@ export class SimulatedDriver implements RuntimeDriver {
     return { cpus: 2, memoryBytes: 2 ** 32 }
   }
 
+  /** Pulls the image, chooses the task's volume, and creates its container. A simulated container has at most one volume. */
   async prepare(task: Assigned, signal: AbortSignal): Promise<Unit> {
     const { engine } = this.#host
     const [mount] = (task.spec.mounts ?? []).filter(({ type }) => type !== 'tmpfs')
@@ -104,8 +106,10 @@ export class SimulatedDriver implements RuntimeDriver {
     this.#rejectDuringFault()
     await this.#pull(task.spec.image ?? '', signal)
     const program = this.#sim.programOf(task)
+    // The image's VOLUME paths for which each replica ("slot") gets a volume of its own.
     const paths = imagePathsOf(program.volumePath === undefined ? [] : [program.volumePath], task.spec.mounts)
     const isAnonymous = mount?.type === 'volume' && source === undefined && paths.length === 0
+    // A task with data must first ask the leader, which names the paths that must exist already and the volumes to use.
     const mayRequest =
       (source ?? paths[0]) !== undefined || ((isAnonymous || task.hasSlotVolumes) && this.#host.release === 'present')
     const { existing = [], volumes = {} } =
@@ -131,6 +135,7 @@ export class SimulatedDriver implements RuntimeDriver {
     return this.#unit(engine.create(info, this.#isPreviousRelease ? undefined : this.#leader.cluster, labels))
   }
 
+  /** After a restart of the peer, adopts the started containers of these tasks, and removes the node's other containers. */
   async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
     const found = this.#host.engine.isUp ? this.#own() : []
     const started = found.filter(({ task, state }) => state !== 'created' && tasks.some(({ id }) => id === task))
@@ -174,6 +179,8 @@ export class SimulatedDriver implements RuntimeDriver {
     if (this.#tasks.size === 0) this.#halts = engine.halts
     this.#tasks.add(container.task)
     const isOfSlot = engine.data.get(container.source ?? '')?.labels !== undefined
+    // A container waits for a running one of its service on the same volume, if that is a leftover or the volume belongs to one
+    // replica.
     const isInTheWay = (other: Container): boolean =>
       other.service === container.service &&
       other.source === container.source &&

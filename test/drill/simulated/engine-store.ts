@@ -14,6 +14,8 @@ export function engineStoreOf(sim: Site, engine: Engine, { cluster, node }: Engi
   const unused = (): never => {
     throw new Error('the shop needs no such call')
   }
+  // Describes a volume or host path. `mark` changes when it is recreated, and `isOurs` means that this cluster created the
+  // volume. `writers` are the running tasks that use it under another node id.
   const inspect = (source: string): DataInspection => {
     const data = engine.data.get(source)
     const foreign = [...engine.containers].filter((each) => each.node !== node && each.source === source && isRunning(each))

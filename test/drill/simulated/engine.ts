@@ -56,7 +56,7 @@ export class Engine {
   readonly data = new Map<string, Data>()
   readonly #sim: Site
   readonly #observers = new Set<() => void>()
-  /** The node's records of the layers that outlast their tasks. */
+  /** The node's records of the containers that are kept for reuse after their tasks end. They survive a restart of the peer. */
   retained: readonly ContainerRecord[] = []
   isUp = true
   /** The containers run on, but the engine answers no ping, starts no command in them and reports no exit. */
@@ -157,6 +157,7 @@ export class Engine {
     for (const changed of [...this.#observers]) changed()
   }
 
+  /** Simulates a write: the volume gets a new content number, and keeps the file names that a test has put in it. */
   #write({ source = '' }: Container): void {
     const data = this.data.get(source)
     if (data === undefined) return

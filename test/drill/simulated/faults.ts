@@ -29,6 +29,7 @@ async function replaceNode(operator: Operator, host: Host): Promise<void> {
   const { engine } = host
   // A second reinstall of the same host takes the work over.
   const needsReplacing = (): boolean => host.engine === engine && host.directory === undefined
+  // `until` repeats the callback for as long as it returns a reason to keep waiting.
   await operator.until(async () => {
     if (!needsReplacing()) return undefined
     const lost = sim.hosts.filter(({ directory }) => directory === undefined)

@@ -60,6 +60,8 @@ async function playInSimulation(sim: DrillSimulation, steps: readonly Step[], ha
   try {
     if (keys !== undefined) bootstrapCluster(sim, keys)
     const operator = new Operator(sim, spareKeys)
+    // Only `playYear` finishes. In the background, `attend` runs the repair commands that skein suggests, and `watchCandour`
+    // checks that outages raise alerts.
     const played = Promise.race([
       playYear(operator, steps, hasJobs),
       operator.attend(),

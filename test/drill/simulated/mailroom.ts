@@ -72,6 +72,7 @@ export class Mailroom {
     const { sim, terminal } = this.#operator
     const id = `reminder${this.#lastPosition}`
     await untilDone(async () => {
+      // Skip the check while the cluster's feature level (the features that all managers support) is too low.
       if (((await terminal.cluster.clusterStatus()).level ?? 1) < handBackLevel) return
       await this.#queue.add(this.#lastPosition, { id, delayMs: 20_000, attemptsMax: 10 })
       await this.#queue.promote(id)
@@ -94,6 +95,7 @@ export class Mailroom {
     if (this.#isWorking) return
     this.#isWorking = true
     const { sim, spareKeys } = this.#operator
+    // Each restore of the cluster uses up one spare key, so a shorter list shows that one has happened.
     const restoresLeft = spareKeys.length
     this.#queue.work(
       async ({ id, data: position, group, signal, commit }) => {

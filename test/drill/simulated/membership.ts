@@ -69,6 +69,7 @@ export class SimulatedMembership<Far extends Process> implements MembershipView 
 
   #report(watched: Watched, state: MemberLiveness['state'], afterMs: number): () => void {
     return this.#clock.after(afterMs, () => {
+      // `accusers` is how many members suspect the node. `isRefused` means that its host is reachable, but nothing listens there.
       const accusers = Math.max(1, [...this.#watched.values()].filter(({ isHeard }) => isHeard).length)
       const isRefused = this.#network.dial(this.#host, watched.host) === 'refused'
       watched.member = { ...watched.member, state, accusers, isRefused, sinceMs: this.#clock.now() }

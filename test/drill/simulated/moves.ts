@@ -15,6 +15,7 @@ export async function moveData(operator: Operator, role: 'db' | 'cache'): Promis
   const [to, startMs] = [hostAfter(data.ownerOf(role)?.host), sim.time.nowMs]
   journal.recordHost(role, to)
   const { isDone } = await operator.disturbing([role], () => terminal.run(`volume move ${names[role]} --to ${to}`))
+  // Fail the run if a successful move has not started the service on the target, unless a fault of that host explains it.
   if (isDone && data.ownerOf(role)?.host !== to && !journal.excuse('wrong containers', { hosts: [to], startMs }))
     sim.checker.breaks('truth', `the move succeeded, but ${role} has not started on ${to}`)
   operator.followUp = async () => {

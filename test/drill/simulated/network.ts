@@ -16,6 +16,7 @@ export interface Socket<Far> {
   readonly clock: Clock
   readonly links: Map<string, Link<Far>>
   readonly owner: Far
+  /** `evidence` says how the link ended, and is undefined for a new link. */
   linkChanged(other: Socket<Far>, evidence: Evidence | undefined): void
 }
 

@@ -49,12 +49,13 @@ export class Operator {
   backup: { readonly bytes: Uint8Array; readonly files: Files; readonly wanted: Files | undefined } | undefined
   /** The app's last change was a successful deploy of a new version, so a rollback must not be refused. */
   hasEarlierVersion = false
-  /** A host that this step destroys stays away at least this long. */
+  /** A host that this step destroys stays down at least this long. */
   rejoinAfterMs = 0
   losesDisk = false
   /** The rest of a volume move or restore, to run once the cluster has recovered. */
   followUp: (() => Promise<void>) | undefined
   #isOverlapped = false
+  /** The host to which this step moves data, or would move the database. */
   #receiver: HostName = 'h1'
 
   constructor(sim: DrillSimulation, spareKeys: PlannedFounder[]) {
@@ -83,6 +84,7 @@ export class Operator {
       // An earlier backup names the data's old node.
       await backUp(this)
     }
+    // After a failed command, deploy the last good files again.
     if (this.wanted !== undefined) return
     const repaired = action.kind === 'update-db' ? this.sim.checker.journal.disturb('db') : undefined
     await this.deploy(this.files)
@@ -92,6 +94,7 @@ export class Operator {
 
   async deploy(files: Files): Promise<void> {
     const bad = Object.values(files).find(isBad)
+    // Tells the checker which failure to expect: a rollback, or no convergence if the service's name is new.
     const precondition =
       bad && (Object.values(this.files).some(({ name }) => name === bad.name) ? 'bad version' : 'bad first version')
     const command = () => this.terminal.deploy(stackOf(files), { prune: true }, precondition)
@@ -166,6 +169,10 @@ export class Operator {
     return sim.host(target === 'db' || target === 'cache' ? (sim.checker.data.ownerOf(target)?.host ?? 'h1') : target)
   }
 
+  /**
+   * Runs a change, a fault, or a renewal (an upgrade or a restore, which replaces every peer). The restart of a peer that keeps
+   * its tasks excuses no failure, unless another action overlaps it.
+   */
   async #perform(action: Action): Promise<void> {
     if (isRenewal(action)) return await renew(this, action)
     if (!isFault(action)) return await change(this, action)

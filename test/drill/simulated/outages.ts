@@ -4,7 +4,10 @@ import type { Fault } from '../steps.js'
 import type { Host } from './host.js'
 import type { Site } from './site.js'
 
-/** Resolves when the fault has been repaired. */
+/**
+ * Resolves when the fault has been repaired. Each call that injects one, such as `host.killPeer()`, returns the function that
+ * repairs it. `time.between` draws a seeded random duration in ms.
+ */
 export async function interrupt(sim: Site, fault: Fault, host: Host): Promise<void> {
   const repairAfter = async (ms: number, repair: () => void): Promise<void> => {
     await pause(sim.time.clock, ms)

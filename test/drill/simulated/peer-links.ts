@@ -47,6 +47,10 @@ export class PeerLinks implements Socket<Far> {
     return [...this.links].filter(([node]) => node !== 'operator') as [string, Link<Peer>][]
   }
 
+  /**
+   * Reports a new link, or a lost one if `evidence` says how it ended. After a loss, it also reports whether a reconnect is
+   * refused.
+   */
   linkChanged({ node, host, owner }: Socket<Far>, evidence: Evidence | undefined): void {
     if (owner === undefined) return
     if (evidence === undefined) {
@@ -60,6 +64,7 @@ export class PeerLinks implements Socket<Far> {
     })
   }
 
+  /** The functions through which the real manager calls other nodes. */
   managerOptions() {
     const self = this.owner as Peer
     return {
@@ -117,6 +122,7 @@ export class PeerLinks implements Socket<Far> {
     return { api, closed: link.closed }
   }
 
+  /** Has the requested node test whether it can connect to each target. */
   async #handleDial(request: DialRequest): Promise<DialResponse> {
     const { node, targets, dials } = request
     if (node !== this.node) return await this.#linked(node).#handleDial(request)

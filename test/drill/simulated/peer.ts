@@ -25,6 +25,7 @@ import type { Site, SiteProxy } from './site.js'
 import { type StallingClock, stallingClock } from './stalling-clock.js'
 import type { ProcessClock } from './time.js'
 
+/** What a peer reports for each simulated release. `level` is the feature level: the set of cluster features that it supports. */
 const softwares = { previous: { version: '0.4.0', level: 4 }, last: { version: '0.7.0', level: 7 }, present: ownSoftware }
 
 export class Peer {
@@ -48,6 +49,7 @@ export class Peer {
   #agent: Agent | undefined
   #started: Promise<void> | undefined
   #unobserve: (() => void) | undefined
+  /** Set by an orderly stop, so that the failure detectors of other peers report it as having left, not as failed. */
   hasLeft = false
 
   constructor(sim: Site, host: Host, directory: Directory) {

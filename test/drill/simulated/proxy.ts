@@ -12,8 +12,9 @@ import type { DrillSimulation } from './simulation.js'
 export class SimulatedProxy {
   readonly #sim: DrillSimulation
   readonly #view: () => StoreView
+  /** Identifies this proxy's counters, which start from zero when its peer restarts. */
   readonly #counter: string
-  /** By service and period. */
+  /** The request counts, by service and by the id of the canary's measurement period. */
   readonly #requests = new Map<string, number>()
 
   constructor(sim: DrillSimulation, view: () => StoreView) {
@@ -22,6 +23,10 @@ export class SimulatedProxy {
     this.#counter = String(sim.time.nowMs)
   }
 
+  /**
+   * Handles the leader's requests. A `probe` asks whether a task accepts connections. Returns undefined for requests that are not
+   * simulated.
+   */
   handle(request: ProxyRequest): ProxyResponse | undefined {
     if (request.type === 'canaries' || request.type === 'idle') return this.#metrics(this.#view())
     if (request.type === 'routes') return {}

@@ -22,8 +22,11 @@ export async function rebalance(operator: Operator, target: Target, scale: (repl
     (name) => [...sim.host(name).engine.containers].filter((each) => isRunning(each) && each.program.role === 'app').length,
   )
   const hosts = hostNames.filter((_, at) => (counts[at] ?? 0) < Math.max(...counts) - 1)
+  // Fail the run if hosts are left with too few containers, unless a fault of one of them explains it.
   if (isDone && hosts.length > 0 && !sim.checker.journal.excuse('wrong containers', { hosts, startMs }))
     sim.checker.breaks('truth', `the rebalance exited 0, but the hosts run ${counts.join(', ')} replicas`)
+  // Return to the earlier count. After a failed command `wanted` is undefined, and the operator deploys `files` again after the
+  // step.
   if (operator.wanted !== undefined) await scale(replicas)
   else operator.files = files
 }

@@ -14,6 +14,10 @@ import type { Operator } from './operator.js'
 
 const joinWithinMs = 10_000
 
+/**
+ * `upgrade` starts from an older release. The other rolling kind, `upgrade-build`, keeps the tasks running, and may cause no
+ * outage.
+ */
 export async function renew(operator: Operator, { kind }: Renewal): Promise<void> {
   const { sim } = operator
   if (kind === 'restore') return await restoreCluster(operator)
@@ -28,6 +32,7 @@ export async function renew(operator: Operator, { kind }: Renewal): Promise<void
     await operator.settle()
   }
   upgraded?.()
+  // Once all managers are upgraded, the cluster must enable the features of this release.
   await operator.until(() => (sim.leader?.peer?.manager.status().level === releaseLevel ? undefined : 'the level has not risen'))
 }
 

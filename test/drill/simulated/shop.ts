@@ -15,7 +15,7 @@ export interface Wanted {
   readonly name: string
   readonly version: string
   readonly replicas: number
-  /** The app's key for receipts, and its label. */
+  /** The value of the app's secret `receipt_key`. `label` is the value of a container label. */
   readonly secret?: string
   readonly label?: string
 }
@@ -57,7 +57,7 @@ export function stackOf(files: Files): Stack {
   const stack = stacks.get(app.name + web.name) as Stack
   const edit = (spec: ServiceSpec): ServiceSpec => {
     const wanted = Object.values(files).find(({ name }) => spec.name === `shop_${name}`)
-    // The report has the app's image.
+    // The report job has no entry in `files`, and uses the app's version.
     const image = `registry.test/${spec.task.image?.replace(/:.*/, '')}:${(wanted ?? app).version}`
     const labelled = wanted?.label && { container: { ...spec.task.container, labels: { [noteLabel]: wanted.label } } }
     // One probe in place of three takes as long to fail a container, and saves a tenth of a seed's cost.

@@ -10,6 +10,7 @@ export function* simplerYears(steps: readonly Step[]): Generator<readonly Step[]
   for (const [at, step] of steps.entries()) for (const simpler of simplerSteps(step)) yield steps.with(at, simpler)
 }
 
+/** `meanwhile` is a fault that starts `afterSeconds` into the step's action. */
 function* simplerSteps({ action, meanwhile }: Step): Generator<Step> {
   if (meanwhile !== undefined) {
     yield { action }

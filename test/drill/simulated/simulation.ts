@@ -16,7 +16,8 @@ export class DrillSimulation extends Site {
   kiosk = { perSecond: 0, visitedAtMs: 0 }
 
   constructor(seed: number) {
-    // An election takes the usual one to two seconds. The usual ten ticks a second would double the cost of a seed.
+    // `engines: 1` leaves the engines' delays unscaled. With this Raft tick, an election takes the usual one to two seconds. The
+    // usual ten ticks a second would double the cost of a seed.
     super(seed, { engines: 1, tickMs: 333 })
   }
 

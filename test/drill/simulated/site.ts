@@ -22,7 +22,7 @@ import { Time } from './time.js'
 export interface SiteObserver {
   /** Called just before a container starts on this data. */
   mounted(engine: Engine, container: Container, data: Data): void
-  /** Called whenever a container or a cable changes. */
+  /** Called whenever a container changes state, or a host is disconnected or reconnected. */
   check(): void
   /** Called with an unexpected error. */
   escaped(error: unknown): void

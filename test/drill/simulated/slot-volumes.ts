@@ -41,7 +41,10 @@ export function listSlotVolumes(engine: Engine): readonly SlotVolume[] {
   })
 }
 
-/** @param recorded Called when the leader takes the volumes over. */
+/**
+ * Handles the leader's requests to list and inspect slot volumes.
+ * @param recorded Called when the leader lists them. From then on it tracks them, and the node deletes none itself.
+ */
 export function slotCallsOf(sim: Site, engine: Engine, cluster: string, recorded: () => void): EngineStore['slots'] & {} {
   return () => ({
     async findSlotVolumes({ slot }) {

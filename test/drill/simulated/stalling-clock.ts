@@ -1,3 +1,4 @@
+/** Wraps a virtual clock so that a test can simulate a blocked event loop. */
 import type { Clock } from '../../../lib/base/clock.js'
 
 export interface StallingClock extends Clock {

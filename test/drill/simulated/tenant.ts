@@ -13,7 +13,9 @@ export async function hostTenant(operator: Operator, name: string): Promise<void
   const { sim, terminal } = operator
   const { namespaces } = terminal.cluster
   const team = clusterOver(callerIn(name, terminal.caller), sim.time.clock)
-  /** Repeats a call until it is done. An earlier attempt may have done it already. */
+  /**
+   * Retries a call until it succeeds. The error code `done` counts as success, because an earlier attempt may have done the work.
+   */
   const retryUntilDone = (call: () => Promise<unknown>, done?: 'ERR_SKEIN_ALREADY_EXISTS' | 'ERR_SKEIN_NOT_FOUND') =>
     operator.insist(() => terminal.call(`namespace ${name}`, call, done))
   const setUpTenant = async (): Promise<void> => {
@@ -23,6 +25,7 @@ export async function hostTenant(operator: Operator, name: string): Promise<void
   await retryUntilDone(setUpTenant, 'ERR_SKEIN_ALREADY_EXISTS')
   await operator.until(() => whyClusterUnsettled(sim))
   await retryUntilDone(async () => {
+    // A `stale` response comes from a manager without a quorum, and may be out of date, so it is not checked.
     const { items, stale } = await team.services.list()
     if (!stale && items.some(({ namespace }) => namespace !== name))
       sim.checker.breaks('wall', "the team sees the shop's services")

@@ -1,6 +1,8 @@
 /**
- * Defines a test that runs the simulated drill (a chaos test of examples/shop) for a range of seeds. The seeds are spread over
- * several files, so that each finishes well within its time limit.
+ * Defines a test that runs the simulated drill for a range of seeds. Each seed applies random operations and faults to
+ * examples/shop on three simulated hosts, and checks skein's guarantees ("promises"), such as no data loss and no unexplained
+ * outage. `watchSeeds` spawns the drill, and turns each failed seed in its output into a failed assertion with a replay command.
+ * The seeds are spread over several files, so that each finishes well within its time limit.
  */
 import { fileURLToPath } from 'node:url'
 import t from 'tap'

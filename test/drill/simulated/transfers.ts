@@ -34,6 +34,7 @@ export function dataCallsOf(sim: Site, host: Host, { node, cluster, clock, confi
   offers.set(sim, offered)
   const passes = new Map<string, { readonly pass: number; readonly ending: AbortController; report: PassReport }>()
 
+  /** Runs one pass on the receiver. A volume's content is represented by a number, so only that number is copied. */
   async function copy({ id, pass, from, places: [location] }: DataCalls['startPass'][0], signal: AbortSignal): Promise<void> {
     if (!(await confirm(id, pass, signal))) throw new Error('the pass is no longer wanted')
     const sender = sim.host(from.address as HostName)

@@ -13,6 +13,7 @@ import type { Container, Engine } from './engine.js'
 import { archiveOf } from './uploads.js'
 
 export interface UnitParts {
+  /** Resolves once no earlier container blocks this one's volume or writable layer. */
   awaitPredecessors(signal: AbortSignal): Promise<void>
   /** Removes the container, now or when the engine is back. */
   release(): void
@@ -27,6 +28,8 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     ended.resolve(end)
   }
   const engineLostError = (): Error => new SkeinError('ERR_SKEIN_UNREACHABLE', engineLost, { address: engine.host })
+  // Report the exit once the engine responds. A stopped engine is waited for at most `containerWaitMs`, and a frozen one
+  // indefinitely.
   void container.exit.promise.then(async (code) => {
     const untilMs = clock.now() + containerWaitMs
     do await pause(clock, engine.isUp && !engine.isFrozen ? 20 : 250)
@@ -38,6 +41,7 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     engine.stop(container)
     await ended.promise
   }
+  // Simulates a backup command, which slowly prints the volume as a tar archive.
   const printBackup = async ({ signal, onOutput }: ExecOptions): Promise<number> => {
     for (const part of archiveOf(engine.data.get(container.source ?? '')?.content ?? 0)) {
       await pauseOrThrow(clock, 500, signal)
@@ -63,6 +67,7 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
       if (container.isUnreached || (engine.isFrozen && options.isProbe))
         throw classifyExecError(new Error('error dialing backend'), engine.host, options)
       if (options.backupKey !== undefined) return await printBackup(options)
+      // Any other command acts as a health check, or as the readiness check if it is `ready`.
       return container.state === 'healthy' && !(command === 'ready' && container.isUnready) ? 0 : 1
     },
   }

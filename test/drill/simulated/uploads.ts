@@ -25,11 +25,15 @@ export function archiveOf(content: number): readonly Uint8Array[] {
   return [header, text, paddingOf(text.length), archiveEnd]
 }
 
+/** Registers an upload. `keep` is called with the uploaded content once it is complete. */
 export function offerUpload(offer: BulkOffer, keep: (content: number) => void): BulkOffer {
   uploads.set(offer.ticket, { frames: uploads.get(offer.ticket)?.frames ?? [], keep })
   return offer
 }
 
+/**
+ * Stands in for the transport of large transfers. Each `write` stores one frame, and a write without bytes completes the upload.
+ */
 export const uploadBulk: BulkTransport = {
   offer() {
     throw new Error('only engines make offers here')

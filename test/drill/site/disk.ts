@@ -30,7 +30,7 @@ export class Disk {
     spawnSync('dd', ['if=/dev/zero', `of=${this.dir}/filler`, 'bs=1M', 'oflag=append', 'conv=notrunc'])
   }
 
-  /** Shrinks the disk until `freeUpSpace`. */
+  /** Shrinks the disk so that only `freeBytes` are free, until `freeUpSpace` is called. */
   leave(freeBytes: number): void {
     const { blocks, bfree, bsize } = statfsSync(this.dir)
     this.#resize((blocks - bfree) * bsize + freeBytes)

@@ -12,7 +12,10 @@ import type { Op } from '../../../lib/protocol/store/command.js'
 import { ScalingCluster } from '../../control/orchestrator/autoscale/scaling-cluster.js'
 import { VirtualClock } from '../../control/orchestrator/virtual-clock.js'
 
-/** Each row has a title, the idle times in ms that the proxies report in turn, and the expected steps. */
+/**
+ * Each row has a title, the idle times in ms that the proxies report in turn, and the expected steps. The service may sleep after
+ * 5 s without traffic. A second `ask` cancels the hold.
+ */
 const cases = [
   ['the proxies hold new clients before a service sleeps', [9_000, 9_000], 'ask hold sleep'],
   ['a busy service is not held', [0], 'ask'],
@@ -53,9 +56,15 @@ for (const [name, responses, expected] of cases)
     t.equal(steps.join(' '), expected)
   })
 
+// The load calls for more replicas, but every write fails. Each row has a title, the write's error, and the error that the
+// autoscaler must report.
 for (const [name, error, expected] of [
-  ['a count that can never be written is a lasting error', new TypeError('broken'), 'broken'],
-  ['a refusal by a quota is no fault', new SkeinError('ERR_SKEIN_OVER_QUOTA', 'full', {} as never), undefined],
+  ['a replica count that keeps failing to be stored is reported as a persistent error', new TypeError('broken'), 'broken'],
+  [
+    'a replica count that a quota rejects is not reported as an error',
+    new SkeinError('ERR_SKEIN_OVER_QUOTA', 'full', {} as never),
+    undefined,
+  ],
 ] as const)
   t.test(name, async (t) => {
     const [cluster, clock] = [new ScalingCluster({ min: 1, max: 5, requestsPerSecond: 10 }), new VirtualClock()]

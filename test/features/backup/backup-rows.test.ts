@@ -1,3 +1,7 @@
+/**
+ * Tests `rowsToBackUp`, which prepares the rows of the cluster state for a backup. Its second argument decrypts the `sealed`
+ * (encrypted) value of a secret or a registry login, and here it always fails.
+ */
 import t from 'tap'
 import { rowsToBackUp } from '../../../lib/features/backup/backup-rows.js'
 import type { StoreRow } from '../../../lib/protocol/store/rows.js'

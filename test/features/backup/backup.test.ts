@@ -38,6 +38,7 @@ function founder(): RestoringManager {
   return { ...cluster, node, sealSecret: (_, data) => fakeEncrypt(data), nowMs: nowMs + 60_000, random: seededRandom(1) }
 }
 
+/** Writes a backup. `level` is the cluster's feature level, which rises with skein's releases. */
 function bytesOf(tables: Tables, level = releaseLevel): Buffer {
   const { version: index } = tables
   const openSecret = ({ sealed }: { readonly sealed: Uint8Array }): Uint8Array => sealed
@@ -46,6 +47,7 @@ function bytesOf(tables: Tables, level = releaseLevel): Buffer {
   ])
 }
 
+/** Restores a backup, reading it in chunks of `cutBytes` and decrypting it with the key `with`. */
 function restored(file: Uint8Array, { cutBytes = file.length, with: opens = key.key } = {}): Tables {
   const head = file.subarray(0, headBytes)
   const tables = new RestoredTables(readHead(head, 'a.backup'), founder())
@@ -112,6 +114,7 @@ t.test('a restore preserves the contents, with versions above all those of the o
         after.every((version) => version > 2 ** 36 && version < now.version),
         true,
       )
+      // A node leaves a placeholder record only if it had labels, or if an operator had changed its availability.
       for (const node of old.nodes()) {
         const settings = operatorSettingsOf(node)
         const hasSettings = settings.availability !== 'active' || Object.keys(settings.labels).length > 0
@@ -147,6 +150,8 @@ t.test('a node with the old name replaces its placeholder record', async (t) => 
   t.equal(now.nodeCount(), 2)
 })
 
+// A slot is one replica, and a binding (`PATH@SERVICE.SLOT`) records which node has its data. A backup at feature level 4 has no
+// bindings for directories, so the restore binds them to an unknown node.
 t.test('a slot waits for its directory if the backup is too old to locate it', async (t) => {
   const old = new Tables()
   const mounts = [

@@ -17,11 +17,16 @@ const volumeRoot: VolumeDirectory = { path: '', holds: 'files', mode: 0o750, uid
 const plain = { mode: 0o600, sizeBytes: 0, modifiedMs: 0 }
 const file = (path: string) => [headerOf({ ...plain, path, type: 'file', sizeBytes: 4 }), Buffer.from('rows'), paddingOf(4)]
 const rootHeader = headerOf({ ...plain, path: './', type: 'directory' })
+/**
+ * Converts a command's tar output to the stored form. Its entries go into the last of `directories`, which lead down from the
+ * volume's root. The 0 is the current time.
+ */
 const stored = (parts: readonly Buffer[], directories = [volumeRoot]) =>
   buffer(storedArchive(Readable.from(parts), directories, 0, { onWarning() {}, onMarker() {} }))
 const output = (stream: 'stdout' | 'stderr', text: string): TaskResponse => ({ type: 'output', stream, data: Buffer.from(text) })
 const exit = (code: number): TaskResponse => ({ type: 'exit', code })
 
+/** Lists the restored entries, each as its path, uid, octal mode, and link target or content. */
 async function restored(bytes: Buffer): Promise<readonly string[]> {
   const [lines, chunks] = [[] as string[], Readable.from([bytes.subarray(0, 3), bytes.subarray(3, 20), bytes.subarray(20)])]
   for await (const { path, uid, mode, link, content } of readTar(restoredArchive(chunks, bytes.length)))
@@ -100,6 +105,7 @@ t.test('only time spent waiting for the command counts towards its timeout, not 
   t.same([signals[0]?.aborted, clock.pending], [true, 0])
 })
 
+// A marker is a file name, such as PG_VERSION, that identifies a database's directory.
 t.test("an archive's topmost database marker is reported with its place in the volume", async (t) => {
   const markers: string[] = []
   const accented = Buffer.from('dätä/PG_VERSION').toString('latin1')
@@ -116,5 +122,6 @@ t.test('a silent command is stopped before its timeout, and output on stderr kee
     clock.advance(101)
     await new Promise(() => {})
   }
+  // The overall timeout is 60 s, and the limit without any output is 1 s.
   await t.rejects(text(commandOutput(clock, 60_000, responses, 1_000)), /printed nothing for 1 s, so it was stopped: .*step 4/)
 })

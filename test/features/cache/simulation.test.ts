@@ -1,6 +1,9 @@
 /**
- * Tests that the cluster's cache never returns an overwritten or deleted value. `Simulation` runs real cache clients and handlers
- * in virtual time under seeded faults. Each of `bugs` removes one safeguard, to prove that the simulation would notice.
+ * Tests that the cluster's cache never returns an overwritten or deleted value. `Simulation` runs four real clients and the
+ * leader's handlers for 20 s of virtual time. They get, set, delete and load a few keys under seeded elections, partitions and
+ * delays. A read is listed in `stale` if a later write or delete of its key had resolved before the read began.
+ *
+ * Each of `bugs` removes one safeguard, such as the leadership check, to prove that the simulation would notice.
  */
 import t from 'tap'
 import { bugs, Simulation } from './simulation.js'
@@ -14,6 +17,7 @@ t.test('no read is stale, whatever elections, partitions and delays occur', asyn
     t.strictSame(stale, [], `seed ${seed}`)
     for (const [name, count] of Object.entries(counts)) totals[name] = (totals[name] ?? 0) + count
   }
+  // The runs must really have exercised hits, shared loads, failed calls, elections and so on.
   for (const [name, total] of Object.entries(totals)) t.ok(total > seeds.length, `${name}: ${total}`)
 })
 

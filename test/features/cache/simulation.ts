@@ -23,6 +23,7 @@ type Bug = (typeof bugs)[number]
 type Leader = (batch: CacheBatch) => Promise<CacheResponse>
 
 interface Span {
+  /** The `begin` and `end` of a call on this key are logical times, from one counter for all processes. */
   readonly key: string
   readonly begin: number
   end: number
@@ -111,6 +112,7 @@ export class Simulation {
 
   #startProcess(): Cache<number> {
     const [clock, random] = [this.#clock, this.#random]
+    // While `stuckWith` is set, this process keeps calling that deposed leader.
     let [stuckWith, isCut]: [Leader | undefined, boolean] = [undefined, false]
     void this.#repeat(async () => {
       const fault = random()
@@ -170,6 +172,7 @@ export class Simulation {
       this.stale.push(`${source.key} was ${value} at ${this.#clock.now()} ms`)
   }
 
+  /** The cache-aside pattern: either updates a database row and deletes its entry, or reads the row through `getOrSet`. */
   async #useRow(cache: Cache<number>): Promise<void> {
     const key = `row${Math.floor(this.#random() * 2)}`
     const row = this.#rows.get(key) ?? { version: 0, invalidated: 0 }

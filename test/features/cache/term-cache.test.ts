@@ -17,6 +17,7 @@ const set = (key: string, sizeBytes = 1, ttlMs?: number): CacheOp => ({
 })
 const get = (key: string): CacheOp => ({ op: 'get', key })
 
+/** `run` sends a batch with a fresh pass, and returns its results. `raw` sends a batch as given. `name` is the namespace. */
 function open(cacheBytes = 64 * MiB) {
   const [cache, state] = [new TermCache('a'), { nowMs: 0, cacheBytes }]
   const raw = (batch: Parameters<TermCache['run']>[1], name = 'default') =>
@@ -58,6 +59,7 @@ t.test('the limit always holds, and no namespace within an equal share loses an 
 
 t.test('a pass is valid for one batch, in its own namespace and on its own leader, until its deadline', async (t) => {
   const { raw, pass, state } = open()
+  // Without a valid pass, the batch stops before the `set`, and so has only one result.
   const ops = [get('k'), set('k'), get('k')]
   const [used, late] = [pass(), pass()]
   t.equal(raw({ ops, pass: used }).results.length, 3)
@@ -88,6 +90,7 @@ t.test('expired entries miss at once, and their memory is freed without a read',
   t.ok(run([get('read')])[0])
   state.nowMs = 100
   t.strictSame(run([get('read'), { op: 'keys', prefix: '' }]), [null, { keys: ['lasting'] }])
+  // `tidy` is the periodic cleanup. It takes a test of whether a namespace still exists, the memory limit and the time.
   cache.tidy(() => true, MiB, 100)
   t.has(usage(), { entries: 1, evictions: 0 })
   cache.tidy(() => false, MiB, 100)
@@ -105,9 +108,11 @@ t.test('the work of one batch is bounded', async (t) => {
   }
   t.strictSame([listed.length, new Set(listed).size], [25_000, 25_000], 'a listing ends although its keys are written again')
   const clear: CacheOp = { op: 'clear', prefix: 'k' }
+  // A `clear` ends its batch, and returns true if it must be repeated for the remaining keys.
   t.strictSame([run([clear, clear]), run([clear]), usage()?.sizeBytes], [[true], [false], 0])
   run(Array.from({ length: 40 }, (_, at) => set(`${at}`, MiB)))
-  t.equal(run([get('1'), get('2')]).length, 1, 'a full answer ends the batch')
+  t.equal(run([get('1'), get('2')]).length, 1, 'a batch ends once its response reaches the size limit')
+  // Each cleanup evicts about 16 MiB at most.
   const sizes = [1, 2, 3].map(() => {
     cache.tidy(() => true, 2 * MiB, 0)
     return usage()?.entries

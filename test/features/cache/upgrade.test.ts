@@ -1,4 +1,9 @@
-/** Tests cache calls during an upgrade, when they reach a peer whose release has no cache. The cache needs feature level 8. */
+/**
+ * Tests cache calls during an upgrade, when they reach a peer whose release has no cache. The client then reads the cluster's
+ * feature level (the features that all managers support) from a follower's status. Below level 8 nothing is cached, so reads miss
+ * and a delete returns false. From level 8 the leader may hold entries, so the delete must fail. A delete trusts the status only
+ * once the follower's `appliedIndex` has reached the leader's version.
+ */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
@@ -19,6 +24,7 @@ function cacheWith(...statuses: object[]) {
   return cacheOver({ caller: { call } as unknown as ControlCaller, clock, logger: silentLogger }, 'c', {})
 }
 
+/** Advances the clock until the call settles, and returns its value or its error code. */
 async function outcomeOf(call: Promise<unknown>): Promise<unknown> {
   const outcomes: unknown[] = []
   void call.catch(({ code }) => code).then((outcome) => outcomes.push(outcome))

@@ -1,5 +1,9 @@
-// Tests a job queue under seeded faults, in a cluster simulated in virtual time. `playFaults` kills, pauses and disconnects
-// processes that run the `runJobs` workload, and `jobViolations` checks what they recorded. SKEIN_SEEDS=500 runs more seeds.
+// Tests a job queue under seeded faults, in a cluster simulated in virtual time. Each process runs `runJobs`, which adds and
+// handles jobs, increments counters with them, and records each step. `playFaults` kills, pauses and disconnects the processes,
+// changes the leader and shifts clocks.
+//
+// `jobViolations` then searches the record for an acknowledged job that never completed, two workers on one job, jobs of a group
+// out of order, and wrong counters. SKEIN_SEEDS=500 runs more seeds.
 import { setMaxListeners } from 'node:events'
 import t from 'tap'
 import { createQueue } from '../../../lib/features/queues/index.js'
@@ -9,7 +13,7 @@ import { SimCluster } from './sim-cluster.js'
 import { playFaults } from './sim-faults.js'
 
 async function simulate(seed: number, clockRate?: number) {
-  // Even seeds use feature level 8, from which the leader takes jobs early.
+  // Even seeds use feature level 8, from which the leader may assign jobs to a worker before it asks for them.
   const cluster = await SimCluster.open(seed, seed % 2 === 0 ? 8 : 6)
   const [history, stopped] = [[] as JobHistoryEvent[], new AbortController()]
   setMaxListeners(0, stopped.signal)
@@ -55,7 +59,7 @@ t.test('no job is lost or has two workers, groups keep their order, and the coun
     t.same({ violations: jobViolations(history, counts).slice(0, 5), open }, { violations: [], open: [] }, `seed ${seed}`)
     lost += totals?.lost ?? 0
   }
-  t.ok(lost > 0, 'the faults cost jobs their workers')
+  t.ok(lost > 0, 'the faults interrupted some attempts')
 })
 
 t.test('the checker finds each kind of violation', async (t) => {
@@ -68,6 +72,7 @@ t.test('the checker finds each kind of violation', async (t) => {
     jobViolations(history, { ...counts, counters: { ...counts.counters, [`job/${job}`]: 2 } }).join('\n'),
     /committed 2 times/,
   )
+  // A step of a handler, for the job at this position in the group `g`.
   const event = (position: number, atMs: number): JobHistoryEvent => ({
     type: 'act',
     job: `j${position}`,

@@ -1,5 +1,9 @@
-// Mutation tests: chaos-schedules.test.ts must fail for each planted bug. A row has the bug, a module of lib/, a function with
-// the expression that it returns instead, and the assertion that must fail.
+// Mutation tests for chaos-schedules.test.ts, which simulates recurring queue jobs under elections and clock jumps. It asserts
+// that no scheduled time adds two jobs, and that every schedule resumes. Here it runs in a child process with one function of
+// lib/ replaced, and must fail.
+//
+// A row has the bug, the module, the function's name with the expression that it returns instead, and the assertion that must
+// fail.
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'

@@ -1,4 +1,7 @@
-// Seeded elections, partitions, restarts and clock jumps against job schedules. SKEIN_SEEDS=500 runs more seeds.
+// Tests recurring queue jobs in a cluster simulated in virtual time. `playFaults` kills, pauses and disconnects the app's
+// processes by seed, and this test adds slow commits, frequent elections and a clock jump. The Raft log is then replayed to list
+// the added jobs. A job's id consists of its schedule and its time, so a repeated id means that a time fired twice.
+// SKEIN_SEEDS=500 runs more seeds.
 import t from 'tap'
 import { createQueue } from '../../../lib/features/queues/index.js'
 import { applyCommand, decodeCommand, Tables } from '../../../lib/protocol/store/index.js'
@@ -16,6 +19,7 @@ function addedBy(log: readonly Uint8Array[]): readonly string[] {
 }
 
 async function simulate(seed: number) {
+  // 8 is the cluster's feature level: the set of features that all managers support.
   const cluster = await SimCluster.open(seed, 8)
   const { harness, random } = cluster
   // Commands of a deposed leader commit after its successor has planned the same times, and after their jobs have finished.
@@ -28,7 +32,7 @@ async function simulate(seed: number) {
     cluster.wallShiftMs = 3_600_000
     harness.clock.after(2_500, () => Object.assign(cluster, { wallShiftMs: 0 }))
   })
-  // Without retention, a job's id does not hide a second job for its time.
+  // Keep no completed jobs. Otherwise deduplication by id would hide a second job for the same time.
   await harness.submit({ op: 'queue.configure', queue: 'q', settings: { keepCompleted: 0 } })
   await playFaults(cluster, ({ app }) => {
     const queue = createQueue(app, 'q')

@@ -1,6 +1,9 @@
-// Tests locks, singletons, leader callbacks and cron jobs under seeded faults, in a cluster simulated in virtual time.
-// `runWorkload` records what each holder does under its fencing token (`fence`), and `violations` checks that history.
-// SKEIN_SEEDS=500 runs more seeds.
+// Tests work that may run in only one process at a time: locks, singletons, leader callbacks and cron jobs. In a cluster
+// simulated in virtual time, `playFaults` kills, pauses and disconnects processes, changes the leader and shifts clocks.
+//
+// Each process competes for the work in `runWorkload`. A holder records an action every 100 ms with its fencing token (`fence`),
+// which rises with each acquisition. `violations` reports an action under an old token after a newer holder began, and a
+// scheduled time that started twice. Only the cron job `run-once` may repeat a lost run. SKEIN_SEEDS=500 runs more seeds.
 import t from 'tap'
 import { openHarness } from '../../protocol/store/harness.js'
 import { type HolderEvent, idleSince, runWorkload, violations } from './history.js'
@@ -19,6 +22,7 @@ async function simulate(seed: number, clockRate?: number) {
   }
   await playFaults(cluster, ({ app, clock }) => runWorkload(app, { ...recorder, clock }), clockRate)
   await cluster.run(10_000)
+  // `idle` names the work that no process did in the last two seconds.
   return { history, harness: cluster.harness, idle: idleSince(history, cluster.nowMs - 2_000) }
 }
 
@@ -51,6 +55,7 @@ t.test('a replica that restores a snapshot midway ends with the same rows', asyn
 
 t.test('the checker allows a repeat that began before a success was listed, but no later one', async (t) => {
   const run = (fence: number): HolderEvent => ({ type: 'begin', name: 'run-once', node: 'a', fence, atMs: fence, forMs: 1 })
+  // The run with token 1 is listed as successful, at a moment when the newest run has the token `newestFence`.
   const done = (newestFence: number): HolderEvent => ({
     type: 'done',
     name: 'run-once',

@@ -20,6 +20,7 @@ t.test('singletons spread to peers that join later, with the fewest moves', asyn
     await cluster.run(3_000)
   }
   t.same(turns.flatMap(({ signal, node }) => (signal.aborted ? [] : [node])).sort(), [...'aabbcc'])
+  // Six start on a. Then three move to b, and two to c.
   t.equal(turns.length, 6 + 3 + 2)
 })
 

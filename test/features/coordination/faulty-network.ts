@@ -25,6 +25,7 @@ export const network: PeerNetwork = {
 
 export function inject(fault: Fault): void {
   if (isMainThread) toThread.postMessage(fault)
+  // A cut silently drops the traffic with all other peers.
   if (fault === 'cut') faults.set(anyPeer, 'silent')
   else if (fault === 'heal') faults.heal(anyPeer)
   else wallShiftMs = fault.wallShiftMs

@@ -22,6 +22,10 @@ export interface HolderEvent {
   readonly newestFence?: number
 }
 
+/**
+ * The leader callback, two singletons, a lock, and two cron jobs that are named after their policy for missed times. Only
+ * `run-once` may repeat a lost run.
+ */
 export const names = ['leader', 'one', 'two', 'lock', 'skip', 'run-once'] as const
 
 export interface Recorder {

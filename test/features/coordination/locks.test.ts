@@ -1,7 +1,9 @@
 /**
- * Tests distributed locks and their leases. `SimCluster` runs in virtual time: `run(ms)` advances it, and `settle` advances it
- * until a promise settles. A process's `network` can be `cut` (packets are dropped), `rejected` (they get resets) or `nat` (only
- * incoming connections are refused).
+ * Tests distributed locks. A process holds them under a lease (10 s by default) that it keeps renewing. The leader ends the lease
+ * early if the holder is evidently gone, as when its port refuses connections. `fence` rises with each acquisition.
+ *
+ * `SimCluster` runs in virtual time: `run(ms)` advances it, and `settle` advances it until a promise settles. A process's
+ * `network` can be `cut` (packets are dropped), `rejected` (they get resets) or `nat` (only incoming connections are refused).
  */
 import t from 'tap'
 import { pause } from '../../../lib/base/pause.js'
@@ -78,7 +80,7 @@ t.test('a lock that its holder gave up during an outage is free as soon as the m
   t.ok((await takeoverMs()) < 2_000)
 })
 
-t.test('a grant that its stream lost is sent again', async (t) => {
+t.test('a waiter gets the lock even if the message that granted it was lost', async (t) => {
   const { cluster, b, lock } = await withHeldLock()
   const waiting = b.app.locks.acquire('x')
   await cluster.run(200)
@@ -104,6 +106,7 @@ t.test('a waiter that times out, aborts or stops leaves the queue', async (t) =>
 
 t.test('an unanswered acquire is a timeout, because its outcome is known', async (t) => {
   const { cluster, b } = await withHeldLock()
+  // `silence` is the error with which a call fails if it gets no response.
   Object.assign(b, { network: 'cut', silence: unknownOutcome('leases.open', 'id', undefined) })
   await t.rejects(cluster.settle(b.app.locks.acquire('y')), { code: 'ERR_SKEIN_TIMEOUT', message: /^lock y: .*majority/ })
 })
@@ -236,6 +239,7 @@ t.test(
     const { handlers } = cluster.leader
     const slowly: (typeof handlers)['claims.ask'] = (request, head) =>
       pause(b.clock, 3_000).then(() => handlers['claims.ask'](request, head))
+    // Send b's calls to a leader that takes 3 s for each lock request.
     b.stuckWith = { ...cluster.leader, handlers: { ...handlers, 'claims.ask': slowly } }
     b.responseTimeoutMs = 5_000
     t.ok((await cluster.settle(burst('slow'))).every(({ status }) => status === 'fulfilled'))

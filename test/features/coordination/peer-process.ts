@@ -17,9 +17,11 @@ process.on('disconnect', () => process.exit())
 let thread: Worker | undefined
 process.once('worker', (worker) => (thread = worker))
 const options = { ...JSON.parse(process.argv[2]!), logger: silentLogger }
+/** With `thread`, the peer runs in a worker thread, so it stays responsive while this event loop is blocked. */
 const peer = await (options.thread
   ? createPeerInThread(options, options.hangMs, new URL('./skein-thread.js', import.meta.url).href)
   : createPeerOver(network, options))
+/** One function for each running lock holder, duty or job, which records that it is still working. `block` keeps calling them. */
 const holders = new Set<() => void>()
 const stepAll = (): void => {
   for (const action of holders) action()
@@ -38,11 +40,13 @@ const commands = {
   shiftClock: (wallShiftMs: number) => inject({ wallShiftMs }),
   /** Blocks the event loop, after responding to the parent. */
   block: (forMs: number) => void setImmediate(block, forMs, stepAll),
+  /** Kills the peer's worker thread, and then blocks the event loop. */
   endThread: (blockMs: number) =>
     void setImmediate(() => {
       void thread?.terminate()
       block(blockMs, stepAll)
     }),
+  /** Competes with the other processes for a lock, singletons, cron jobs and the leader callback. */
   compete: (leaseMs: number) =>
     void runWorkload(peer, { clock: systemClock, leaseMs, stopped: stopped.signal, nowMs: systemClock.now, record, holders }),
   runJobs(leaseMs: number) {
@@ -50,7 +54,7 @@ const commands = {
     void runJobs(createQueue(peer, 'jobs'), { ...recorder, self: String(process.pid) })
   },
   addNoMoreJobs: () => noMoreJobs.abort(),
-  /** Null while a job is unfinished, or was added during the count. */
+  /** Returns the completed jobs and their counters. Null while a job is unfinished, or if one was added during the count. */
   tally: () => finalCounts().catch(() => null),
   /** Registers a singleton or the leader callback, which records when it begins. */
   offer({ name, leaseMs }: { readonly name: string; readonly leaseMs: number }) {

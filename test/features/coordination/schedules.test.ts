@@ -1,6 +1,7 @@
 /**
- * Tests `cron()`, which runs a callback in one process of the cluster at each scheduled time, under both policies for missed
- * times. `SimCluster` runs in virtual time: `run(ms)` advances it, and `settle` advances it until a promise settles.
+ * Tests `cron()`, which runs a callback in one process of the cluster at each scheduled time. With `missed: 'skip'`, a run that
+ * was lost with its process is not repeated, and times that pass during a run are dropped. With `'run-once'`, one run makes up
+ * for them. `SimCluster` runs in virtual time: `run(ms)` advances it, and `settle` advances it until a promise settles.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -29,6 +30,7 @@ async function schedule(missed: 'skip' | 'run-once', runMs = 2_000, timeoutMs?: 
     )
     return process
   }
+  // The cluster's history of runs, newest first. Each has its outcome, and its scheduled second or range of seconds.
   const listed = async (): Promise<readonly string[] | undefined> => {
     const [duty] = (await cluster.settle(cluster.start('z').app.duties.list())).items
     return duty?.runs.map(({ outcome, scheduledFor, skippedUntil = scheduledFor }) => {
@@ -160,6 +162,7 @@ t.test('refused schedules of one process try again one at a time, and start when
 })
 
 t.test('one fixed time in a gap of daylight saving runs when the gap ends', async (t) => {
+  // Each row has the expression, the time zone, a moment, and the expected next time after it.
   const cases = [
     ['30 23 * * *', 'America/Nuuk', '2027-03-27T01:30Z', '2027-03-28T01:00Z'],
     ['30 23 * * *', 'America/Nuuk', '2027-03-28T01:00Z', '2027-03-29T00:30Z'],
@@ -175,6 +178,7 @@ t.test('one fixed time in a gap of daylight saving runs when the gap ends', asyn
 })
 
 t.test('the latest due time respects the zone and the bounds', async (t) => {
+  // Each row has the expression, the time zone, the start (exclusive) and end of a period, and the latest scheduled time in it.
   const cases = [
     ['0 3 * * *', 'Europe/Rome', '2020-01-01T00:00Z', '2025-07-10T12:00Z', '2025-07-10T01:00Z'],
     ['* * 3 * * *', 'UTC', '2020-01-01T00:00Z', '2025-07-10T12:00Z', '2025-07-10T03:59:59Z'],

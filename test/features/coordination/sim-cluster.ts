@@ -40,6 +40,7 @@ interface Leader {
 }
 
 export class SimCluster {
+  /** The real store, with its log and a manual clock. */
   readonly harness: Harness
   readonly random: Random
   readonly processes = new Map<string, SimProcess>()
@@ -53,6 +54,7 @@ export class SimCluster {
   #epoch = 0
   #term = 0
 
+  /** Bootstraps a cluster at this feature level, with the workers a to h and z, and the managers m and n. */
   static async open(seed = 1, level = 6): Promise<SimCluster> {
     const harness = await openHarness({ seed })
     const managers = [...'mn'].flatMap((id, at) =>
@@ -155,6 +157,7 @@ export class SimCluster {
 export class SimProcess {
   readonly coordinator: Coordinator
   readonly app
+  /** Distinguishes this start of the process from earlier ones with the same id. */
   readonly epoch: number
   readonly clock: Clock
   readonly warnings: string[] = []

@@ -25,6 +25,8 @@ export async function playFaults(cluster: SimCluster, workload: (process: SimPro
     unusedIds.push(id)
   }
   let term = 0
+  // Elects a random process, and returns the function that stops the old leader. A process that is `stuckWith` an old leader is
+  // not told.
   const elect = (): (() => void) => {
     const [old, next] = [cluster.leader, pick(random, ids)]
     cluster.elect()
@@ -32,7 +34,11 @@ export async function playFaults(cluster: SimCluster, workload: (process: SimPro
     for (const [id, each] of processes) if (each.stuckWith === undefined) each.leadsIn(id === next ? term : undefined)
     return () => old.stop()
   }
-  /** Each function injects a fault, and returns the function that repairs it. */
+  /**
+   * Each function injects a fault, and returns the function that repairs it. In order: a crash and restart, a graceful restart, a
+   * crash and replacement, a graceful departure, a new process, a pause, dropped packets, refused connections, a partition
+   * together with the deposed leader, and a clock jump.
+   */
   const faults = (id: string, victim = processes.get(id)!): (() => () => unknown)[] => [
     () => {
       victim.kill()

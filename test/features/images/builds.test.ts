@@ -29,6 +29,7 @@ t.test("the classic builder never gets BuildKit's syntax", async (t) => {
   t.equal(chooseBuilder(plain, { image, network: 'own' }, current), 'classic')
   t.throws(() => chooseBuilder(heredoc, { image, network: 'own' }, current), /heredoc in line 2 needs BuildKit/)
   t.throws(() => chooseBuilder(heredoc, { image }, old), /20.10 knows no heredocs/)
+  // `mayRetryClassic` takes the Dockerfile, BuildKit's error and the build's output.
   t.equal(mayRetryClassic(heredoc, 'no BuildKit', []), false)
   t.equal(mayRetryClassic(plain, 'no BuildKit', []), true)
   t.equal(mayRetryClassic(plain, 'exit code: 1', []), false)
@@ -56,6 +57,8 @@ t.test('a protobuf message round-trips, and arbitrary bytes fail cleanly', async
 
 t.test('each step is printed once, and its output carries its number', async (t) => {
   const trace = new BuildTrace()
+  // `encodeProtobuf` takes [field number, value] pairs. In a status message, field 1 is a step (1 digest, 3 name, 4 cached, 5
+  // started), and field 3 is output (1 the step's digest, 4 text).
   const step = (name: string, cached = 0) =>
     [1, encodeProtobuf([1, name], [3, name], [4, cached], [5, encodeProtobuf()])] as const
   t.same(trace.linesOf(encodeProtobuf(step('[internal] load'), step('COPY', 1), step('RUN'))), ['#1 COPY', '#1 CACHED', '#2 RUN'])
@@ -98,6 +101,7 @@ t.test('builds under ever new tags are bounded in size and in number', async (t)
   large('app:1', { one: 'regular' })
   t.same(large('app:2', { two: 'regular' }, 2 * cacheBytesMax), ['user', 'two'])
   const counts = Array.from({ length: 50 }, (_, at) => many(`app:${at}`, { [at]: 'regular' }).length)
+  // The newest 32 builds, and the user's record.
   t.equal(Math.max(...counts), 33)
 })
 
@@ -106,6 +110,7 @@ t.test("only the classic builder's stages of the last build stay", async (t) => 
   t.same(planCache(first.generations, { image, startedAtMs: 1, stages: ['same', 'new'] }, []).stages, ['old'])
 })
 
+// `isWorthAFlush` takes the superseded ids and the whole cache. It is true from 2 GiB or 1,000 superseded records.
 t.test("containerd's store is trimmed only when much is superseded", async (t) => {
   const records = Array.from({ length: 1_000 }, (_, at) => ({ ID: `${at}`, Type: '', Size: at < 2 ? 2 ** 30 : 1, CreatedAt: '' }))
   const between = (from: number, to: number) =>

@@ -1,3 +1,8 @@
+/**
+ * Tests the warning for a registry login whose token expires soon, after which nodes could not pull. `expiryWarning` takes the
+ * registry, the user name and the namespace. Undefined means the default namespace, the only one that can use a credential
+ * helper.
+ */
 import t from 'tap'
 import { expiryWarning } from '../../../lib/features/images/expiring-logins.js'
 

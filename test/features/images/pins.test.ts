@@ -1,9 +1,10 @@
 /**
  * Tests image references, pinning, cleanup and pull progress. A "pin" fixes a service's tag to a digest, or to each node's local
- * image id. `choosePin` takes the image, the registry's response, each node's image, and optionally the previous pin.
+ * image id. `choosePin` takes the image, the registry's response, each node's image, and optionally the previous pin and the
+ * digest that the tag has in other services. It returns undefined if the image is unavailable.
  *
  * A "mark" is a tag with which a cluster labels an image as its own. An "unproven" digest may come from a local build, and so be
- * unknown to the registry.
+ * unknown to the registry. It is either flagged as such, or equal to the image's id.
  */
 import t from 'tap'
 import {
@@ -64,6 +65,7 @@ t.test('a pin comes from the registry, else from the engines, and changes only w
 t.test("while a service's node is down, another node's image of that name does not replace its local image", async (t) => {
   const was = { image: 'x', localImage: { name: 'x', ids: { a: 'i' } } }
   const [other, own] = [new Map([['b', { id: 'j' }]]), new Map([['a', { id: 'j' }]])]
+  // If the service is pinned to a local image of this name, `withoutStandIns` keeps only the images of the nodes in that pin.
   t.equal(choosePin('x', undefined, withoutStandIns('x', other, was), was), undefined)
   t.strictSame(withoutStandIns('x', own, was), own)
   t.strictSame(withoutStandIns('y', other, was), other)
@@ -77,6 +79,7 @@ t.test("an image that a user or another cluster has tagged loses only this clust
   t.same(deleted(mark), [name, mark])
   t.same(deleted(mark, 'app:1'), [mark])
   t.same(deleted(mark, markOf('theirs', 'id', name)), [mark])
+  // The last argument lists the clusters from whose backups this one was restored.
   t.same(namesToDelete('restored', { Id: 'id', RepoTags: [mark], RepoDigests: [name] }, ['ours']), [name, mark])
 })
 
@@ -102,6 +105,7 @@ t.test('a digest that may be that of a local build counts only if the registry h
 })
 
 t.test('an image with an unproven digest counts as rebuilt only if it is younger than the deploy', async (t) => {
+  // Each row has a title, the node's image, and the digests that count as rebuilt. The digest `runs` was deployed at time 10.
   const cases = [
     ['rebuilt', { id: 'new', digest: 'new', createdAtMs: 11 }, ['new']],
     ['rebuilt in Podman', { id: 'i', digest: 'new', isUnproven: true, createdAtMs: 11 }, ['new']],
@@ -122,7 +126,10 @@ t.test('an image is kept for its id, its digest under any name, a variant, or it
   t.equal(reason('other', variantName('ours', `docker.io/library/a@${digest}`, 'linux/386')), 'digest')
   t.equal(reason('other', variantName('ours', `b@${digest}`, 'linux/386'), 'a:1'), undefined)
   t.equal(reason('other', 'built:latest'), 'tag')
-  t.ok(isForeign({ Id: 'id', RepoTags: ['mine:1', markerTagOf('ours', 'held', 'id')] }), 'a hold leaves an image the user’s')
+  t.ok(
+    isForeign({ Id: 'id', RepoTags: ['mine:1', markerTagOf('ours', 'held', 'id')] }),
+    'an image with only a held marker tag still belongs to the user',
+  )
 })
 
 t.test("unpacking time in containerd's store counts as progress, but not as bytes", async (t) => {

@@ -1,3 +1,7 @@
+/**
+ * Tests `watchKeys`, which streams changes of the key-value store. After 15 s without a response it yields `stale`, to say that
+ * the reader may be out of date. The fake manager rejects the `prefix` option, so the client must filter the keys itself.
+ */
 import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'

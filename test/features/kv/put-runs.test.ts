@@ -21,6 +21,10 @@ const putsOf = (prefix: string, count: number, from = 0) =>
   Array.from({ length: count }, (_, at) => putOf(numberedId(prefix, from + at)))
 const requestRows = (store: Store) => [...store.rows()].filter(({ kind }) => kind === 'request').length
 
+/**
+ * Opens a real store, and bootstraps a cluster (`found`). `submit` returns each put's version or error code. A version is a Raft
+ * log index, and every put uses one up, even a retry.
+ */
 async function open(level = 8) {
   const harness = await openHarness()
   await harness.submit(found, { op: 'cluster.level', level })
@@ -73,6 +77,7 @@ t.test('outcomes and keys equal those without runs, across refusals, retries and
 
 t.test('a retry completes a run that a new leader has cut short', async (t) => {
   const [{ store, submit }, puts] = [await open(), putsOf('p', 4)]
+  // A run has one log entry for each put. Only the first two are applied before the leader changes.
   const [first, second] = encodePutRun({
     ...{ prefix: 'p', number: 0, atMs: store.time.now(), by: 'client' },
     fingerprints: puts.map(([, key, value]) => fingerprintsOf('kv.put', { key, value })[0]!),
@@ -101,6 +106,7 @@ t.test('the store remembers the outcomes of as many puts in runs as of single pu
 
 t.test('a malformed run is refused, and changes nothing', async (t) => {
   const { store } = await open()
+  // A valid encoded run: the first number, the id prefix, the time, the caller, and the puts' fingerprints, keys and values.
   const full = [0, 'p', 1, 'client', [1, 2], ['a', 'b'], [Buffer.alloc(1), Buffer.alloc(1)]]
   const wrong = [full.slice(0, 6), [...full, 1], full.with(0, 255), full.with(4, [1]), full.with(5, []), full.with(6, ['a', 'b'])]
   for (const parts of wrong)

@@ -21,6 +21,7 @@ import { codec, Ledger } from './ledger.js'
 const name = 'ledger'
 const wait = { deadlineMs: 60_000 }
 
+/** Starts a replica that follows `store`. `current` waits until it has caught up, and returns its balances. */
 function startReplica(store: Store, clock: ManualClock, machine = new Ledger()) {
   const own = new OwnMachines({ clock, logger: silentLogger, isManager: () => true })
   own.add(name, machine)
@@ -46,6 +47,8 @@ async function leader() {
 }
 
 t.test('every replica applies each command once, whatever happens to its tables', async (t) => {
+  // `capture` takes a checkpoint, and `switch` makes it current. `send` replicates the log to the follower, and `install` a Raft
+  // snapshot. `promote` gives the follower an empty store, as when it becomes a manager again. `turn` lets the event loop run.
   const step = fc.constantFrom('append', 'append', 'many', 'throw', 'capture', 'switch', 'send', 'install', 'promote', 'turn')
   const property = fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 40 }), async (steps) => {
     const lead = await leader()

@@ -80,6 +80,7 @@ t.test('only the newest results are kept, and fewer are saved', async (t) => {
       resultOf('apply', () => index),
     )
   const loaded = MachineResults.load(results.save())
+  // Memory holds the newest 32,768 results, by log index.
   t.match([results.get(232), results.get(233)], [undefined, { value: 233 }])
   t.match([loaded.get(233), loaded.get(33_000)], [undefined, { value: 33_000 }])
   t.match(machineResponseOf(loaded.get(233)), { type: 'missing', words: /applied once/ })

@@ -1,6 +1,9 @@
 /**
  * Tests rolling upgrades of an app's replicated state machine, when the managers' replicas ("copies") have different
- * `codec.version`s. Also tests the digests of results, which reveal replicas that have diverged.
+ * `codec.version`s. One version must apply all commands since the last checkpoint (the "tail"), so a switch of version first
+ * needs a checkpoint. Older code can read neither newer commands nor newer checkpoints. Version 0 means unversioned.
+ *
+ * Also tests the digests of results, which reveal replicas that have diverged.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -29,6 +32,7 @@ function copiesOf(text: string): readonly CopyCandidate[] {
   }))
 }
 
+/** The machine's stored record, from its current version, the version that wrote its checkpoint, and the length of its tail. */
 function recordOf(version: number, checkpoint: number, tailCommands: number) {
   return { version, tailCommands, checkpoint: { id: 'c', index: 1, pieces: 1, sizeBytes: 1, version: checkpoint } }
 }
@@ -39,7 +43,9 @@ const describe = (choice: CopyChoice | undefined): string =>
     .trim()
 
 t.test('which replica serves a command', async (t) => {
-  // Each row has the expected choice, the machine's record, the command's version, and the replicas.
+  // Each row has the expected choice, the machine's record, the command's version, and the replicas. `switch 2 n1` changes to
+  // version 2 after n1 has written a checkpoint. `last resort n1` means that no replica can serve now, so n1 gets the call, and
+  // waits or returns an error.
   const table = [
     ['serve n0', recordOf(0, 0, 5), 0, '0w 0w'],
     ['serve n2', recordOf(0, 0, 5), 0, '0s 0r 0w'],
@@ -57,6 +63,8 @@ t.test('which replica serves a command', async (t) => {
   ] as const
   for (const [choice, record, needed, copies] of table)
     t.equal(describe(chooseForCommand(record, needed, copiesOf(copies))), choice, `${copies}, command of version ${needed}`)
+  // Without a command, the leader upgrades once the new version has as many replicas as the old, if an old one can still write
+  // the checkpoint. '' means no upgrade.
   const upgrades = ['2b 1w 1w', '2b 2b 1w', '2b 2b'].map((copies) => describe(chooseUpgrade(recordOf(1, 1, 5), copiesOf(copies))))
   t.strictSame(upgrades, ['', 'switch 2 n2', ''])
 })
@@ -79,6 +87,7 @@ t.test('digests agree wherever two replicas began, and differ if one result does
   t.doesNotThrow(() => fc.assert(property, { seed: 35 }))
 })
 
+// The level is the cluster's feature level. `machine.piece` stores part of a checkpoint, and `machine.switch` makes it current.
 t.test('versions need level 5, change only at a checkpoint, and survive a snapshot', async (t) => {
   const { store, submit } = await openHarness()
   const [name, data] = ['m', new Uint8Array(1)]

@@ -1,3 +1,7 @@
+/**
+ * Tests the platform checks of `skein doctor`. `findPlatform` takes the nodes and the current time, and reads the Node.js version
+ * and the MTUs from each node's `load` report. The state `watch` is a warning.
+ */
 import t from 'tap'
 import { findPlatform } from '../../../lib/features/problems/doctor/platform.js'
 import type { Node, NodeLoad } from '../../../lib/index.js'
@@ -22,6 +26,7 @@ t.test("doctor warns of a Docker bridge whose MTU exceeds the default route's", 
     '/sys/class/net/docker0/mtu': '1450\n',
     '/sys/class/net/br-0123456789ab/mtu': '1500\n',
   }
+  // The findings for a host that has these network interfaces. Its default route uses `ens3`.
   const findings = (names: string[], drivers?: string[]) => {
     const mtu = readMtu(
       () => names,

@@ -20,6 +20,7 @@ t.test('an alert is delivered while dns.lookup hangs', async (t) => {
     lookup: () => setImmediate(() => clock.advance(webhookTimeoutMs - 1)),
     resolve4: (_: string, callback: (error: null, addresses: string[]) => void) => callback(null, ['127.0.0.1']),
   })
+  // `postWebhook` resolves with the reason for a failure, so undefined means that the alert was delivered.
   t.equal(await postWebhook({ url: `http://chat.test:${(server.address() as AddressInfo).port}/` }, '{}', clock), undefined)
 })
 

@@ -1,9 +1,10 @@
 /**
  * Tests how a problem (a built-in alert) ends once it is no longer detected. It is `recovered` if there is evidence that things
- * work, `closed` if it no longer applies, and `unknown` while evidence is lacking. `bad` means that it is still detected.
+ * work, `closed` if it no longer applies, and `unknown` while evidence is lacking. `bad` means that it is still detected. A
+ * problem's id is its topic followed by its subject, as in `tasks/SERVICE`.
  *
- * `RolloutSimulation` runs the service `web` in virtual time. The name of the deployed version, such as `exits` or `missing`,
- * decides how its tasks behave.
+ * `RolloutSimulation` runs the service `web` on the nodes n1 to n3, and `run(ms)` advances virtual time. The name of the deployed
+ * version decides how its tasks behave: `exits` exits with 0, and `missing` is rejected.
  */
 import t from 'tap'
 import type { LastRequests, ProblemContext } from '../../../lib/control/manager/problem-context.js'
@@ -27,6 +28,7 @@ import { features, findAll, problemContextOf } from './problem-context.js'
 const dayMs = 86_400_000
 const withRoute = { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] }
 const web = (first = 'v1', shape = {}) => new RolloutSimulation({ replicas: 1, ...shape }, { level: 5, first })
+/** Overrides the context so that every node reports these measurements. */
 const loaded = (more: Partial<ReportedLoad>) => ({ load: () => ({ cpu: 0, memoryFreeBytes: 0, lagMs: 0, ...more }) })
 
 /**
@@ -45,7 +47,10 @@ function trackProblem(cluster: BenchCluster, id: string) {
   }
 }
 
-/** The list of problems after 10 s of checks, so that their grace periods have passed. */
+/**
+ * The list of problems after 10 s of checks, so that their grace periods have passed. Without `seesCluster`, it is a tenant's
+ * view.
+ */
 function lastingList(sim: RolloutSimulation, more?: Partial<ProblemContext>, seesCluster = true) {
   const open = new OpenProblems(features.endings)
   const check = (context: ProblemContext) => listFor(open.update(context, findAll(context)), { seesCluster })
@@ -83,8 +88,9 @@ t.test('a full disk is unknown while its node is down, and a drain closes both',
 
 t.test('a route with little traffic is judged by its most recent requests', async (t) => {
   const sim = web('v1', withRoute)
-  // Each word lists the requests of one second: x fails, o succeeds, h arrives and hangs, a is abandoned, and w opens a
-  // WebSocket.
+  // Each row has the requests, how long ago they came, and the expected state. Each word lists the requests of one second: x
+  // fails, o succeeds, h arrives and hangs, a is abandoned, and w opens a WebSocket. Three failures raise the problem, and three
+  // later successes end it. A minute without requests makes it unknown, or closes it if some request has succeeded since.
   for (const [text, agoMs, outcome] of [
     ['', 0, /^unknown: this manager has seen too few/],
     ['x x x', 30_000, /^bad/],
@@ -131,7 +137,10 @@ t.test('after a night without requests, the problem stays unknown until enough r
   }
 })
 
-/** Runs the leader's probes of the port of `web`. Every node responds with `state.response`. */
+/**
+ * Simulates the leader's probes of the port of `web`. `after` runs them for some seconds, with every node giving `response`, and
+ * returns the problem's state. An empty response means that the port accepts connections.
+ */
 function probed(shape: object) {
   const sim = web('v1', shape).run(10_000)
   const state = { response: {}, probes: 0, last: undefined as LastRequests | undefined }
@@ -217,7 +226,9 @@ t.test('a site is listed when no task serves, or no node listens', async (t) => 
   t.same(titles(web('exits', { ...withRoute, restart: { when: 'on-failure' } })), ['critical: web has no task serving traffic'])
   const sim = web('v1', withRoute)
   const { id } = sim.named('n1')
+  // A node reports its HTTP port as closed, either through an error (`taken`) or on purpose (`off`).
   const [taken, off] = [false, true].map((isIntended) => [{ name: 'http', why: 'why', isIntended }])
+  // Takes the closed ports of n1, and those of the other nodes. Undefined means that they have not reported.
   const nodes = (first = taken, others: typeof taken = undefined) => ({
     load: (node: string) => {
       const closedPorts = node === id ? first : others
@@ -248,6 +259,7 @@ t.test('a failed update has recovered only when a later one is complete', async 
 
 t.test('a duty or a job has recovered only when a run succeeds', async (t) => {
   const cluster = new JobCluster(1, 5)
+  // A duty is an app's cron job or singleton. Each row has its runs' outcomes, newest first, and the expected state.
   for (const [outcomes, response] of [
     [['failed'], 'closed: no process offers it any more'],
     [['lost', 'failed', 'ok'], 'closed: no process offers it any more'],
@@ -320,19 +332,22 @@ t.test('the status shows no check mark while node reports are missing', async (t
 })
 
 t.test("a controller's problem ends only when a leader's controller has succeeded", async (t) => {
+  // A controller is a background loop on the leader, and `keeper` is the topic of its errors. This returns the state of the
+  // problem of the controller `level`, given the health of the controllers that run.
   const endWith = (controllers: ProblemContext['controllers']) =>
     features.endings.keeper({ controllers } as ProblemContext, 'level').is
   const only = (name: string, isWell: boolean) => [{ name, isWell, lastingError: undefined }]
   t.equal(endWith(undefined), 'unknown', 'a follower')
   t.equal(endWith(only('level', false)), 'unknown', 'a new leader')
-  t.equal(endWith(only('startup', false)), 'unknown', 'a leader that could not make the keeper')
-  t.equal(endWith(only('startup', true)), 'closed', 'another release')
+  t.equal(endWith(only('startup', false)), 'unknown', 'a leader that could not create the controller')
+  t.equal(endWith(only('startup', true)), 'closed', 'a release without this controller')
   t.equal(endWith(only('level', true)), 'recovered')
 })
 
 t.test('an overloaded node is listed instead of its disk and its firewall', async (t) => {
   const sim = web()
   const id = sim.node('m2', { role: 'manager' })
+  // The node m2 cannot be reached, and reports this event loop lag and this disk sync time.
   const symptoms = (sustainedLagMs: number, syncMs = 600): Partial<ProblemContext> => ({
     load: (node) => (node === id ? loaded({ sustainedLagMs, syncMs, datagrams: false }).load() : undefined),
     dialOf: (to) => (to === id ? { from: sim.named('n1').id, to, address: '', fault: 'no answer' } : undefined),
@@ -354,6 +369,7 @@ t.test('an overloaded node is listed instead of its disk and its firewall', asyn
   )
 })
 
+/** Ends the running tasks of `web` in this state, `times` times at intervals of `everyMs`, and then runs for five minutes. */
 function crashing(
   times: number,
   everyMs: number,

@@ -1,6 +1,7 @@
 /**
  * Tests the `elections` problem, the built-in alert for six leader failovers within an hour. A fake Raft node reports its roles
- * to `recordFailovers`, which writes to an in-memory store.
+ * to `recordFailovers`, which writes to an in-memory store. A planned handover skips the pre-vote, so a win counts as a failover
+ * only if the node had a leader and then became a `pre-candidate`. In an event, `leader: 0` means that none is known.
  */
 import t from 'tap'
 import { recordFailovers } from '../../../lib/features/problems/failovers.js'

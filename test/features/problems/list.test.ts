@@ -17,6 +17,10 @@ import { RolloutSimulation } from '../../control/orchestrator/rollout/simulation
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
 import { findAll, problemContextOf } from './problem-context.js'
 
+/**
+ * Detects and lists the problems now. `more` overrides what the manager observes. Without `seesCluster`, the list is a tenant's
+ * view.
+ */
 function listOf(
   cluster: BenchCluster,
   more?: Partial<ProblemContext>,
@@ -173,6 +177,8 @@ t.test('the failure of a scheduled job stays until a run succeeds', async (t) =>
 })
 
 t.test('duties are listed while they throw', async (t) => {
+  // A duty is work of an app that runs in one process at a time. Each row has its kind, its runs' outcomes (newest first), their
+  // age, and the expected entries.
   for (const [kind, outcomes, agoMs, titles] of [
     ['singleton', ['failed'], 1_000, ['warning: Singleton mail has failed']],
     ['singleton', ['running', 'failed'], 1_000, []],
@@ -268,6 +274,7 @@ t.test('the remedy matches what blocks an autoscaler, and a lost quorum mentions
   const spec = { ...sim.web.spec, autoscale: { min: 0, max: 1 } }
   const write = (autoscaled: NonNullable<typeof sim.web.autoscaled>) =>
     sim.tables.write({ kind: 'service', key: sim.id, record: { ...sim.web, spec, autoscaled } })
+  // An `obstacle` is the autoscaler's record of why it cannot scale.
   for (const [kind, remedy] of [
     ['max', /service autoscale web/],
     ['quota', /larger quota/],

@@ -33,6 +33,7 @@ async function managers(t: Test) {
   await once(server, 'listening')
   t.teardown(() => server.close().closeAllConnections())
   const [clock, { signal }, reporters] = [new ManualClock(), new AbortController(), new Map<string, WebhookReporter>()]
+  // Stands in for the detection of problems: it reports the lost quorum whenever there is no leader.
   const collector = {
     isLed: false,
     regainedAtMs: 0,
@@ -42,6 +43,7 @@ async function managers(t: Test) {
     endOf: () => undefined,
   }
   let [alive, leader] = [[] as string[], undefined as string | undefined]
+  // What a manager tells the others: it has sent the alert (`raised`), it has a leader (`led`), or neither (`ready`).
   const stateOf = (node: string): AlarmState =>
     reporters.get(node)?.hasRaisedAlarm ? 'raised' : collector.isLed ? 'led' : 'ready'
   for (const node of 'abcde') {
@@ -61,8 +63,8 @@ async function managers(t: Test) {
     reporters.set(node, await WebhookReporter.open(deps, 'receiver'))
   }
   /**
-   * Runs one minute with only the named managers up. With three or more, the last one leads. Resolves with the new webhook
-   * events.
+   * Runs one minute with only the named managers up, one letter each. With three or more, the last one leads. Resolves with the
+   * new webhook events, each as its type and its sender.
    */
   return async (names: string): Promise<string> => {
     alive = [...names]

@@ -83,6 +83,7 @@ t.test('a brief problem is not sent, and lasting ones share a message', async (t
 
 t.test('a warning that turns critical is sent again, once', async (t) => {
   const scene = new WebhookHarness()
+  // Each row has the severity, how long it lasts, and all messages so far. Five seconds are too brief to be sent.
   for (const [severity, seconds, expected] of [
     ['warning', 30, '+a'],
     ['critical', 5, '+a'],

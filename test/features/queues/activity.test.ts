@@ -14,6 +14,7 @@ import { keyIn } from '../../../lib/model/apps/lease.js'
 import type { JobRecord } from '../../../lib/model/apps/queue.js'
 import { open } from './support.js'
 
+/** Collects the queue's events as text. `gap` means that some may have been missed. */
 function listen(queue: Queue) {
   const seen: string[] = []
   const events = queue.events({ onGap: () => seen.push('gap') })
@@ -23,6 +24,7 @@ function listen(queue: Queue) {
   return { seen, events, ended: read() }
 }
 
+/** Starts the job `j`, whose handler runs until `finish` is called. */
 async function running(level = 8) {
   const all = await open(level)
   const [begun, done] = [deferred<Job>(), deferred()]
@@ -106,6 +108,8 @@ t.test('events follow a job through a retry and its removal, and a refused comma
   const { cluster, queue, ofA, jobOf } = await open(8)
   const [first, second] = [listen(queue), listen(queue)]
   await cluster.settle(first.events.ready)
+  // A job in its Raft log form: id, data, delay, priority, group and retry policy. The second operation below fails, and so
+  // undoes the add.
   const job = ['never', new Uint8Array(), 0, 0, '', [1, 0, 0, 0]] as const
   await t.rejects(cluster.harness.submit({ op: 'queue.add', queue: 'q', jobs: [job] }, { op: 'namespace.remove', name: 'none' }))
   ofA.work(({ attempt, progress, log }) => {

@@ -65,6 +65,8 @@ t.test('a cancel frees a hung handler of a stopping worker, across an election',
 t.test('a worker without support for cancelling blocks the group until it reports, and its result is dropped', async (t) => {
   const { cluster, a, queue, jobOf } = await open()
   const lease = await cluster.settle(holderOf(a.app)!.lease({ ttlMs: 10_000, mayExtend: false }, () => true))
+  // Makes a worker's RPC by hand. `turn` is the request's id, and `done` lists jobs of request 1 to report as completed. Returns
+  // the jobs that the request takes. A repeated id gets the same jobs again.
   const exchange = async (turn: string, done = '') => {
     const ends = [...done].map((id) => ({ id, turn: '1', outcome: 'completed' }) as const)
     const jobs = lease.call('queues.exchange', { queue: 'q', lease: lease.id, worker: 'w', turn, ends, take: 9 })
@@ -167,6 +169,7 @@ for (const level of [5, 6])
     })
     await cluster.settle(queue.addMany(jobsOf('abcde', { attemptsMax: 2, backoffMs: 0, timeoutMs: 100 })))
     await cluster.run(1_500)
+    // Each report has the job with its attempt, whether it has failed for good, and the start of the message.
     const twice = (id: string, text: string) => [`${id}1 false ${text}`, `${id}2 true ${text}`]
     t.same(reported.sort(), [...twice('a', 'no street'), 'b1 true never', ...twice('c', 'the attem'), ...twice('d', 'the check')])
     t.match(a.warnings.join(), /onFailed threw: a broken hook.*the job is dead/)
@@ -196,6 +199,8 @@ t.test('below feature level 6, each newer call is rejected by name, and a plain 
 t.test('after a lost lease a success counts, unless the handler saw the abort or ran out of time', async (t) => {
   const { cluster, a, queue, ofA, keyOf } = await open()
   const work = (ms = 12_000) => pause(a.clock, ms)
+  // By job id, the attempt that must complete the job, and its first handler. "Looking" is reading `signal.aborted`. The worker
+  // is cut off for 16 s, which outlasts its lease.
   const handlers: Record<string, readonly [attempts: number, (job: Job) => Promise<unknown>]> = {
     'ends during the outage': [1, () => work(5_000)],
     'never looks': [1, () => work()],
@@ -284,6 +289,8 @@ t.test('event loop blocking is charged to the handler that returns from it, or e
   let nowMs = 0
   const watches = new Stopwatches({ now: () => nowMs, every: () => () => undefined } as never)
   const all = [1, 1, 1].map((timeoutMs) => watches.begin(timeoutMs)!)
+  // Lets `blockMs` pass without a timer tick, after which the handler with the index `returning` returns. Gives the time that
+  // counts towards each handler's timeout. A gap of up to 100 ms is not treated as blocking.
   const after = (blockMs: number, returning?: number) => {
     nowMs += blockMs
     if (returning !== undefined) watches.charge(all[returning], 'unknown')

@@ -1,9 +1,10 @@
-// Tests what happens to queue jobs whose worker stops or blocks its event loop, and also `promote` and the results of jobs that
-// are not kept. If a manager's worker loses its lease while its process lives, the job is "reserved": it is not retried elsewhere
-// for a while.
+// Tests what happens to queue jobs whose worker stops or blocks its event loop. Also tests `promote`, which ends a job's delay,
+// and the results of jobs that are not kept. A worker holds its jobs under a lease, which expires after 10 s without renewal. If
+// that happens on a manager whose process lives, the job is "reserved": it is not retried elsewhere for a while.
 //
-// `open(level)` gives a cluster in virtual time at that feature level. `queue`, `ofA` and `ofB` are one queue's handles for a
-// producer and for the processes `a` and `b`. Pausing a process simulates a blocked event loop.
+// `open(level)` gives a cluster in virtual time at that feature level (the features that all managers support). `queue`, `ofA`
+// and `ofB` are one queue's handles for a producer and for the processes `a` and `b`. `cluster.settle` advances time until a
+// promise settles. Pausing a process simulates a blocked event loop.
 import t from 'tap'
 import { pause } from '../../../lib/base/pause.js'
 import { createQueue, type Job, type WorkOptions } from '../../../lib/features/queues/index.js'
@@ -48,6 +49,7 @@ function jumpClock({ harness: { store } }: SimCluster, byMs: number): void {
 
 for (const blockMs of [8_000, 9_500, 12_000, 45_000])
   t.test(`a job that blocks for ${blockMs} ms runs once on managers, and otherwise at most twice`, async (t) => {
+    // Each row has the nodes, whether the handler listens to its abort signal, and the most starts allowed.
     for (const [ids, listens, most] of [
       ['mn', false, 1],
       ['mn', true, 2],
@@ -61,6 +63,8 @@ for (const blockMs of [8_000, 9_500, 12_000, 45_000])
     }
   })
 
+// A handler that could have seen an abort may have returned early, so its return does not count as a success. The cron job here
+// runs only when `duties.run` requests it.
 for (const watch of ['reads', 'listens', 'ignores'] as const)
   t.test(`work that loses its lease and ${watch} only a lock's signal is done only if it has finished`, async (t) => {
     const { cluster, a, b, queue, ofA, jobOf } = await open(8)
@@ -87,6 +91,7 @@ for (const watch of ['reads', 'listens', 'ignores'] as const)
     await cluster.settle(worker.stop())
   })
 
+// Only the lock's short lease expires. With `outlives`, the lock belongs to unrelated work that began earlier.
 for (const watch of ['reads', 'ignores', 'outlives'] as const)
   t.test(`work that keeps its lease and ${watch} a lost lock fails only if it may have given up`, async (t) => {
     const { cluster, a, b, queue, ofA, jobOf } = await open(8)
@@ -166,6 +171,7 @@ t.test('an explicit leaseMs, or an older cluster, reserves nothing', async (t) =
 t.test('a worker that has blocked uses a longer lease for ten minutes, and is listed as a problem meanwhile', async (t) => {
   const { cluster, run } = await blocking('mn', 12_000)
   const { store } = cluster.harness
+  // Returns the lengths of m's leases, and for each alert whether it advises running the peer in a worker thread.
   const check = () => {
     const hasBlockedWorker = (key: string) => cluster.leader.queues.workers.hasBlockedWorker(key)
     const problems = findQueues({ view: store.view(), workersOf: () => 1, hasBlockedWorker } as never)
@@ -178,6 +184,7 @@ t.test('a worker that has blocked uses a longer lease for ten minutes, and is li
   t.same(check(), [[10_000], []])
 })
 
+// A job whose lease has expired is retried under a longer one, so its next worker holds two leases.
 t.test('a job under a second lease shares the concurrency of its worker, which counts once', async (t) => {
   const { cluster, a, b, queue, ofA, ofB } = await open(8)
   const leases = new Map<string, number | undefined>()
@@ -205,6 +212,7 @@ t.test('a job under a second lease shares the concurrency of its worker, which c
 })
 
 t.test('kills during a stop use up no attempts, and crashes still do', async (t) => {
+  // Each row has what is stopping when the process is killed, and the job's state after four kills. `dead` means failed for good.
   for (const [stop, state] of [
     ['process', 'waiting'],
     ['worker', 'waiting'],

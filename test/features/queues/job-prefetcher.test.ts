@@ -126,6 +126,7 @@ t.test("an unresponsive worker uses up none of a queue's rate limit", async (t) 
   t.match(starts, [{ by: 'b' }])
 })
 
+// The job is assigned to a paused worker, which has not received it. Each call must treat it as still waiting.
 for (const [call, state] of [
   ['remove', undefined],
   ['purge', undefined],

@@ -10,6 +10,7 @@ import type { JobRecord } from '../../../lib/model/apps/queue.js'
 import { noAttempts } from '../../../lib/protocol/store/resources/queue/job.js'
 import { open } from './support.js'
 
+// An id is reused either by replacing its job, or after the finished job has been dropped.
 for (const replace of [false, true]) {
   const start = async (level = 9) => {
     const { cluster, queue, ofA } = await open(level)
@@ -64,6 +65,8 @@ t.test('the handle of a removed job does not follow a later job, also after a re
 })
 
 t.test('a job that finishes is reported, although the same batch of commands reuses its id', async (t) => {
+  // `addedIn` is the log index at which a job was added, which tells jobs with the same id apart. A reader passes it as
+  // `version`.
   const job = (addedIn: number, state: string) => ({ addedIn, state, tries: noAttempts, result: '' }) as JobRecord
   const feeds = new ResultFeeds()
   const endings = feeds.follow('q', [{ id: 'a', version: 5, job: job(5, 'active') }], undefined)

@@ -18,6 +18,7 @@ async function withWorker() {
   const ran: { readonly dueMs: number; readonly data: unknown }[] = []
   // A retained job would deduplicate a second job for the same time by its id, and so hide it.
   await cluster.settle(queue.configure({ keepCompleted: 0 }))
+  // A scheduled job's id ends with `@` and its due time.
   ofA.work(({ id, data }) => void ran.push({ dueMs: Number(id.split('@')[1]), data }), { concurrency: 5 })
   return { ...all, ran, first: async () => (await cluster.settle(queue.schedules())).items[0]! }
 }
@@ -125,6 +126,7 @@ t.test('a full store delays the job and raises a problem, and an unknown time zo
   const problems = () => [...findQueues({ view, workersOf: () => 1, hasBlockedWorker: () => false } as never)]
   const { nextAt } = await cluster.settle(queue.schedule('s', null, { everyMs: 1_000, runsMax: 1 }))
   const jobs = view.queues.use.jobs as NamespaceCounter
+  // Fake a full store by raising the job counter. Undefined is the default namespace.
   jobs.add(undefined, jobsMax - 1)
   await cluster.run(5_000)
   t.hasStrict(await first(), { isDelayed: true, runs: 0, nextAt })
@@ -135,6 +137,7 @@ t.test('a full store delays the job and raises a problem, and an unknown time zo
   t.strictSame([ran.map(({ dueMs }) => dueMs), problems()], [[nextAt?.getTime()], []])
   jobs.add(undefined, 2 - jobsMax)
   const [timing, wallMs] = [{ cron: '* * * * *', timezone: 'Mars/Olympus' }, cluster.harness.clock.wallMs()]
+  // Bypass validation by writing to the log directly. The tuple is the id, data, delay, priority, group and retry policy.
   const job = ['far', new Uint8Array(), 0, 0, '', [1, 0, 0, 0]] as const
   await cluster.harness.submit({ op: 'queue.schedule', queue: 'q', job, timing, dueMs: wallMs, wallMs })
   await cluster.settle(queue.schedule('t', null, { everyMs: 1_000 }))

@@ -1,7 +1,8 @@
 /**
  * Tests the store's queue operations against a simple reference model, and the data structures that they use. `queue.exchange` is
  * the operation with which a worker reports finished attempts (`ends`) and takes new jobs. Its `turn` identifies that exchange,
- * and so the attempts that it starts.
+ * and so the attempts that it starts. A worker holds its jobs under a lease, and loses them when that ends. The jobs of a group
+ * run in order, one at a time. A `dead` job has failed for good, here after two failures or three lost leases.
  */
 import { deepStrictEqual, ok } from 'node:assert'
 import fc from 'fast-check'
@@ -25,6 +26,7 @@ import { found } from '../../protocol/store/harness.js'
 const numRuns = Number(process.env.SKEIN_TEST_RUNS ?? 40)
 const bytesOf = (tables: Tables) => Buffer.concat([...snapshotChunks(tables)])
 
+/** One manager's tables. `run` applies operations as one atomic command. */
 class Replica {
   tables = new Tables()
   nowMs = 1_000
@@ -54,6 +56,7 @@ class Replica {
   }
 }
 
+/** The last element is the retry policy: two attempts, with no backoff and no timeout. */
 const newJob = (id: string, { delayMs = 0, priority = 0, group = '', data = Uint8Array.of(200) } = {}): NewJob => [
   id,
   data,
@@ -81,6 +84,10 @@ interface ModelRun {
 }
 
 const id = fc.constantFrom(...'abcdef')
+/**
+ * `final` is a failure that allows no retry, `lose` ends the worker's lease, and `late` reports a success without a lease. `pick`
+ * selects the attempt, and `limit` sets the queue's concurrency.
+ */
 const step = fc.oneof(
   {
     weight: 5,
@@ -174,6 +181,7 @@ class Model {
     const most = Math.min(this.running.length + take, this.#limit)
     for (const _ of ['first', 'repeated']) this.#run({ op: 'queue.exchange', queue, lease: this.#lease, turn, ends: [], take })
     for (const job of this.#waiting()) {
+      // A worker runs only one job at a time of those that have lost two workers.
       if (job.losses >= 2 && this.running.some((run) => run.job.losses >= 2 && this.jobs.includes(run.job))) continue
       if (this.running.length >= most) break
       Object.assign(job, { phase: 'active', dueMs: this.#nowMs })
@@ -186,6 +194,7 @@ class Model {
     const run = runs[pick % runs.length]
     if (run === undefined) return
     const [{ job, phase }, outcome] = [run, type === 'late' ? 'completed' : type] as const
+    // The first report names a wrong turn, and must be ignored.
     const ends = [{ id: job.id, turn: 'older', outcome: 'completed' } as const, { id: job.id, turn: run.turn, outcome }]
     this.#run(
       type === 'late'
@@ -203,6 +212,7 @@ class Model {
     this.#run({ op: 'lease.end', wallMs: 0, lease: this.#lease })
     this.#lease = this.#newLease()
     for (const job of this.jobs) {
+      // A lost job returns to the front of the waiting jobs of its priority.
       const dueMs = Math.min(job.dueMs, ...this.#waiting().map((each) => each.dueMs))
       for (const run of this.running) if (run.job.id === job.id) run.phase = 'lost'
       if (job.phase === 'active') Object.assign(job, { phase: ++job.losses < 3 ? 'open' : 'dead', dueMs })
@@ -210,6 +220,7 @@ class Model {
   }
 }
 
+/** Plays the steps. After each, the stored states and usage counters must match the model. */
 async function compare(steps: readonly Step[]): Promise<Model> {
   const model = new Model()
   const [{ tables }, restarting] = model.replicas
@@ -297,6 +308,7 @@ t.test('a repeated stack trace is stored once, and none is stored once half of t
     const ends = [{ id: 'a', turn: `${at - 1}`, outcome: 'failed', stack } as const]
     replica.run({ op: 'queue.exchange', queue, lease, turn: `${at}`, ends, take: 1 })
   }
+  // An empty stack means that it equals the next error's.
   t.strictSame(
     queues
       .index(queue)
@@ -314,7 +326,7 @@ t.test('a full cluster drops completed jobs, then refuses new ones, and still en
     add('a')
     ;(queues.use[use] as NamespaceCounter).add('other', limit - queues.use[use].of(undefined))
     t.hasStrict(add('b').outcome, { code: 'ERR_SKEIN_TOO_LARGE', detail: { what, limit } })
-    t.hasStrict(add('a').outcome, { ok: true }, 'a repetition needs no room')
+    t.hasStrict(add('a').outcome, { ok: true }, 'adding an existing job again needs no capacity')
     replica.run({ op: 'queue.exchange', queue: 'q', lease, turn: '1', ends: [], take: 1 })
     replica.run({
       op: 'queue.exchange',
@@ -325,7 +337,7 @@ t.test('a full cluster drops completed jobs, then refuses new ones, and still en
       take: 0,
     })
     const { outcome, changes } = add('b')
-    t.same([outcome.ok, changes], [true, []], 'and no watcher hears of it')
+    t.same([outcome.ok, changes], [true, []], 'the completed job is dropped without a change event')
     t.equal(queues.index('q').get('a'), undefined)
   }
 })

@@ -42,6 +42,7 @@ t.test('jobs start by priority, not before their delay, and retries back off', a
   ofA.work(({ id }) => starts.push([id, cluster.nowMs]) && id === 'bad' && Promise.reject(new TypeError('no')))
   await cluster.run(25_000)
   t.equal(starts.map(([id]) => id).join(), 'high,plain,low,bad,late,bad,bad,bad')
+  // The delayed job starts between 2,000 and 2,200 ms.
   t.equal(Math.floor(starts[4]![1] / 200), 10)
   const times = starts.filter(([id]) => id === 'bad').map(([, ms]) => ms)
   for (const [at, [least, most]] of [[3_000, 3_850] as const, [6_000, 7_600] as const, [8_000, 8_100] as const].entries())
@@ -148,6 +149,7 @@ t.test('a dead job records what its handler threw, and a subclass of FinalError 
   const [refused, circular] = [new AggregateError([new Error('ECONNREFUSED')]), new Error('again')]
   circular.cause = circular
   const throwing = (thrown: unknown) => () => Promise.reject(thrown)
+  // Each row has a handler, the expected number of attempts, and the recorded message.
   const cases: readonly (readonly [(job: Job) => unknown, number, RegExp])[] = [
     [throwing(new Bounce('no such user')), 1, /^Bounce: no such user$/],
     [throwing(new TypeError('fetch failed', { cause: refused })), 2, /^TypeError: fetch failed: AggregateError: ECONNREFUSED$/],

@@ -1,6 +1,7 @@
 /**
- * Tests which off-site backup ("run") is chosen to restore a single volume. `write` stores a backup in an in-memory target. A
- * volume that `fails` makes that backup incomplete.
+ * Tests which off-site backup ("run") is chosen to restore the single volume `db`. `write` stores a backup in an in-memory
+ * target. A volume that `fails` makes that backup incomplete. An incomplete backup is preferred to the newest complete one if it
+ * is newer, has the volume, is undamaged, and comes from this cluster or from the complete backup's cluster.
  */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'

@@ -19,6 +19,7 @@ import { BenchCluster, type NodeShape, type ServiceShape } from '../../control/o
 import { mounting } from '../../scheduler/data-cluster.js'
 
 interface RebuildScenario {
+  /** The new nodes. `found` lists the volumes that one already has. */
   readonly nodes: Readonly<Record<string, NodeShape & Partial<RebuildHost>>>
   readonly services?: Readonly<Record<string, ServiceShape>>
   /** The node that each volume or directory was on. */
@@ -63,7 +64,7 @@ const reserving = (source: string): ServiceShape => ({
 /** Each row has a title, the scenario, and for each volume the expected node or the reason why it has none. */
 const cases: readonly (readonly [string, RebuildScenario, Readonly<Record<string, string | RegExp>>])[] = [
   [
-    'a node gets the data of its name',
+    'a node gets the data of the old node with the same name',
     { nodes: { h2: {}, n1: {} }, lost: { va: 'h1', vb: 'h2', vc: 'h2' } },
     { va: 'n1', vb: 'h2', vc: 'h2' },
   ],
@@ -78,7 +79,7 @@ const cases: readonly (readonly [string, RebuildScenario, Readonly<Record<string
     { va: 'n2', vb: 'n2' },
   ],
   [
-    'a constraint outweighs the name',
+    'a placement constraint takes precedence over a matching node name',
     {
       nodes: { h1: {}, n2: { labels: { ssd: 'yes' } } },
       services: { db: on('node.labels.ssd == yes', mounting(1, ['va'])) },
@@ -92,7 +93,7 @@ const cases: readonly (readonly [string, RebuildScenario, Readonly<Record<string
     { va: /n1 does not meet the constraint node.name == h1 of db/ },
   ],
   [
-    'reservations add up',
+    'the CPU reservations of all tasks on a node must fit',
     {
       nodes: two,
       services: { x: reserving('va'), y: reserving('vb'), z: reserving('vc') },
@@ -101,7 +102,7 @@ const cases: readonly (readonly [string, RebuildScenario, Readonly<Record<string
     { va: 'n1', vb: 'n2', vc: /n1 has no capacity for all the tasks/ },
   ],
   [
-    'sizes add up',
+    'all volumes on a node must fit on its disk',
     { nodes: { n1: { freeBytes: 150 } }, lost: { va: 'h1', vb: 'h1' } },
     { va: 'n1', vb: /n1 needs 50 B more disk space/ },
   ],
@@ -111,22 +112,22 @@ const cases: readonly (readonly [string, RebuildScenario, Readonly<Record<string
     { '/d@db.1': 'n1', '/d@db.2': 'n2', '/d@db.3': /n1 has other data at that path.*volume rm --force \/d@db.3/ },
   ],
   [
-    'the directory of a slot that is gone does not take the place of one that a task waits for',
+    'the directory of a removed replica does not displace one that a task needs',
     { nodes: { h2: {} }, services: { db: mounting(1, ['/d']) }, lost: { '/d@db.1': 'h1', '/d@db.2': 'h2' } },
     { '/d@db.1': 'h2', '/d@db.2': /volume rm --force \/d@db.2/ },
   ],
   [
-    'a directory does not go into one of another node',
+    'directories from different old nodes are never nested',
     { nodes: { n1: {} }, lost: { '/d@x.1': 'h1', '/d/in@y.1': 'h2' } },
     { '/d@x.1': /other data at that path/, '/d/in@y.1': 'n1' },
   ],
   [
-    'a directory that lay in another returns with it',
+    'a nested directory is restored as part of its parent',
     { nodes: two, lost: { '/d@x.1': 'h1', '/d/in@y.1': 'h1' }, archives: { '/d/in@y.1': null } },
     { '/d@x.1': 'n1' },
   ],
   [
-    'unchanged files yield their place to changed ones, and share it',
+    'of two uploaded folders with one path, the changed one is restored and shared',
     { nodes: { n1: {} }, lost: { '/d@web.1': 'h1', '/d@web.2': 'h2' }, archives: { '/d@web.1': { isUnchanged: true } } },
     { '/d@web.1': 'shared on n1', '/d@web.2': 'n1' },
   ],
@@ -244,7 +245,7 @@ t.test('a plan respects space and paths, and every task runs once all its data i
   t.ok(placed > 100 && waiting > 20, `${placed} were placed, and ${waiting} waited`)
 })
 
-t.test('only the directory of a slot that was scaled away holds up neither the rebuild nor later backups', async (t) => {
+t.test('an unrestored directory is ignored by the rebuild and by backups only if its replica was scaled away', async (t) => {
   for (const replicas of [0, 1, 2]) {
     const lost = { '/d@db.1': 'h1', '/d@db.2': 'h2' }
     const { cluster, plan, placements, arrive } = rebuilt({
@@ -267,6 +268,7 @@ t.test('the directory that a removed service had in use is placed before its out
   const inFirst = rebuilt({ nodes: { h2: {} }, lost: { '/d@db.1': 'h1', '/d@db.2': 'h2' } })
   t.equal(inFirst.placements()['/d@db.1'], 'h2')
   const { cluster, placements } = rebuilt({ nodes: { h1: {} }, lost: { '/d@db.1': 'h1', '/d@db.2': 'h2' } })
+  // `leftBy` records that this replica used the directory when its service was removed.
   const record = { ...lostBinding('/d@db.2', 'h2'), leftBy: { slot: 2, turn: 0 } }
   cluster.tables.write({ kind: 'volume', key: record.name, record })
   t.equal(placements()['/d@db.2'], 'h1')

@@ -1,3 +1,7 @@
+/**
+ * Tests the errors of `findVolume`, which looks up a volume by namespace and name in the manifest of an off-site backup.
+ * `skipped` volumes were excluded on purpose, and `missing` ones could not be read.
+ */
 import t from 'tap'
 import { findVolume } from '../../../lib/features/rebuild/restore-volume.js'
 

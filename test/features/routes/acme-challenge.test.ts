@@ -1,6 +1,9 @@
 /**
- * Tests when the leader treats an ACME challenge as published on the nodes' proxies. Each row has the nodes' responses, and the
- * expected result on the first and on the ninth attempt.
+ * Tests when the leader treats an ACME http-01 challenge as published on the nodes' proxies. At first every live node must
+ * confirm it, or the leader asks `again`. From the fifth attempt on, one is enough, and none is a failure unless all nodes are
+ * down. The leader's own node counts as live even if it is still listed as down after a restart.
+ *
+ * Each row has the nodes' responses, and the expected result on the first and on the ninth attempt.
  */
 import t from 'tap'
 import { evaluateChallenge } from '../../../lib/features/routes/acme-challenge.js'

@@ -20,6 +20,8 @@ const [hourMs, dayMs] = [3_600_000, 86_400_000]
 
 t.test('a certificate is judged by its source, its time left and its last order', async (t) => {
   const validity = { fromMs: 0, toMs: 90 * dayMs }
+  // Each row has the source (a user's secret, or ACME), the day within a validity of 90 days, the last order's error, the
+  // expected state, and the day on which that state will change.
   for (const [source, day, failure, state, changesOnDay] of [
     ['secret', 75, undefined, 'valid', 76],
     ['secret', 76, undefined, 'expiring', 90],
@@ -85,7 +87,10 @@ t.test('the controller obeys Retry-After, even after the service is updated, and
     failed: () => failures++,
   } as unknown as AcmeDeps)
   t.teardown(() => controller.loop.stop())
-  /** An order holds a timer too, so a round is over only when no order is open. */
+  /**
+   * Advances the clock, and expects this total of failed orders. An open order has a timer too, so the controller is idle only
+   * when one timer is left.
+   */
   const advance = async (ms: number, expected: number): Promise<void> => {
     clock.advance(ms)
     await eventually('the round is over', () => failures >= expected && clock.pending === 1)
@@ -119,6 +124,7 @@ t.test('a namespace that has used its quota of ACME orders waits, and delays no 
     failed: () => undefined,
   } as unknown as AcmeDeps)
   t.teardown(() => controller.loop.stop())
+  // Advances the clock, waits for `count` orders, and returns their hosts.
   const advance = async (ms: number, count: number): Promise<readonly unknown[]> => {
     clock.advance(ms)
     await eventually('the round is over', () => ordered.length >= count && clock.pending === 1)

@@ -9,10 +9,14 @@ import { type Service, SkeinError } from '../../../lib/index.js'
 import { ManualClock } from '../../../lib/lab/testing/index.js'
 import type { Node } from '../../../lib/model/nodes/node.js'
 
+/** `level` is the feature level of the node's release. Below 8, it cannot confirm routes. */
 const nodeOf = (name: string, state = 'ready', level = 8) =>
   ({ id: name, name, state, description: { software: { level } } }) as Node
 
-/** Each node's proxy has a problem until its time. A node without a time never responds. */
+/**
+ * Each node's proxy reports a problem until its time in `readyAtMs`. A node without a time never responds. The returned
+ * `problems` is '' if all have confirmed.
+ */
 async function confirm(nodes: readonly Node[], readyAtMs: Record<string, number>) {
   const clock = new ManualClock()
   const beganMs = clock.now()

@@ -1,6 +1,7 @@
 /**
- * Tests the step of route diagnosis that checks the tunnels from a node's proxy to tasks on other nodes. Each row has the node
- * whose event loop lags, and the expected advice.
+ * Tests the step of `skein why URL` that checks the tunnels from a node's proxy to tasks on other nodes. The proxy is on `a`, the
+ * tasks are on `b` and `c`, and every tunnel times out. An overloaded node can cause that as well as a firewall can. Each row has
+ * the node whose event loop lags ('' for none), and the expected advice.
  */
 import t from 'tap'
 import { type TunnelDeps, tunnelSteps } from '../../../lib/features/routes/tunnel-step.js'

@@ -7,7 +7,14 @@ import { evaluateName, isAt } from '../../../lib/features/routes/name-step.js'
 import { type ConnectAttempt, withConnection } from '../../../lib/features/routes/why.js'
 import type { PathStep } from '../../../lib/protocol/contract/routes.js'
 
-/** Takes one connection outcome for each address. Returns the name of the broken step, or else the state of the connection step. */
+/**
+ * Returns the name of the broken step, or else the state of the step `listening node`, which includes the connection test.
+ * @param outcomes One for each address. `silent` is a timeout, `untried` means no route or no time left, and `own` is the
+ * caller's own address, which tests no firewall.
+ * @param name The state of the DNS step. `warning` stands for a name that resolves to no node.
+ * @param task Ends the text of the last step. A service that `is asleep` (scaled to zero) is not tried, because that would wake
+ * it.
+ */
 async function resultOf(outcomes: readonly ConnectAttempt['outcome'][], name: PathStep['state'] = 'ok', task = 'has 1') {
   const steps: PathStep[] = [
     { step: 'name', state: name, text: '' },
@@ -32,6 +39,7 @@ t.test("the caller's connection is good, bad or unknown", async (t) => {
 })
 
 t.test('every address of a name must lead to a node, perhaps through NAT', async (t) => {
+  // `address` is what the node advertises, and `addresses` are those on which its proxy listens.
   const h1 = { node: { name: 'h1', address: '203.0.113.1:7470' }, addresses: ['127.0.0.1', '10.0.0.1'] }
   t.ok(isAt(h1, '203.0.113.1'))
   t.notOk(isAt({ ...h1, addresses: ['127.0.0.1'] }, '203.0.113.1'), 'a port on loopback')
@@ -43,5 +51,5 @@ t.test('every address of a name must lead to a node, perhaps through NAT', async
   t.match(stale, { state: 'warning', text: /no node listens at 2001:db8::1;.*Let's Encrypt/ })
   const steps: PathStep[] = [stale, { step: 'listening node', state: 'ok', text: '' }]
   const { broken } = await withConnection({ url: '', steps }, addresses, 80, async (address) => ({ address, outcome: 'silent' }))
-  t.equal(broken?.step, 'listening node', 'the warning hides no closed port')
+  t.equal(broken?.step, 'listening node', 'a closed port is still reported after a DNS warning')
 })

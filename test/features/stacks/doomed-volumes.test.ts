@@ -1,12 +1,16 @@
 /**
  * Tests which volumes are deleted (`doomed`) when a stack or some of its services are removed together with their volumes. A
- * volume's `copies` are what the nodes report of it, so one on an unresponsive node has none.
+ * volume belongs to the stack if a removed service's mount has the stack's label. A mount without it is external. Removing the
+ * entire stack also takes other volumes with that label. A volume that a remaining service uses always stays.
+ *
+ * A volume's `copies` are what the nodes report of it, so one on an unresponsive node has none.
  */
 import t from 'tap'
 import { doomedVolumes } from '../../../lib/features/stacks/remove/doomed-volumes.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 
 const stackLabels = { [stackLabel]: 'shop' }
+/** A volume, with its labels in the engine and the services that use it. */
 const volume = (name: string, labels = {}, services: string[] = []) => ({ name, services, copies: [{ labels }] }) as never
 const volumes = [
   volume('shop_data', stackLabels, ['shop_db']),
@@ -30,6 +34,8 @@ const mounts = [
 ]
 const specs = [{ name: 'shop_db', task: { mounts } }] as never
 
+// Each row has a title, the removal, and the deleted volumes. `specs` are the removed services. `declared` lists the volumes of
+// the caller's Compose files, and then decides alone which belong to the stack.
 for (const [title, removal, expected] of [
   ['labels and declarations count, names do not', { specs, isEntireStack: true }, 'shop_data adopted shop_slot-2 shop_former'],
   ['named services take only what they mount', { specs, isEntireStack: false }, 'shop_data adopted shop_slot-2'],

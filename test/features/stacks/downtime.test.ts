@@ -1,3 +1,8 @@
+/**
+ * Tests the note that a deploy prints when updates will interrupt a website. A service with a writable volume is stopped before
+ * its replacement starts, so with one replica its HTTP route is unserved meanwhile. A service that sets an update order gets no
+ * note.
+ */
 import t from 'tap'
 import { downtimeNotes } from '../../../lib/features/stacks/deploy/downtime.js'
 import type { ServiceSpec } from '../../../lib/index.js'

@@ -6,7 +6,12 @@ import t from 'tap'
 import { withKnownImages } from '../../../lib/features/stacks/images/known.js'
 
 const digest = (digit: number) => `sha256:${String(digit).repeat(64)}`
+/** An image that skein built. `stored` is its digest in the cluster's own image store. */
 const built = (digit: number) => ({ image: 'app', localImage: { name: 'app', ids: {}, stored: digest(digit) } })
+/**
+ * The exact image (`pin`) that the cluster has recorded for each service. A prepared one was pulled in advance for the next
+ * deploy. The last exists only in the engine of h1.
+ */
 const images = [
   { service: 'pulled', pin: { image: `redis:7@${digest(2)}` }, isPrepared: true },
   { service: 'pulled', pin: { image: `redis:7@${digest(1)}` } },
@@ -17,16 +22,16 @@ const images = [
 
 for (const [title, name, image, policy, expected] of [
   ['a tag keeps its digest', 'db', 'postgres:16', {}, `postgres:16@${digest(3)}`],
-  ['however it is spelled', 'db', 'docker.io/library/postgres:16', {}, `postgres:16@${digest(3)}`],
+  ['a tag keeps its digest under its full name', 'db', 'docker.io/library/postgres:16', {}, `postgres:16@${digest(3)}`],
   ['another tag is resolved', 'db', 'postgres:17', {}, 'postgres:17'],
-  ['always resolves', 'db', 'postgres:16', { pull: 'always' }, 'postgres:16'],
+  ['pull: always resolves the tag again', 'db', 'postgres:16', { pull: 'always' }, 'postgres:16'],
   ["the file's digest wins", 'db', `postgres:16@${digest(9)}`, {}, `postgres:16@${digest(9)}`],
-  ['a pulled image comes first', 'pulled', 'redis:7', {}, `redis:7@${digest(2)}`],
+  ['an image pulled in advance wins over the deployed one', 'pulled', 'redis:7', {}, `redis:7@${digest(2)}`],
   ["a new service gets the stack's image", 'new', 'postgres:16', {}, `postgres:16@${digest(3)}`],
   ['a local image is looked up again', 'local', 'mine', {}, 'mine'],
   ['a built image is kept', 'app', 'app', {}, digest(4)],
-  ['and shared', 'worker', 'app', {}, digest(4)],
-  ['unless a build is asked for', 'app', 'app', { build: true }, 'app'],
+  ['another service with the same tag shares the built image', 'worker', 'app', {}, digest(4)],
+  ['a requested build replaces the built image', 'app', 'app', { build: true }, 'app'],
 ] as const)
   t.test(title, async (t) => {
     const services = [{ name, task: { image } }, ...(name === 'app' ? [] : [{ name: 'app', task: { image: 'app' } }])]

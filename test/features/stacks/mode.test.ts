@@ -58,6 +58,7 @@ const contextOf = (more: Partial<ModeContext> = {}): ModeContext => ({
   volumes: [],
   ...more,
 })
+/** Applies Compose mode to a stack, on the node that a deploy from /srv/app would choose. */
 const composed = (stack: Stack, site = contextOf()) => inComposeMode(stack, site, chooseStackHost(stack, site, '/srv/app'))
 const specOf = async (web: object, site?: ModeContext) => composed(await load(web), site).services[0] as ServiceSpec
 const hiddenDataError = (message: RegExp) => ({ detail: { reason: 'data-would-be-hidden' }, message })
@@ -65,6 +66,7 @@ const hiddenDataError = (message: RegExp) => ({ detail: { reason: 'data-would-be
 t.test("a service gets Compose's defaults, and the same rules list its differences", async (t) => {
   const stack = await load({ ports: ['8080:80'], volumes: ['./data:/data', '/srv/new:/new'], healthcheck: { test: 'true' } })
   const { services, paths } = composed(stack)
+  // The project folder is mounted in place, instead of being uploaded.
   t.match(paths, [{ send: false }])
   t.match(services[0], {
     placement: { constraints: ['node.name == h2'] },
@@ -72,6 +74,7 @@ t.test("a service gets Compose's defaults, and the same rules list its differenc
     restart: { when: 'none' },
     task: { health: { reportOnly: true }, container: { aliases: { app_default: ['web', 'app-web-1'] } } },
   })
+  // The topics in which the specs that would be deployed (`final`) behave differently from Compose.
   const topics = (of: Stack, final = of.services, site = contextOf()) =>
     differencesOf(of, site, final)
       .map(({ topic }) => topic)
@@ -101,7 +104,7 @@ t.test('explicit settings win', async (t) => {
     [placement, { when: 'any' }, undefined],
   )
   const text = await loadStackText(textOf({ volumes: ['./a:/a'] }), { stack: 'app', dir: '/srv/app', files: { a: '' } })
-  t.equal(composed(text).paths?.[0]?.send, undefined, 'a text sends its own files')
+  t.equal(composed(text).paths?.[0]?.send, undefined, 'a stack given as text still uploads its files')
 })
 
 t.test('only a path that is missing at its first use may be created without a binding', async (t) => {
@@ -135,6 +138,7 @@ t.test('the mode comes from the option, the file or the running stack', async (t
     ],
     ['swarm', 'compose', 'compose', 'swarm'],
   )
+  // A plain file has neither `deploy` nor any `x-skein-` key.
   t.strictSame(
     [plain, marked, await load({ deploy: {} })].map(({ written }) => written?.isPlain),
     [true, false, false],
@@ -153,6 +157,7 @@ t.test('a stack stays with its node and its data', async (t) => {
   const volumes = [{ name: 'app_db', nodeName: 'h1' }]
   t.equal(hostIn({ volumes }), 'h1', 'a removed stack follows its moved volume, wherever it is deployed from')
   t.throws(() => hostIn({ volumes, running: stack.services }), hiddenDataError(/skein volume move app_db --to h2/))
+  // The service has run on h1, and has data in its image's VOLUME there.
   const ran = [{ service: 'app_web', hasImageData: true }]
   t.throws(
     () => hostIn({ hosts: [host('h1', { ran }), host('h2', { isCaller: true })] }),
@@ -182,6 +187,8 @@ t.test(
 
 t.test('a change of mode that would hide data is rejected', async (t) => {
   const stack = composed(await load({ volumes: ['./data:/data'] }))
+  // In Swarm mode the tasks wrote to this uploaded copy of ./data. Compose mode would mount the original, which lacks those
+  // writes.
   const copy = { name: '/skein-files/app/data@app_web.1', nodeName: 'h2' }
   t.throws(() => rejectStaleFolders(stack, contextOf({ volumes: [copy] })), hiddenDataError(/skein volume export .* \.\/data/))
   t.doesNotThrow(() => rejectStaleFolders(stack, contextOf({ volumes: [{ ...copy, isUnchanged: true }] })))
@@ -200,6 +207,7 @@ t.test('a change of mode that would hide data is rejected', async (t) => {
 t.test("another machine's paths never replace the node's, and new data avoids temporary directories", async (t) => {
   const volumes = ['./data:/data', './data/logs:/logs:ro', './conf:/conf:ro']
   const stack = await load({ volumes }, '/tmp/ci')
+  // A redirect maps a path of the deploying machine to the path `to` on the node.
   t.strictSame(
     projectRedirects(stack, contextOf({ running: [await specOf({ volumes: volumes.slice(0, 1) })] }), '/srv/app').map(
       ({ to }) => to,

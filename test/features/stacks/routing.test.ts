@@ -10,6 +10,7 @@ const load = (services: object, networks?: object) => loadStackText(JSON.stringi
 const threeReplicas = (image: string, more?: object) => ({ db: { image, deploy: { replicas: 3 }, ...more } })
 const web = { web: { image: 'nginx' } }
 
+/** The hints for a first deploy. `routed` names the networks that are routed. */
 async function hints(services: object, networks?: object, routed: readonly string[] = []): Promise<string> {
   return routingHints(await load(services, networks), routed, new Map())
     .map(({ text }) => text)
@@ -72,6 +73,7 @@ t.test('overlay and dnsrr get a hint until routing is explicitly turned on or of
 
 t.test('a hint is new when a server gets its second member', async (t) => {
   const stack = await load(threeReplicas('nats'))
+  // The hints if the service already runs with this many replicas.
   const after = (replicas: number) =>
     routingHints(stack, [], new Map(stack.services.map((spec) => [spec.name, { ...spec, mode: { replicas } }])))
   t.match([after(1), after(2)], [[{ isNew: true }], [{ isNew: false }]])

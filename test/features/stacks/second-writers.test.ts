@@ -18,6 +18,9 @@ t.test(
   'a second writer is rejected if it is a database server, and otherwise only if it would write database files',
   async (t) => {
     const routed = { routes: [{ host: 'shop.test' }] }
+    // Each row has the old and the new service, the mount's target, the decision, and further settings of both. Two known servers
+    // are rejected if they share a repository or mount their data directory. Other commands from one repository depend on the
+    // files. Different repositories, and web apps with different commands, otherwise get only a warning.
     for (const [old, next, target, decision, more = {}] of [
       ['redis:7 redis-server', 'redis:7 redis-server --maxmemory 64mb', '/data', 'reject'],
       ['redis:7', 'redis:8 --appendonly yes', '/var/lib/redis', 'reject'],

@@ -25,6 +25,7 @@ function open({ isEarlierSubscriber = false } = {}) {
       leader.over.abort()
       Object.assign(leader, { term: leader.term + 1, over: new AbortController() })
     }
+    // A subscriber of an earlier release does not send its size limit.
     const { 'bytesMax?': _, ...earlier } = params as Record<string, unknown>
     return await handlers[method](readParams(method, isEarlierSubscriber ? earlier : params) as never, inDefault(head))
   }

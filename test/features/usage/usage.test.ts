@@ -123,12 +123,17 @@ t.test('the history counts every request, sums services, keeps gaps, and drops p
   a.api = 7
   clock.advance(1_000)
   a.api = 0
+  // The history has one point for each step of 10 s. `lately` gives the recent numbers of requests and errors.
   for (const step of ['the open step', 'the complete step']) {
     clock.advance(4_500)
     t.strictSame(Object.values(usage.lately('api')).map(Math.round), [7, 7], `a burst between two looks, in ${step}`)
   }
   clock.advance(7_000)
-  t.has((await history({ service: 'api' })).at(-1), { requestsPerSecond: 0, cpus: undefined }, 'no requests are 0 requests')
+  t.has(
+    (await history({ service: 'api' })).at(-1),
+    { requestsPerSecond: 0, cpus: undefined },
+    'an idle service has a rate of 0, not a gap',
+  )
   Object.assign(a, { web: 30, api: 10 })
   clock.advance(30_000)
   t.has((await history({})).at(-1), {
@@ -143,6 +148,7 @@ t.test('the history counts every request, sums services, keeps gaps, and drops p
   clock.advance(120_000)
   a.isSilent = b.isSilent = false
   clock.advance(30_000)
+  // One character for each point of the history: x has data, and _ is a gap.
   const shape = async () => (await history({ service: 'web' })).map(({ cpus }) => (cpus === undefined ? '_' : 'x')).join('')
   t.match(await shape(), /^_+x+_{5,}xxx$/)
   t.ok(
@@ -166,6 +172,7 @@ t.test('a restarted manager returns the history of another manager', async (t) =
 })
 
 t.test('the number of series is bounded, and removing one frees its place', async (t) => {
+  // A table with space for one series. Its points are addressed by step, and an hour has 360 steps.
   const series = new SeriesTable(1)
   for (const id of ['a', 'b']) series.set(id, 1, { cpus: 1 })
   t.strictSame([series.get('a')?.get(1), series.get('a')?.get(361), series.get('b')], [{ cpus: 1 }, undefined, undefined])
@@ -199,6 +206,7 @@ t.test('a replaced proxy counts until it exits, and a frozen proxy makes the tra
 
 t.test('the failures of a cron job or singleton count until it runs successfully', async (t) => {
   const runsOf = (message: string) => message.split(' ').map((outcome) => ({ outcome, startedMs: 0 })) as never
+  // Each row has the kind, the runs' outcomes (newest first), the time since they started, and the expected count.
   for (const [kind, message, wallMs, expected] of [
     ['schedule', 'failed failed ok failed', 0, 2],
     ['schedule', 'running failed', 3_600_000, 1],

@@ -21,6 +21,7 @@ t.test('a move back warns of the writes that it leaves behind, if a task has run
     atMs: 1,
   } as const
   cluster.tables.write({ kind: 'spare', key: 's', record })
+  // `returnPlan` plans the move of the volume `rows` back to its old node.
   t.equal(returnPlan(cluster.tables, 'back', 'rows').warnings, undefined)
   cluster.apply({ op: 'spare.tried', id: 's' })
   t.match(returnPlan(cluster.tables, 'back', 'rows').warnings, [/later writes stay on h2.*skein volume bind rows h2/])

@@ -149,6 +149,8 @@ t.test(
     snapshot('elsewhere', { to: third })
     for (const id of ['a', 'b', 'c']) snapshot(id)
     const transfer = begin('new')
+    // Each row has the stage of the new snapshot, the GiB to free, the deleted snapshots, and the GiB still lacking. While the
+    // new one is incomplete, the newest older one must stay.
     for (const [stage, wanted, deleted, lacking] of [
       ['complete', -1, '', 0],
       ['complete', 0.5, 'a', 0],
@@ -173,6 +175,8 @@ t.test('on a full disk a snapshot frees space for itself and then for its restor
   const { cluster, db, begin, snapshot, depsWith, ids, problems } = setUp()
   for (const id of ['a', 'b', 'c']) snapshot(id)
   const transfer = begin('new')
+  // `makeSpace` runs when copying has filled a disk, and returns whether it freed space for a retry. `leavingSpace` finishes the
+  // snapshot, and deletes enough older ones for it to be restored.
   t.equal(await makeSpace(depsWith(0, 2 * gib), transfer, signal), false, 'another disk was full')
   t.equal(await makeSpace(depsWith(0, gib / 2), transfer, signal), true)
   t.same(ids(), ['c', 'b'])
@@ -199,6 +203,8 @@ t.test("a snapshot on its data's node leaves a fifth of the disk free, or is ski
   const next = begin('next', { to: home })
   // The node reports its free space without a reserve of a quarter GiB.
   const diskWith = (freeGib: number) => depsWith(gib, (freeGib - 0.25) * gib)
+  // The disk has 100 GiB, so 20 must stay free. `lackBeforeCopy` checks that before copying, and `finishLocal` afterwards. Both
+  // delete older snapshots if that is enough, and otherwise return the reason for skipping.
   t.same([await lackBeforeCopy(diskWith(21.1), next, signal), ids()], [undefined, ['newest', 'old']])
   const reason = (await lackBeforeCopy(diskWith(19.5), next, signal)) ?? ''
   t.match([reason, ids()], [/skipped, because the disk is full: home needs 1.5 GiB more/, ['newest', 'old']])

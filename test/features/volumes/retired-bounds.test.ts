@@ -11,7 +11,11 @@ import type { StoreView } from '../../../lib/protocol/store/view.js'
 
 const diskBytes = 1_000
 
-/** @param rows Oldest first. */
+/**
+ * A fake store with these retired volumes.
+ * @param rows Oldest first. A slot is one replica, such as `db.1`.
+ * @param volumeBytes The quota of the namespace `shop`.
+ */
 function viewOf(rows: readonly (readonly [slot: string, sizeBytes: number, more?: Partial<DataCopy>])[], volumeBytes?: number) {
   const copies = rows.map(([slot, sizeBytes, more], at) => ({
     id: String(at),
@@ -93,7 +97,7 @@ t.test('the namespace that uses the most space loses its volumes first, and none
       ]),
     ),
     [1],
-    'one that can never fit costs no other',
+    'a volume that is too large by itself is deleted without displacing others',
   )
 })
 

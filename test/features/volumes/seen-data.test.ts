@@ -9,7 +9,11 @@ import { sparingUncopied, visibleLocations, withInnerVolumes } from '../../../li
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { clusterOfThree } from '../../scheduler/data-cluster.js'
 
-/** Describes a copy of `rows-1`, for a service that mounts `source` at /lib/db and whose image has the VOLUME `declared`. */
+/**
+ * Describes a copy of `rows-1`, for a service `s` whose replicas (`slots`) mount `source` at /lib/db, and whose image has the
+ * VOLUME `declared`. Returns each inner volume as its replica and its path below the mount, and then the warnings. A VOLUME is
+ * left out if it is outside the mount, or if several replicas have their own at the same place.
+ */
 function innerVolumesAndWarnings(source: string, declared: string, slots = [1]) {
   const mounts = [{ type: 'volume', source, target: '/lib/db/' } as const]
   const { resolved: spec } = resolveServiceSpec({ name: 'db', task: { image: 'db', mounts } })
@@ -38,24 +42,31 @@ t.test('a VOLUME with the backup mode skip causes no warning', async (t) => {
   t.same(warnings, ["db: the image's VOLUME /logs is left out; mount a named volume there to keep its data"])
 })
 
-t.test('a VOLUME is found before the first task and without the image, and outlasts a copy that lacks it', async (t) => {
-  const { cluster } = clusterOfThree(6)
-  const mounts = [{ type: 'volume', source: 'rows', target: '/db' } as const]
-  const service = cluster.service('db', { replicas: 0, task: { image: 'db', mounts } })
-  const depsOf = (responses: Record<string, unknown>) => {
-    const call = async (_node: string, method: string) => responses[method] ?? Promise.reject(new Error(`${method} fails`))
-    return { store: { view: () => cluster.tables }, engines: { call } } as unknown as TransferDeps
-  }
-  const written = (responses: Record<string, unknown>) =>
-    visibleLocations(depsOf(responses), { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
-  const found = await written({ fetchImage: ['/db/data'] })
-  t.equal(found.places[0]?.inner?.[0]?.below, 'data')
-  cluster.apply({ op: 'service.imageVolumes', id: service, specVersion: 1 })
-  t.same(await written({ listSlotVolumes: [{ service, slot: 1, path: '/db/data' }] }), found)
-  await t.rejects(written({ listSlotVolumes: [] }), /fetchImage fails/)
+t.test(
+  'a nested VOLUME is found before the first task and without the image, and a restore that lacks it leaves it unchanged',
+  async (t) => {
+    const { cluster } = clusterOfThree(6)
+    const mounts = [{ type: 'volume', source: 'rows', target: '/db' } as const]
+    const service = cluster.service('db', { replicas: 0, task: { image: 'db', mounts } })
+    const depsOf = (responses: Record<string, unknown>) => {
+      const call = async (_node: string, method: string) => responses[method] ?? Promise.reject(new Error(`${method} fails`))
+      return { store: { view: () => cluster.tables }, engines: { call } } as unknown as TransferDeps
+    }
+    // The locations that a restore of `rows` would write, given the engine's responses. `fetchImage` gives the image's VOLUME
+    // paths, and `listSlotVolumes` the node's existing volumes for them.
+    const written = (responses: Record<string, unknown>) =>
+      visibleLocations(depsOf(responses), { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
+    const found = await written({ fetchImage: ['/db/data'] })
+    t.equal(found.places[0]?.inner?.[0]?.below, 'data')
+    // Records that the service's image is known to have a VOLUME.
+    cluster.apply({ op: 'service.imageVolumes', id: service, specVersion: 1 })
+    t.same(await written({ listSlotVolumes: [{ service, slot: 1, path: '/db/data' }] }), found)
+    await t.rejects(written({ listSlotVolumes: [] }), /fetchImage fails/)
 
-  const from = (state: string) =>
-    sparingUncopied(depsOf({ lookAtData: [{ state }] }), found, { node: 'n', places: [{ source: 'copy', part: 0 }] })
-  t.same(await from('data'), found)
-  t.match(await from('empty'), { places: [{ inner: { length: 0 } }], warnings: ['/db/data is unchanged'] })
-})
+    // Narrows those locations for a snapshot whose directory for the VOLUME is in this state.
+    const from = (state: string) =>
+      sparingUncopied(depsOf({ lookAtData: [{ state }] }), found, { node: 'n', places: [{ source: 'copy', part: 0 }] })
+    t.same(await from('data'), found)
+    t.match(await from('empty'), { places: [{ inner: { length: 0 } }], warnings: ['/db/data is unchanged'] })
+  },
+)

@@ -13,13 +13,15 @@ import { BenchCluster, specOf } from '../../control/orchestrator/bench-cluster.j
 import { mounting } from '../../scheduler/data-cluster.js'
 
 const create = { op: 'namespace.create', id: 'team00000000', name: 'team', labels: {} } as const
+/** The prefix of the names of this namespace's volumes and services. */
 const scope = 'skein-ns.team.team00000000.'
 
 function setUp() {
   const cluster = new BenchCluster({ level: 6 })
   const [a = '', b = ''] = cluster.nodes(2, { drivers: ['docker'], supports: 6 })
   cluster.apply(create)
-  // Applies a node's report, and returns the number of store operations that it caused.
+  // Applies a node's report of `sizes`, and returns the number of store operations that it caused. `bindings` names the data that
+  // is bound to the node. A directory is named `PATH@SERVICE.REPLICA`.
   const report = (node: string, bindings: readonly string[], sizes: Readonly<Record<string, number | undefined>>): number => {
     const data = Object.entries(sizes).map(([source, sizeBytes]) => ({ source, writers: [], ...(sizeBytes && { sizeBytes }) }))
     const ops = measuredOps(cluster.tables, node, bindings, { data, fillers: [] }, cluster.nowMs)
@@ -81,6 +83,8 @@ t.test('over the quota, neither an idle task nor the first size of old data stop
   )
   cluster.settle()
   const tasks = cluster.tasks(id)
+  // The first operation records the size, and any further one stops a task. A first measurement counts as growth only in the
+  // service's first two minutes.
   const isStopped = (afterMs: number, idleTasks: readonly string[]): boolean => {
     const report = { data: [{ source, sizeBytes: 2 ** 20, writers: [id], idleTasks }], fillers: [] }
     return measuredOps(cluster.tables, tasks[0]?.node ?? '', [source], report, cluster.nowMs + afterMs).length > 1

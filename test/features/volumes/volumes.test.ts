@@ -20,6 +20,10 @@ import type { Task } from '../../../lib/model/tasks/task.js'
 import type { DataInspection } from '../../../lib/runtime/drivers/engine-store.js'
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
 
+/**
+ * What a node finds on its disk. `isOurs` means that this cluster created the volume, and `writers` are containers of other tools
+ * that may write it.
+ */
 const missing: DataInspection = { state: 'missing', mark: '', isEmpty: true, isOurs: false, writers: [] }
 const present = (more: Partial<DataInspection> = {}): DataInspection => ({
   ...missing,
@@ -28,6 +32,7 @@ const present = (more: Partial<DataInspection> = {}): DataInspection => ({
   isEmpty: false,
   ...more,
 })
+/** The binding of a directory is named `PATH@SERVICE.REPLICA`. */
 const path = '/srv/data@db.1'
 
 /**
@@ -53,6 +58,9 @@ function resultOf(
 }
 
 t.test('once data has been used, a task waits if it is missing or was replaced', async (t) => {
+  // Each row has the binding, what the node finds, and the result. Two marks are compared only in the `kind:value` items that
+  // both have. A replaced directory is accepted unless it is empty. The mark `unseen` is for a path that the peer cannot see.
+  // `awaits: 'creation'` means that an empty start was accepted, and `'writers'` that other tools may still be using the volume.
   const cases: readonly (readonly [Partial<DataQuery['binding']>, DataInspection, RegExp])[] = [
     [{ mark: 'id:1' }, present(), /^go$/],
     [{ mark: 'id:1' }, missing, /volume data is missing on h0.*`skein volume bind data h0 --empty`/],
@@ -78,6 +86,7 @@ t.test('on first use, a task moves to existing data, and waits if the choice is 
   const first = { hasData: false }
   t.equal(resultOf(first, [missing, missing]), 'go')
   t.equal(resultOf(first, [missing, missing, present()]), 'move to h2')
+  // An unbound volume that this cluster created was never used, or its data was given up.
   t.equal(resultOf(first, [missing, present({ isOurs: true })]), 'go')
   t.match(resultOf(first, [present(), present()]), /exists on h0, h1; .*`skein volume bind data NODE`/)
   t.match(resultOf(first, [missing, present()], { mayMove: false }), /is on h1, but the task's other data is on h0/)
@@ -98,6 +107,7 @@ const planned = (name: string, sources: readonly string[], constraints: readonly
 
 t.test('a deploy takes one of several copies only if a constraint chooses it, or the engine is the same', async (t) => {
   const { cluster, nodes } = clusterOfThree(5)
+  // Two nodes report a volume `data`. The same `identity` shows that they share one engine.
   const responses = (identity?: string) =>
     [...cluster.tables.nodes()].slice(0, 2).map((node) => ({
       node,
@@ -167,31 +177,37 @@ t.test('binding elsewhere is refused under a running task, and moves a waiting o
   )
 })
 
-t.test('an image volume loses its slot on a scale-down or removal, but not while a restored service has no tasks yet', async (t) => {
-  const { cluster } = clusterOfThree(5)
-  const db = cluster.service('db', mounting(2, []))
-  const lost = () => [1, 2].filter((slot) => hasLostItsSlot(cluster.tables, { service: db, slot }))
-  t.same(lost(), [])
-  cluster.settle()
-  t.same(lost(), [])
-  cluster.update(db, mounting(1, []))
-  cluster.settleWithin(10_000)
-  t.same(lost(), [2])
-  cluster.apply({ op: 'service.remove', id: db })
-  t.same(lost(), [1, 2])
-})
+t.test(
+  'an image volume loses its slot on a scale-down or removal, but not while a restored service has no tasks yet',
+  async (t) => {
+    const { cluster } = clusterOfThree(5)
+    const db = cluster.service('db', mounting(2, []))
+    const lost = () => [1, 2].filter((slot) => hasLostItsSlot(cluster.tables, { service: db, slot }))
+    t.same(lost(), [])
+    cluster.settle()
+    t.same(lost(), [])
+    cluster.update(db, mounting(1, []))
+    cluster.settleWithin(10_000)
+    t.same(lost(), [2])
+    cluster.apply({ op: 'service.remove', id: db })
+    t.same(lost(), [1, 2])
+  },
+)
 
-t.test('a VOLUME gets a warning before any task exists, unless it is mounted or other data pins the task to a node', async (t) => {
-  const callAll = async () => [{ response: {} }, { response: { volumes: ['/data/'] } }]
-  const engines = { nodes: () => [], callAll } as unknown as NodeEngines
-  const warningFor = (...targets: readonly string[]) =>
-    imageVolumeWarning(engines, {
-      name: 'db',
-      task: { image: 'db', mounts: targets.map((target) => ({ type: 'volume', source: 'kept', target })) },
-    })
-  t.match(await warningFor(), /^db: the image's VOLUME \/data does not follow the task/)
-  t.same([await warningFor('/data'), await warningFor('/other')], [undefined, undefined])
-})
+t.test(
+  'a VOLUME gets a warning before any task exists, unless it is mounted or other data pins the task to a node',
+  async (t) => {
+    const callAll = async () => [{ response: {} }, { response: { volumes: ['/data/'] } }]
+    const engines = { nodes: () => [], callAll } as unknown as NodeEngines
+    const warningFor = (...targets: readonly string[]) =>
+      imageVolumeWarning(engines, {
+        name: 'db',
+        task: { image: 'db', mounts: targets.map((target) => ({ type: 'volume', source: 'kept', target })) },
+      })
+    t.match(await warningFor(), /^db: the image's VOLUME \/data does not follow the task/)
+    t.same([await warningFor('/data'), await warningFor('/other')], [undefined, undefined])
+  },
+)
 
 t.test('a service waits while Compose or Swarm runs the same service on the data, until two writers are accepted', async (t) => {
   const [used, service] = [{ mark: 'id:1' }, 'shop_db']

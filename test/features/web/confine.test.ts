@@ -1,3 +1,7 @@
+/**
+ * Tests `confinedTo`, which wraps the cluster client so that the web dashboard shows only one namespace (one team's part of the
+ * cluster). The usage of a whole node includes that of other teams.
+ */
 import t from 'tap'
 import { confinedTo } from '../../../lib/features/web/dashboard/confine.js'
 

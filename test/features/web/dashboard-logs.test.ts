@@ -78,6 +78,7 @@ t.test('pieces become one row, and followed lines neither repeat the page nor do
 
 t.test('the page drops rows far from the viewed one in whole milliseconds, and records where to reload them', async (t) => {
   const rows = [1, 2, 2, 3, 4].map((atMs) => rowOf('x', atMs))
+  // `trimLogWindow` takes the loaded rows, the viewed row (undefined for the end of the log), and the limits.
   t.same(trimLogWindow({ rows }, undefined, { rows: 3, chars: 9 }), { rows: rows.slice(1), earlierMs: 1, laterMs: undefined })
   t.same(trimLogWindow({ rows }, rows[0], { rows: 9, chars: 2 }), { rows: rows.slice(0, 3), earlierMs: undefined, laterMs: 3 })
 })

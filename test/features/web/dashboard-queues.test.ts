@@ -5,6 +5,8 @@ import type { QueueStatus } from '../../../lib/index.js'
 
 t.test('throughput is a recent average, and unknown at first, after a reset and without a leader', async (t) => {
   const meter = new QueueMeter()
+  // Each row has the time, the total of completed jobs, whether the reading is from a manager without a leader, and the expected
+  // throughput. That is averaged over 10 s, or since the previous reading if that is older.
   for (const [seconds, completed, stale, expected] of [
     [0, 100, false, undefined],
     [5, 150, false, 10],

@@ -13,6 +13,9 @@ import { DashboardTables } from '../../../lib/features/web/dashboard/tables.js'
 import { isOwnOrigin, isPrivate } from '../../../lib/features/web/dashboard/transport.js'
 import type { Service, Task } from '../../../lib/index.js'
 
+/**
+ * The defaults of a task, which is one attempt to run a slot (a replica). `current` means that it has the service's current spec.
+ */
 const running = { service: 's', serviceName: 'web', slot: 1, desired: 'running', observed: 'running', why: '', current: true }
 const failed = { observed: 'failed', desired: 'shutdown', why: 'exit 1' } as const
 
@@ -80,6 +83,8 @@ t.test('a login link key works once, expires, and is not a session token', async
 
 t.test('restarts count the failures of one version, and not its rollouts or moves', async (t) => {
   const moved = { observed: 'shutdown', desired: 'shutdown' } as const
+  // Columns: the running task's spec version, its attempt number in the slot, the earlier tasks still on record, and the count
+  // shown. Tasks that are no longer on record count as failures in version 1. In a later version they only add a `+`.
   const cases: [specVersion: number, generation: number, earlier: Partial<Task>[], string][] = [
     [1, 1, [], '0'],
     [1, 3, [failed, moved], '1'],
@@ -101,6 +106,7 @@ function rowOf({ spec, ...state }: Omit<Partial<Service>, 'spec' | 'rollout'> & 
 t.test('a service shows its present state, and offers only what the cluster would accept', async (t) => {
   const scaled = { spec: { autoscale: { min: 0, max: 4 } }, scaling: { changedAt: new Date(0), reason: 'a request' } }
   const undone = { phase: 'rolled-back', rollback: { isAutomatic: true } }
+  // Columns: the service, its expected row as `tone state: verbs`, and the milliseconds since it was last scaled.
   const cases: [Parameters<typeof rowOf>[0], string, wallMs?: number][] = [
     [{}, 'ok running: scale restart stop'],
     [{ desired: 0, running: 0 }, 'off no replicas: scale stop'],
@@ -181,6 +187,7 @@ t.test('a WebSocket’s origin must be the page’s own, port included', async (
 })
 
 t.test('only the secret part of an access key is used', async (t) => {
+  // An access key's token begins with `SKN-A1-`. `SKN-1-` begins a node's join token, which is not accepted.
   const texts = ['skein://SKN-A1-a-b@host:1', 'SKN-A1-a-b', 'skein://SKN-1-a-b@host:1', 'SKN-A1-a/b', 'link']
   t.strictSame(texts.map(accessTokenIn), ['SKN-A1-a-b', 'SKN-A1-a-b', undefined, undefined, undefined])
 })

@@ -3,6 +3,7 @@ import t from 'tap'
 import { nextRecord, recordOf } from '../../../lib/frontends/adapters/session-record.js'
 import { ttlMsMax } from '../../../lib/model/apps/kv.js'
 
+/** The record of a session that is saved at `nowMs`, with a cookie that lasts `maxAge` ms. The 5 is the default lifetime in ms. */
 const recordAt = (nowMs: number, maxAge: number, data = {}, cookie = {}) =>
   recordOf('id', { cookie: { originalMaxAge: maxAge, expires: new Date(nowMs + maxAge), ...cookie }, ...data }, 5, nowMs)
 

@@ -48,6 +48,7 @@ t.test('the decoder never throws on corrupt bytes, and isPart rejects other valu
 })
 
 t.test('a full part fits a topic', async (t) => {
+  // `splitMessage` takes the sender's id, the message's serial number and its bytes.
   const [part] = splitMessage('x'.repeat(21), Number.MAX_SAFE_INTEGER, Buffer.alloc(partBytes))
   t.ok(encode(part).length <= smallMessageBytesMax)
 })
@@ -60,6 +61,8 @@ t.test('a lost part loses its own message, and no other', async (t) => {
       const parts = messages.flatMap((message, serial) => splitMessage('a', serial, message))
       const joiner = new PartAssembler()
       const got = parts.flatMap((part, at) => {
+        // Interleave the parts of another sender. `take` gets a part and the current time, and returns a message once it is
+        // complete.
         joiner.take({ ...part, from: 'b' }, 0)
         return at === lost ? [] : (joiner.take(part, 0) ?? [])
       })
@@ -88,6 +91,7 @@ t.test('the outbox keeps the order, holds a burst back, and refuses more than it
     sent.push(part as MessagePart)
     await leader.promise
   }
+  // The outbox takes the sender's id and a timeout in ms. No broadcast completes until `leader` resolves.
   const [outbox, mebibyte] = [new AdapterOutbox({ broadcast }, 'a', 60_000), Buffer.alloc(2 ** 20)]
   const sends = Array.from({ length: unsentBytesMax / 2 ** 20 - 1 }, () => outbox.send('all', mebibyte))
   await t.rejects(outbox.send('all', mebibyte), { code: 'ERR_SKEIN_BUSY' })

@@ -7,6 +7,7 @@ import { composeAlternatives } from '../../../lib/frontends/cli/commands/compose
 import { fakeDeps, run } from './fake-deps.js'
 
 t.test('what Compose has and skein lacks is a usage error that names the alternative', async (t) => {
+  // Each key lists commands or flags, separated by commas. Exit code 2 is a usage error.
   for (const [keys, advice] of Object.entries(composeAlternatives))
     for (const key of keys.split(', ')) {
       const deps = fakeDeps()

@@ -34,6 +34,7 @@ t.test('contexts are stored in a file that only its owner can read', async (t) =
 })
 
 t.test('flags win over variables, and variables over the context in use', async (t) => {
+  // Each row has the flags, the environment, and the expected connection string and namespaces. The context in use is `prod`.
   const cases = [
     ['', {}, prod, ['shop']],
     ['--namespace blog', {}, prod, ['blog']],
@@ -72,6 +73,7 @@ t.test('bad input changes nothing, and no error shows a key', async (t) => {
 
 t.test('concurrent commands lose no context, and an abandoned lock is taken over', async (t) => {
   const env = { XDG_CONFIG_HOME: t.testdir() }
+  // Each wait for the file's lock ends at once, and advances the fake clock by `stepMs`.
   const add = (name: string, stepMs: number) => {
     const clock = fakeClock()
     const after = (_delayMs: number, action: () => void) => {

@@ -19,6 +19,8 @@ const answering = (cwd: string, answer: string): FakeDeps =>
 
 t.test('skein deploy finds the files, shows the changes, and writes only after a yes', async (t) => {
   const cwd = t.testdir(files)
+  // Each row has the terminal, the flags, the exit code and the created services. Without a terminal to ask, the command needs
+  // `--yes`.
   for (const [deps, flags, code, created] of [
     [fakeDeps({ cwd }), '', 2, []],
     [answering(cwd, '\n'), '', 1, []],

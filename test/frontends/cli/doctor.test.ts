@@ -35,6 +35,11 @@ const w1 = nodeOf('w1', { role: 'worker', raft: undefined })
 const firstRelease = { ...fakeNode('old').description, software: { version: '0.1.0', level: 1 } } as Node['description']
 const minimalLoad: NodeLoad = { cpu: 0.1, memoryFreeBytes: 1e9, lagMs: 1 }
 
+/**
+ * What doctor knows of a cluster in which `reachable` of its `voters` (voting managers) respond. Without `next`, it asks whether
+ * any one manager may stop. With `isHealthCheck`, it judges the cluster without stopping any. `isStale` means that there is no
+ * leader.
+ */
 function contextWith(nodes: readonly Node[], more: Partial<DoctorContext> = {}, reachable = 3, voters = 3): DoctorContext {
   const state = fakeState()
   const quorum = { voters, reachable, mayLose: 0 }
@@ -72,18 +77,18 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
   type Row = readonly [what: string, context: DoctorContext, check: Check, state: Finding['state'], message: RegExp]
   const rows: readonly Row[] = [
     ['three managers', contextWith(all), 'quorum', 'fine', /^3 of 3 managers respond, and 2 are needed$/],
-    ['one server, as it is', contextWith([m1], { isHealthCheck: true }, 1, 1), 'quorum', 'fine', /^1 of 1/],
+    ['health check of a single manager', contextWith([m1], { isHealthCheck: true }, 1, 1), 'quorum', 'fine', /^1 of 1/],
     [
-      'two of three, as they are',
+      'health check with two of three managers',
       contextWith([m1, m2, { ...m3, ...down }], { isHealthCheck: true }, 2),
       'quorum',
       'fine',
       /^2 of 3/,
     ],
-    ['one of three, as it is', contextWith(all, { isHealthCheck: true }, 1), 'quorum', 'stop', /^1 of 3/],
-    ['one is away', contextWith([m1, m2, { ...m3, ...down }], {}, 2), 'quorum', 'stop', /^2 of 3 .* bring back m3$/],
+    ['health check with one of three managers', contextWith(all, { isHealthCheck: true }, 1), 'quorum', 'stop', /^1 of 3/],
+    ['one manager is down', contextWith([m1, m2, { ...m3, ...down }], {}, 2), 'quorum', 'stop', /^2 of 3 .* bring back m3$/],
     [
-      'the one that is away is to stop',
+      'stopping the manager that is down',
       contextWith([m1, m2, { ...m3, ...down }], { next: m3.id }, 2),
       'quorum',
       'fine',
@@ -93,7 +98,7 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
     ['a worker is to stop', contextWith([m1, w1], { next: w1.id }, 1, 1), 'quorum', 'fine', /1 of 1/],
     ['the only manager is to stop', contextWith([m1, w1], {}, 1, 1), 'quorum', 'stop', /promote nodes until three managers vote/],
     [
-      'one is still learning',
+      'one manager cannot vote yet',
       contextWith([m1, m2, { ...m3, raft: 'learner' }], {}, 2, 2),
       'quorum',
       'stop',
@@ -109,7 +114,13 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
     ['no quorum', contextWith(all, { isStale: true, next: w1.id }, 1), 'quorum', 'stop', /1 of 3/],
     ['all are ready', contextWith(all), 'nodes', 'fine', /^4 of 4 are ready$/],
     ['a worker is down', contextWith([m1, m2, m3, { ...w1, ...down }]), 'nodes', 'watch', /w1 is down: start/],
-    ['one just came', contextWith([m1, m2, m3, { ...w1, load: undefined }]), 'nodes', 'watch', /w1 is yet to report: try again/],
+    [
+      'a new node has not reported yet',
+      contextWith([m1, m2, m3, { ...w1, load: undefined }]),
+      'nodes',
+      'watch',
+      /w1 is yet to report: try again/,
+    ],
     [
       'one of release 0.1.0',
       contextWith([m1, m2, m3, { ...w1, description: firstRelease, load: minimalLoad }]),
@@ -141,7 +152,7 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
       /m1 has one for 36 h: see why/,
     ],
     [
-      'one ends tonight',
+      'a certificate expires in six hours',
       contextWith([withLoad(m1, { certificateEnds: new Date(epochMs + dayMs / 4) }), m2]),
       'certificates',
       'stop',
@@ -182,7 +193,7 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
       'watch',
       /blocked at w1: open UDP port 7946/,
     ],
-    ['nobody says whether they pass', contextWith([{ ...m1, load: minimalLoad }]), 'datagrams', 'watch', /not known of any node/],
+    ['no node reports on UDP', contextWith([{ ...m1, load: minimalLoad }]), 'datagrams', 'watch', /not known of any node/],
     ['room on all disks', contextWith(all), 'disks', 'fine', /^at least 50 GiB free$/],
     [
       'little room',
@@ -200,7 +211,7 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
       'stop',
       /w1/,
     ],
-    ['nobody says', contextWith([{ ...m1, load: minimalLoad }]), 'disks', 'watch', /not known of any node/],
+    ['no node reports its disk', contextWith([{ ...m1, load: minimalLoad }]), 'disks', 'watch', /not known of any node/],
   ]
   for (const [what, context, check, state, message] of rows) {
     const found = findSafety(context).find((finding) => finding.check === check) as Finding
@@ -284,6 +295,7 @@ t.test('doctor exits 1 when no manager may stop, and 0 for the one that is alrea
 t.test('doctor considers which nodes can connect to each other, and reports what it has not checked as unknown', async (t) => {
   const managersCutOff = dialsAmong(all, 'm2 m3', 'm3 m2')
   const onlyReachesM1 = dialsAmong(all, 'w1 m2', 'w1 m3')
+  // Stands in place of the report when no test connections could be made. `isLasting` means that a retry would not help.
   const older = { why: 'older', remedy: 'upgrade', isLasting: true }
   const withUnreportedWorker = [m1, m2, m3, { ...w1, load: undefined }]
   const behindNat = [m1, m2, m3, withLoad(w1, { datagrams: false })]

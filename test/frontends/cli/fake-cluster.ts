@@ -47,9 +47,12 @@ export interface FakeState {
   /** Replaces `logs` when set. */
   logLines: (() => AsyncIterable<LogLine>) | undefined
   status: Status
+  /** The results of test connections between the nodes. If absent, the call fails as on a manager that is too old for it. */
   dials?: DialReport
   problems: Problem[]
+  /** The explanation that `tasks.why` gives for any task. */
   why: Omit<Why, 'task'>
+  /** Marks lists as coming from a manager without a quorum. */
   stale: boolean
   /** The progress of a service's rollout, by service name. Throw from the iterator to make the rollout fail. */
   converge: (service: string, signal: AbortSignal | undefined) => AsyncIterable<Progress>
@@ -189,6 +192,8 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
       return cluster
     },
   }
+  // Starts from the real client, and replaces its basic calls with fakes. Multi-step operations, such as a deploy, are the real
+  // code running on those fakes.
   const cluster: Cluster = {
     ...clusterOver(caller, clock),
     ...faked,

@@ -12,6 +12,7 @@ t.test('durations, timeouts and times ago accept the same units', async (t) => {
     '.5s': 500,
     '1us': 1,
   }
+  // `parseInstant` takes the current time, so a duration of `ms` ago is time 0.
   for (const [text, ms] of Object.entries(cases))
     t.strictSame([duration(text), timeout(text), parseInstant(text, ms)], [ms, ms, new Date(0)], text)
 })

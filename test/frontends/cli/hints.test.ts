@@ -18,6 +18,7 @@ t.test('every suggested command exists, and its parser accepts the suggestion', 
 })
 
 t.test('every foreign command in the table is a usage error that suggests its equivalents', async (t) => {
+  // The table maps other tools' commands, separated by commas, to the skein commands to suggest.
   for (const [habits, meant] of Object.entries(commandEquivalents))
     for (const line of habits.split(', ')) {
       const deps = fakeDeps()

@@ -50,17 +50,22 @@ t.test('a file in UTF-16, as PowerShell writes it, is graded, and its syntax err
   t.match(await lab(dir, 'check', 'broken.mjs', '--stage', 'election'), { code: 1, out: /SyntaxError.*at broken\.mjs:2/ })
 })
 
-t.test('a failure prints its events and how to replay it, and escapes control codes in the output of the student', slow, async (t) => {
-  const dir = t.testdir({
-    'my raft.mjs': edited(plain, ['&& isFree', ''], ['this.currentTerm++', "this.currentTerm++; console.log('\\x1b[2J')"]),
-  })
-  const { code, out } = await lab(dir, 'check', 'my raft.mjs', '--stage', 'election')
-  t.equal(code, 1)
-  t.match(
-    out,
-    /\| \^\[\[2J\n.*Mistake: S3 votes for S2.*Broken: Election Safety.*check 'my raft.mjs' --stage election --seed 2\n/s,
-  )
-})
+t.test(
+  'a failure prints its events and how to replay it, and escapes control codes in the output of the student',
+  slow,
+  async (t) => {
+    const dir = t.testdir({
+      // Removing `isFree` lets a server vote twice in one term.
+      'my raft.mjs': edited(plain, ['&& isFree', ''], ['this.currentTerm++', "this.currentTerm++; console.log('\\x1b[2J')"]),
+    })
+    const { code, out } = await lab(dir, 'check', 'my raft.mjs', '--stage', 'election')
+    t.equal(code, 1)
+    t.match(
+      out,
+      /\| \^\[\[2J\n.*Mistake: S3 votes for S2.*Broken: Election Safety.*check 'my raft.mjs' --stage election --seed 2\n/s,
+    )
+  },
+)
 
 t.test('a file that exhausts time or memory fails its stage, and the grader goes on', slow, async (t) => {
   const dir = t.testdir({
@@ -103,6 +108,8 @@ t.test('no process outlives a grader that is killed', slow, async (t) => {
 
 t.test('a link is solved, unsolved or invalid, and wrong usage is refused', async (t) => {
   const dir = t.testdir({ 'raft.mjs': plain })
+  // A link holds a script of `time:action:server` steps. Server 1 is elected first. The challenge of having two leaders is solved
+  // by partitioning it (`split`), and letting server 2 time out.
   const link = (script: string) =>
     `http://127.0.0.1:7238/#seed=1&servers=3&script=0:hold,0:timeout:1,${script}&challenge=two-leaders`
   t.match(await lab(dir, 'check', link('400:split:1,400:timeout:2')), { code: 0, out: '✔ solved (two-leaders)' })

@@ -8,6 +8,8 @@ import { fakeNode } from './fake-cluster.js'
 import { fakeDeps, run } from './fake-deps.js'
 
 t.test('level hold and release label only the managers that need it, and then show the level', async (t) => {
+  // Each row has the subcommand, and the expected label changes by node, where null removes the label. Only m2 has a hold at
+  // first.
   for (const [subcommand, labelled] of [
     ['show', []],
     ['hold', [['id-m1', { [holdLabel]: '4' }]]],
@@ -21,6 +23,7 @@ t.test('level hold and release label only the managers that need it, and then sh
       deps.state.calls.filter((call) => call.method === 'nodes.label').map(({ args }) => args),
       labelled,
     )
+    // `waitsFor` lists the managers that keep the level from rising.
     t.match(JSON.parse(deps.out()), { level: 4, waitsFor: [{ name: 'm1' }, { name: 'm2' }] })
   }
 })

@@ -9,6 +9,7 @@ import { fakeDeps, run } from './fake-deps.js'
 const env = (more: Readonly<Record<string, string>>) => ({ env: { SKEIN_CONNECT: 'skein://token@127.0.0.1:7946', ...more } })
 
 t.test('the flag wins over the variable, before or after the command group', async (t) => {
+  // Each row has the command, the environment, and the namespaces that the client selects. `*` means all.
   const cases = [
     ['service ls', {}, []],
     ['service ls', { SKEIN_NAMESPACE: 'blog' }, ['blog']],

@@ -49,7 +49,7 @@ t.test('raft verify exits 0 for an intact log, and 1 for a damaged one with the 
   t.equal(await run(bad, `raft verify ${dir}`), 1)
   t.match(bad.out(), new RegExp(`✖ ${file} at offset \\d+: `))
   t.match(bad.out(), /lost: .*\n +remedy: .*new member/)
-  t.same(await readFile(file), bytes, 'it was only looked at')
+  t.same(await readFile(file), bytes, 'verify does not change the file')
 })
 
 t.test('raft dump prints each record, hides values, and takes a range', async (t) => {
@@ -110,7 +110,7 @@ t.test('a log of standalone skein/raft can be inspected only after it is closed'
   rmSync(join(dir, 'lock'), { recursive: true })
   const copy = fakeDeps()
   t.equal(await run(copy, `raft verify ${dir}`), 0, 'a copy without the lock')
-  t.notOk(existsSync(join(dir, 'lock')), 'looking makes none')
+  t.notOk(existsSync(join(dir, 'lock')), 'verify creates no lock')
 })
 
 t.test('raft recover says what it would do, does it with --yes, and refuses when there is nothing to recover', async (t) => {

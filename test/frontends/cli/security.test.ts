@@ -65,7 +65,7 @@ t.test('lock encrypts the keys of a directory and unlock decrypts them; the pass
   const wrong = fakeDeps({ cwd, env: {}, readStdin: async () => Buffer.from('wrong\n') })
   t.equal(await run(wrong, 'unlock --dir .'), 1)
   t.match(wrong.err(), /ERR_SKEIN_LOCKED.*does not open/)
-  t.notMatch(wrong.err(), /skein unlock/, 'not the command that was just given')
+  t.notMatch(wrong.err(), /skein unlock/, 'the error does not suggest the command that just failed')
   const right = fakeDeps({ cwd, env: {}, readStdin: async () => Buffer.from('open sesame\n') })
   t.equal(await run(right, 'unlock --dir .'), 0, right.err())
   t.equal(await store.isLocked(), false)

@@ -136,6 +136,7 @@ t.test('update --name says what it drops, and how to change single settings', as
   )
 })
 
+// `update SERVICE` changes single settings, while `update --name SERVICE` replaces the whole spec.
 t.test('the two forms of update do not mix', async (t) => {
   const cases: readonly (readonly [line: string, message: RegExp])[] = [
     ['web -e B=2', /--env describes a whole service; to change this one use --env-add or --env-rm/],
@@ -156,7 +157,7 @@ t.test('the two forms of update do not mix', async (t) => {
     deps.state.services = [fakeService('web')]
     t.equal(await run(deps, `service update ${line}`), 2, line)
     t.match(deps.err(), message, line)
-    t.strictSame(deps.urls, [], 'no cluster is asked')
+    t.strictSame(deps.urls, [], 'no connection is opened')
   }
 })
 
@@ -178,6 +179,7 @@ t.test(
 )
 
 t.test('a failing slot prints each reason once, and a replaced slot prints running again', async (t) => {
+  // Returns what `service create` prints to stderr while one slot (replica) goes through these states.
   const follow = async (states: readonly (readonly [state: string, node: string, reason: string])[]): Promise<string> => {
     const deps = fakeDeps()
     deps.state.converge = async function* () {
@@ -225,6 +227,7 @@ t.test('scaling down says which slots are gone', async (t) => {
   t.match(deps.state.calls[0], { method: 'services.scale', args: ['web', 1] })
 })
 
+/** A task that has yet to exit. A progress report lists it under `ending`, or under `away` if its node is down. */
 const stopping = { task: 'id-web.1.1', name: 'web.1', node: 'w1', state: 'running' } as const
 
 t.test('rm waits for the processes, and lists slow tasks and tasks on nodes that are down', async (t) => {
@@ -235,7 +238,7 @@ t.test('rm waits for the processes, and lists slow tasks and tasks on nodes that
   deps.state.ends = async function* (id) {
     t.equal(id, 'id-web')
     yield { desired: 0, running: 1, phase: 'rolling', slots: [], ending: [stopping], away: [away] }
-    t.equal(deps.out(), '', 'nothing is said to be done yet')
+    t.equal(deps.out(), '', 'the removal is not reported as done yet')
     deps.clock.advance(2_000)
     steps += 1
   }
@@ -350,7 +353,7 @@ t.test('on a terminal, the progress is redrawn in place and fits the screen', as
   const drawn = (first ?? '').split('\n')
   t.equal(drawn.length, 23, 'heading, 20 slots, the rest in one line, and the end')
   t.match(drawn[0], /^web {2}29\/30 {2}█+░ {2}/)
-  t.match(drawn[1], /web\.30 {2}pending: a reason far .*…/, 'what waits comes first, cut to the width')
+  t.match(drawn[1], /web\.30 {2}pending: a reason far .*…/, 'the pending slot comes first, truncated to the terminal width')
   t.equal(drawn[21], '  and 10 more')
   t.match(second, /^web {2}30\/30/)
 })

@@ -49,26 +49,29 @@ t.test('the CLI and the stack reader use the same stack label', async (t) => {
   t.equal(stackLabel, namespaceLabel)
 })
 
-t.test('deploy creates, updates against the version it saw, leaves the rest, and waits for all', async (t) => {
-  const deps = depsIn(t.testdir({ 'stack.yaml': file }))
-  t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 0, deps.err())
-  t.strictSame(writes(deps), ['services.create shop_new', 'services.replace id-shop_changed'])
-  t.equal(deps.state.calls.find(({ method }) => method === 'services.replace')?.args[2], 5)
-  t.equal(
-    deps.out(),
-    `+ shop_new created
+t.test(
+  'deploy creates new services, updates changed ones at the version it read, skips unchanged ones, and waits for all',
+  async (t) => {
+    const deps = depsIn(t.testdir({ 'stack.yaml': file }))
+    t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 0, deps.err())
+    t.strictSame(writes(deps), ['services.create shop_new', 'services.replace id-shop_changed'])
+    t.equal(deps.state.calls.find(({ method }) => method === 'services.replace')?.args[2], 5)
+    t.equal(
+      deps.out(),
+      `+ shop_new created
 ~ shop_changed updated
 = shop_same unchanged
 ✔ shop_new converged: 1/1 in 0.0s
 ✔ shop_changed converged: 1/1 in 0.0s
 ✔ shop_same converged: 1/1 in 0.0s
 `,
-  )
-  t.match(
-    deps.err(),
-    /^stack\.yaml:4 {2}services\.new\.tty: not honoured by this version: the process driver runs `command` without it\n/,
-  )
-})
+    )
+    t.match(
+      deps.err(),
+      /^stack\.yaml:4 {2}services\.new\.tty: not honoured by this version: the process driver runs `command` without it\n/,
+    )
+  },
+)
 
 t.test('--prune removes services that the file no longer names; --detach does not wait for them to exit', async (t) => {
   const deps = depsIn(t.testdir({ 'stack.yaml': file }))
@@ -137,6 +140,7 @@ t.test('a deploy that stops half way says what was done', async (t) => {
 t.test('all services are awaited together within the remaining time, and removed ones until they have exited', async (t) => {
   const deps = depsIn(t.testdir({ 'stack.yaml': file }))
   t.equal(await run(deps, 'stack deploy --prune --timeout 30s -c stack.yaml shop'), 0, deps.err())
+  // The arguments of each `follow` call: the conditions to wait for (an array, spread into an object), then the options.
   t.strictSame(
     deps.state.calls
       .filter(({ method }) => method === 'follow')

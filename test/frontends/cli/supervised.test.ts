@@ -8,6 +8,9 @@ import { type HangupEvidence, outlivesTerminal } from '../../../lib/frontends/cl
 import { deservesRestart } from '../../../lib/frontends/cli/restart.js'
 
 t.test('a peer outlives its terminal if it was started with SIGHUP ignored', (t) => {
+  // Node resets ignored signals at startup, so nohup must be inferred. `own` and `parent` are the `status` files of the process
+  // and its parent, and `command` is the shell's `$_`. `stdin` is the `fdinfo` of stdin: nohup replaces a terminal there with a
+  // write-only file, whose flags end in 1.
   const nothing: HangupEvidence = { own: undefined, parent: undefined, stdin: undefined, command: undefined }
   const status = (mask: string): string => `Name:\tnode\nSigBlk:\t0000000000000000\nSigIgn:\t${mask}\nSigCgt:\t0000000108004602\n`
   const rows: [name: string, traces: Partial<HangupEvidence>, outlives: boolean][] = [
@@ -21,7 +24,7 @@ t.test('a peer outlives its terminal if it was started with SIGHUP ignored', (t)
     ['the parent runs under nohup', { parent: status('0000000000384005') }, true],
     ['a shell started nohup', { command: '/usr/bin/nohup' }, true],
     ['a program of a similar name', { command: '/opt/my-nohup' }, false],
-    ['nohup took the terminal away', { stdin: 'pos:\t0\nflags:\t0100001\nmnt_id:\t25\n' }, true],
+    ['nohup replaced stdin with a write-only file', { stdin: 'pos:\t0\nflags:\t0100001\nmnt_id:\t25\n' }, true],
     ['stdin can be read', { stdin: 'pos:\t0\nflags:\t0100000\nmnt_id:\t25\n' }, false],
     ['a terminal', { stdin: 'pos:\t0\nflags:\t0100002\nmnt_id:\t25\n' }, false],
   ]

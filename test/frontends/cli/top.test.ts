@@ -42,6 +42,7 @@ t.test('on a terminal, top redraws until Ctrl-C, and shows no old figures after 
   let calls = 0
   const deps = depsWith(async () => (++calls === 2 ? Promise.reject(new Error('no \x1b[31mleader')) : metrics), true)
   const ended = run(deps, 'top services')
+  // Each redraw starts with the escape sequence that moves the cursor to the top left.
   const frames = () => deps.out().split('\x1b[H').slice(1)
   while (frames().length < 3) {
     await tick()

@@ -13,6 +13,7 @@ import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 interface FakePeer {
   readonly deps: FakeDeps
   readonly options: PeerOptions[]
+  /** Resolving it simulates the end of the peer: with an error for a failure, or undefined for a clean stop. */
   readonly ended: Deferred<unknown>
   /** Resolves when the first line was written. */
   readonly ready: Promise<void>
@@ -135,6 +136,7 @@ t.test('join strings are not written to a log without --invite', async (t) => {
   t.match(await start('up --invite', false), '--join skein://manager@')
 })
 
+// The passphrase keeps the peer's connection key off the disk, so `--dir` cannot be used to connect to it.
 t.test('a peer with a passphrase and no memory file system suggests only commands that can reach it', async (t) => {
   const env = { SKEIN_PASSPHRASE: 'open sesame' }
   const cases: readonly (readonly [tty: boolean, role: 'manager' | 'worker', message: RegExp])[] = [
@@ -321,6 +323,8 @@ t.test('up warns of a credential helper that is not installed', async (t) => {
 })
 
 t.test('up tells its peer whether the host is shutting down, before anything else stops it', async (t) => {
+  // `shutdownTimeoutMs` is defined only while the host shuts down. It must reach `peer.stop()`, and the signal given to
+  // `createPeer` must not abort first.
   for (const shutdownTimeoutMs of [undefined, 90_000]) {
     const [stops, watching] = [[] as unknown[], deferred()]
     const { deps, options } = fakePeer(

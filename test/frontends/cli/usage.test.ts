@@ -115,6 +115,7 @@ t.test('help lists the flags of the command itself first, then those of every co
 t.test(
   'where to connect: --connect, then control.json of --dir, then SKEIN_CONNECT, then that of SKEIN_DIR or ./.skein',
   async (t) => {
+    // A running peer writes the URL for connecting to it into `control.json` in its data directory.
     const control = (url: string) => ({ 'control.json': JSON.stringify({ url }) })
     const cwd = t.testdir({ '.skein': control('skein://default'), flag: control('skein://flag'), env: control('skein://env') })
     const cases: readonly (readonly [line: string, env: Record<string, string>, url: string])[] = [
@@ -138,7 +139,7 @@ t.test('a join string given as an argument is hidden from the process list', asy
   const titles: string[] = []
   const deps = fakeDeps({ setTitle: (title) => void titles.push(title) })
   await run(deps, 'status')
-  t.same(titles, [], 'what the environment says is not in it')
+  t.same(titles, [], 'a join string from the environment needs no hiding')
   await run(deps, 'status --connect skein://given')
   t.same(titles, ['skein'])
 })

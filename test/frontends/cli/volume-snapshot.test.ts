@@ -59,7 +59,7 @@ t.test('help and completion know the snapshot commands', async (t) => {
   }
 })
 
-t.test('the move of a directory says that earlier backup files are outdated', async (t) => {
+t.test('moving a host directory warns that earlier backup files are outdated, and moving a named volume does not', async (t) => {
   t.match((await outcomeOf('move /srv/up@web.1 --to h2')).err, /an earlier file restores the outdated directory on h1/)
   t.equal((await outcomeOf('move db --to h2')).err, '')
 })

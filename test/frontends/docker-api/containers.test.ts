@@ -50,6 +50,7 @@ function makeContainer(
   return containerOf(task as Task, { service: { spec, ports: spec === web ? ports : [] } } as unknown as TranslatedService)
 }
 
+/** `observed` is a task's actual state. `away` means that its node is down, which is shown as Docker's state `dead`. */
 const all = [
   makeContainer(web, 1, 1, 1_000, { observed: 'failed', exitCode: 3 }),
   makeContainer(web, 1, 2, 2_000),
@@ -80,6 +81,7 @@ t.test('a task that never had a container is not listed', async (t) => {
 })
 
 t.test('the filters of docker ps', async (t) => {
+  // Columns: the filters, the expected containers (newest first), and further list options.
   const cases: readonly (readonly [object, string, object?])[] = [
     [{}, 'cron.1.1 web.2.1 web.1.2'],
     [{}, 'cron.2.1 cron.1.1 web.2.1 web.1.2 web.1.1', { all: true }],
@@ -151,6 +153,7 @@ t.test('a container shows a digest only if the spec that Docker sees has one', a
 
 t.test('the events between two states of a task', async (t) => {
   const task = (observed: string, desired = 'running', away = false) => ({ observed, desired, away, why: '' }) as Task
+  // Columns: the task before and after a change (undefined if it does not exist), and the expected Docker events.
   const cases = [
     [undefined, task('pending'), ''],
     [task('preparing'), task('failed'), 'create start die'],
@@ -208,11 +211,14 @@ t.test('a full exec registry evicts the oldest commands that are not running', a
 })
 
 t.test('the log of a task has no notice about another node', async (t) => {
+  // A log stream has notices about missing output, such as that of a node that did not respond. This task runs on h3.
   const isVisible = (notice: 'unanswered' | 'cut', node: string) => isAbout({ nodeName: 'h3' }, { notice, node })
   t.same([isVisible('unanswered', 'h1'), isVisible('unanswered', 'h3'), isVisible('cut', '')], [false, true, true])
 })
 
 t.test('each change of health is one event', async (t) => {
+  // The health events for a task that goes through these steps, each written `STATE|STATUS MESSAGE`. Without `isChecked`, only
+  // the status message can reveal that the task has a health check.
   const eventsOf = (isChecked: boolean, ...steps: string[]) =>
     steps
       .map((step) => ({ observed: step.split('|')[0], why: step.split('|')[1] ?? '', desired: 'running' }) as Task)

@@ -34,9 +34,10 @@ const digest = `sha256:${'a'.repeat(64)}`
 const bare: ServiceSpec = { name: 'st_db', task: { image: 'db:1' } }
 const withMounts = (spec: ServiceSpec, mounts: readonly Mount[]): ServiceSpec => ({ ...spec, task: { ...spec.task, mounts } })
 const bind = (source: string, more = {}): Mount => ({ type: 'bind', source, target: '/data', ...more })
+/** The uploaded project folder ./data, mounted as a writable copy named `st/data`. */
 const copy: Mount = { type: 'files', source: './data', target: '/data', digest, copy: 'st/data' }
 
-/** Updates `was` with what Docker's client can express of `file`. */
+/** Simulates `docker stack deploy` of `file` over the running service `was`. Returns the new spec, and the warnings as `output`. */
 function deployed(was: ServiceSpec, file: ServiceSpec, stack = [was]): { spec: ServiceSpec; output: string } {
   const { spec, warnings } = toSkein(toDocker({ spec: file, desired: 1 }), { spec: was, desired: 1 })
   rejectStaleRoutes(was, spec, stack)
@@ -44,6 +45,7 @@ function deployed(was: ServiceSpec, file: ServiceSpec, stack = [was]): { spec: S
 }
 
 t.test('a bind mount of the same relative path keeps the mount that skein created for it', async (t) => {
+  // Columns: the mount that skein stored, and the bind mount that Docker's client sends for it from a checkout in /ci.
   const cases: readonly (readonly [Mount, Mount])[] = [
     [copy, bind('/ci/data')],
     [copy, bind('/ci/data/', { target: '/data/' })],
@@ -59,6 +61,7 @@ t.test('a bind mount of the same relative path keeps the mount that skein create
     const { spec } = deployed(was, file)
     t.strictSame(spec.task, was.task)
     t.strictSame(deployed(spec, file).spec, spec, 'a second deploy writes nothing')
+    // `isEcho`: the client sends back a spec that it has read from the API.
     t.strictSame(toSkein(toDocker({ spec, desired: 1 }), { spec, desired: 1 }, { isEcho: true }).spec.task, was.task)
   }
 })
@@ -124,6 +127,7 @@ function completed(text: string): string {
     .replace(/^ {2}(?:config|secret)4:$/gm, '$&\n    file: data')
 }
 
+/** Loads the sample Compose files of public projects. A stack's `paths` lists its bind mounts of project folders. */
 function publicStacks(): Promise<Stack[]> {
   const env = {
     USERNAME: 'a',
@@ -144,7 +148,11 @@ function publicStacks(): Promise<Stack[]> {
   return Promise.all([...filesIn(publicDir), ...projects].map((files) => loadStack(files, { stack: 'st', env, read })))
 }
 
-/** How skein deployed the stack (`folders`, `replicas`, `route`), and how Docker's later deploy differs (`checkout`, `edit`). */
+/**
+ * How skein deployed the stack: project `folders` were uploaded (`sent`), bind-mounted or replaced by volumes, with these
+ * `replicas` and `route` options. Docker's later deploy may come from another `checkout` directory, and may `edit` the source or
+ * target of every mount.
+ */
 const situations = fc.record({
   folders: fc.constantFrom('sent', 'bound', 'volume'),
   replicas: fc.integer({ min: 1, max: 3 }),
@@ -186,6 +194,8 @@ function unreportedApiChanges(was: ServiceSpec, file: ServiceSpec, { checkout, e
     const { spec, output } = deployed(was, file)
     const [before, after] = [promisesOf(was), promisesOf(spec)]
     const has = (promises: readonly unknown[], promise: unknown) => promises.some((each) => isDeepStrictEqual(each, promise))
+    // A changed mount must be named in a warning, and an unchanged file must not change data that all replicas share
+    // (`isCommon`). Every route must survive, and be named in a warning.
     return [
       ...before.mounts.filter(
         (mount) => !has(after.mounts, mount) && ((isSameFile && mount.isCommon) || !output.includes(mount.target)),
@@ -210,6 +220,8 @@ function unreportedExportChanges(services: readonly ServiceSpec[]): readonly unk
     const mentions = (at: string, form: RegExp) =>
       notes.some(({ service, path, why }) => service === spec.name && path === at && form.test(why))
     const { mounts, routes } = promisesOf(spec)
+    // A mount is broken if it becomes a ConfigMap or hostPath without a note, or gains or loses write access. It is also broken
+    // if data that replicas share (`isCommon`) becomes private to each pod, or if the same `data` gets two claims.
     const ofMounts = mounts.filter(({ target, data, isCommon, isWritten }, index) => {
       const at = `task.mounts[${index}]`
       const mount = template.spec.containers[0].volumeMounts.find(({ mountPath }: Json) => relative(mountPath, target) === '')
@@ -224,6 +236,7 @@ function unreportedExportChanges(services: readonly ServiceSpec[]): readonly unk
     })
     const rules: Json[] = objects.find(({ kind }) => kind === 'Ingress')?.spec.rules ?? []
     const served = rules.flatMap(({ host, http }) => http.paths.map(({ path }: Json) => host + path))
+    // A route with access rules (`guards`) must not be in the Ingress, and a route that is omitted needs a note.
     const ofRoutes = routes.filter(({ key, guards }, index) =>
       served.includes(key) ? Object.keys(guards).length > 0 : !mentions(`routes[${index}]`, /left out/),
     )

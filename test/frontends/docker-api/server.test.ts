@@ -159,5 +159,6 @@ t.test('requests share a read, but never one that began before them', async (t) 
   const request = () => reads.get('key', async () => ++calls)
   const responses = Promise.all([request(), request(), request()])
   clock.advance(1_000)
+  // The first request starts read 1. The other two arrive while it runs, so they wait and share read 2.
   t.strictSame(await responses, [1, 2, 2])
 })

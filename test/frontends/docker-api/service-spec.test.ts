@@ -59,6 +59,7 @@ t.test('without its note, a spec is shown with the same meaning, and can be sent
   const property = fc.property(sentSpecs, (sent) => {
     const spec = withoutNote(store(sent))
     deepStrictEqual(withoutNote(store(translated(spec), spec)), spec)
+    // `haveSameVersion` is true if the two specs differ in nothing that would need a new spec version.
     ok(haveSameVersion(resolved(store(translated(spec))), resolved(spec)))
   })
   t.doesNotThrow(() => fc.assert(property, runs))
@@ -107,6 +108,7 @@ t.test("omitted fields take Swarm's defaults, and Traefik's labels make no route
 })
 
 t.test("Docker's fields become the settings that do the same", async (t) => {
+  // Columns: a path in Docker's spec and its value, then the path in skein's spec and its expected value.
   const cases: [string, unknown, string, unknown][] = [
     [`${container}.Command`, ['sh'], 'task.container.entrypoint', ['sh']],
     [`${container}.Hosts`, ['::1 a b'], 'task.container.hosts', ['a:::1', 'b:::1']],

@@ -44,7 +44,7 @@ t.test('a command that holds a secret is refused', async (t) => {
   t.match(await exportIn(dirOf(t, stack)), { code: 1, yaml: /^$/, output: /a command of s_a holds the value of a secret/ })
 })
 
-t.test('the commands pass odd paths to kubectl, and no unset variable', async (t) => {
+t.test('the printed kubectl commands quote unusual paths, and fail if a variable is unset', async (t) => {
   const file = `a,b="c'`
   const secrets = { odd: { file }, token: { environment: 'TOKEN' } }
   const cwd = dirOf(t, { services: { a: { image, secrets: ['odd', 'token'] } }, secrets }, { [file]: 'value', '.env': 'TOKEN=x' })
@@ -133,6 +133,7 @@ t.test('a non-root user can write to its volumes', async (t) => {
     other: { image, user: '6', volumes: ['e:/data'] },
   }
   const { get } = await exportIn(dirOf(t, { services, volumes: { a: {}, b: {}, c: {}, d: {}, e: {} } }))
+  // A pod's `fsGroup`, and the init container that prepares its volume as `USER: COMMAND`.
   const accessOf = (id: string) => {
     const { securityContext, initContainers: [init] = [] } = get(id).spec.template.spec
     return [securityContext.fsGroup, init && `${init.securityContext.runAsUser}: ${init.command.join(' ')}`]
@@ -205,13 +206,20 @@ t.test("only a file inside a ConfigMap's folder gets the note on nested mounts",
   t.strictSame(output.match(/\S+ inside the mount [^;]+/g), ['/conf/file inside the mount /conf'])
 })
 
+// The name of a volume's PersistentVolumeClaim depends on how the stack uses it, and a new name would start empty. So the export
+// records the name as the key of an immutable ConfigMap, which every pod references. A later export with another name cannot add
+// its key, and its pods do not start.
 t.test('a later export cannot start pods on another claim than the first', async (t) => {
   const db = { image, volumes: ['data:/data', './files:/files'] }
   const cases: [what: string, services: object, claims: string[]][] = [
     ['the first export', { db }, ['data-db-0', 'db-files-db-0']],
-    ['a second user', { dump: db, db }, ['data', 'dump-files']],
+    ['a second service mounts the volumes', { dump: db, db }, ['data', 'dump-files']],
     ['a second replica', { db: { ...db, deploy: { replicas: 2 } } }, ['data', 'db-files']],
-    ['a slot', { db: { ...db, environment: { ID: '{{.Task.Slot}}' } } }, ['data-db-1', 'db-files-db-1']],
+    [
+      'the service uses its slot number',
+      { db: { ...db, environment: { ID: '{{.Task.Slot}}' } } },
+      ['data-db-1', 'db-files-db-1'],
+    ],
     ['another name', { pg: db }, ['data-pg-0', 'pg-files-pg-0']],
   ]
   for (const [what, services, claims] of cases)

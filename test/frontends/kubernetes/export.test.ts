@@ -36,7 +36,7 @@ t.test('the example shop is exported, and needs a registry for its built image',
   t.equal(
     podOf(get('CronJob/report').spec.jobTemplate).containers[0].image,
     'ghcr.io/team/shop:latest',
-    'also where it is not built',
+    'a service that only reuses the built image gets the registry name too',
   )
   t.same([get('Service/app').spec.clusterIP, get('Service/db').spec.clusterIP], [undefined, 'None'])
   t.match(output, 'compose.yaml:10  services.web.depends_on: ')
@@ -49,6 +49,9 @@ t.test('the example shop is exported, and needs a registry for its built image',
   })
 })
 
+// In `wideStack`, `web` has the container name `front`, and a third host with an IP allow list. It mounts ./uploads/public, and
+// `my-db` mounts ./uploads. `api` autoscales from 2 to 9 replicas. `my_db` uses `{{.Task.Slot}}`, and becomes `my-db-2` because
+// `my-db` is taken. `script` has no image.
 t.test('a stack with every kind of object', async (t) => {
   const { yaml, output, ids, get } = await exportIn(t.testdir(wideStack), ...registry)
   t.notMatch(yaml + output, 'hush', 'no secret is printed')
@@ -62,7 +65,7 @@ t.test('a stack with every kind of object', async (t) => {
   t.same(
     get('Ingress/web').spec.rules.map(({ host }: Json) => host),
     ['example.com', '*.example.org'],
-    'no guard is lost',
+    'the host with an access rule is omitted rather than exposed',
   )
   t.equal(get('Deployment/api').spec.replicas, undefined, 'the autoscaler owns the count')
   t.match(get('HorizontalPodAutoscaler/api').spec, {
@@ -128,6 +131,7 @@ t.test('a setting without a counterpart is named with its line', async (t) => {
 })
 
 t.test('cron schedules are translated, and one that Kubernetes cannot express is suspended', async (t) => {
+  // Maps skein's schedule to the one expected for Kubernetes. Undefined means that the CronJob is suspended.
   const cases = {
     '@daily': '@daily',
     '0 30 3 * * 7': '30 3 * * 0',

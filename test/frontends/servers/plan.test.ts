@@ -34,9 +34,11 @@ t.test('three or more servers give three managers, at once or one at a time', as
   }
 })
 
-t.test('each obstacle has its reason', async (t) => {
+t.test('a host that cannot be installed blocks the plan with the right reason', async (t) => {
   const [member] = installed([freshServer(1)]) as [ServerInfo]
   const listener = (port: number, isTcp = true) => ({ listeners: [{ port, isTcp, program: 'nginx' }] })
+  // Columns: how the new host h2 differs from a suitable one, the expected reason ('' if nothing blocks), and planner options.
+  // Peers use port 7470 for both TCP and UDP. A `foreign` Docker is one that skein cannot use, such as a snap.
   const cases: readonly (readonly [Partial<ServerInfo>, string, Partial<ServerPlanInput>?])[] = [
     [{}, ''],
     [{ platform: 'Linux aarch64' }, ''],
@@ -74,6 +76,7 @@ t.test("an email address leads to Let's Encrypt, and the plan names its terms", 
   t.notMatch(unset.works.flatMap(({ flags }) => flags).join(), 'acme')
 })
 
+// `build` describes the packages on the user's machine, from which the optional package acme-client is uploaded.
 t.test('no server gets settings of ACME without acme-client', async (t) => {
   const without = { build: { ...build, acme: undefined } }
   const lacking = (servers: readonly ServerInfo[], more = {}) =>
@@ -89,6 +92,8 @@ t.test('no server gets settings of ACME without acme-client', async (t) => {
   t.match(plan(installed([freshServer(1)], without), email).works, [{ needsAcme: true, start: 'restart' }])
 })
 
+// `unit` is a host's systemd unit, and `identity` the node recorded in its data directory. If the cluster has removed that node,
+// the directory is moved to the path `asideAs`.
 t.test('an interrupted installation resumes', async (t) => {
   const [first, second] = installed(freshServers(2)) as [ServerInfo, ServerInfo]
   const starts = (...servers: ServerInfo[]) => plan(servers).works.map(({ start }) => start)
@@ -105,6 +110,8 @@ t.test('an interrupted installation resumes', async (t) => {
 
 t.test('a node that none of the listed servers runs is reported as skipped, or blocks the plan', async (t) => {
   const [h1, h2, h3, h4] = installed(freshServers(4)) as [ServerInfo, ServerInfo, ServerInfo, ServerInfo]
+  // Plans for only these servers of a four-node cluster, whose managers are h1 to h3. A change of settings must include every
+  // manager.
   const partly = (servers: readonly ServerInfo[], more = {}) => planServers({ ...planInputOf([h1, h2, h3, h4], more), servers })
   t.match(partly([h1, h2, freshServer(3), h4]).problems, [{ message: /node h3 at 10.0.0.3:7470; .* skein server rm admin@h3$/ }])
   t.match(partly([h2, h3, h4], email).problems, [{ detail: { target: 'h1', reason: 'unlisted' } }])
@@ -150,11 +157,17 @@ t.test('an unreachable server is found by its ssh target or by its node name', a
     freshServer(3, { target: 'prod' }),
   ]).map((info) => ({ info }))
   const nodes = planInputOf(servers.map(({ info }) => info)).cluster?.nodes as Node[]
+  // The context is the cluster's entry on the user's machine. It stores the ssh targets, and the node ID of each. Below, only h1
+  // responds.
   const context = withTargets({ connect: '' }, ['admin@h1', 'admin@10.0.0.2', 'prod'], servers)
   const records = recordsOf(context, servers.slice(0, 1), nodes)
   for (const ref of ['h3', 'prod']) t.match(findRecord(ref, records), { target: 'prod', node: { name: 'h3' } })
   const old = recordsOf({ targets: context.targets }, servers.slice(0, 1), nodes)
-  t.strictSame([findRecord('h2', old)?.target, findRecord('h3', old)], ['admin@10.0.0.2', undefined], 'a context of 0.6.0')
+  t.strictSame(
+    [findRecord('h2', old)?.target, findRecord('h3', old)],
+    ['admin@10.0.0.2', undefined],
+    'a context written by 0.6.0 has no node IDs, so the alias is not matched',
+  )
   const moved = servers.slice(2).map(({ info }) => ({ info: { ...info, target: 'new' } }))
   t.equal(recordsOf(context, moved, nodes)[2]?.node, undefined, 'a stale target does not stand for a node that runs elsewhere')
   t.strictSame(withTargets(context, ['prod'], []).nodes, { prod: 'id-h3' })
@@ -219,6 +232,7 @@ t.test('settings that a peer would refuse are refused first, without repeating a
 })
 
 t.test("ufw gets only what it lacks, and the user's own rules decide", async (t) => {
+  // Columns: the existing rules, and those to add so that ports 80 and 443 are open and the peer 10.0.0.2 can reach port 7470.
   const cases = [
     [['ufw allow 22/tcp'], ['allow 80/tcp', 'allow 443/tcp', 'allow from 10.0.0.2 to any port 7470']],
     [['ufw allow 80,443/tcp', 'ufw allow 7470'], []],
@@ -236,6 +250,8 @@ t.test('a removal is refused while the server holds volume data, and promotes a 
   const servers = installed(freshServers(4))
   const nodes = (planInputOf(servers).cluster?.nodes ?? []).map((node) => ({ ...node, availability: 'active', tasks: 0 }) as Node)
   const leaver = { target: 'admin@h1', info: servers[0], failure: undefined, node: nodes[0], isKnown: true }
+  // Removes the manager h1. `leavers` are the servers to remove, `staying` the other nodes, and `copies` the volume snapshots.
+  // `cluster` is undefined if the cluster cannot be reached.
   const base: ServerRemoval = {
     leavers: [leaver],
     cluster: 'c1',
@@ -247,6 +263,7 @@ t.test('a removal is refused while the server holds volume data, and promotes a 
   }
   const volumes = [{ name: 'db', namespace: 'shop', node: 'id-h1', copies: [] }]
   const dead = [{ ...leaver, info: undefined, failure: new Error('no route'), node: { ...nodes[0], state: 'down' } as Node }]
+  // Columns: how the removal differs from `base`, and why it is refused. /^$/ means that it is allowed.
   const cases: readonly (readonly [Partial<ServerRemoval>, RegExp])[] = [
     [{}, /^$/],
     [{ volumes, force: true, purge: true }, /move it first: skein volume move db --to h2 --namespace shop$/],

@@ -14,7 +14,9 @@ import { routingJobs, runRoutingJobs, withRoutingSteps } from '../../../lib/fron
 import { afterInstall, freshServer, planInputOf } from './server-info.js'
 
 const plan = (servers: readonly ServerInfo[], more?: Partial<ServerPlanInput>) => planServers(planInputOf(servers, more))
+/** Two installed servers with the ufw firewall. WireGuard uses the UDP port after a peer's own, so 7471 by default. */
 const pair = plan([freshServer(1, { ufw: [] }), freshServer(2, { ufw: [] })]).works.map(afterInstall)
+/** Planner input for a cluster that already has a routed network. In contrast, `routed: true` is the user's explicit request. */
 const inUse = { cluster: { id: 'c1', nodes: planInputOf(pair).cluster?.nodes, isRouted: true } }
 const steps = [
   'install wireguard-tools, iptables from the distribution, for routed networks',

@@ -28,6 +28,8 @@ function host(system: string, installed = '', current = `0.7.0-a-node-${installe
 }
 
 t.test('Node is the given file, the newest on the server, or the pinned download, and a second run keeps it', async (t) => {
+  // Columns: a name, the host, the expected source, and the user's options. A source is `copy` (of a Node on the host),
+  // `download` or `file`, followed by Node's version or the start of the file's checksum.
   const cases: readonly (readonly [string, ReturnType<typeof host>, string, NodeOptions?])[] = [
     ['the oldest usable', host('20.19.0'), 'copy 20.19.0'],
     ['too old', host('20.9.0'), `download ${pin}`],
@@ -86,6 +88,8 @@ t.test('live-restore is merged into an existing Docker config, and never overrid
 })
 
 t.test('Docker counts as missing only if no other engine, such as a snap, is present', async (t) => {
+  // What the host reported: the group of Docker's socket, the paths of dockerd and of a Docker snap, and the systemd state. The
+  // result `foreign` is an engine that skein cannot use.
   const none = { dockerGroup: '', dockerd: '', dockerSnap: '', dockerState: 'inactive\n' }
   const [dockerGroup, dockerd, dockerSnap] = ['docker\n', '/usr/sbin/dockerd\n', '/snap/bin/docker\n']
   const cases = [

@@ -54,6 +54,7 @@ t.test('the tarball is the same wherever npm has put the packages, and holds no 
     'node_modules/b/package.json',
     'node_modules/a/node_modules/b/package.json',
   ])
+  // A tarball's name includes a hash of its contents.
   t.equal(second.skein.name, first.skein.name)
   t.strictSame([first.acme, first.acmeCommand], [undefined, 'npm install --global acme-client'])
   t.match(second.acme?.name, /^5\.4\.0-/)

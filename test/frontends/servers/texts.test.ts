@@ -16,6 +16,7 @@ const seeded = { seed: 62, numRuns: 300 }
 const awkward = fc.string({ unit: fc.constantFrom(...' \t"\'\\$%`;#=-@:[]/.0a{}ü'), maxLength: 20 })
 
 t.test('ssh targets are parsed, and those that could inject options or commands are rejected', async (t) => {
+  // Maps each target to its expected user, host and port.
   const cases = {
     h1: [undefined, 'h1', undefined],
     'admin@h1.example.com:2222': ['admin', 'h1.example.com', 2222],
@@ -70,7 +71,7 @@ ExecStart=/usr/bin/env skein up --dir %S/skein \\
   --name %H '--acme-dns-command=x "y"' $MORE
 `
 
-t.test("a unit's last command counts, and stays in force until a setting changes", async (t) => {
+t.test('the last ExecStart of a hand-written unit is read, and is overridden only when a setting changes', async (t) => {
   const adopted = readUnit(handWrittenUnit)
   t.match(adopted, { startFile: '/etc/systemd/system/x.service.d/shop.conf', env: { A: 'b c' }, envFiles: ['/etc/skein.env'] })
   const flags = adopted?.flags ?? []
@@ -83,6 +84,7 @@ t.test("a unit's last command counts, and stays in force until a setting changes
     '--label',
     'a=b',
   ])
+  // The systemd drop-in with which the installer takes over ("adopts") the unit. `folder` starts with skein's version.
   const dropIn = (folder: string, flags: readonly string[]) =>
     unitFiles({ name: 'x.service', dir: serverPaths.dir, adopted, folder, flags })[serverPaths.dropIn('x.service')]
   t.notMatch(dropIn('0.5.0-adopted', flags), /^(?:ExecStart|Type)=/m, '0.5.0 never reports that it is ready')

@@ -22,6 +22,7 @@ const node = (name: string, raft?: 'leader' | 'voter') =>
   ({ id: name, name, role: raft === undefined ? 'worker' : 'manager', raft, state: 'ready' }) as const
 const [a, b, c, w] = [node('a', 'leader'), node('b', 'voter'), node('c', 'voter'), node('w')]
 const dial = (from: string, to: string, fault?: string) => ({ from, to, address: '', ...(fault && { fault }) })
+/** `unknown` means that the check could not be made. */
 const finding = (check: Finding['check'], state: Finding['state'], unknown = false) => ({
   check,
   state,
@@ -30,16 +31,21 @@ const finding = (check: Finding['check'], state: Finding['state'], unknown = fal
   remedy: 'r',
 })
 const quorum = (voters: number, reachable: number) => ({ quorum: { voters, reachable, mayLose: 0 }, stale: false })
+/** An older manager cannot make these two checks, so the dials replace them. */
 const olderManagerFindings = [finding('quorum', 'watch', true), finding('addresses', 'watch', true)]
 
 t.test('a restart is blocked if a check that it depends on fails or is unknown', async (t) => {
   const usual = { next: a, nodes: [a, b, c, w], status: quorum(3, 3), findings: [], dials: [dial('b', 'c')] }
   const uncompared: Finding = { ...finding('clocks', 'watch', true), reasons: [{ code: 'clocks-uncompared', nodes: ['w'] }] }
   const alone = { nodes: [a], status: quorum(1, 1), findings: [finding('quorum', 'stop')] }
+  // Columns: a name, how the input differs from `usual`, and the expected blockers (/^$/ for none).
+  // While one of three managers restarts, the other two must reach each other, and each worker must reach one of them. With fewer
+  // than three managers, a pause in writes is accepted if all are reachable. A slow Raft log matters only if the restart can
+  // cause an election among several voters.
   const cases: readonly (readonly [string, Partial<UpgradeCheckInput>, RegExp])[] = [
     ['all is fine', {}, /^$/],
     ['a warning', { findings: [finding('releases', 'watch')] }, /^$/],
-    ['a stop', { findings: [finding('disks', 'stop')] }, /^disks/],
+    ['a check reports an unsafe state', { findings: [finding('disks', 'stop')] }, /^disks/],
     ['an unknown clock', { findings: [finding('clocks', 'watch', true)] }, /^clocks/],
     ['containers cannot be probed', { findings: [finding('firewall', 'watch', true), finding('names', 'watch', true)] }, /^$/],
     ['backups cannot be checked', { findings: [finding('backups', 'watch', true), finding('copies', 'watch', true)] }, /^$/],
@@ -55,7 +61,7 @@ t.test('a restart is blocked if a check that it depends on fails or is unknown',
     ['a third node lags', { dials: [], nodes: [{ ...a, load: { sustainedLagMs: 400 } }, b, c] }, /open the peers' port/],
     ['one direction is enough', { dials: [dial('b', 'c', 'x'), dial('c', 'b')] }, /^$/],
     [
-      'a worker depends on it',
+      'a worker can reach only the manager that is to restart',
       { dials: [dial('b', 'c'), dial('w', 'b', 'x'), dial('w', 'c', 'x')] },
       /w can reach no manager but a/,
     ],
@@ -63,12 +69,13 @@ t.test('a restart is blocked if a check that it depends on fails or is unknown',
     ['a worker needs no dials', { next: w, dials: [] }, /^$/],
     ['the only manager', alone, /^$/],
     ['one of two managers is away', { ...alone, status: quorum(2, 1) }, /^quorum/],
-    ['three managers have no pause', { findings: alone.findings }, /^quorum/],
+    ['with three managers, losing the quorum is not accepted', { findings: alone.findings }, /^quorum/],
   ]
   for (const [name, info, expected] of cases) t.match(restartBlockers({ ...usual, ...info }).join(), expected, name)
 })
 
 t.test('a server whose upgrade has begun comes first, and the leader last', async (t) => {
+  // The second argument says whether the server's upgrade has begun. Lower ranks go first.
   const ranks = [
     upgradeRank(a, true),
     upgradeRank({ ...w, state: 'down' }, false),
@@ -79,6 +86,8 @@ t.test('a server whose upgrade has begun comes first, and the leader last', asyn
   t.same(ranks, [0, 1, 2, 3, 4])
 })
 
+// The feature level is the set of features that all managers support. Holding it at 5 lets servers return to the old version. An
+// upgrade writes the label as `5.0`, and a user as `5`.
 t.test('the hold label of an upgrade keeps the feature level from rising, and differs from one that a user sets', async (t) => {
   const labels = { [holdLabel]: ownHold(5) }
   t.match(findLevel({ level: 5 }, [{ ...a, labels, description: { software: ownSoftware } as never }]), { type: 'stay' })
@@ -99,12 +108,14 @@ t.test('the plan names each task that restarts with its peer', async (t) => {
     task('done', { observed: 'complete' }),
   ]
   const services = [{ id: 'db', spec: { task: { selfFenceAfterMs: 1 } } }] as Service[]
+  // Processes, and self-fencing tasks (which stop when their node loses contact), always restart with the peer. Other containers
+  // survive if its systemd unit has --keep-tasks, which is the second argument below.
   const always = ['RESTART the task db: it fences itself', 'RESTART the task shop/cron: it is a process']
   t.same(restartedTasks('a', true, tasks, services), always)
   t.same(restartedTasks('a', false, tasks, services), ['RESTART the task web: the unit lacks --keep-tasks', ...always])
 })
 
-t.test('a step waits only for the tasks that served before it', async (t) => {
+t.test('after a restart, the upgrade waits only for as many tasks as were serving before', async (t) => {
   const web = (desired: number, running: number, more = {}) => [{ id: 'w', name: 'web', desired, running, ...more }] as Service[]
   t.same(degradedServices(web(3, 3), web(3, 2)), ['web has 2 of 3 tasks'])
   t.same(degradedServices(web(3, 3), web(3, 3, { ready: 2 })), ['web has 2 of 3 tasks'])

@@ -25,6 +25,7 @@ t.test('the lectures show every lesson, and switch off only the rule of that les
   for (const fields of displayed) {
     const lesson = lessons[Number(fields.get('lesson'))]
     t.ok(lesson, String(fields))
+    // `off` names a Raft rule to disable. It must be the one that the lesson's own comparison run (`contrast`) disables.
     if (fields.has('off')) t.match(JSON.stringify(lesson?.contrast?.link), fields.get('off') as string, String(fields))
   }
 })

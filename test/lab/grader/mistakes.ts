@@ -14,6 +14,11 @@ export interface Mistake {
 }
 
 const mistake = (stage: GraderStage, rule: GradedProperty, ...edits: Edit[]): Mistake => ({ stage, rule, edits })
+/**
+ * Fragments of the correct Raft's source, and helpers that edit it. `atStartOf(head, code)` inserts code at the start of a
+ * method. In that Raft, `observeTerm` adopts a newer term, `follow` accepts a leader unless its term is old, and `stillLeads`
+ * checks that a reply still applies.
+ */
 const upToDate = 'args.lastLogTerm > lastTerm || (args.lastLogTerm === lastTerm && args.lastLogIndex >= lastIndex)'
 const acknowledged = 'this.acknowledge(peer, prevLogIndex + entries.length)'
 const storesVote = 'args.candidateId\n      this.persist()'
@@ -27,6 +32,7 @@ const onEntries = 'if (!this.follow(args.term)) return'
 const onSnapshot = 'if (this.follow(args.term) &&'
 const afterEntries = 'if (!this.stillLeads(term, results))'
 const afterSnapshot = 'if (this.stillLeads(term, results))'
+/** The commit index that a follower may take from an AppendEntries request. */
 const learned = 'Math.min(leaderCommit, prevLogIndex + entries.length)'
 const sameTerm = 'this.termAt(prevLogIndex) === prevLogTerm'
 const ownSnapshot = 'this.compact(index, this.termAt(index), data)'

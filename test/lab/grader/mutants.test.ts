@@ -1,7 +1,10 @@
 /**
- * The exhaustive test of the Raft grader (`skein lab check`): it must pass every correct Raft, and fail every injected bug at the
- * right stage. `styles`, `liberties`, `ticking` and `preVoting` are the sources of correct variants, and `mistakes` are text
- * edits that break them. `gradeHere` runs one stage in this process.
+ * The exhaustive test of `skein lab check`, which grades a student's Raft by simulating it under faults. It has four stages:
+ * election, replication, persistence and snapshots. It must pass every correct Raft, and fail every injected bug at the right
+ * stage.
+ *
+ * `plain`, `styles`, `liberties`, `ticking` and `preVoting` are the sources of correct variants, and `mistakes` are text edits
+ * that break them. `gradeHere` runs all seeds of one stage in this process.
  */
 import t from 'tap'
 import { stages } from '../../../lib/lab/grader/report.js'

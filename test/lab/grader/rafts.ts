@@ -21,8 +21,10 @@ export function edited(source: string, ...edits: readonly Edit[]): string {
   }, source)
 }
 
+/** An edit that inserts `code` at the start of the method with the signature `head`. */
 export const atStartOf = (head: string, code: string): Edit => [`  ${head} {\n`, `  ${head} {\n${code}\n`]
 const batchOf = (count: number): Edit => ['ENTRIES_MAX = 4', `ENTRIES_MAX = ${count}`]
+/** A new leader appends an empty entry of its own term. */
 const withNoOp: Edit = ['= 0\n    }\n', '= 0\n    }\nthis.log.push({ term: this.currentTerm, command: null }); this.persist()\n']
 
 /** Variants to which every edit in mistakes.ts can be applied. */
@@ -85,6 +87,7 @@ const stickyLeader: readonly Edit[] = [
 ]
 const hostWith = (call: string): Edit => ['this.host = host', `this.host = { ...host, call: ${call} }`]
 
+/** A follower takes `leaderCommit` without limiting it. That is safe only if the leader limits it, as `cappedAt` does. */
 const trusting: Edit = ['Math.min(leaderCommit, prevLogIndex + entries.length)', 'leaderCommit']
 const cappedAt = (index: string): Edit => ['leaderCommit: this.commitIndex', `leaderCommit: Math.min(this.commitIndex, ${index})`]
 

@@ -25,9 +25,10 @@ t.test('correct Rafts of every style pass', async (t) => {
     }
 })
 
-t.test('each mistake fails its stage, with a short story that points at the rule, and no advice for another', async (t) => {
+t.test('each mistake fails its stage, with the broken rule, a short story and only the matching advice', async (t) => {
   for (const [name, { stage, rule, edits }] of Object.entries(mistakes)) {
     const { failure } = await gradeHere(edited(plain, ...edits), stage)
+    // `failure.mistake` is an earlier step that broke a rule and so led to the failure. It is null if there is none.
     t.equal((failure?.mistake ?? failure)?.property, rule, name)
     t.match(adviceIn((failure?.mistake ?? failure)?.message), adviceFor(name), `${name}: the advice fits`)
     t.ok(failure !== null && failure.story.length > 0 && failure.story.length <= 40, `${name}: the story is short`)
@@ -57,7 +58,7 @@ t.test('one seed replays the same story, with what the code has printed', async 
   t.strictSame(await gradeHere(source, 'election', 1, result.failure?.seed ?? 0), result)
 })
 
-t.test('the starter runs, and fails because nobody campaigns', async (t) => {
+t.test('the skeleton given to students runs, and fails because no server starts an election', async (t) => {
   t.match((await gradeHere(starterSource, 'election', 1)).failure, {
     property: 'liveness',
     message: /no server has sent requestVote/,
@@ -113,6 +114,7 @@ t.test('a stage does not require the features of later stages', async (t) => {
 })
 
 t.test('code that misbehaves fails with the reason', async (t) => {
+  // Columns: code to run at the start of `clientRequest`, and the expected kind and message of the failure.
   const cases = [
     ['null.length', 'error', /^S1 throws in clientRequest: TypeError: .*raft\.mjs:\d+/],
     ["throw 'no'", 'error', /clientRequest: "no"$/],

@@ -8,6 +8,10 @@ import { checkLink } from '../../../lib/lab/raft-lab/check-link.js'
 import { parseLink } from '../../../lib/lab/raft-lab/link.js'
 import { Timeline } from '../../../lib/lab/raft-lab/timeline.js'
 
+/**
+ * A solving script for each challenge. `split` partitions the listed servers from the rest, `cut` disconnects two servers, and
+ * `block` only one direction. `timeout` starts an election, `propose` is a client's write, and `wipe` erases a disk.
+ */
 const solutions: Record<string, string> = {
   'two-leaders': '400:split:1,400:timeout:2',
   'overwrite-a-write': '400:split:1:2,400:propose:1,500:timeout:3,900:heal',
@@ -20,6 +24,7 @@ const solutions: Record<string, string> = {
     '900:cut:1:4,900:restart:1,950:timeout:1,1150:timeout:1,1510:cut:1:3,1700:crash:1,1800:restart:5,1850:timeout:5,2050:timeout:5',
 }
 
+/** The challenge's own link, with `script` appended to its fixed opening steps. */
 function linkOf(id: string, script = solutions[id]!): string {
   const { link } = challenges.find((each) => each.id === id)!
   return `http://127.0.0.1:7238/${link.replace(/script=[^&]*/, `$&,${script}`)}&challenge=${id}`

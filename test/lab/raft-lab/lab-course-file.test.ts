@@ -15,6 +15,7 @@ import { Timeline } from '../../../lib/lab/raft-lab/timeline.js'
 const manual = readFileSync(new URL('../../../../docs/reference/lab-course.md', import.meta.url), 'utf8')
 const example = /```yaml\n(.*?)```/s.exec(manual)![1]!
 const lesson = 'lessons:\n  - id: own\n    title: no\n    story: Text.\n    link: "#servers=3"\n'
+/** A challenge without its goal. It allows one action, and must be solved within 500 ms. `hold` stops the election timers. */
 const challenge =
   'challenges:\n  - id: own\n    title: T\n    task: T\n    link: "#script=0:hold"\n    actions: 1\n    within: 500\n'
 
@@ -22,6 +23,7 @@ t.test("the manual's example gives a lesson with two runs, and a challenge that 
   const course = parseCourse(example, 'course.yaml')
   t.same(course.lessons.slice(0, -1), builtInCourse.lessons)
   const own = course.lessons.at(-1)!
+  // The number of safety properties that a run violates. A run's `moments` are its timed captions.
   const brokenIn = ({ link, endMs } = own.contrast!) =>
     new Timeline({ ...parseLink(link), atMs: endMs }).cluster.safety.broken.size
   t.same([brokenIn(own), brokenIn()], [0, 1])
@@ -44,6 +46,8 @@ t.test('a YAML value such as `no` stays a string', async (t) => {
 })
 
 t.test('each goal is met only when its condition holds', async (t) => {
+  // Columns: a goal, a script that meets it, and one that does not. `timeout` makes a server start an election, `propose` sends
+  // it a write, and `confirmed` counts acknowledged writes.
   for (const [goal, good, bad] of [
     ['leader: 2', '0:timeout:2', '0:timeout:3'],
     ['term: 2', '0:timeout:2,0:timeout:2', '0:timeout:2'],

@@ -12,7 +12,10 @@ import { departureSince, latestMoment, lessonRunOf } from '../../../lib/lab/raft
 import { mainRules } from '../../../lib/lab/raft-lab/rules.js'
 import { Timeline } from '../../../lib/lab/raft-lab/timeline.js'
 
-/** Replays a lesson up to `change.atMs`, by default to its end. `views`, `stored` and `applied` have one item for each server. */
+/**
+ * Replays a lesson up to `change.atMs`, by default to its end. `views`, `stored` (the writes in the log) and `applied` have one
+ * item for each server. `leaders` are written `SERVER in TERM`, and `notes` is the lab's running commentary.
+ */
 function play(number: number, change: Partial<LabLink> = {}) {
   const { link, endMs } = lessons[number]!
   const { servers, annotations, safety, client, violations } = new Timeline({ ...parseLink(link), atMs: endMs, ...change })
@@ -45,6 +48,7 @@ t.test('0: from nothing, a leader is elected, serves the client, and is replaced
   t.same([play(0, { atMs: 500 }).leaders, play(0).leaders, play(0).applied[2]], [['S2 in 1'], ['S3 in 2'], 'x=1'])
 })
 
+// Two of five servers crash before x=1 is written, and a third before x=2. The third returns at 1,500 ms.
 t.test('1: three of five commit, and two of five wait', async (t) => {
   const { stored, applied } = play(1, { atMs: 1490 })
   t.same([stored[0], stored[1], applied[0]], ['x=1,x=2', 'x=1,x=2', 'x=1'])
@@ -60,6 +64,7 @@ t.test('2: term 1 splits its votes, and term 2 has a leader', async (t) => {
   t.same(play(2).leaders, ['S4 in 2'])
 })
 
+// A partition leaves S1 in a minority, where it accepts x=1. The others elect S3 and write x=2. It heals at 1,300 ms.
 t.test('3: of two leaders, the older one loses its write', async (t) => {
   const { leaders, stored } = play(3, { atMs: 1200 })
   t.same(leaders, ['S1 in 1', 'S3 in 2'])
@@ -67,6 +72,7 @@ t.test('3: of two leaders, the older one loses its write', async (t) => {
   t.same(play(3).applied, Array(5).fill('x=2'))
 })
 
+// S3 is down while x=1 commits. Then the leader crashes, and S3 is the first to ask for votes.
 t.test('4: the stale server is refused, and the write survives', async (t) => {
   t.match(play(4).notes, 'S2 refuses S3 its vote: its own log is longer (2 > 1). §5.4.1')
   t.same([play(4).leaders, play(4).applied[2]], [['S2 in 3'], 'x=1'])
@@ -77,6 +83,7 @@ t.test('5: an erased disk gives one term two leaders and two histories', async (
   t.same(play(5).broken, ['Election Safety', 'Log Matching', 'State Machine Safety'])
 })
 
+// The leader S1 is cut off, and S2 takes over and commits x=1. A client then reads from each.
 t.test('6: only the leader with a majority answers the read', async (t) => {
   t.same(play(6).leaders, ['S1 in 1', 'S2 in 2'])
   t.same(play(6, { atMs: 990 }).applied, ['', 'x=1', 'x=1'])
@@ -108,6 +115,7 @@ t.test('9: one learner joins and is promoted, and the second change is refused',
   )
 })
 
+// Figure 8 of the Raft paper: in term 3, S1 copies its x=1 from term 1 to a majority. Then S5 wins with a different entry.
 t.test('10: an entry on a majority stays uncommitted and is overwritten', async (t) => {
   const { stored, views, notes } = play(10, { atMs: 1600 })
   t.same(stored, ['x=1', 'x=1', 'x=1', '', ''])
@@ -122,6 +130,7 @@ t.test('11: the deciding voter refuses the second candidate', async (t) => {
 })
 
 t.test('the same script is safe with each main rule, and violates a property at the expected time without it', async (t) => {
+  // Columns: the rule and its lesson; then, with the rule off, the time, property and cause of the violation.
   const cases = [
     ['up-to-date', 4, 1040, 'Leader Completeness', /^S2 grants S3 its vote .* although its own log is longer/],
     ['current-term', 10, 2190, 'Leader Completeness', /^S1 commits entry 2 by counting copies/],
@@ -141,6 +150,8 @@ t.test('the same script is safe with each main rule, and violates a property at 
 })
 
 t.test('the other lessons show what their rule is for', async (t) => {
+  // The rules are majority commit (1), random timeouts (2), term checks (3), keeping the disk (5), pre-vote (7) and sending
+  // snapshots (8).
   t.match(contrast(1).violations, [{ how: /without committed entry 3 \(x=2\)/, cause: /without waiting for a majority/ }])
   t.same([contrast(2).views.map(({ term }) => term), /leads/.test(contrast(2).notes)], [[3, 3, 3, 3], false])
   t.match(contrast(3).violations, [{ property: 'Leader Completeness', cause: /obeys S1, although term 1 is older/ }])

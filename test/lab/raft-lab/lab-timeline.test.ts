@@ -1,6 +1,10 @@
 /**
- * Tests `Timeline`, the deterministic simulation behind the Raft lab. A run is encoded in a link: `script` lists
+ * Tests `Timeline`, the deterministic simulation behind the Raft lab, a teaching page. A run is encoded in a link: `script` lists
  * `TIME_MS:ACTION:ARGUMENT` steps, `at` is the time to run to, and `off` disables Raft rules.
+ *
+ * Most actions take a server: `timeout` starts its election, `propose` sends it a write, `split` partitions it off, `slow` and
+ * `fast` set its disk speed, and `wipe` erases its disk. `block:A:B` drops messages from A to B. `drop`, `delay` and `double`
+ * take the ID of a message in flight. `hold` and `release` stop and restart the election timers.
  */
 import t from 'tap'
 import { pick, randomBelow, seededRandom } from '../../../lib/base/random.js'
@@ -10,6 +14,7 @@ import { SafetyChecker } from '../../../lib/lab/raft-lab/safety.js'
 import { Timeline } from '../../../lib/lab/raft-lab/timeline.js'
 
 const open = (fragment: string) => new Timeline(parseLink(fragment))
+/** The lab's commentary on a run, one timed line per event. */
 const storyOf = ({ cluster }: Timeline) => cluster.annotations.map(({ atMs, text }) => `${atMs} ${text}`).join('\n')
 const elected = 'servers=3&script=0:timeout:1'
 

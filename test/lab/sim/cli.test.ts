@@ -21,6 +21,7 @@ t.test('passing seeds are counted, and the exit code is 0', (t) => {
 })
 
 t.test('a failing seed is printed with its step, its invariant and a shorter run, and both runs replay', (t) => {
+  // The bug: disks confirm a write before it is durable.
   const hooks: SimHooks = { diskAnswers: 'at-once' }
   const { code, out } = sim(['--from', '2', '--events', '300'], hooks)
   t.equal(code, 1)

@@ -19,7 +19,7 @@ t.test('a joint configuration decides only with a majority of both halves', (t) 
   t.notOk(hasQuorum({ ...none, voters: [1, 2] }, among(1)))
   t.notOk(
     hasQuorum(none, () => true),
-    'nobody decides nothing',
+    'a configuration without voters has no quorum',
   )
   t.end()
 })

@@ -1,6 +1,10 @@
 /**
- * Simulates one incident in an otherwise healthy Raft group: a broken link, a paused follower (`sleeper`) or the leader's death.
- * The first two must not disturb the leader, and a dead leader must be replaced quickly.
+ * Simulates one incident in an otherwise healthy Raft group of three or five nodes, in virtual time: a broken link, a paused
+ * follower (`sleeper`) or the leader's death. With the first two, `simulateFailover` reports a violation if the leader or any
+ * term changes within 20 election timeouts. After a death, a new leader must commit within 12 ticks.
+ *
+ * A "death report" tells a node that a peer has refused its connection, so that it can start an election without waiting for a
+ * timeout. Control runs disable a safeguard, to prove that the checks can fail.
  */
 import t from 'tap'
 import { type FailoverOptions, type Incident, type SimCoreConfig, simulateFailover } from '../../../lib/lab/sim/index.js'
@@ -38,12 +42,14 @@ t.test('a follower that is repeatedly paused beyond the election timeout changes
 
 t.test('missing pre-vote is caught only when resumed nodes process their missed ticks first', (t) => {
   t.not(failures('sleeper', 20, { hooks: withoutPreVote }).length, 0)
+  // `hastyTimersRate` is the chance that a resumed node processes its missed ticks before any message. It defaults to 1.
   t.same(failures('sleeper', 20, { hooks: withoutPreVote, hastyTimersRate: 0 }), [])
   t.end()
 })
 
 t.test('a dead leader is replaced within a few ticks of the report, regardless of the election timeout', (t) => {
   t.same(failures('leader-dies', 500), [])
+  // If the nodes ignore the death reports, every seed fails.
   t.equal(failures('leader-dies', 10, { hooks: { evidence: 'ignored' } }).length, 10 + failedOnce['leader-dies'].length)
   t.end()
 })

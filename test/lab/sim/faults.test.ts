@@ -81,6 +81,16 @@ class TrustsOneClock extends RawNode {
   }
 }
 
+/**
+ * The less obvious fault types:
+ * - `lease-read`: the leader serves reads alone while its time-limited lease lasts.
+ * - `suspend`: a pause also stops the monotonic clock.
+ * - `stall`: a disk sync takes as long as an election or more.
+ * - `late-flush`: a node gathers more input before it writes and sends.
+ * - `latent-error`, `misdirected-write`: after a restart, a log record is unreadable, or is found in place of another.
+ * - `clog`: a network path is congested.
+ * - `broken-rest`: only a minimal quorum is healed, and it must make progress.
+ */
 const bugs: readonly InjectedBug[] = [
   {
     name: 'a leader that measures its lease in ticks',
@@ -91,7 +101,7 @@ const bugs: readonly InjectedBug[] = [
     hooks: nodes((config) => new CountsLeaseInTicks(config)),
   },
   {
-    name: 'a leader that believes a clock that slept',
+    name: 'a leader that trusts a clock that stopped during a suspend',
     needs: 'suspend',
     among: ['lease-read', 'pause'],
     adjust: withLeases,
@@ -108,7 +118,7 @@ const bugs: readonly InjectedBug[] = [
     hooks: { tickLength: (planned, node) => (node === 1 && planned !== TICK ? 4 * TICK : planned) },
   },
   {
-    name: 'a node that takes a slow write for a done one',
+    name: 'a node that treats a slow write as durable',
     needs: 'stall',
     among: ['late-flush', 'snapshot'],
     hooks: { diskAnswers: 'after-a-while' },
@@ -120,7 +130,7 @@ const bugs: readonly InjectedBug[] = [
     hooks: { syncFailure: 'goes-unnoticed' },
   },
   {
-    name: 'a log that ends for its reader where a sector is unreadable',
+    name: 'a node that silently truncates its log at an unreadable sector',
     needs: 'latent-error',
     among: ['crash'],
     adjust: withCrashes,
@@ -134,7 +144,7 @@ const bugs: readonly InjectedBug[] = [
     hooks: { readDamaged: (start) => cutBefore({ ...start, hardState: { term: 0, vote: 0, commit: 0 } }, 0) },
   },
   {
-    name: 'a reader that checks what a record says but not where it lies',
+    name: 'a log reader that checks the content of a record but not its position',
     needs: 'misdirected-write',
     among: ['crash'],
     adjust: withCrashes,
@@ -162,8 +172,12 @@ function nodes(createCore: (config: SimCoreConfig) => RawNode): NonNullable<SimO
   return { createCore }
 }
 
-/** Three nodes with leases and short delays. */
+/**
+ * Three nodes with leases and short delays. `trouble` holds the relative frequency of each fault. `workPause` and `troublePause`
+ * are the mean times between requests and between faults.
+ */
 function withLeases(plan: SimPlan): SimPlan {
+  // This seed's plan has no leases, so skip its run.
   if (plan.core.votePromise === 0) return { ...plan, eventsMax: 1 }
   return {
     ...plan,
@@ -186,6 +200,7 @@ function withCrashes(plan: SimPlan): SimPlan {
   return { ...plan, nodes: 3, troublePause: 30, trouble: { ...plan.trouble, crash: 3, 'crash-leader': 1, 'crash-all': 0 } }
 }
 
+/** The disk contents without the entries from `index` on. */
 function cutBefore(start: MemoryStorageStart, index: number): MemoryStorageStart {
   const { term = 0, vote = 0, commit = 0 } = start.hardState ?? {}
   const first = start.snapshot?.index ?? 0
@@ -193,6 +208,7 @@ function cutBefore(start: MemoryStorageStart, index: number): MemoryStorageStart
   return { ...start, entries, hardState: { term, vote, commit: Math.max(first, Math.min(commit, first + entries.length)) } }
 }
 
+/** Like `cutBefore`, but the entry for `index` has overwritten the one at `position`. */
 function misread(start: MemoryStorageStart, index: number, position: number): MemoryStorageStart {
   const found = start.entries?.find((entry) => entry.index === index)
   const retained = cutBefore(start, index)

@@ -64,7 +64,7 @@ t.test('a stale read is refused, and the witness names it', async (t) => {
     checkHistory([put('a', 'old', [0, 1]), put('a', 'new', [2, 3]), get('b', 'old', [4, 5]), get('b', 'new', [6, 7])]),
   )
   t.equal(key, 'k')
-  t.equal(history.length, 3, 'what came after the stale read is no part of the story')
+  t.equal(history.length, 3, 'the counterexample ends at the stale read')
   t.match(witness, /the key holds "new"/)
   t.match(witness, /client b: get → "old"\n\s+it needs "old", written by client a at 0\.000000 s/)
 })
@@ -316,5 +316,5 @@ t.test('a search that exceeds statesMax is undecided', async (t) => {
   const writes = Array.from({ length: 11 }, (_, at) => put(`w${at}`, at, [0, 10]))
   const reads = [get('r', 3, [11, 12]), get('r', 'ghost', [13, 14])]
   t.match(checkHistory([...writes, ...reads], { statesMax: 100 }), { outcome: 'undecided', keys: ['k'] })
-  t.equal(checkHistory([...writes, ...reads]).outcome, 'violated', 'with more patience it is decided')
+  t.equal(checkHistory([...writes, ...reads]).outcome, 'violated', 'the default limit is enough to decide it')
 })

@@ -113,6 +113,10 @@ class ServesReadsAlone extends RawNode {
   }
 }
 
+/**
+ * A leader's read lease rests on followers' promises not to vote for a while. This one dates each promise from the latest
+ * heartbeat sent, instead of the one that was answered, and so lasts too long.
+ */
 class CountsFromTheLastBeat extends Lease {
   #made = 0
   #left = 0
@@ -165,6 +169,10 @@ class ThrowsOnTick extends RawNode {
   }
 }
 
+/**
+ * `skip` disables a check that would catch the bug first, to prove that a later check catches it too. `adjust` tunes the
+ * generated faults to make the bug more likely, and `without` lists the fault types to omit.
+ */
 const mutants: readonly Mutant[] = [
   {
     name: 'a disk that answers before it has synced',
@@ -185,7 +193,7 @@ const mutants: readonly Mutant[] = [
     hooks: { found: forgetVote },
   },
   {
-    name: 'a node that finds its term without the vote that belongs to it, seen only from who leads',
+    name: 'a node that forgets its vote when it restarts, with the vote check disabled,',
     breaks: 'election-safety',
     within: 200,
     skip: ['vote-once'],
@@ -199,7 +207,7 @@ const mutants: readonly Mutant[] = [
     hooks: nodes((config) => new AcknowledgesTooMuch(config)),
   },
   {
-    name: 'a leader that believes everything acknowledged, seen only from what it commits,',
+    name: 'a leader that treats every response as an acknowledgement of its whole log',
     breaks: 'commit-durable',
     within: 20,
     skip: ['persisted-before-send'],
@@ -219,7 +227,7 @@ const mutants: readonly Mutant[] = [
     hooks: nodes((config) => new RawNode({ ...config, electionsAsInEtcd: true })),
   },
   {
-    name: 'a candidate that asks for votes before its term is durable, seen only from the logs that come of it,',
+    name: 'a candidate that asks for votes before its term is durable, with the durability check disabled,',
     breaks: 'log-matching',
     within: 100,
     skip: ['leader-durable'],
@@ -313,7 +321,7 @@ const mutants: readonly Mutant[] = [
     hooks: nodes((config) => new RepeatsHeartbeats(config)),
   },
   {
-    name: 'a node that believes the end of its link to be the end of the leader, and asks nobody before it raises its term,',
+    name: 'a node that mistakes a broken link for a dead leader, and campaigns without a pre-vote,',
     breaks: 'leader-kept',
     within: 20,
     incident: 'broken-link',
@@ -345,6 +353,10 @@ function loseTwoEntries(start: MemoryStorageStart): MemoryStorageStart {
   return { ...start, entries, hardState: { term, vote, commit: Math.min(commit, (start.snapshot?.index ?? 0) + entries.length) } }
 }
 
+/**
+ * A plan's `trouble` and `work` hold the relative frequency of each fault and request. `troublePause` and `workPause` are the
+ * mean times between them.
+ */
 const noTrouble: SimPlan['trouble'] = {
   split: 0,
   'one-way': 0,

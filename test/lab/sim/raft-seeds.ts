@@ -24,6 +24,7 @@ export const laterFaultTypes: readonly Ingredient[] = [
   'refusal',
 ]
 
+/** A "half" is the old or the new set of voters during a membership change (a joint configuration). */
 const firstSeeds: readonly KnownSeed[] = [
   { seed: 18, was: 'failed: led a term that its disk did not know, because vote requests left before the vote was durable' },
   {

@@ -1,6 +1,10 @@
 /**
- * Runs the Raft core in the deterministic simulator, which derives a workload and faults from each seed and checks Raft's
- * invariants. raft-more-seeds.test.ts runs the remaining seeds.
+ * Runs the Raft core in the deterministic simulator, on the first 10% of the seeds. raft-more-seeds.test.ts runs the rest.
+ *
+ * Each seed determines a cluster, its workload and its faults, such as message loss, partitions, crashes, disk errors and clock
+ * skew. The simulator checks throughout that a term has at most one leader, committed entries survive, all nodes apply the same
+ * entries, and reads are not stale. Once the faults end, the group must commit and converge. `runAll` returns each violation in
+ * `failures`, and totals the elections, commits, reads and so on in `counts`.
  */
 import t from 'tap'
 import { simulate } from '../../../lib/lab/sim/index.js'

@@ -17,6 +17,7 @@ t.test('a shrunk run violates the same invariant with fewer fault types', (t) =>
   const shorter = shrink(failed, options)
   const again = simulate({ ...options, ...shorter })
   t.match(again, { outcome: 'violated', check: failed.check, step: shorter.step })
+  // `without` lists the fault types that shrinking could disable while the run still failed.
   t.ok(shorter.without.length > 5, shorter.without.join(','))
   t.end()
 })

@@ -44,6 +44,7 @@ t.test('a crash loses everything that was not synced', (t) => {
   disk.writeNow(record({ term: 1, vote: 1, commit: 1 }, entries(1, 2, 1)))
   disk.write(record({ term: 2, vote: 3, commit: 2 }, entries(3, 4, 2)))
   disk.write(record({ term: 3, vote: 0, commit: 2 }, entries(3, 3, 3)))
+  // The callback could alter what the node finds on disk after the crash. This one changes nothing.
   disk.crash((start) => start)
   t.same(disk.hardState, { term: 1, vote: 1, commit: 1 })
   t.equal(disk.storage.lastIndex(), 2)
@@ -67,6 +68,7 @@ t.test('a torn write never separates term from vote and never commits what is no
       seen.add(`${term} ${storage.lastIndex()} ${storage.term(storage.lastIndex())} ${commit}`)
     }),
   )
+  // Every possible result of the crash, as `TERM LAST_INDEX LAST_ENTRY_TERM COMMIT`.
   t.same([...seen].sort(), ['1 4 1 1', '2 3 2 1', '2 4 1 1', '2 4 2 1', '2 4 2 4'])
   t.end()
 })

@@ -16,6 +16,8 @@ export interface SeedResults {
 }
 
 export function runAll(runs: Iterable<SimOptions>): SeedResults {
+  // Totals that show that the runs exercised each feature. `retired` counts nodes with damaged logs, and `cores` the runs in
+  // which only a quorum was healed.
   const failures: string[] = []
   const counts: RunCounts = {
     leaders: 0,

@@ -1,6 +1,11 @@
 /**
- * Model-checks the orchestrator with up to three commands or faults, on two start-first replicas that reserve all the CPUs of the
- * cluster.
+ * Model-checks the orchestrator on two replicas with start-first updates. They reserve all CPUs of the two nodes, so a new task
+ * cannot start next to an old one.
+ *
+ * `testScope` runs the real orchestration logic on that simulated cluster, named 'full'. It searches sequences of up to 3 events:
+ * a deploy (healthy or hanging), a task crash, or the loss or return of a host or its Docker engine. It checks every decision,
+ * and fails with a replay command if, for example, the last working task is stopped needlessly, a healthy version is declared
+ * failed, a broken one is accepted, or the service does not converge after the faults end.
  */
 import { testScope } from '../test-scope.js'
 

@@ -1,4 +1,12 @@
-/** Model-checks the orchestrator with up to three commands or faults, on two stop-first replicas in a single-node cluster. */
+/**
+ * Model-checks the orchestrator on two replicas with stop-first updates, in a single-node cluster.
+ *
+ * `testScope` runs the real orchestration logic on that simulated cluster, named 'single'. It searches sequences of up to 3
+ * events: a deploy (healthy, hanging or crashing), scale, rollback, rollout pause, task crash, leader change, Docker restart, or
+ * the host's reboot, shutdown or return. It checks every decision, and fails with a replay command if, for example, the last
+ * working task is stopped needlessly, a healthy version is declared failed, a broken one is accepted, or the service does not
+ * converge after the faults end.
+ */
 import { testScope } from '../test-scope.js'
 
 testScope('single', 3)

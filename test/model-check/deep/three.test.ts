@@ -1,4 +1,11 @@
-/** Model-checks the orchestrator with up to three commands or faults, on three stop-first replicas. */
+/**
+ * Model-checks the orchestrator on three replicas with stop-first updates, in a cluster of three nodes.
+ *
+ * `testScope` runs the real orchestration logic on that simulated cluster, named 'three'. It searches sequences of up to 3
+ * events: a deploy (healthy or hanging), a task crash, or the loss of a host or its Docker engine. It checks every decision, and
+ * fails with a replay command if, for example, the last working task is stopped needlessly, a healthy version is declared failed,
+ * a broken one is accepted, or the service does not converge after the faults end.
+ */
 import { testScope } from '../test-scope.js'
 
 testScope('three', 3)

@@ -40,6 +40,7 @@ t.test('base images are distinguished from stage names, and from the text of a h
     'COPY --from=2 a b',
     'FROM scratch',
   ].join('\n')
+  // The further arguments are the build args and the target stage.
   const { frontend, bases, registries } = readDockerfile(text, { V: '2' }, 'Last')
   t.equal(frontend, 'front.test/end:1')
   t.same(bases, [{ image: 'r.test/node:2' }, { image: 'golang' }, { image: 'tools.test/t' }])

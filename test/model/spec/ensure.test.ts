@@ -50,5 +50,6 @@ for (const [claim, steps, result] of [
 
 t.test('ensure: the order of keys does not make a spec new', async (t) => {
   const spec = { name: 'web', task: { env: { A: '1', B: '2' } } }
+  // `remember` only records the spec as seen, without updating the service.
   t.equal(planEnsure({ task: { env: { B: '2', A: '1' } }, name: 'web', mode: { replicas: 1 } }, { spec }, []).type, 'remember')
 })

@@ -21,6 +21,10 @@ function rejectionOf(restart: RestartPolicy, was?: ServiceSpec): string | undefi
   }
 }
 
+/**
+ * A policy, and whether it is accepted. The window must exceed `attemptsMax` times the delay (5 s by default), or the limit could
+ * never be reached. A window of 0 and a missing `attemptsMax` are unlimited.
+ */
 const windows: readonly (readonly [RestartPolicy, boolean])[] = [
   [{ attemptsMax: 2, delayMs: 1_000, windowMs: 1_000 }, false],
   [{ attemptsMax: 2, delayMs: 1_000, windowMs: 2_000 }, false],

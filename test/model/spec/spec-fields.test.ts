@@ -53,6 +53,7 @@ t.test('a change starts a version, or replaces tasks, as its row says', async (t
 
 t.test('a nested field that keeps tasks is left out of the comparison, also in lists', async (t) => {
   const replace = { level: 1, change: 'replace' } as const
+  // Builds an equality check that looks only at the fields whose `change` is `replace`.
   const isSame = comparisonOf({ ...replace, fields: { items: { ...replace, fields: { id: replace, note: row } } } }, ['replace'])
   t.ok(isSame({ items: [{ id: 1, note: true }, 'a'] }, { items: [{ id: 1 }, 'a'] }))
   t.notOk(isSame({ items: [{ id: 1 }] }, { items: [{ id: 2 }] }))

@@ -1,6 +1,7 @@
 /**
- * Tests which feature level a spec or task needs, so that no older manager or worker gets a field that it does not know. A field
- * that is missing from the table of fields ("unlisted") needs this release's level.
+ * Tests which feature level a spec or task needs, so that no older manager or worker gets a field that it does not know. Feature
+ * levels number the sets of features that skein's releases have added, and a table gives the level of each spec field. A field
+ * that is missing from that table ("unlisted") needs this release's level.
  */
 import t from 'tap'
 import { releaseLevel } from '../../../lib/base/version.js'
@@ -13,6 +14,7 @@ import { levelRejection } from '../../../lib/protocol/store/level-reached.js'
 const specWith = (more: object, task: object = {}) => ({ name: 'web', ...more, task: { command: ['x'], ...task } }) as ServiceSpec
 
 t.test('a spec has the level of its newest field, at any depth', async (t) => {
+  // Columns: a spec, the path of its newest field ('' if all are from level 1), and that field's level.
   const cases: [ServiceSpec, string, number][] = [
     [specWith({ labels: { image: 'x' }, mode: { replicas: 2 } }, { env: { image: 'x' }, options: { any: 1 } }), '', 1],
     [specWith({ ports: undefined }, { secrets: ['a', { secret: 'b', target: 'c' }] }), '', 1],

@@ -16,6 +16,7 @@ const after = (...names: string[]) => ({
   dependsOn: names.map((service) => ({ service, condition: 'service_completed_successfully' as const })),
 })
 
+/** `keep` is an unchanged service. `retry` is one whose unchanged spec is written again, to restart it after a failure. */
 type Kind = 'new' | 'changed' | 'keep' | 'retry'
 
 function serviceOf(name: string, kind: Kind, fields: Partial<ServiceSpec> = {}): IntendedService {
@@ -54,6 +55,7 @@ t.test('changed services are written after their migrations, with exceptions for
   ]
   t.equal(outline(shop('changed')), 'm other [m] web cron front')
   t.equal(outline(shop('new')), 'm web cron front other', 'a first deploy creates every service')
+  // A detached deploy holds back only scheduled jobs, and a rollback holds back nothing.
   t.equal(outline(shop('changed'), { isDetached: true }), 'm web front other [m] cron')
   t.equal(outline(shop('changed'), { isRollback: true }), 'm web cron front other')
   const chain = [
@@ -104,6 +106,8 @@ t.test('in any graph, each service is written once, and an existing one only aft
 t.test('changes that an operator makes meanwhile are merged into a held spec, and win conflicts', async (t) => {
   const spec = (task: object, more = {}) => ({ name: 'web', task: { image: 'app:1', ...task }, ...more }) as ServiceSpec
   const built = { image: 'app:2', localImage: { ids: { a: '2' } } }
+  // Columns: the deploy's held spec, the spec after the operator's change, the expected merge, and the deploy's fields that lose.
+  // Both sides started from `spec({})`.
   for (const [held, now, merged, overridden] of [
     [spec(built), spec({}, { mode: { replicas: 3 } }), spec(built, { mode: { replicas: 3 } }), []],
     [spec({ env: { A: '1' } }), spec({ env: { B: '2' } }), spec({ env: { A: '1', B: '2' } }), []],

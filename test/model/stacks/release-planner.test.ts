@@ -1,7 +1,12 @@
 /**
- * Tests the order of the steps in a release (one deploy of a stack) when a route or volume moves between services. `write`
- * creates or updates a service, and `prove` waits until all services work. `serve` and `switch` give a route to its new service,
- * and `yield` takes it from the old one.
+ * Tests the order of the steps in a release (one deploy of a stack). A route should move to another service only once that
+ * service works, a volume's next user starts only after the previous one has stopped, and pruning waits until all services work.
+ *
+ * There are two plans. Normally the leader runs the steps, and two services may declare one route (`sharesAddresses`): the old
+ * one keeps it until a `serve` step. With older managers the client runs them, and only one service may declare a route. There,
+ * `switch` moves it to the new service in one command, or `yield` first removes it from the old one.
+ * `write` creates or updates a service, `prove` waits until all services work, and `wait` waits for the previous step to take
+ * effect.
  */
 import { ok } from 'node:assert'
 import t from 'tap'
@@ -32,8 +37,15 @@ function plannerOf(before: Files, after: Files, sharesAddresses: boolean): Relea
 }
 
 /**
- * Columns: the services before and after the deploy, the steps that the leader runs, and, if they differ, those that the client
- * runs below feature level 7.
+ * Columns: the services before and after the deploy, the leader's steps, and the client's steps if they differ. The rows:
+ * 1. Nothing moves.
+ * 2. b replaces a, and takes its route.
+ * 3. b takes /api, which a's wider route has served. Only the leader treats that as a move.
+ * 4. b takes the route but depends on a, so a must be updated first.
+ * 5. b replaces a, and takes its volume.
+ * 6. The same, but a is global and cannot be scaled to zero, so it is removed first.
+ * 7. a stays, and passes its volume to b.
+ * 8. Both are pruned, the dependent service first.
  */
 const table: readonly (readonly [Files, Files, string, string?])[] = [
   [{ a: routesAt('/') }, { a: routesAt('/') }, 'write a'],
@@ -72,6 +84,7 @@ t.test(
           outline(steps.slice(0, failed + 1)),
           outline(planner.restoringSteps({ steps, results }, failure)),
         ]
+        // Recovery is needed only if a was stopped to free its volume, and b has not been proven to work.
         const isOpen = /^(stop|remove) a/.test(done) && !outline(steps.slice(0, failed)).includes('prove')
         const expected = isOpen ? `${done.includes('write b') ? 'remove b, wait, ' : ''}restart a` : ''
         ok(restoring === expected, `${done}: ${restoring}`)

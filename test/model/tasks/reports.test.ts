@@ -41,6 +41,7 @@ t.test("a gap holds up neither the node's other tasks nor a period of 0", async 
   t.notOk(awaitsReport(reports, task, 100, 0))
 })
 
+// A new leader assumes that it has reports up to `assumedUntilMs`, here 500. `withoutAssumptions` demands a later, real one.
 t.test('without assumptions, a new leader waits for a report of its own', async (t) => {
   const { reports, requested } = reportsOf(500)
   t.strictSame([awaitsReport(withoutAssumptions(reports), task, 100, 100), requested], [true, [501]])

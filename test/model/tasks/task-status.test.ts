@@ -1,6 +1,7 @@
 /**
- * Tests a task's status across releases. From feature level 7 it has a structured `reason`. Below that, only its `message` text
- * is stored and interpreted. `openHarness` opens a real store, and the operation `found` bootstraps the cluster.
+ * Tests a task's status across releases. A cluster's feature level numbers the set of features that all its managers support.
+ * From level 7, a status has a structured `reason`. Below that, only its `message` text is stored and interpreted. `openHarness`
+ * opens a real store, and the operation `found` bootstraps the cluster.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -24,7 +25,9 @@ async function runningTask(level: number) {
   return { report, store }
 }
 
+/** A known reason, with a message that skein would not recognise. */
 const reworded = { message: 'any other words', reason: { code: 'not-ready', detail: 'HTTP 503' } } as const
+/** A report from a future release, whose reason code is unknown here. */
 const newer = { state: 'running', message: 'is throttled', reason: { code: 'throttled', percent: 90 } }
 
 t.test('at level 7 the reason overrides the message, survives a snapshot, and is cleared by the next report', async (t) => {

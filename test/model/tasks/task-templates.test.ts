@@ -1,3 +1,7 @@
+/**
+ * Tests the expansion of Swarm-style templates such as `{{.Task.Slot}}`. Only unrecognised fields of skein's own objects, such as
+ * `.Task` and `.Node`, are reported as unknown. Label templates are valid, but the leader fills them in elsewhere.
+ */
 import t from 'tap'
 import { fillTemplates, hasTemplate, templateNames, unknownTemplates } from '../../../lib/model/tasks/task-templates.js'
 

@@ -61,10 +61,12 @@ t.test('the permission group that a setting needs depends on its value', async (
   for (const engine of [{ subnet: '192.0.2.0/24' }, { existing: 'bridge' }, { driverOptions: { name: 'eth0' } }])
     t.strictSame(groupsOfNetwork(engine), ['foreign-networks'])
   const rejected = (settings: object) => buildViolations({ name: 'shop' }, settings).map(({ path }) => path)
+  // `rejected` lists the build settings that a namespace without permissions may not use. `later` stands for an unknown setting.
   t.strictSame(rejected({ image: 'app', network: 'none', args: { A: 'b' } }), [])
   t.strictSame(rejected({ image: 'app', network: 'host', later: false }), ['network', 'later'])
 })
 
+// In the table of spec fields, `tenant` holds a field's isolation rule, where `true` allows the field for every namespace.
 t.test('a field without an isolation rule needs the group `all`, and every current field has a rule', async (t) => {
   t.strictSame(
     [...restrictedSettingsIn({ task: [{ later: false }] }, { task: { tenant: true, fields: { later: {} } } })],

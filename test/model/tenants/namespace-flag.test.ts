@@ -1,3 +1,6 @@
+/**
+ * Tests `withNamespaceFlag`, which adds `--namespace` to the skein commands in a hint, so that they work when a user copies them.
+ */
 import t from 'tap'
 import { withNamespaceFlag } from '../../../lib/model/tenants/namespace-flag.js'
 

@@ -17,6 +17,7 @@ const specOf = (route: Route, ports: ServiceSpec['ports'] = []): ServiceSpec => 
 })
 
 t.test("a port is named if it leads to a protected route's target from outside the node", async (t) => {
+  // Columns: the route's options, the service's ports, and the expected number of warnings. The route's target port is 3000.
   const cases: [Route, ServiceSpec['ports'], number][] = [
     [login, ['8080:3000'], 1],
     [login, ['3000'], 1],
@@ -36,6 +37,7 @@ t.test("a port is named if it leads to a protected route's target from outside t
 })
 
 t.test('a deploy warns about the rules that it removes or changes, except for routine changes', async (t) => {
+  // Columns: the route before and after, and the expected warning. `users-2` counts as a new version of the secret `users`.
   const cases: [Route, Route, RegExp][] = [
     [login, {}, /removes basicAuth/],
     [{ ...login, path: '/admin' }, {}, /removes basicAuth from route a.test\/admin/],
@@ -49,6 +51,8 @@ t.test('a deploy warns about the rules that it removes or changes, except for ro
 })
 
 t.test('only a private address that the rules do not name counts as a mistaken proxy', async (t) => {
+  // Columns: the route's options, the address of a proxy in front of skein, and whether the route would treat all clients behind
+  // it as one. An `allow` entry for exactly that address counts as deliberate.
   const cases: [Route, string, boolean][] = [
     [{ allow: ['10.0.0.0/8'] }, '10.0.0.5', true],
     [{ deny: ['203.0.113.7'] }, 'fd00::1', true],

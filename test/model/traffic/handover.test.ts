@@ -25,7 +25,9 @@ t.test('a service gives up its routes and published ports without a change of it
   ]) {
     const spec = { name: 'a', ...shape }
     const claims = claimsOf(spec)
+    // `withoutClaimed` removes from a spec the routes and published ports that these claims want.
     const rest = withoutClaimed(spec, [claims])
+    // Two services with these claims conflict until one gives them up, but their tasks could run at the same time.
     t.strictSame(
       [claimsConflict(claims, claims), claimsConflict(claimsOf(rest), claims), cannotRunTogether(claims, claims)],
       [true, false, false],
@@ -45,6 +47,7 @@ t.test('a lent route whose port is gone uses the port of the wider route, and is
   const admin = { host: 'a.test', path: '/admin', allow: ['10.0.0.0/8'] }
   const next = { name: 'a', task: container, routes: [site] }
   for (const port of [8080, 9000, 'office']) {
+    // Adds the lent routes to the new spec, which has only port 8080 and no route for b.test.
     const lent = withOutgoingRoutes(next, [
       { ...admin, port },
       { ...admin, host: 'b.test', port: 9000 },

@@ -66,6 +66,7 @@ t.test('equivalent spellings of a path reach the same route, and keep their byte
 
 t.test('a route without tls redirects to HTTPS according to the route that has the certificate for its host', async (t) => {
   const tls = { secret: 'pem' }
+  // Columns: a route with a certificate, a route for /api without one, and whether http://x.a.test/api is redirected.
   for (const [secure, plain, expected] of [
     [{ host: 'x.a.test' }, { host: 'x.a.test' }, true],
     [{ host: 'x.a.test' }, { host: 'x.a.test', redirect: false }, false],

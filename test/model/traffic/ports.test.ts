@@ -54,6 +54,7 @@ t.test('moving an ingress port leaves the task template as it is', async (t) => 
 })
 
 t.test('ports without a target reach the task in variables', async (t) => {
+  // The task's environment if it listens on the ports 1 and 2, in the order of the list.
   const envOf = (ports: unknown) => withOwnPorts(resolve(ports).task, [1, 2]).env
   t.strictSame(envOf([{ name: 'admin-ui' }, {}]), { PORT_ADMIN_UI: '1', PORT: '2' })
   t.strictSame(envOf([{ target: 1 }, { name: 'http' }]), { PORT_HTTP: '2', PORT: '2' })

@@ -1,9 +1,11 @@
 /**
  * Tests `DatagramLane`, the encrypted UDP channel between peers, against replays, forgeries and key rotation. To "seal" is to
- * encrypt and authenticate, and to "open" is the reverse. A sender's "epoch" increases when it restarts.
+ * encrypt and authenticate, and to "open" is the reverse. A sender's "epoch" increases when it restarts. A keyring holds a
+ * previous, a primary and a next key. A packet is a 24-byte header, the ciphertext and a 16-byte tag; `sealBytes` is that
+ * overhead. Byte 1 is the key ID, the sender's ID ends at byte 11, and bytes 12 to 23 are the nonce.
  *
  * `MemoryDatagrams` is a fake network that holds packets until `deliver()`. Its `delivery` hook returns the copies of each packet
- * that arrive. `initialKeyring` creates a cluster's first keys.
+ * that arrive.
  */
 import { createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { createSocket } from 'node:dgram'
@@ -236,6 +238,7 @@ t.test('a lane neither sends nor receives until it gets a keyring', async (t) =>
   const { net, a, b } = pair()
   b.ring = undefined
   t.notOk(b.lane.send('a:1', Buffer.from('x')))
+  // `unsealed` counts the packets that were not sent for lack of a key.
   t.equal(b.lane.counters.unsealed, 1)
   a.lane.send('b:1', Buffer.from('x'))
   net.deliver()
@@ -265,8 +268,8 @@ t.test(
       reasons.set(opened.reason, (reasons.get(opened.reason) ?? 0) + 1)
     }
     t.equal(receiver.senders, 0, 'unauthenticated senders are not remembered')
-    t.ok((reasons.get('bad-seal') ?? 0) > 10_000, 'most came as far as the seal')
-    t.ok(receiver.open(sender.seal(Buffer.from('still')) ?? new Uint8Array()).ok, 'and it still listens')
+    t.ok((reasons.get('bad-seal') ?? 0) > 10_000, 'many packets reached the authentication check')
+    t.ok(receiver.open(sender.seal(Buffer.from('still')) ?? new Uint8Array()).ok, 'a genuine packet is still accepted')
   },
 )
 
@@ -377,7 +380,7 @@ t.test('over UDP: packets pass in both directions, a taken port is refused, and 
   t.equal(packet.sender, 'bbbbbbbbbbbb')
   await t.rejects(UdpSocket.bind(a.address), { code: 'ERR_SKEIN_PORT_IN_USE' })
   for (const none of ['', 'nowhere', '1.2.3.4:99999', '127.0.0.1:0']) t.notOk(b.send(none, Buffer.from('to nobody')))
-  t.equal(b.counters.localFaults, 4, 'an address that is none costs a datagram and no more')
+  t.equal(b.counters.localFaults, 4, 'a send to an invalid address is counted, and does not throw')
   const address = a.address
   await a.close()
   const again = await UdpSocket.bind(address)

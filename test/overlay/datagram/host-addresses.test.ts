@@ -81,7 +81,7 @@ t.test('a name’s addresses are tried in turn, and an address is kept while it 
   const next = (): (string | undefined)[] => addresses.map(() => hosts.find('a'))
   t.same(next(), addresses)
   hosts.recordContact('10.0.0.9')
-  t.same(next(), addresses, 'somebody else')
+  t.same(next(), addresses, 'a packet from an unrelated address changes nothing')
   hosts.recordContact('10.0.0.1')
   t.same(new Set(next()), new Set(['10.0.0.1']))
   for (time.nowMs = 0; time.nowMs < 60_000; time.nowMs += 10_000) {
@@ -92,7 +92,7 @@ t.test('a name’s addresses are tried in turn, and an address is kept while it 
     time.nowMs = nowMs
     hosts.recordContact('10.0.0.9')
   }
-  t.same(new Set(next()), new Set(addresses), 'silent for long')
+  t.same(new Set(next()), new Set(addresses), 'after a long silence, all addresses are tried again')
 })
 
 t.test('the number of remembered sender addresses is bounded', async (t) => {
@@ -102,7 +102,7 @@ t.test('the number of remembered sender addresses is bounded', async (t) => {
   await tick()
   for (let at = 0; at < 20_000; at++) hosts.recordContact(`10.1.${at >> 8}.${at & 255}`)
   hosts.recordContact('10.0.0.2')
-  t.not(hosts.find('a'), hosts.find('a'), 'each in turn, which works as well')
+  t.not(hosts.find('a'), hosts.find('a'), 'the last contact was not remembered, so the addresses alternate')
 })
 
 t.test('once the preferred address stops responding, every address is tried again', async (t) => {

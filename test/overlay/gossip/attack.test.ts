@@ -39,6 +39,7 @@ function exchange(space: GossipScope, from: string, message: GossipMessage): Gos
   })
 }
 
+/** A push of an owner's rows that follow the version `from`. A row without a value is a deletion (a tombstone). */
 function deltas(owner: string, epoch: number, from: number, rows: readonly GossipRow[]): GossipMessage {
   const to = rows.at(-1)?.version ?? from
   const delta: Delta = { owner, epoch, from, to, gc: 0, max: to, reset: false, rows }
@@ -60,9 +61,10 @@ t.test('a worker that exceeds its size limit is dropped until it restarts', asyn
   const space = manager()
   exchange(space, 'w2', deltas('w2', 1, 0, [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }]))
   flood(space, 1, Math.ceil(ownerMaxBytes / 48_000) + 50)
+  // `overfull` counts the owners that were dropped for exceeding a size limit.
   t.equal(space.overfull, 1)
   t.equal([...space.rows('load')].filter(({ owner }) => owner === 'w1').length, 0, 'nothing of it is held')
-  t.equal([...space.rows('load')].filter(({ owner }) => owner === 'w2').length, 1, 'others are not concerned')
+  t.equal([...space.rows('load')].filter(({ owner }) => owner === 'w2').length, 1, 'other owners are unaffected')
   t.equal(exchange(space, 'w1', deltas('w1', 1, 2_000, [])).length, 0, 'and nothing of it is asked for')
   exchange(space, 'w1', deltas('w1', 2, 0, [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(7) }]))
   t.equal([...space.rows('load')].filter(({ owner }) => owner === 'w1').length, 1)
@@ -81,6 +83,7 @@ t.test('one-byte rows count against the row limit, since each takes hundreds of 
   t.notOk(space.holds('w1'))
 })
 
+// A `reset` delta starts an owner's rows afresh. The earlier rows are kept, unconfirmed, until the transfer reaches `max`.
 t.test('unconfirmed rows still count against the limit after repeated resets', async (t) => {
   const space = manager()
   const messages = Math.ceil(ownerMaxBytes / 48_000) + 50
@@ -200,6 +203,7 @@ t.test('a worker cannot read, write, delete, hide or reset another owner’s row
   t.equal(space.summary('w2')?.epoch, 1)
 })
 
+// A node that hears of a higher epoch of itself moves above it. `claimedEpochMax` is the highest epoch that may be claimed.
 t.test('a worker cannot make a manager raise its epoch and so exhaust its epochs', async (t) => {
   for (const epoch of [2, claimedEpochMax, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]) {
     const space = manager()
@@ -256,6 +260,8 @@ t.test('a reader that lies about an owner’s epoch cannot silence that owner', 
     space.readers(['w1'])
     const owners = [{ owner: 'w2', epoch, gc: 0, max: 9 }]
     exchange(space, 'w1', { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'is-answer', owners })
+    // w1, a "reader" that receives rows from the manager, has reported an owner that the manager lacks. The manager retracts that
+    // owner at the reported epoch, which the real w2 must still be able to exceed.
     for (const [owner, claimed] of space.takeClaims()) space.retract(owner, claimed)
     other.partners(['m1'])
     other.write('load', 'cpu', Uint8Array.of(1))
@@ -329,6 +335,8 @@ function afterRemovals(count: number, self = 'm1'): GossipScope {
   return space
 }
 
+// A comparison finds the rows that either of two nodes lacks. It narrows down from a `fingerprint` (one hash of everything),
+// through `buckets` (hashes of groups of owners), to a digest.
 t.test('comparisons fit the message limit after thousands of nodes were removed', async (t) => {
   const space = afterRemovals(5_000)
   for (const hash of [new Uint8Array(8), new Uint8Array(8).fill(7)])
@@ -338,7 +346,7 @@ t.test('comparisons fit the message limit after thousands of nodes were removed'
   const [digest] = responses as [GossipMessage & { type: 'digest' }]
   t.notOk(
     digest.owners.some(({ epoch }) => epoch === bannedEpoch),
-    'and does not list them: raft tells everybody',
+    'removed nodes are not listed, because Raft announces removals',
   )
 })
 
@@ -374,7 +382,7 @@ t.test('a peer that keeps sending a removed node’s rows is not asked for more'
   }
   behind.write('t', 'own', Uint8Array.of(1))
   converse(space, behind)
-  t.ok(space.get('m2', 't', 'own'), 'what is not of them arrives')
+  t.ok(space.get('m2', 't', 'own'), 'rows of other owners still arrive')
   t.same([...space.ownersWithRows()].sort(), ['m2'], 'and nothing of the removed comes back')
   t.equal([...behind.ownersWithRows()].length, 11)
 })
@@ -408,6 +416,7 @@ t.test('temporarily refused owners are listed, in as many messages as needed', a
     exchange(space, owner, deltas(owner, 2 ** 40 + 1, 0, [{ table: 't', key: '', version: 2 ** 40, value: Uint8Array.of(1) }]))
     space.setOwnerState(owner, 'failed', 0)
   }
+  // After `hideMs`, the rows of a failed owner are dropped and refused for the time being.
   space.tick(defaultGossipTiming.hideMs)
   const listed = new Set<string>()
   for (let round = 0; round < 40; round++)
@@ -650,6 +659,7 @@ t.test('a node that keeps requesting everything is rate limited without affectin
   request('w1', everything, 200)
   t.ok(bytesTo('w1') > responsesMaxBytes / 2, `${bytesTo('w1')} bytes`)
   t.ok(bytesTo('w1') <= responsesMaxBytes + one, `${bytesTo('w1')} bytes`)
+  // `overasked` counts the messages dropped by the rate limit.
   t.equal(gossip.counters.overasked > 100, true)
   request('w2', everything, 1)
   t.equal(bytesTo('w2'), 2 * one, 'another is answered')

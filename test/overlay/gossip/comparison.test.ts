@@ -104,12 +104,14 @@ t.test('with many owners, a digest lists only the buckets that differ', async (t
 t.test('a node that joined after an owner’s removal compares equal to nodes that refuse the owner', async (t) => {
   const [a, b] = identicalSides(10)
   addRows(a, 'removed', 3)
+  // Dropping an owner at `bannedEpoch` refuses its rows permanently.
   a.ownerTable.drop('removed', bannedEpoch)
   t.same(compare(a, b), ['fingerprint'])
   addRows(b, 'removed', 3)
   t.not(compare(a, b).length, 1, 'a node that still holds the owner differs')
 })
 
+// A node hides an owner's rows while it considers that owner failed.
 t.test('two nodes that hide an owner compare equal, whatever rows of it they hold', async (t) => {
   const [a, b] = identicalSides(10)
   addRows(a, 'failed', 3)
@@ -159,7 +161,7 @@ t.test('fingerprints are equal exactly if the contents are, whatever the order o
       }
     }),
   )
-  t.ok(equal > 20, 'both kinds were met')
+  t.ok(equal > 20, 'enough of the generated pairs were equal')
 })
 
 function scopeOf(self: string, part: GossipRole): GossipScope {

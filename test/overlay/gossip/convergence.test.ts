@@ -15,6 +15,10 @@ interface ExpectedNode {
   up: boolean
 }
 
+/**
+ * `fail` makes all nodes consider a node failed, even if it runs, which hides its rows. `split` partitions the nodes by the bits
+ * of `mask`.
+ */
 type Step =
   | { readonly action: 'write'; readonly node: number; readonly key: number; readonly value: number }
   | { readonly action: 'remove'; readonly node: number; readonly key: number }

@@ -127,7 +127,7 @@ t.test('local updates go first, and relayed updates stay within the flush budget
   for (let flush = 1; flush <= 60; flush++) {
     // Between two comparisons only updates are sent.
     const deltas = space.tick(flush).flatMap(({ message }) => (message.type === 'deltas' ? message.deltas : []))
-    if (flush === 1) t.equal(deltas[0]?.owner, 'm1', 'before twenty that were there earlier')
+    if (flush === 1) t.equal(deltas[0]?.owner, 'm1', 'the local update precedes twenty older relayed ones')
     const bytes = deltas.flatMap(({ rows }) => rows).reduce((sum, { value }) => sum + (value?.length ?? 0), 0)
     t.ok(bytes <= 112 * 1024, `${bytes} bytes`)
     for (const { owner } of deltas) sent.add(owner)
@@ -196,6 +196,7 @@ t.test('a row deleted while a node was away longer than tombstones are kept does
   net.run(3_000)
   net.split(new Map([[idOf(4), 1], ...[0, 1, 2, 3].map((number) => [idOf(number), 0] as const)]))
   net.remove(idOf(0), 'dead')
+  // The version up to which the owner has purged its tombstones (the records of deleted rows).
   const forgotten = (): number => net.node(idOf(0)).space.summary(idOf(0))?.gc ?? 0
   net.run(1_900)
   t.equal(forgotten(), 0, 'a tombstone is kept for its time')
@@ -286,6 +287,8 @@ t.test('a new epoch with the same number as a retracted epoch is distinguished f
 })
 
 t.test('a node can catch up with an owner that deletes constantly', async (t) => {
+  // A `Keyspace` is one node's copy of one owner's rows. `deltaFor(summary, maxBytes)` returns the next rows that another copy
+  // lacks, and `purge` forgets the tombstones that are older than `graceMs`.
   const owner = new Keyspace('owner', 1, () => undefined)
   const holder = new Keyspace('owner', 0, () => undefined)
   const graceMs = 60_000

@@ -66,6 +66,7 @@ function counting(clock: Clock, count: () => void): Clock {
   }
 }
 
+/** The table `load` in the scope `managers` (a separately replicated set of tables). Its values are natural numbers. */
 const loadTable = (gossip: Gossip) => gossip.table('managers', 'load', natural)
 
 t.test('all managers learn the rows that each worker sends to one manager, and workers receive none', async (t) => {
@@ -175,6 +176,7 @@ t.test('undecodable rows are hidden and undecodable messages are counted, withou
     'b',
     encodeGossip({ type: 'digest', scope: 'elsewhere', range: { of: 'all' }, answer: 'wants-answer', owners: [] }),
   )
+  // `strange` counts the messages for scopes that this node has not joined.
   t.match(gossip.counters, { malformed: 1, strange: 1 })
   other.leave('managers')
   t.equal(other.counters.unreadable, 2, 'a count never falls')
@@ -236,11 +238,11 @@ t.test('an idle worker wakes and sends only every eight seconds, and an idle man
   w.clock.advance(60_000)
   const sent = worker.counters.sent - before.worker.sent
   t.ok(sent >= 6 && sent <= 10, `${sent} messages of a worker in a minute`)
-  t.equal(w.ticks('worker000003') - before.wakes, sent, 'it wakes to speak, and for nothing else')
+  t.equal(w.ticks('worker000003') - before.wakes, sent, 'its timer fires only when it has something to send')
   t.ok(worker.counters.sentBytes - before.worker.sentBytes < 60 * 15, 'less than 15 bytes a second')
   const managers = manager.counters.sent - before.manager.sent
   t.ok(managers >= 12 && managers <= 20, `${managers} messages of a manager in a minute`)
-  t.ok((manager.counters.sentBytes - before.manager.sentBytes) / managers < 60, 'a fingerprint each')
+  t.ok((manager.counters.sentBytes - before.manager.sentBytes) / managers < 60, 'each message is only a hash of its state')
 })
 
 t.test('an update wakes an idle worker at once and triggers a comparison within two seconds', async (t) => {
@@ -266,6 +268,7 @@ t.test('an update dropped by a congested link is sent as soon as there is capaci
   t.equal(loadTable(w.nodes.get('m1') as Gossip).get('worker000000', 'cpu'), 99)
 })
 
+// Rows of a higher epoch replace an owner's earlier rows, so a node that rejoins a scope needs a new epoch.
 t.test('leaving scopes keeps only one epoch, higher than all epochs used in them', async (t) => {
   const gossip = setUp().add('a', 'holder')
   const epochIn = (scope: string): number => {

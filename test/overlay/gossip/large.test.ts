@@ -1,7 +1,11 @@
 /**
  * Tests gossip traffic and catch-up times with a thousand or more owners (nodes that write rows). A manager (`holder`) relays all
- * rows, a `reader` receives them, and periodic comparisons repair lost pushes. `Links` simulates the network in virtual time, and
- * its `until` returns the milliseconds that passed.
+ * rows, a `reader` receives them, and an `author` only sends its own. Periodic comparisons, which open with a `fingerprint`
+ * message, repair lost pushes.
+ *
+ * `Links` simulates the network in virtual time. `link` replaces a node's connections, `write(owners, manager, rowsEach)`
+ * delivers new writes of those owners to a manager, and `knows` tells whether a node has them all. `until` returns the
+ * milliseconds that passed.
  */
 import t from 'tap'
 import { Links } from './links.js'
@@ -47,6 +51,7 @@ t.test('a new manager does not receive the same rows repeatedly', async (t) => {
   t.ok(tookMs <= 5_000, `took ${tookMs} ms`)
   w.clock.advance(10_000)
   const megabytes = w.sent.reduce((sum, { bytes }) => sum + bytes, 0) / 1e6
+  // The rows themselves take about 11 MB.
   t.ok(megabytes < 30, `${megabytes} MB for 11`)
 })
 
@@ -73,6 +78,7 @@ t.test('a reader soon receives the rows that its only manager missed during a pa
   w.link('m2', { partners: ['m1'], readers: ['r2'] })
   w.until(() => w.knows('m2', owners))
   w.clock.advance(10_000)
+  // Disconnect the two managers from each other.
   w.link('m1', { readers: ['r1'] })
   w.link('m2', { readers: ['r2'] })
   w.write(owners.slice(0, 1_000), 'm2')

@@ -49,7 +49,7 @@ export class Links {
     return gossip
   }
 
-  /** Links these nodes, replacing their previous links. */
+  /** Replaces a node's links. It replicates with its `partners`, and pushes updates to its `readers`. */
   link(
     self: string,
     { partners = [], readers = [] }: { readonly partners?: readonly string[]; readonly readers?: readonly string[] },

@@ -75,6 +75,8 @@ t.test('pushes for an owner that writes constantly carry only the new rows', asy
   t.same(r.reader.get('w1', 't', 'k199'), Buffer.from('599'), 'and it has the last')
 })
 
+// Columns: the case, the number of flushes after which keys repeat, and the largest share of the written bytes that may reach the
+// reader.
 for (const [kind, periodFlushes, partMax] of [
   ['the same rows again and again', 1, 1 / 8],
   ['new rows, which comparisons bring', 60, 1 / 2],

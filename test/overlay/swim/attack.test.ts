@@ -1,9 +1,10 @@
 /**
  * Tests that SWIM membership packets from a member with a stolen key never crash a process, exhaust memory or do lasting damage.
  * A member overrides a false record of itself with a higher incarnation, or with a higher epoch, which normally counts its
- * restarts.
+ * restarts. A `pull` requests member records, and a `share` delivers them. A digest is a hash of the member table.
  *
- * `OverlaySim` simulates a whole group in virtual time. `IsolatedMember` runs one member whose input the test supplies.
+ * `OverlaySim` simulates a whole group in virtual time. `IsolatedMember(n)` runs only member 1 of n: its `receive(from, message)`
+ * returns the packets that it sent, and `pass` advances time.
  */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
@@ -82,13 +83,13 @@ t.test('a member whose incarnation numbers are exhausted by a forgery starts a n
     t.match(core.member(victim), { epoch: 2, incarnation: 1, state: 'alive', address: '10.0.0.1:7946' })
     t.ok(
       sent.some(({ epoch }) => epoch === 2),
-      'and says so',
+      'it announces the new epoch',
     )
   }
   const { core, hear, run } = startVictim()
   hear({ type: 'gossip' }, [record(victim, { epoch: numberMax })])
   run(3_000)
-  t.equal(core.member(victim)?.epoch, 1, 'past the last one there is none')
+  t.equal(core.member(victim)?.epoch, 1, 'a forgery with the highest epoch cannot be exceeded, so the epoch stays')
 })
 
 t.test('a member that keeps receiving forged later epochs of itself survives and refutes once a second', async (t) => {
@@ -139,6 +140,7 @@ t.test('a pull that names one member thousands of times gets one record', async 
   t.equal(shared.length, 1)
 })
 
+// Acks carry network coordinates, from which members estimate round-trip times.
 t.test('out-of-range coordinates are refused, and our own coordinate stays in range', async (t) => {
   const ack = (value: number): SwimMessage => ({
     type: 'ack',
@@ -193,7 +195,7 @@ t.test('unsolicited and excess briefs are ignored', async (t) => {
   t.equal(offered(), 0)
   one.requestSync(2)
   one.pass(11_000)
-  t.equal(offered(), 0, 'and not much later')
+  t.equal(offered(), 0, 'briefs that arrive long after the request are ignored')
 })
 
 t.test('pings with a differing digest are not answered with old rumours forever', async (t) => {

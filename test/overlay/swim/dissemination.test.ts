@@ -68,6 +68,8 @@ function sent(effects: readonly SwimEffect[], type: SwimMessage['type']): SwimPa
 
 t.test('without packet loss, the first wave reaches every member within 100 ms for every seed', async (t) => {
   for (const members of [30, 100, 300]) {
+    // `broadcast` changes one member's metadata, and `detectDeath` kills one process. `firstMs` and `allMs` are the times until
+    // the first member and all members know.
     const spreadTimes = seeds.map((seed) => broadcast({ members, seed }).allMs ?? Number.POSITIVE_INFINITY)
     t.ok(Math.max(...spreadTimes) <= 100, `${members}: news known to all after ${spreadTimes.join(', ')} ms`)
     const deaths = seeds.slice(0, 5).map((seed) => detectDeath({ members, seed }, 'process'))
@@ -111,6 +113,7 @@ function joinOneByOne(sim: OverlaySim, count: number, { hosts = 3, everyMs = 100
   sim.run(count * everyMs)
 }
 
+/** Whether all of these members count `count` members as present (`hereCount`). */
 const allKnow =
   (sim: OverlaySim, count: number) =>
   (among: readonly number[] = sim.live()): boolean =>
@@ -136,11 +139,13 @@ t.test('joins are batched while a group forms, and a later join spreads at once'
 t.test(
   'links to neighbours: two when nobody else comes, the others some seconds later, and none is given up for a newcomer',
   async (t) => {
+    // Runs one member alone, which then learns of 29 others. `pass` advances time, and `neighbours` lists the addresses to which
+    // it wants TCP connections.
     const one = new IsolatedMember(1)
     const others = Array.from({ length: 30 }, (_, at) => alive(at + 2))
     one.receive(2, { type: 'gossip' }, others.slice(0, 29))
     one.pass(2400)
-    t.same(one.neighbours, [], 'others may come')
+    t.same(one.neighbours, [], 'it waits in case more members join')
     one.pass(200)
     t.same(one.neighbours, ['h2:1', 'h3:1'])
     one.pass(15_000)
@@ -179,6 +184,8 @@ t.test('a group that outgrows direct introductions switches to rumours', async (
 
 t.test('a member that missed part of a burst syncs when the burst ends, before the next ping', async (t) => {
   for (const seed of seeds) {
+    // `restartAll` restarts all members within 1 s, and `healPartition` splits them in half for 40 s. Each returns the time that
+    // the group then takes to converge.
     const restartMs = restartAll({ members: 100, seed }, 1000) ?? Number.POSITIVE_INFINITY
     t.ok(restartMs <= 600, `seed ${seed}: after all restarted, one group again in ${restartMs} ms`)
   }
@@ -190,6 +197,7 @@ t.test('a burst triggers syncs with two members at a time until nothing changes,
   const core = startedCore(50)
   const restarted = (from: number, to: number): MemberRecord[] =>
     Array.from({ length: to - from }, (_, at) => record(from + at, { epoch: 2 }))
+  // The number of sync requests sent from now until this time.
   const requests = (untilMs: number): number =>
     sent(
       elapse(core, untilMs).map(({ effect }) => effect),
@@ -198,13 +206,13 @@ t.test('a burst triggers syncs with two members at a time until nothing changes,
   core.receive(10, packet(2, { type: 'gossip' }, restarted(3, 10)), 'datagram')
   t.equal(requests(200), 0, 'seven restarts')
   core.receive(200, packet(2, { type: 'gossip' }, restarted(10, 20)), 'datagram')
-  t.equal(requests(260), 0, 'it may go on')
+  t.equal(requests(260), 0, 'no sync while the burst may continue')
   core.receive(260, packet(2, { type: 'gossip' }, restarted(20, 30)), 'datagram')
   t.equal(requests(329), 0, 'more comes in')
-  t.equal(requests(345), 2, 'it has ceased')
+  t.equal(requests(345), 2, 'two syncs once the burst has ended')
   core.receive(350, packet(2, { type: 'share' }, restarted(30, 32)), 'datagram')
   t.equal(requests(500), 2, 'the answers had more: others are asked')
-  t.equal(requests(900), 0, 'those knew no more')
+  t.equal(requests(900), 0, 'syncing stops when it brings nothing new')
 })
 
 t.test('a member whose digest differs is sent the recent rumours that are still current', async (t) => {
@@ -294,6 +302,7 @@ t.test('an unknown sender’s record is pulled once, however many packets it sen
   t.equal(requests(400), 0, 'it is no stranger any more')
 })
 
+// Among 100 members, a suspicion lasts 24 s with one accuser, 14 s with two, and 4 s with four.
 t.test('a suspicion expires on time, also after a confirmation or a stall moved its deadline', async (t) => {
   const suspected = (by: readonly number[]): MemberRecord =>
     record(50, {

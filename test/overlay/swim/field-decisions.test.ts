@@ -1,10 +1,11 @@
 /**
  * Replays other projects' false and missed failure detections against the SWIM failure detector. Issue numbers refer to their
  * trackers, and T9 and T10 to the targets of `npm run bench:overlay`. A member is `degraded` while its host accepts connections
- * but its process does not respond.
+ * but its process does not respond. Its `lanes` are `both` (UDP and TCP links) or `stream` (links only).
  *
  * `OverlaySim` simulates a group in virtual time. After `kill` a member's port refuses connections, and after `powerOff` nothing
- * responds. `measureSteadyState` runs a group in which no member dies, and counts false detections.
+ * responds. `slow` sets the range of milliseconds that it needs per packet. `eventsDuring` collects what each `observer`
+ * concludes about a `subject`. `measureSteadyState` runs a group in which no member dies, and counts false detections.
  */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
@@ -38,7 +39,7 @@ t.test(
 t.test('moby#26946: where no datagram passes at all, members watch over links and a death is still found', async (t) => {
   const sim = new OverlaySim({ members: 30, seed: 2, swim: { lanes: 'stream' } })
   const idleEvents = eventsDuring(sim, () => sim.run(30_000))
-  t.strictSame(idleEvents, [], 'nobody says anything')
+  t.strictSame(idleEvents, [], 'an idle group has no membership events')
   sim.kill(7)
   const tookMs = sim.runUntil(
     () => others(sim, 7).every((index) => sim.core(index).member(sim.idOf(7))?.state === 'dead'),
@@ -59,7 +60,7 @@ t.test('consul#5928: a member that receives nothing accuses all others, and none
   const events = eventsDuring(sim, () => sim.run(60_000))
   const deaths = events.filter(({ type, observer, subject }) => type === 'failed' && observer !== 6 && subject !== 6)
   t.strictSame(deaths, [], 'nobody else believes it')
-  t.ok(sim.core(6).healthScore > 0, 'it knows that it may be the one')
+  t.ok(sim.core(6).healthScore > 0, 'its health score shows that the fault may be its own')
 })
 
 t.test('consul#1212, serf#269, scylla#5677: a member that reads slowly is not declared dead, and declares nobody', async (t) => {
@@ -153,6 +154,7 @@ t.test('permanently overloaded members last for the pause tolerance and get no o
       })
       const died = (): unknown => events.filter(({ type }) => type === 'failed')
       t.strictSame(died(), [], `${slow} slow, seed ${seed}: while a pause is borne`)
+      // The pause tolerance, for which a degraded member is not declared dead, has now run out. `events` keeps growing.
       sim.run(90_000)
       t.ok(
         Array.from({ length: slow }, (_, index) => index).every((index) =>
@@ -186,6 +188,7 @@ t.test('T10: a member that stalls for two to twenty seconds accuses nobody when 
   }
 })
 
+// Relays are the members that it asks, with `ping-req`, to ping the target on its behalf.
 t.test('a member that stalls after a ping still leaves its relays time to answer', async (t) => {
   const options = resolveSwimOptions()
   const ids = ['self00000000', 'one000000000', 'two000000000', 'three0000000'] as NodeId[]

@@ -1,9 +1,11 @@
 /**
  * Replays other projects' bugs with members that join, leave, return or are removed, against the SWIM failure detector. Issue
- * numbers refer to their trackers. A member's epoch rises when it restarts.
+ * numbers refer to their trackers. A member's epoch rises when it restarts, and its incarnation when it reasserts that it is
+ * alive.
  *
  * `OverlaySim` simulates a group in virtual time. After `kill` a member's port refuses connections, and after `powerOff` nothing
- * responds. `runUntil` returns the elapsed milliseconds, or undefined on timeout.
+ * responds. `runUntil` returns the elapsed milliseconds, or undefined on timeout. `core(i)` is one member's detector, whose
+ * `hereCount` counts the members present. The group `isConverged` when all running members have identical member tables.
  */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
@@ -122,7 +124,7 @@ t.test('piko#314, consul#21633: the dead stay dead, whoever still remembers them
   t.strictSame(
     events.filter(({ type, subject }) => subject === 4 && (type === 'joined' || type === 'alive')),
     [],
-    'nobody sees a ghost',
+    'no member sees the dead one as alive again',
   )
   t.ok(sim.isConverged)
 })
@@ -198,7 +200,7 @@ t.test('consul#924, serf#333: after a restart the failed are still looked for', 
   sim.restart(5)
   t.ok(
     sim.runUntil(() => sim.isConverged, 10_000),
-    'and taken back when they come',
+    'the dead member is accepted again when it returns',
   )
 })
 
@@ -296,7 +298,7 @@ t.test(
       t.same(
         seen.filter(({ type, subject }) => type === 'failed' && isHidden(subject)),
         [],
-        'in their first minutes and after',
+        'no member behind NAT is ever declared failed',
       )
       t.notOk(
         seen.some(({ type }) => type === 'failed'),

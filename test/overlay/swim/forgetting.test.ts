@@ -22,7 +22,7 @@ t.test('an expired tombstone is not restored by members that still hold it', asy
   const isDead = (): boolean => others.every((index) => sim.core(index).member(sim.idOf(5))?.state === 'dead')
   t.ok(sim.runUntil(isDead, 5_000))
   sim.run(35_000)
-  t.ok(isDead(), 'remembered as long as a late word could bring it back')
+  t.ok(isDead(), 'the tombstone is kept while late rumours may still arrive')
   t.ok(
     sim.runUntil(() => others.filter(knows).length === 2, 40_000),
     'forgotten by one after the other',
@@ -37,6 +37,8 @@ t.test('an expired tombstone is not restored by members that still hold it', asy
 })
 
 t.test('anti-entropy sends a death only to members that still consider the dead member present', async (t) => {
+  // Member 1 of four knows that 3 is dead. Member 2 answers its sync request with `briefs`, summaries of its own records. Member
+  // 1 may then `pull` the records that it lacks, and `share` those that 2 lacks.
   const one = new IsolatedMember(4, resolveSwimOptions(), [{ ...alive(3), state: 'dead' }])
   const briefs = [alive(1), alive(2), { ...alive(4), state: 'dead' as const }, { ...alive(5), state: 'left' as const }, alive(6)]
   one.requestSync(2)
@@ -44,12 +46,13 @@ t.test('anti-entropy sends a death only to members that still consider the dead 
   t.strictSame(
     packetsOfType(sent, 'pull').flatMap(({ message }) => message.ids),
     [nodeId(4), nodeId(6)],
-    'asked for: who died unheard of, and who came',
+    'it pulls the newly dead member 4 and the new member 6',
   )
   t.strictSame(packetsOfType(sent, 'share'), [], 'nothing is sent, because the members that the peer lacks are gone')
 })
 
 t.test('member tables that differ only in dead members have the same digest', async (t) => {
+  // The third argument lists the tombstones that the member starts with. The digest is a hash of its member table.
   const [one, other] = [new IsolatedMember(4), new IsolatedMember(4, resolveSwimOptions(), [{ ...alive(9), state: 'dead' }])]
   t.equal(one.core.digest, other.core.digest)
   t.equal(other.core.members().length, one.core.members().length + 1)

@@ -1,6 +1,8 @@
 /**
- * Tests SWIM membership when UDP is blocked. Each case was found by random fault injection and then minimised. In the simulator,
- * `filterDatagrams` blocks a member's UDP, and `hide` makes it refuse incoming connections, as if behind NAT.
+ * Tests SWIM membership when UDP is blocked, so that members must use TCP connections instead. Each case was found by random
+ * fault injection and then minimised. In the simulator, `filterDatagrams` blocks a member's UDP, and `hide` makes it refuse
+ * incoming connections, as if behind NAT. The group `isConverged` when all running members know each other and have identical
+ * member tables. `runUntil` returns undefined on timeout.
  */
 import t from 'tap'
 import { OverlaySim } from '../../lab/sim/overlay/index.js'
@@ -38,6 +40,8 @@ t.test('two members restarted in turn find each other, although one only dials o
 t.test('adjacent healthy members that accept no incoming connections are never suspected', async (t) => {
   for (const seed of [1, 2]) {
     const sim = new OverlaySim({ members: 8, seed, begin: 'cold' })
+    // Members watch their successors in a ring sorted by id, so most of the hidden ones should watch members that they cannot
+    // dial.
     const ring = Array.from({ length: 8 }, (_, at) => at).sort((a, b) => (sim.idOf(a) < sim.idOf(b) ? -1 : 1))
     const hidden = ring.slice(0, 6)
     const [open = 0, other = 0] = ring.slice(6)
@@ -61,5 +65,6 @@ t.test('the last remaining member does not mistake an unanswered datagram for a 
   sim.kill(0)
   sim.run(60_000)
   t.equal(sim.core(1).member(sim.idOf(0))?.state, 'dead')
+  // `both` means that it still uses UDP as well as TCP.
   t.equal(sim.core(1).member(sim.idOf(1))?.lanes, 'both')
 })

@@ -41,6 +41,10 @@ function record(number: number, change: Partial<MemberRecord> = {}): MemberRecor
 
 const options = resolveSwimOptions()
 const silent = (count: number): Accusation[] => Array.from({ length: count }, (_, by) => ({ by: nodeId(by), saw: 'silent' }))
+/**
+ * A suspicion that began at 1,000 ms. The other times say when a connection was first refused, when the suspect's host last
+ * accepted one, and when its last packet arrived. `localHealth` is 0 if this member is healthy.
+ */
 const evidence: SuspicionState = {
   credible: silent(1),
   members: 100,
@@ -54,20 +58,26 @@ const evidence: SuspicionState = {
 t.test('the time at which a suspect is declared dead depends on the evidence', async (t) => {
   const refused = (count: number): Accusation[] => silent(count).map(({ by }) => ({ by, saw: 'refused' }))
   // Columns: the case, how it differs from `evidence`, and when the suspect is declared dead.
+  // Among 100 members, the timeout falls logarithmically from 24 s to 4 s as up to three more accusers confirm it. Two refusals
+  // need only 100 ms. A host that accepts connections gets 30 s, because its process may only be paused.
   const table: readonly [string, Partial<SuspicionState>, number][] = [
     ['one accuser: the longest', {}, 1000 + 24_000],
     ['three confirmations: the shortest', { credible: silent(4) }, 1000 + 4000],
     ['more do not shorten it', { credible: silent(5) }, 1000 + 4000],
     ['one confirmation of three', { credible: silent(2) }, 1000 + 14_000],
-    ['nobody to be believed: never', { credible: [] }, Number.POSITIVE_INFINITY],
+    ['no credible accuser: never', { credible: [] }, Number.POSITIVE_INFINITY],
     ['two refusals: after a moment', { credible: refused(2), refusedMs: 1500 }, 1600],
-    ['one refusal is one opinion', { credible: refused(1), refusedMs: 1500 }, 25_000],
+    ['a single refusal counts as an ordinary accusation', { credible: refused(1), refusedMs: 1500 }, 25_000],
     ['refusals of one that was heard since', { credible: refused(2), refusedMs: 1500, heardMs: 1501 }, 15_000],
     ['its machine answered lately', { credible: silent(4), degradedMs: 900 }, 900 + 30_000],
-    ['of three, one confirmation is all there can be', { credible: silent(2), members: 3 }, 3000],
-    ['of two, one word is all there is', { members: 2 }, 5000],
-    ['of two, refused: asked ten times', { credible: refused(1), members: 2, refusedMs: 1500 }, 2500],
-    ['our word alone, and we are unwell', { localHealth: 4 }, 1000 + 48_000],
+    ['in a group of three, one confirmation gives the shortest timeout', { credible: silent(2), members: 3 }, 3000],
+    ['in a group of two, one accuser is enough', { members: 2 }, 5000],
+    [
+      'in a group of two, one refusal is enough after ten times the wait',
+      { credible: refused(1), members: 2, refusedMs: 1500 },
+      2500,
+    ],
+    ['the timeout doubles if we are the only accuser and are unhealthy', { localHealth: 4 }, 1000 + 48_000],
   ]
   for (const [name, change, atMs] of table) t.equal(deadAtMs({ ...evidence, ...change }, options), atMs, name)
 })
@@ -93,6 +103,7 @@ t.test('merging accusations is independent of order and idempotent', async (t) =
 })
 
 t.test('every slot is drawn once per round, also those that were added meanwhile', async (t) => {
+  // `next(n)` picks which of n positions ("slots") in the member table to probe next.
   const order = new ProbeOrder(seededRandom(1))
   const first = Array.from({ length: 10 }, () => order.next(10))
   t.equal(new Set(first).size, 10)
@@ -120,6 +131,7 @@ t.test(
     rumours.add(record(5, { state: 'dead', profile: undefined }))
     rumours.add(record(4, { profile: undefined }))
     rumours.add(record(1, { profile: undefined }))
+    // Takes the rumours for one packet. Each needs 21 bytes, and is sent at most twice.
     const sent = (availableBytes: number): number[] => rumours.take(0, availableBytes, 2).map(({ id }) => Number.parseInt(id, 36))
     t.strictSame(sent(42), [1, 4])
     t.strictSame(sent(42), [5, 1], 'unsent rumours go first')
@@ -127,7 +139,7 @@ t.test(
     t.strictSame(sent(1000), [])
     rumours.add(record(7))
     rumours.add(record(7, { incarnation: 2 }))
-    t.equal(rumours.size, 1, 'the newer word replaces the older')
+    t.equal(rumours.size, 1, 'a newer rumour about a member replaces the older one')
   },
 )
 
@@ -139,7 +151,7 @@ t.test('at the rumour limit the most-sent rumour is evicted', async (t) => {
   t.strictSame(
     rumours.take(0, 21, 9).map(({ id }) => id),
     [nodeId(1)],
-    'our own is told, and with that the most told',
+    'our own rumour is sent first, which makes it the most-sent one',
   )
   rumours.add(short(3000))
   t.equal(rumours.size, 2048)
@@ -210,6 +222,7 @@ t.test('timers that are cancelled long before they are due do not pile up', asyn
   t.equal(timers.nextMs, 1000)
 })
 
+// A roster is a saved member list from which a table can start. The digest is a hash of the table.
 t.test('a table built on a roster has the same records, counts and digest as a table filled directly', async (t) => {
   const change = fc.record({
     number: fc.integer({ min: 1, max: 30 }),
@@ -281,6 +294,7 @@ t.test('network coordinates learn to predict the round-trip times between points
 
 t.test('a member that accuses five live members in a minute is ignored for a minute', async (t) => {
   const credibility = new Credibility()
+  // Member 9 accused each subject, which then proved to be alive.
   for (let subject = 1; subject <= 4; subject++) credibility.refuted(nodeId(9), nodeId(subject), 1000)
   credibility.refuted(nodeId(9), nodeId(1), 1000)
   t.notOk(credibility.isIgnored(nodeId(9), 1000), 'the same one again does not count')
@@ -303,6 +317,7 @@ t.test('a member that failed five times in a row is damped until its penalty has
   t.notOk(damper.isDamped(nodeId(1), 90_000))
 })
 
+// A record keeps at most five accusations.
 t.test('accusations by live members survive the limit, and credible accusations merge in any order', async (t) => {
   const by = (number: number, saw: Accusation['saw'] = 'silent'): Accusation => ({ by: nodeId(number), saw })
   const dead = [1, 2, 3, 4, 5].map((number) => by(number, 'refused'))
@@ -363,6 +378,7 @@ t.test('meta over 512 bytes is refused', async (t) => {
   t.throws(() => core.update(0, { meta: new Uint8Array(513) }), { code: 'ERR_SKEIN_TOO_LARGE' })
 })
 
+// A member's neighbours are its five successors in a ring sorted by id. It keeps TCP connections (links) to them.
 t.test('in a larger group, links to neighbours wait until joins stop, for at most thirty seconds', async (t) => {
   const core = new SwimCore({ id: nodeId(0), epoch: 1, address: 'a:1', options, random: seededRandom(1) })
   const announced: { atMs: number; peers: number[] }[] = []

@@ -12,6 +12,7 @@ import { type MemberProfile, type MemberRecord, packetBytes, roundTripMs } from 
 import { bucketOf } from '../../../lib/overlay/swim/member-table.js'
 import { alive, IsolatedMember, nodeId, packetsOfType, suspect } from './isolated-member.js'
 
+/** The record with which an accused member proves that it is alive. */
 const refuted = (number: number): MemberRecord => ({ ...alive(number), incarnation: 2, profile: undefined })
 
 t.test('updates are piggybacked on pings and acks', async (t) => {
@@ -108,6 +109,7 @@ t.test('neo4j#5667: accusers who are suspected themselves take nobody down; othe
   ] as const) {
     const one = new IsolatedMember(12)
     if (isSuspected) one.receive(8, { type: 'gossip' }, [suspect(6, 'silent', 8), suspect(7, 'silent', 8)])
+    // Refused connections from two credible accusers ("witnesses") are enough to declare a member dead almost at once.
     one.receive(8, { type: 'gossip' }, [suspect(5, 'refused', 6, 7)])
     one.pass(500)
     t.equal(one.stateOf(5), state)
@@ -131,6 +133,7 @@ t.test('consul#5928: an accuser refuted by five members does not count as a witn
 })
 
 t.test('serf#627: when it is our own network that fails, silence is held against nobody', async (t) => {
+  // The number of members suspected if every test connection fails with a local error, or times out (`silent`).
   const suspected = (saw: 'local' | 'silent'): number => {
     const one = new IsolatedMember(10)
     for (let ms = 0; ms < 10_000; ms++) {
@@ -140,7 +143,7 @@ t.test('serf#627: when it is our own network that fails, silence is held against
     return one.core.members().filter(({ state }) => state !== 'alive').length
   }
   t.equal(suspected('local'), 0)
-  t.ok(suspected('silent') > 0, 'silence of others is')
+  t.ok(suspected('silent') > 0, 'timeouts do lead to suspicions')
 })
 
 t.test('a witnessed death in a bulk sync is accepted unless a dead member has returned', async (t) => {
@@ -155,14 +158,20 @@ t.test('a witnessed death in a bulk sync is accepted unless a dead member has re
   t.equal(undivided.core.load.rumours, 0, 'and it is not passed on: it is old')
 
   const unproven = new IsolatedMember(40)
-  t.ok(isProbed(unproven.receive(8, { type: 'share' }, [dead(8), ...bulkRecords])), 'one witness: it is asked itself')
+  t.ok(
+    isProbed(unproven.receive(8, { type: 'share' }, [dead(8), ...bulkRecords])),
+    'with one witness, the accused is probed instead',
+  )
   t.equal(unproven.stateOf(20), 'alive')
 
   // After a partition, the other side reports our live members as dead, with witnesses, just like real deaths.
   const reunited = new IsolatedMember(40)
   reunited.receive(8, { type: 'gossip' }, [{ ...suspect(30, 'silent', 8, 9), state: 'dead' }])
   reunited.receive(8, { type: 'gossip' }, [refuted(30)])
-  t.ok(isProbed(reunited.receive(8, { type: 'share' }, [dead(8, 9), ...bulkRecords])), 'it is asked itself')
+  t.ok(
+    isProbed(reunited.receive(8, { type: 'share' }, [dead(8, 9), ...bulkRecords])),
+    'after a partition, the accused is probed instead',
+  )
   t.equal(reunited.stateOf(20), 'alive')
   reunited.receive(8, { type: 'gossip' }, [dead(8, 9)])
   t.equal(reunited.stateOf(20), 'dead', 'the verdict is accepted as a rumour')
@@ -176,9 +185,11 @@ t.test('a witnessed death in a bulk sync is accepted unless a dead member has re
   restarted.receive(8, { type: 'gossip' }, [{ ...suspect(30, 'silent', 8, 9), state: 'dead' }])
   restarted.receive(8, { type: 'gossip' }, [{ ...alive(30), epoch: 2 }])
   restarted.receive(8, { type: 'share' }, [dead(8, 9), ...bulkRecords])
-  t.equal(restarted.stateOf(20), 'dead', 'a new process where one had died is no reunion')
+  t.equal(restarted.stateOf(20), 'dead', 'a restart of a dead member is no sign of a healed partition')
 })
 
+// Anti-entropy repairs differences between member tables. A `sync` carries a hash for each bucket of members, and is answered
+// with `briefs`, summaries of the records in the buckets that differ. `pull` then requests full records, and `share` sends them.
 t.test('anti-entropy: every bucket is sent complete and within the packet limit, at any group size', async (t) => {
   const size = 3_000
   for (const requested of [1, 16, 256]) {
@@ -261,10 +272,10 @@ t.test('rumours go to suspects only if no other member is available', async (t) 
   )
   const sent = one.pass(3_000)
   const toThem = sent.filter(({ to, message }) => others.includes(Number(to)) && message.type !== 'ack')
-  t.ok(toThem.length > 0, 'they are asked')
+  t.ok(toThem.length > 0, 'the suspects are probed')
   t.ok(
     toThem.every(({ to, records }) => records.every(({ id }) => id === to)),
-    'and told what is said of themselves',
+    'each suspect is sent only the rumour about itself',
   )
   const pair = new IsolatedMember(2)
   pair.receive(2, { type: 'gossip' }, [suspect(2, 'silent', 2)])
@@ -287,14 +298,15 @@ t.test('a neighbour that restarts at a new address before it is suspected is lin
   t.same(one.neighbours, ['h2:1', 'elsewhere:1', 'there:1'])
 })
 
+// A relay pings a target on behalf of the member that sends it a `ping-req`.
 t.test('a relay that cannot ping sends a nack at once, and a busy relay is free within ten seconds', async (t) => {
   const one = new IsolatedMember(10)
   const request = (seq: number, target: NodeId, remainingMs = 65_535): ReturnType<IsolatedMember['receive']> =>
     one.receive(2, { type: 'ping-req', seq, target, remainingMs })
   const nacks = (sent: ReturnType<typeof request>): number[] => packetsOfType(sent, 'nack').map(({ message }) => message.seq)
-  t.same(nacks(request(1, nodeId(99))), [1], 'nobody it knows')
+  t.same(nacks(request(1, nodeId(99))), [1], 'the target is unknown')
   for (let seq = 2; seq < 2 + 1_024; seq++) t.same(nacks(request(seq, nodeId(3))), [])
-  t.same(nacks(request(5_000, nodeId(3))), [5_000], 'too much asked')
+  t.same(nacks(request(5_000, nodeId(3))), [5_000], 'too many requests are pending')
   one.pass(10_000)
   t.same(nacks(request(5_001, nodeId(3))), [], 'it pings')
 })
@@ -308,7 +320,7 @@ t.test('a refusal counts only if this member or another accuser could connect be
     return one
   }
   t.equal(refusedBy().stateOf(2), 'alive', 'our refusal alone does not count, as the member may be undialable')
-  t.equal(refusedBy(8).stateOf(2), 'dead', 'a second one')
+  t.equal(refusedBy(8).stateOf(2), 'dead', 'our refusal confirms that of another accuser')
   const watcher = new IsolatedMember(40)
   watcher.receive(8, { type: 'gossip' }, [suspect(2, 'refused', 8)])
   t.ok(watcher.triages.includes(nodeId(2)), 'an observer probes at once')
@@ -320,7 +332,7 @@ t.test('a refusal counts only if this member or another accuser could connect be
   t.equal(watcher.triages.filter((id) => id === nodeId(2)).length, 1, 'once for each probe, whatever is said meanwhile')
   const other = new IsolatedMember(40)
   other.receive(8, { type: 'gossip' }, [suspect(20, 'refused', 8)])
-  t.notOk(other.triages.includes(nodeId(20)), 'and not everybody')
+  t.notOk(other.triages.includes(nodeId(20)), 'a member that does not observe the suspect makes no test connection')
 })
 
 t.test('a member whose host accepts connections is pinged once more before it is marked degraded', async (t) => {

@@ -21,6 +21,8 @@ import { alive, IsolatedMember, nodeId, packetsOfType, suspect } from './isolate
 
 t.test('consul#9927, #14200: rumours of thousands of deaths stay bounded and drain, and a leave goes first', async (t) => {
   const size = 3_000
+  // Runs member 1 of 3,000. `suspect(n, 'silent', 3, 4)` is a record in which members 3 and 4 accuse n of not responding. `pass`
+  // advances time and returns the packets sent. `load.rumours` is the queue's length, and `hereCount` counts the members present.
   const one = new IsolatedMember(size)
   for (let from = 21; from <= size; from += 20) {
     const dead = Array.from(
@@ -35,15 +37,15 @@ t.test('consul#9927, #14200: rumours of thousands of deaths stay bounded and dra
   const next = packetsOfType(one.pass(250), 'gossip')
   t.ok(
     next.some(({ records }) => records.some(({ id, state }) => id === nodeId(5) && state === 'left')),
-    'before thousands that came earlier',
+    'the leave is sent before thousands of older rumours',
   )
   one.pass(60_000)
   const givenUpSince = 20 - 1 - one.core.hereCount // member 5 left
-  t.ok(one.core.load.rumours <= givenUpSince, 'none of them waits any more')
+  t.ok(one.core.load.rumours <= givenUpSince, 'only rumours of later deaths may still be queued')
   // No peer ever answers this member.
   one.pass(300_000)
   t.equal(one.core.hereCount, 1)
-  t.equal(one.core.load.rumours, 0, 'with nobody to tell nothing waits')
+  t.equal(one.core.load.rumours, 0, 'the queue is empty once no other member is left')
 })
 
 t.test('serf#606, consul#8343: duplicate and repeated leaves cause no lasting traffic', async (t) => {
@@ -54,7 +56,7 @@ t.test('serf#606, consul#8343: duplicate and repeated leaves cause no lasting tr
   sim.run(1_000)
   sim.kill(3)
   sim.run(10_000)
-  t.equal(rumours(), 0, 'it has gone round')
+  t.equal(rumours(), 0, 'the leave has finished spreading')
   const leaveRecord = sim.core(0).record(sim.idOf(3)) as MemberRecord
   t.equal(leaveRecord.state, 'left')
   const sendToAll = (record: MemberRecord): void => {
@@ -73,7 +75,7 @@ t.test('serf#606, consul#8343: duplicate and repeated leaves cause no lasting tr
   sendToAll(leaveRecord)
   t.equal(rumours(), 0, 'a duplicate is not spread')
   sendToAll({ ...leaveRecord, incarnation: leaveRecord.incarnation + 1 })
-  t.equal(rumours(), 29, 'another one is, once')
+  t.equal(rumours(), 29, 'a newer leave is queued once by each member')
   sim.run(10_000)
   t.equal(rumours(), 0)
 })
@@ -112,7 +114,7 @@ t.test(
       return effects.reduce((sum, effect) => sum + (effect.type === 'send' ? packetBytes(effect.packet) : 0), 0)
     }
     const full = request(0, 1)
-    t.ok(full > 3_000 * 21, 'an answer is everything')
+    t.ok(full > 3_000 * 21, 'a response covers all members, at 21 bytes each')
     const open = new Set(Array.from({ length: 2_998 }, (_, at) => at + 2))
     const most = { bytes: 0 }
     let second = 0
@@ -127,6 +129,7 @@ t.test(
     }
     t.ok(most.bytes < 0.06 * 3_000 * full, `${most.bytes} bytes at once at most, of ${3_000 * full} that were asked for`)
     t.equal(open.size, 0, `all were answered after ${second} s`)
+    // `leftOpen` counts the requests that went unanswered because of the rate limit.
     t.ok(core.leftOpen > 3_000)
   },
 )
@@ -142,7 +145,7 @@ t.test('endless small requests are answered without using the budget reserved fo
   const few = Array.from({ length: 8 }, (_, at) => idAt(at + 10))
   let offered = 0
   for (let round = 0; round < 50_000; round++) offered += responseBytes(0, 1, { type: 'pull', ids: few })
-  t.ok(offered > 16 * 2 ** 20, 'that was much')
+  t.ok(offered > 16 * 2 ** 20, 'the small responses total more than 16 MiB')
   const everything = { type: 'sync', buckets: new Uint32Array(256) } as const
   t.ok(responseBytes(0, 2, everything) > 3_000 * 21, 'another one is answered at once')
 })

@@ -135,6 +135,7 @@ t.test('an item count that exceeds the remaining bytes is refused before allocat
     message: { type: 'pull', ids: [] },
     records: [],
   }).slice()
+  /** Bytes 26 and 27 hold the number of ids. */
   pull[26] = 0xff
   pull[27] = 0xff
   t.throws(() => decodePacket(pull), { code: 'ERR_SKEIN_BAD_MESSAGE', message: /swim\.ids: expected at most 0 items/ })

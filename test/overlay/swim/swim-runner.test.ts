@@ -135,7 +135,7 @@ for (const datagrams of ['udp', 'none'] as const) {
       await members.until(() => others.every(({ runner }) => runner.member(third.node)?.state === 'dead'))
       t.ok(
         others.every(({ runner }) => (runner.member(third.node)?.accusers.length ?? 0) >= 2),
-        'on the word of two',
+        'at least two members accused it',
       )
     })
   })
@@ -148,7 +148,7 @@ t.test('members whose datagrams are blocked warn once and stay in the group', as
   for (let number = 0; number < 4; number++) await members.add({ logger, swim: { probeIntervalMs: 200, pingTimeoutMaxMs: 100 } })
   const streamOnly = (): Running[] => members.all.filter(({ runner }) => runner.counters.isStreamOnly === 1)
   await members.until(() => streamOnly().length >= 3 && members.all.every(({ runner }) => runner.members().length === 4))
-  t.equal(warnings.length, streamOnly().length, 'one for each; the last has nobody left to try')
+  t.equal(warnings.length, streamOnly().length, 'each member that has fallen back to links has warned once')
   t.ok(members.all.every(({ runner }) => runner.members().every(({ state }) => state !== 'dead')))
 })
 
@@ -185,6 +185,7 @@ t.test('malformed packets and packets with a forged sender are counted and dropp
   liar.start()
   liar.evidence('other0000000', 'linked')
   t.equal(sent.length, 1)
+  /** The packet names `self00000000` as its sender, but arrives on another node's link. */
   receive('other0000000', sent[0] as Uint8Array)
   t.match(runner.counters, { received: 2, malformed: 1, impostors: 1 })
   t.equal(runner.members().length, 1)
@@ -220,6 +221,8 @@ t.test('at most eight of a thousand dead members without UDP are redialled at a 
   t.equal(kept.size, 0)
 })
 
+// A member detects sleep when its wall clock jumps ahead of its monotonic clock. A higher incarnation number overrides any
+// reports of its death.
 t.test('a member raises its incarnation after its host slept for an hour', async (t) => {
   const clock = new ManualClock()
   let [wallAheadMs, incarnation] = [0, 0]

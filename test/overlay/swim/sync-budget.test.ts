@@ -1,6 +1,6 @@
 /**
  * Tests `SyncBudget`, which limits the bytes that a SWIM member sends in response to requests for its member table, and shares
- * them fairly among the requesters.
+ * them fairly among the requesters. It allows a burst of 4 MiB, and refills at 8 KiB per millisecond.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -70,10 +70,11 @@ t.test('a heavily served requester waits behind a requester that got nothing', (
   const [first, second] = [idOf(1), idOf(2)]
   let offered = 0
   while (request(budget, first, 0, 100_000)) offered += 100_000
-  t.ok(offered > 3.9 * megabyte, 'alone it may have all')
+  t.ok(offered > 3.9 * megabyte, 'a lone requester may use the whole budget')
   t.notOk(request(budget, second, 0, 100_000), 'then there is nothing left')
-  t.notOk(request(budget, first, 20, 100_000), 'and of what comes')
-  t.ok(request(budget, second, 20, 100_000), 'the other one is given first')
+  t.notOk(request(budget, first, 20, 100_000), 'the first requester does not get the refill')
+  t.ok(request(budget, second, 20, 100_000), 'the requester that got nothing is served first')
+  // `leftOpen` counts the refused requests.
   t.equal(budget.leftOpen, 3)
   t.end()
 })

@@ -108,6 +108,7 @@ t.test('T3, T4, T17: all members, including the leader, detect an unresponsive m
   }
 })
 
+// The limit is for a suspicion only, which comes well before the member is declared dead.
 t.test('T3: an unresponsive machine is suspected within two rounds, in any probe order', async (t) => {
   for (const seed of seeds) {
     const sim = new OverlaySim({ members: 60, seed })
@@ -127,6 +128,7 @@ t.test('T5: the simultaneous loss of a fifth of all machines is detected within 
   t.ok(median(runs.map((run) => run.allMs)) <= 11_000, `all known after ${runs.map((run) => run.allMs).join(', ')} ms`)
 })
 
+// A member's observers are its neighbours in a ring sorted by id. Relays are members that ping a target on another's behalf.
 t.test('T5: when a fifth of the members fail at once, all are detected in time, even without their observers', async (t) => {
   // Without probing silent relays these cases took 15.2 and 14.1 s. Random probes reached the last of the adjacent dead after
   // 11 s.
@@ -143,6 +145,7 @@ t.test('T6, T7: updates reach all members, even with 20% packet loss', async (t)
     [3, 0.2, 1000],
     [100, 0.2, 1300],
   ] as const) {
+    // `broadcast` changes one member's metadata, and measures how long the others take to learn it.
     const runs = seeds.map((seed) => broadcast({ members, seed, conditions: { lossRate } }))
     assertMeetsTarget(
       t,
@@ -231,6 +234,8 @@ t.test('T14, T15, T16: the group converges after a partition, one restart, and a
     [3, 5000, 1000, 2000],
     [50, 10_000, 1500, 5000],
   ] as const) {
+    // Each scenario returns the time until all members agree again. The partition lasts 40 s, and the restarts and joins are
+    // spread over 1 s.
     const some = seeds.slice(0, 3)
     t.ok(median(some.map((seed) => healPartition({ members, seed }, 40_000))) <= healMs, `${members} heal`)
     t.ok(median(some.map((seed) => restartOne({ members, seed }))) <= oneMs, `${members}: one restarts`)

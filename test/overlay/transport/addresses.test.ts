@@ -64,6 +64,7 @@ t.test('a failed dial is evidence by its system code, wherever in the causes it 
   const results = ['ECONNREFUSED', 'ECONNRESET', 'ETIMEDOUT', 'ENETUNREACH', 'ENOTFOUND', 'WHATEVER'].map((code) =>
     evidenceOf(withCode(code)),
   )
+  // `silent` is a timeout, `local` a failure on our own side, and `closed` any other error.
   t.strictSame(results, ['refused', 'reset', 'silent', 'local', 'local', 'closed'])
   t.equal(evidenceOf('no error'), 'closed')
 })

@@ -36,7 +36,7 @@ for (const network of networks()) {
       t.strictSame(seen, [clientHost.node, clientHost.node, clientHost.node])
       t.equal(client.link(serverHost.node), first, 'the first link is the one for everything else')
       t.ok(first?.isUp)
-      t.strictSame(events, [], 'nobody is told of a second link')
+      t.strictSame(events, [], 'the bulk link emits no link events')
 
       first?.close('over')
       t.equal(await client.callBulk(serverHost.node, 'raft.snapshot', new Uint8Array(5)), 5, 'it does not need the first')
@@ -62,7 +62,7 @@ for (const network of networks()) {
       await t.rejects(
         client.callBulk(other.node, 'raft.snapshot', null),
         { code: 'ERR_SKEIN_UNREACHABLE' },
-        'somebody else lives there',
+        'another node is at that address',
       )
       client.keep(server.node, address)
       await t.rejects(client.callBulk(server.node, 'raft.snapshot', null), { code: /ERR_SKEIN/ })

@@ -30,7 +30,7 @@ t.test('a thousand links are verified in small batches, skipping those of nodes'
     t.ok(checks - before < 50)
   }
   clock.advance(10_000)
-  t.same(closed, [999], 'also the last one has its turn')
+  t.same(closed, [999], 'repeated calls do not keep the last link from being checked')
   t.equal(clock.pending, 0)
   verifier.verify(links)
   verifier.stop()

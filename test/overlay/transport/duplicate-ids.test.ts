@@ -27,6 +27,7 @@ t.test('a node’s first link and further links from the same process are always
 t.test('a process that answers probes keeps its link, however often a duplicate dials', async (t) => {
   const duplicates = new DuplicateIds()
   const older = link('a')
+  // ERR_SKEIN_BUSY means that the probe is still pending. ERR_SKEIN_ALREADY_EXISTS means that the old process has answered it.
   t.match(duplicates.check('n', 'b', older, 100), { code: 'ERR_SKEIN_BUSY' })
   t.equal(older.probes, 1)
   for (const nowMs of [200, 5_000, 30_000]) {
@@ -47,7 +48,7 @@ t.test('a link that does not acknowledge a probe can be replaced after a second'
   t.match(
     duplicates.check('n', 'b', older, 100),
     { code: 'ERR_SKEIN_BUSY' },
-    'an answer to an older question is none to this one',
+    'the acknowledgement of an earlier probe does not count',
   )
   t.match(duplicates.check('n', 'b', older, 1_099), { code: 'ERR_SKEIN_BUSY' })
   t.equal(duplicates.check('n', 'b', older, 1_100), undefined)

@@ -167,6 +167,8 @@ for (const [title, dialler, acceptor, atDialler, atAcceptor] of refusalCases) {
   })
 }
 
+// Being told that it was removed, or that it is a duplicate, is fatal for a node. From an untrusted peer, those errors therefore
+// become ERR_SKEIN_UNREACHABLE.
 t.test('only a manager’s refusal can be fatal, and other refusals fail only the dial', async (t) => {
   const errorFor = (identify: LocalEnd['identify'], rejection: SkeinError) =>
     runHandshake(diallerEnd({ identify }), acceptorEnd({ admit: () => rejection })).dialler

@@ -30,6 +30,7 @@ t.test('a timer late after a stall gives the loop a turn, in which it can be can
 })
 
 t.test('only a check that ran on time reports a peer as unresponsive', async (t) => {
+  // The check was scheduled for `dueMs`, and the peer was last heard from at `heardMs`.
   const view = { nowMs: 10_000, dueMs: 10_000, heardMs: 1000, silentAfterMs: 8000 }
   t.equal(evaluateSilence(view), 'silent')
   t.equal(evaluateSilence({ ...view, heardMs: 2001 }), 'heard')

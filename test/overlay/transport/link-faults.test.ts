@@ -26,6 +26,7 @@ const server = authority.credentials('manager', 'servingnode0')
 const client = authority.credentials('worker', 'diallingnode')
 
 t.test('without a fault the wrapper behaves like the underlying network', async (t) => {
+  // `testTransport` is the conformance suite that every transport must pass.
   await testTransport(t, {
     name: 'ws with faults',
     open: async () => {

@@ -146,7 +146,10 @@ for (const network of networks()) {
         [1, 300_000, 2].map((size) => [clientHost.node, size]),
       )
       t.notOk(client.sendRaft('nobodynobody', Uint8Array.of(1)))
-      t.notOk(client.sendRaft(serverHost.node, new Uint8Array(channels.raft.maxBytes + 1)), 'over the bound')
+      t.notOk(
+        client.sendRaft(serverHost.node, new Uint8Array(channels.raft.maxBytes + 1)),
+        'a frame over the size limit is dropped',
+      )
       t.equal(client.counters.dropped, 1)
     })
 
@@ -235,6 +238,7 @@ for (const network of networks()) {
       const clientHost = makeHost({ handlers })
       const client = pools.client('client', clientHost, { ...fastRedial, unusedMs: 20, lastingCalls: new Set(['control.news']) })
       const up = Promise.all([eventOf(client, 'up'), eventOf(server, 'up')])
+      // The third argument names the component that wants the link.
       client.keep(larger, server.address, 'session')
       client.keep(larger, server.address, 'swim')
       await up
@@ -331,7 +335,7 @@ for (const network of networks()) {
       server.observe(({ type }) => events.push(type))
       const older = await pools.client('one', makeHost({ node: larger })).dial(server.address)
       const duplicate = pools.client('two', makeHost({ node: larger }))
-      await t.rejects(duplicate.dial(server.address), { code: 'ERR_SKEIN_BUSY' }, 'the older one is asked first')
+      await t.rejects(duplicate.dial(server.address), { code: 'ERR_SKEIN_BUSY' }, 'the server first probes the existing link')
       t.equal(await older.call('control.ping', null), 'pong')
       await t.rejects(duplicate.dial(server.address), {
         code: 'ERR_SKEIN_ALREADY_EXISTS',
@@ -363,6 +367,7 @@ for (const network of networks()) {
       const server = await pools.listen('server', makeHost())
       const up = eventOf(server, 'up')
       const thief = pools.client('one', makeHost({ node: larger, role: 'worker' }))
+      // A bulk link is an extra connection for large transfers, next to the main link.
       const [link, bulkLink] = [await thief.dial(server.address), await thief.dial(server.address, { purpose: 'bulk' })]
       await up
       await pools.client('two', makeHost({ node: larger })).dial(server.address)
@@ -381,6 +386,7 @@ for (const network of networks()) {
       const pool = pools.client('one', makeHost({ node: larger }))
       await pool.dial(server.address)
       await up
+      // The server now knows that this node is no longer a manager, although its certificate still says so.
       serverHost.credentials.demoted = new Set([larger])
       const again = await pool.dial(server.address, { purpose: 'bulk' })
       // The node does not know yet that it was demoted.
@@ -400,7 +406,7 @@ for (const network of networks()) {
       const atServer = eventOf(server, 'up')
       client.keep(larger, server.address)
       await atServer
-      t.equal(client.link(larger), undefined, 'one end takes it for the link between them, the other one cannot')
+      t.equal(client.link(larger), undefined, 'the server accepts the link, but the client does not use a link to a demoted peer')
       const up = eventOf(client, 'up')
       clientHost.credentials.demoted = new Set()
       t.match(await up, { node: larger, identity: { role: 'manager' } })
@@ -575,6 +581,7 @@ t.test('ws: connections that never finish the handshake are ended by the timeout
   await Promise.all(idle.map((socket) => once(socket, 'message')))
   const fourth = rawSocket(server.address)
   await once(fourth, 'close')
+  // `crowdedOut` counts the connections that were closed because too many handshakes were pending.
   t.equal(server.counters.crowdedOut, 1)
   clock.advance(1000)
   await Promise.all(ends)
@@ -710,7 +717,11 @@ t.test('a newcomer may call only join methods, and verifies the root certificate
   const link = await newcomer.dial(server.address)
   t.match(link.identity, { node: larger, role: 'manager', cluster })
   t.match(await failure(link.call('control.echo', null)), { code: 'ERR_SKEIN_FORBIDDEN', message: /join first/ })
-  t.match(await failure(link.call('join.join', null)), { code: 'ERR_SKEIN_UNKNOWN_METHOD' }, 'that one it may')
+  t.match(
+    await failure(link.call('join.join', null)),
+    { code: 'ERR_SKEIN_UNKNOWN_METHOD' },
+    'a join method is permitted, although this server has no handler for it',
+  )
   // A man in the middle, with the server name from the wire and a self-made certificate.
   const impostor = new Credentials({ own: stranger.credentials('manager', larger).state.own, trust: authority.trust }, Date.now)
   const trap = await pools.listen('trap', makeHost({ node: larger, credentials: impostor }))

@@ -25,6 +25,7 @@ t.test('all apps together may use only half of the link limit, however many cert
 })
 
 t.test('a node’s quota is counted by its id, so a new key does not reset it', async (t) => {
+  // With a limit of 16 links in all, one node may have two.
   const quotas = new LinkQuotas(16)
   const ended = deferred().promise
   for (const key of ['first', 'second']) quotas.take({ identity: identity('worker', key, 'w1'), ended })

@@ -28,6 +28,8 @@ function stalledOutbox() {
     },
   }
   let [overruns, nowMs, lastMark] = [0, 0, 0]
+  // For flow control, the outbox inserts numbered marks between frames. `outbox.read(mark)` reports that the peer has read that
+  // far.
   const outbox = new LinkOutbox({
     connection: connection satisfies Connection,
     nowMs: () => nowMs,

@@ -91,7 +91,7 @@ t.test('nothing is dialled while the link is up, and only a long-lived link rese
   t.equal(times().at(-1), 1500)
   drop()
   await pass(200)
-  t.equal(times().at(-1), 6100, 'the first pause again')
+  t.equal(times().at(-1), 6100, 'a long-lived link resets the backoff to 100 ms')
   drop()
   await pass(150)
   t.equal(times().at(-1), 6100, 'after a short link the pauses go on growing')

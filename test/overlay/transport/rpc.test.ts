@@ -103,7 +103,7 @@ for (const network of networks()) {
       t.equal(
         ((await link.call('control.echo', large)) as Uint8Array).length,
         large.length,
-        'and those that are over count no more',
+        'finished calls no longer count against the limit',
       )
     })
 
@@ -312,7 +312,7 @@ for (const network of networks()) {
       for (let round = 0; round < 20; round++) await link.call('control.ping', null)
       state = 'after'
       for (let next = await stream.next(); !next.done; next = await stream.next()) states.push(next.value.state)
-      t.equal(states.indexOf('after'), Math.ceil(windowBytes / bytes.length), 'none was ready beyond what may be under way')
+      t.equal(states.indexOf('after'), Math.ceil(windowBytes / bytes.length), 'no item was pulled beyond the flow-control window')
     })
 
     t.test('a large transfer does not keep raft frames waiting', async (t) => {
@@ -595,6 +595,7 @@ t.test('small values from workers and untrusted streams are limited by their dec
     },
     { role: 'worker' },
   )
+  // Each request is small on the wire but large once decoded. Five fit the limit for pending calls, and the sixth is refused.
   const calls = Array.from({ length: 6 }, () => failure(link.call('control.wait', many, { deadlineMs: 1_000 })))
   const codes = [...Array<string>(5).fill('ERR_SKEIN_TIMEOUT'), 'ERR_SKEIN_BUSY']
   t.match(

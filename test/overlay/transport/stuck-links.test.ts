@@ -40,6 +40,7 @@ async function freezable(t: Test, target: string): Promise<{ readonly address: s
       const frozen = [...sockets]
       for (const socket of frozen) socket.unpipe().pause()
       return () => {
+        // The two sockets of each proxied connection are adjacent in the list, so `at ^ 1` is a socket's partner.
         for (const [at, socket] of frozen.entries()) socket.pipe(frozen[at ^ 1] as Socket)
       }
     },

@@ -121,7 +121,7 @@ t.test('an address that is invalid in a URL fails with ERR_SKEIN_UNREACHABLE', a
 t.test('sockets that never ask for the upgrade are cut off after the timeout', async (t) => {
   const clock = new ManualClock()
   const listener = await new WsTransport({ clock, upgradeTimeoutMs: 1000 }).listen('127.0.0.1:0', server, () =>
-    t.fail('nobody comes'),
+    t.fail('no connection should be accepted'),
   )
   const socket = await tcp(listener.address)
   socket.write('GET / HTTP/1.1\r\n')
@@ -169,7 +169,7 @@ t.test('a name that resolves to several addresses connects even if the first ref
 
 t.test('a flood from one address evicts its own sockets, not a slow peer from another address', async (t) => {
   const listener = await new WsTransport({ clock: systemClock, upgradesMax: 3 }).listen('127.0.0.1:0', server, () =>
-    t.fail('nobody comes'),
+    t.fail('no connection should be accepted'),
   )
   const port = Number(listener.address.split(':')[1])
   const far = connect({ host: '127.0.0.1', port, localAddress: '127.0.0.2' })
@@ -183,7 +183,9 @@ t.test('a flood from one address evicts its own sockets, not a slow peer from an
 })
 
 t.test('a listener with half-open sockets closes', async (t) => {
-  const listener = await new WsTransport({ clock: systemClock }).listen('127.0.0.1:0', server, () => t.fail('nobody comes'))
+  const listener = await new WsTransport({ clock: systemClock }).listen('127.0.0.1:0', server, () =>
+    t.fail('no connection should be accepted'),
+  )
   const socket = await tcp(listener.address)
   await Promise.all([listener.close(), closed(socket)])
 })
@@ -209,7 +211,7 @@ t.test('a listener that closes leaves no timer behind, however far each connecti
 
 t.test('a client without the cluster’s server name gets only a TLS alert, and no certificate', async (t) => {
   const transport = new WsTransport({ clock: systemClock })
-  const listener = await transport.listen('127.0.0.1:0', server, () => t.fail('nobody comes'))
+  const listener = await transport.listen('127.0.0.1:0', server, () => t.fail('no connection should be accepted'))
   const port = Number(listener.address.split(':')[1])
   for (const servername of [undefined, 'localhost', `${'0'.repeat(32)}.skein`, authority.cluster]) {
     const socket = tlsConnect({ host: '127.0.0.1', port, rejectUnauthorized: false, ...(servername && { servername }) })
@@ -227,7 +229,7 @@ t.test('a client without the cluster’s server name gets only a TLS alert, and 
   t.match(
     await once(old, 'error'),
     [{ code: 'ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION' }],
-    'TLS 1.2 is refused even to who knows the name',
+    'TLS 1.2 is refused even with the right server name',
   )
   await until(() => listener.turnedAway >= 5)
   t.equal(listener.turnedAway, 5)
@@ -271,7 +273,7 @@ t.test('TLS sessions are not resumed, so every connection presents its certifica
 
 t.test('a browser, another protocol and junk are turned away, and nobody crashes', async (t) => {
   const transport = new WsTransport({ clock: systemClock })
-  const listener = await transport.listen('127.0.0.1:0', server, () => t.fail('nobody comes'))
+  const listener = await transport.listen('127.0.0.1:0', server, () => t.fail('no connection should be accepted'))
   await t.rejects(fetch(`http://${listener.address}/`), 'no HTTP without TLS')
   await t.rejects(fetch(`https://${listener.address}/`))
   const tls = { rejectUnauthorized: false, servername: client.serverName }
@@ -300,7 +302,7 @@ t.test('a browser, another protocol and junk are turned away, and nobody crashes
 
 t.test('a listener without a certificate yet appears unreachable, not as another cluster', async (t) => {
   const transport = new WsTransport({ clock: systemClock })
-  const listener = await transport.listen('127.0.0.1:0', authority.newcomer(), () => t.fail('nobody comes'))
+  const listener = await transport.listen('127.0.0.1:0', authority.newcomer(), () => t.fail('no connection should be accepted'))
   t.match(await failure(transport.dial(listener.address, client, never)), { code: 'ERR_SKEIN_UNREACHABLE' })
   await listener.close()
 })

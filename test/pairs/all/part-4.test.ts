@@ -1,6 +1,10 @@
 /**
- * Runs shard 4 of 8 of the pairwise tests in a child process. They run every ordered pair of operations, such as a deploy and a
- * scale-down, against a simulated cluster, and fail if an invariant is violated.
+ * Runs shard 4 of 8 of the pairwise tests (`npm run pairs`) in a child process. Each case applies two operations, such as a
+ * deploy, scale, drain or backup, to one service, the second during or after the first. Real managers and agents run on simulated
+ * hosts, under simulated HTTP traffic.
+ *
+ * Checkers watch the API, the containers and the responses. The test fails if, for example, data is lost, a healthy service stops
+ * serving, an acknowledged setting disappears, a command falsely reports success, or the service never settles.
  */
 import { testPairwiseCases } from '../test-cases.js'
 

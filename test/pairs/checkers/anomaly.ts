@@ -26,6 +26,11 @@ export type InvariantName =
 export interface Anomaly {
   readonly promise: InvariantName
   readonly text: string
+  /**
+   * The less obvious kinds: `left-behind` is a replica that starts without its data, `unguarded` an access rule that has not
+   * reached a proxy, and `busy-worker` a scale-down that stops a busy task instead of an idle one. A success was reported
+   * although the version has never worked (`untried`), an old task still runs (`outdated`) or replicas are missing (`too-few`).
+   */
   readonly kind?:
     | 'no-answer'
     | 'error-answer'

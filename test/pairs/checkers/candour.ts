@@ -76,6 +76,7 @@ export class AlertingChecker {
 
   /** This alert is correct until an operator chooses which data to keep. */
   #isAboutDataLeftBehind({ id }: Problem): boolean {
+    // `checker.met` holds the rules that have tolerated a violation in this case, here a replica that started without its data.
     return id.startsWith('missedData/') && [...this.#sim.checker.met].some(({ kinds }) => kinds.includes('left-behind'))
   }
 

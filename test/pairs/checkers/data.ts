@@ -40,6 +40,7 @@ export class DataChecker {
     this.check()
     const owner = this.#owners.get(slot)
     if (this.restored.delete(data.content)) this.#mayReturn.add(data.content)
+    // True if the container starts on something other than its slot's last write, and no restore explains that.
     const isOther = owner !== undefined && lastWriteOf(owner.data) !== data.content && !this.#mayReturn.delete(data.content)
     if (isOther && !this.#undoesFailover(owner, data))
       checker.finds({
@@ -55,6 +56,7 @@ export class DataChecker {
     const next: DataOwner = { host, data, container, missed: isOther ? owner.data : undefined }
     void exit.promise.then(() => (next.leftAtMs = time.nowMs))
     this.#owners.set(slot, next)
+    // The slot is in use again, so an earlier scale-down no longer excuses the loss of its data.
     if (this.#sim.records.keeps(slot)) ledger.removedSlots.delete(slot)
   }
 
@@ -75,6 +77,7 @@ export class DataChecker {
 
   /** True if the slot returns to its data from a failover that started without it, and never got healthy. */
   #undoesFailover({ container, missed }: DataOwner, data: Data): boolean {
+    // `healed` lists every container that has become healthy.
     return missed !== undefined && lastWriteOf(missed) === data.content && !this.#sim.healed.includes(container)
   }
 

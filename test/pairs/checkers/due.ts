@@ -38,9 +38,11 @@ export class DueChecker {
   async read(service: Service): Promise<void> {
     const { time, visitors, workers, ledger } = this.#sim
     const { spec, desired, rollout } = service
+    // The replica count that the simulated HTTP load calls for.
     const needed =
       spec.autoscale && !service.stopped ? Math.min(spec.autoscale.max, visitors.perSecond / requestsPerReplica) : desired
     const promoteAt = rollout?.phase === 'updating' && rollout.canary?.state === 'watching' ? rollout.canary.promoteAt : undefined
+    // `workers.owed` holds the unfinished queue jobs. A canary in the state `watching` is due for promotion at `promoteAt`.
     const due: Record<DueWork, boolean> = {
       'a scheduled copy': await this.#isCopyDue(service),
       'a job': !service.stopped && workers.owed.size > 0 && workers.busy.size === 0,
@@ -48,6 +50,7 @@ export class DueChecker {
       growth: desired < Math.floor(needed),
       'a shrink': desired > Math.ceil(needed) && !isRolling(service) && workers.owed.size === 0,
     }
+    // Note a running restore, which excuses a late snapshot.
     if (due['a scheduled copy'] && (await this.#isRestoring())) ledger.restoredUntilMs = time.nowMs
     for (const work of Object.keys(due) as DueWork[]) {
       const sinceMs = this.#sinceMs.get(work) ?? time.nowMs
@@ -66,6 +69,7 @@ export class DueChecker {
     const copy = this.#copy?.id === id && this.#copy.cron === cron ? this.#copy : next()
     this.#copy = copy
     if (wallMs < copy.dueAtMs) return false
+    // `operator.insist` retries a call until it succeeds.
     const { items } = await operator.insist(() => cluster.volumes.copies())
     if (!items.some(({ kind, takenAt }) => kind === 'copy' && takenAt.getTime() >= copy.dueAtMs)) return true
     this.#copy = next()
@@ -77,6 +81,7 @@ export class DueChecker {
     return items.some(({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase))
   }
 
+  /** The hosts that the work depended on. An outage of one of them excuses the delay. */
   #hostsFor(work: DueWork, sinceMs: number): readonly string[] {
     // The autoscaler decides without any particular host.
     if (work === 'growth' || work === 'a shrink') return []

@@ -53,6 +53,7 @@ export class EvidenceChecker {
     if (from === to || !isGood(to)) this.#reportViolation(`${label} goes from ${from} to ${to}`)
   }
 
+  /** Called periodically. No rollout may finish on a broken version, or promote its canary. */
   read({ spec, rollout }: Service): void {
     const version = tagOf(spec.task.image)
     if (isGood(version)) return

@@ -115,6 +115,8 @@ export class Checkers implements SiteObserver {
 
   async read(): Promise<void> {
     const { ledger, operator } = this.#sim
+    // The ledger records what the simulated operator has requested. If its settings change during the read below, the two cannot
+    // be compared.
     const { settings } = ledger
     const service = await operator.read()
     this.data.check()
@@ -124,6 +126,7 @@ export class Checkers implements SiteObserver {
     if (settings === ledger.settings) this.settings.read(service)
     // A request that was waiting at a host when it shut down cannot reach the new tasks.
     const hasSeveral = service.desired > 1 && this.#sim.serving().length > 1 && ledger.rebooting === undefined
+    // With several tasks serving, the replacement of a single task no longer excuses failed requests.
     if (settings === ledger.settings && hasSeveral) ledger.replacesLoneTask = false
     this.evidence.read(service)
     await this.due.read(service)

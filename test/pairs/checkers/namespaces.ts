@@ -34,10 +34,12 @@ export async function checkTeamWork(
     await work()
     const isOwn = ({ program }: { readonly program: Program }): boolean => program.name === `${team}/${names.service}`
     if (version === undefined && sim.containers().filter(isRunning).some(isOwn)) reportViolation('leaves a task running')
+    // `healed` lists every container that has become healthy.
     if (version !== undefined && !sim.healed.some((each) => isOwn(each) && each.program.version === version))
       reportViolation('runs nothing')
     return true
   } catch (error) {
+    // Reports a violation unless the error is an expected one.
     operator.failed(attempt, error)
     return false
   } finally {

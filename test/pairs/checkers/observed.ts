@@ -53,6 +53,8 @@ export class ObservedChecker {
     if (service === undefined) return
     const { rollout, spec } = service
     const version = versionOf(service)
+    // The store claims that a version works by marking it as proven, by counting an updated replica as `done`, or by having
+    // canary tasks with nothing left to wait for.
     const areCanariesReady = rollout?.canary?.stage === 'watching' && rollout.canary.reason === undefined
     const hasProof = isProven(service) || Boolean(rollout?.done) || areCanariesReady
     if (!hasProof || this.#checked.has(version)) return

@@ -13,13 +13,16 @@ const inFlightMs = 100
  */
 export async function checkPause(sim: PairSimulation, requestedAtMs: number, work: () => Promise<void>): Promise<void> {
   const { records, checker } = sim
+  // Refresh `records`, the test's view of the leader's state.
   checker.record()
   const rollout = records.service()?.rollout
+  // The replicas (slots) that still have an older version at the pause.
   const outdated = records
     .newestTasks()
     .filter(({ specVersion }) => specVersion < (rollout?.specVersion ?? 0))
     .map(({ slot }) => slot)
   await work()
+  // A rollback, or another rollout command since the pause, may legitimately replace tasks.
   if (
     rollout === undefined ||
     rollout.rollback !== undefined ||

@@ -35,6 +35,7 @@ export class ReleasesChecker {
         kind: 'killed-migration',
         hosts: running.map((each) => sim.hostOf(each)),
       })
+    // The newest schema that a migration has applied. Image tags start with `vN`.
     const reached = Math.max(0, ...(sim.schemas.applied.get(job) ?? []))
     for (const name of this.held) {
       const version = tagOf(sim.records.service(name)?.spec.task.image)

@@ -71,6 +71,7 @@ export class RoutesChecker {
   }
 }
 
+/** Compares a URL's routing before and after a commit, and with the declared access rules. Returns the violation, if any. */
 function checkSwitch({ view, url, now, before }: Visit): string | undefined {
   const hasMoved = before !== undefined && before.service.id !== now.service.id && view.service(before.service.id) !== undefined
   const tasks = [...view.tasksOfService(now.service.id)]
@@ -90,6 +91,7 @@ function checkSwitch({ view, url, now, before }: Visit): string | undefined {
   return hasLogin(now.route) && now.route.tls && !now.redirects ? 'asks for a login over HTTP' : undefined
 }
 
+/** Each task must get the request with the access rules and path stripping of its own version. Returns the violation, if any. */
 function checkTasks({ view, url, now }: Visit): string | undefined {
   for (const { task, path } of now.deliveries) {
     const routes = specOf(view, task.id)?.routes ?? []

@@ -22,6 +22,7 @@ export class ServingChecker {
     this.#sim = sim
   }
 
+  /** Reports every failed request. `version` is that of the task that responded, and is undefined if none did. */
   onResponse({ status, version }: VisitResponse, { host, sinceMs }: Visitor): void {
     if (status === 200) return
     const { checker } = this.#sim

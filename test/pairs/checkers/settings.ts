@@ -21,6 +21,7 @@ export class SettingsChecker {
     this.#sim = sim
   }
 
+  /** Compares the spec with the ledger, the record of the settings that the simulated operator has had acknowledged. */
   read({ spec }: Service): void {
     const { settings } = this.#sim.ledger
     for (const key of Object.keys(settings) as (keyof Settings)[]) {

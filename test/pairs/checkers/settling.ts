@@ -1,6 +1,7 @@
 /**
  * Checks in the pairwise tests, which run on a simulated cluster, that every command finishes and that the service reaches a
- * steady state once nothing blocks it. Raising an alert does not excuse a failure to settle.
+ * steady state once nothing blocks it. Raising an alert does not excuse a failure to settle. `checker.finds` reports a violation
+ * of the invariant that `promise` names, which ends the test case.
  */
 
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
@@ -33,6 +34,7 @@ export async function checkSettling(sim: PairSimulation): Promise<Settled> {
     const service = await operator.read()
     const { rollout, spec } = service
     if (rollout?.phase === 'paused') {
+      // This is a violation, unless the command that began the rollout has already reported a failure.
       checker.progress.paused(service)
       return { service, waitsFor: 'deploy' }
     }
@@ -61,9 +63,11 @@ function whyUnsettled(
   const fit = all.filter(({ state, program }) => state === 'healthy' && program.version === tagOf(spec.task.image))
   if ([all.length, fit.length, ready].some((count) => count !== desired))
     return `${all.length} containers run for ${desired} replicas, ${fit.length} with the right version, and ${ready} count as ready`
+  // `owed` holds the queue jobs that have not finished.
   return sim.workers.owed.size > 0 ? 'jobs are left' : undefined
 }
 
+/** Describes an unfinished move, snapshot or restore of the service's named volume, if there is one. */
 async function openTransfer({ setting, cluster }: PairSimulation): Promise<string | undefined> {
   if (setting.shape !== 'named-volume') return undefined
   const open = (await cluster.volumes.transfers()).items.find(({ phase }) => !isFinalPhase(phase))

@@ -14,6 +14,7 @@ export class ShareChecker {
   readonly #sim: PairSimulation
   /** For each version, the number of responses above its share. */
   readonly #excess = new Map<string, number>()
+  /** Whether no task of a promoted version was serving at the previous response. */
   #wasAlone = false
 
   constructor(sim: PairSimulation) {
@@ -27,6 +28,8 @@ export class ShareChecker {
     const isAlone = this.#sim.outages.hadNoTask(this.#sim.time.nowMs)
     if (this.#wasAlone && !isAlone) this.#excess.clear()
     this.#wasAlone = isAlone
+    // A leaky bucket for each canary version: its own responses add 1, and every response drains the version's share. An overflow
+    // is reported as a violation.
     for (const [version, percent] of this.#sim.ledger.unpromoted) {
       const excess = Math.max(0, (this.#excess.get(version) ?? 0) + Number(response.version === version) - percent / 100)
       this.#excess.set(version, excess > excessMax ? 0 : excess)

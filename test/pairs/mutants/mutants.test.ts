@@ -1,6 +1,8 @@
 /**
- * Mutation tests for the pairwise tests (`npm run pairs`). Each runs one case in a child process with a bug injected into skein,
- * and expects a violation of the invariant that `promise` names.
+ * Mutation tests for the pairwise tests (`npm run pairs`), which run overlapping operations on a simulated cluster and check
+ * invariants, such as that no data is lost. Each mutant overrides the return value of one function in skein's built code, through
+ * the Node flags from `mutantArguments`. A child process then runs the case `pair`, such as a scale-down during a deploy, and
+ * must print a FAILED line for the invariant that `promise` names.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,12 +1,33 @@
 /**
- * The bugs that mutants.test.ts injects to show that the pairwise tests detect them. Each adds a bug to the built code or removes
- * a fix: in `file`, the function named in `returns` is made to return the given expression. The case `pair` must then violate the
- * invariant that `promise` names.
+ * The bugs that mutants.test.ts injects to show that the pairwise tests, which run overlapping operations on a simulated cluster,
+ * detect them. Each adds a bug to the built code or removes a fix: in `file`, the function named in `returns` is made to return
+ * the given expression.
+ *
+ * A slot is the stable identity of a replica, and is parked if it is kept without a task. A sleeping service is scaled to zero, a
+ * guard is a route's access rule, and a visitor is a simulated HTTP client.
  */
 import type { Mutation } from '../../support/mutant.js'
 
 export interface Mutant extends Mutation {
+  /**
+   * The case that must fail. `start-first: a + b; c @5` runs operation b during a, and then c, on a start-first service with seed
+   * 5.
+   */
   readonly pair: string
+  /**
+   * A pattern for the invariant that the case must violate:
+   * - `settling`: commands finish, and the service reaches a steady state.
+   * - `progress`: the newest good version ends up running, and no command fails unexpectedly.
+   * - `serving`: requests and running queue jobs keep being served.
+   * - `data`: each replica keeps its data.
+   * - `candour`: outages raise alerts, and alerts clear.
+   * - `evidence`: a reported success is real.
+   * - `observed`: a version passes only after its whole monitor period was observed.
+   * - `settings`: acknowledged settings stay in force.
+   * - `routes`: URLs keep working while routes change.
+   * - `releases`: stack deploys respect migration jobs, and report consistent results.
+   * - `privacy`: the viewer role sees no credentials.
+   */
   readonly promise: string
 }
 

@@ -15,6 +15,7 @@ const lifetimesMs = [1_000, 1_500, 2_000, 3_000, 5_000]
 const graceMs = 1_300
 
 export const apps = {
+  /** Writes keys with and without a TTL in batches. The former must expire on time, and the latter must survive. */
   sessions: {
     methods: ['kv.put', 'kv.puts'],
     shape: 'start-first',
@@ -37,6 +38,7 @@ export const apps = {
         if ((await operator.insist(() => kv.getText(cart))) !== cart) checker.finds({ promise: 'data', text: `${cart} is lost` })
     },
   },
+  /** Starts 300 puts at once. Every acknowledged put must be stored. */
   burst: {
     methods: ['kv.put', 'kv.puts'],
     shape: 'start-first',
@@ -58,6 +60,7 @@ export const apps = {
       if (acknowledged.size > 0) checker.finds({ promise: 'data', text: `${acknowledged.size} acknowledged puts are lost` })
     },
   },
+  /** A subscriber must receive every message, or be told through `onGap` that it may have missed some. */
   broadcasts: {
     methods: ['topics.send', 'topics.poll'],
     shape: 'start-first',

@@ -1,7 +1,11 @@
 /**
- * Operations for the pairwise tests that create background conditions: unready tasks, busy queue workers, a dependency's canary,
- * and work in another namespace (a team). Each calls `meanwhile` to run the overlapping operation while its condition holds. The
- * `ledger` records what was done, for the checkers.
+ * Operations for the pairwise tests, which run overlapping operations on a simulated cluster. These create background conditions:
+ * unready tasks, busy queue workers, a dependency's canary, and work in another namespace (a team). Each calls `meanwhile` to run
+ * the overlapping operation while its condition holds. The `ledger` records what was done, for the invariant checkers.
+ *
+ * `methods` lists the API writes that an operation covers, `needs` its extra set-up, and `shape` the only service configuration
+ * on which it runs. `checkTeamWork(sim, team, version, work)` checks that `work` succeeds promptly and leaves the team's service
+ * on that version, or without tasks if it is undefined.
  */
 
 import { callerIn } from '../../../lib/control/client/namespaces.js'
@@ -16,6 +20,10 @@ import type { Meanwhile, Operation } from './operation.js'
 const noticeMs = 800
 
 export const background = {
+  /**
+   * One task fails its readiness check for a while. Failed requests are tolerated while it is in `lastUnready`, and a failed
+   * rollout if its version is in `longUnready`.
+   */
   unready: {
     methods: [],
     needs: ['ready-check'],
@@ -54,6 +62,7 @@ export const background = {
       for (const each of containers) each.isUnreached = false
     },
   },
+  /** Keeps one replica busy with a queue job while the others are idle. A job runs until it is deleted from `workers.held`. */
   'busy-worker': {
     methods: ['queues.add', 'queues.exchange', 'leases.open', 'leases.setTask', 'leases.renew', 'leases.close'],
     needs: ['workers'],
@@ -111,6 +120,10 @@ export const background = {
         return checkTeamWork(sim, team, undefined, () => sim.cluster.namespaces.remove(team, { purge: true }))
       }),
   },
+  /**
+   * A team's service must stop when its volume exceeds the quota, and run again once the quota is lifted. `checkWriter` waits for
+   * each state.
+   */
   'over-quota': {
     methods: ['namespaces.create', 'namespaces.update', 'services.create'],
     shape: 'named-volume',

@@ -39,6 +39,8 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
         key,
         signal: new AbortController().signal,
       }
+      // `give` issues the command and resolves after `write`, while the backup may still be running. `ended` resolves after
+      // `wait`.
       const { ended } = await operator.give({
         label: 'back up',
         async write() {
@@ -48,6 +50,7 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
         },
         async wait({ run }) {
           const { volumes, skipped = [] } = await run
+          // The overlapping operation may have changed the mode, so consider both the first and the current one.
           const skips = [firstMode, modeNow()].map((mode) => mode === 'skip')
           if (skips.every(Boolean) && volumes.includes(names.volume) && skipped.includes(names.volume))
             sim.checker.finds({ promise: 'evidence', text: 'a backup holds a volume that it reports as skipped' })

@@ -20,6 +20,7 @@ export const composeMode = {
   'container-reuse': { methods: ['services.discardContainers'], shape: 'start-first', play: playReuse },
 } satisfies Record<string, Operation>
 
+/** Loads a Compose file whose `db` runs version `edition`. Each edition comes from a different checkout directory. */
 async function filesOf(stack: string, port: number, edition: number, others = {}) {
   const db = {
     image: `registry.test/side:v${edition}-good`,
@@ -33,6 +34,7 @@ async function filesOf(stack: string, port: number, edition: number, others = {}
   return { loaded: await loadStack(`/checkout-${edition}/${stack}/compose.yaml`, { stack, read }) }
 }
 
+/** A deploy from a second checkout and a rollback must keep the stack on its node, with its data in the first checkout. */
 async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const { operator, cluster, checker } = sim
   const serial = sim.serial()
@@ -79,6 +81,7 @@ async function playMove(sim: PairSimulation, meanwhile: Meanwhile): Promise<void
 async function playDown(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   const { operator, cluster, checker } = sim
   const { stack, port, owner } = await deployNewStack(sim)
+  // Checks that `db` runs this version on its original data. An empty version means that nothing may run.
   const expect = async (version: string): Promise<void> => {
     const found = sim.running(`${stack}_db`).map(({ program, source }) => `${program.version} on ${source}`)
     if (found.join() !== (version && `${version} on /checkout-1/${stack}/data`))
@@ -119,6 +122,8 @@ async function playReuse(sim: PairSimulation, meanwhile: Meanwhile): Promise<voi
   const { operator, cluster, checker } = sim
   const { stack, port, owner } = await deployNewStack(sim)
   const { id } = await operator.insist(() => cluster.services.get(`${stack}_db`))
+  // The containers that the simulated engine keeps for reuse by this service. An unchanged name means an unchanged writable
+  // layer.
   const layers = () => sim.host(owner).engine.retained.flatMap(({ service, name }) => (service === id ? name : []))
   const first = layers().join()
   const runAndCheck = async (label: string, command: () => Promise<unknown>, isRetained: boolean): Promise<void> => {

@@ -21,6 +21,7 @@ export const counts = {
     play: (sim, meanwhile) =>
       returningToSlots(sim, async (count) => {
         await scaleTo(0).play(sim, async () => undefined)
+        // End the period in which downtime is tolerated, unless an overlapping operation also has the service stopped.
         if (sim.ledger.openStops === 0) sim.ledger.stoppedUntilMs = sim.time.nowMs
         await scaleTo(count).play(sim, meanwhile)
       }),
@@ -57,6 +58,7 @@ export const counts = {
       await sim.within(countMs, () => sim.running().length <= 1)
     },
   },
+  /** The autoscaler scales the idle service to zero. It wakes when the requests resume. */
   sleep: {
     methods: ['services.wake'],
     async play(sim, meanwhile) {
@@ -77,6 +79,7 @@ export async function returningToSlots(sim: PairSimulation, stopAndStart: (count
   const [before, { ledger, checker }] = [slotsInUse(), sim]
   // An overlapping scale-up may have slots that have not started yet.
   const known = [...before, ...sim.records.wanted]
+  // Tell the checkers to tolerate downtime until further notice.
   ledger.stoppedUntilMs = Number.POSITIVE_INFINITY
   await stopAndStart(Math.max(1, before.length))
   const after = slotsInUse()
@@ -94,12 +97,15 @@ function scaleTo(replicas: number): Operation {
         label: `scale ${replicas}`,
         sets: { mode: { replicas } },
         async write(before) {
+          // Tell the checkers how many slots this command may remove.
           if (before.spec.autoscale === undefined) operator.limitsSlots(before, replicas)
           const service = await cluster.services.scale(names.service, replicas)
+          // A scale to one replica during a rollout may leave no serving task, which the checkers must know.
           ledger.replacesLoneTask ||= replicas === 1 && isRolling(service)
           return service
         },
         wait: (service) => cluster.services.wait([service], { after: 'scale' }),
+        // Called after the command has reported success. Returns evidence to the contrary, if there is any.
         contradiction: (service) =>
           sim.running().length >= replicas || service.stopped
             ? undefined

@@ -1,7 +1,8 @@
 /**
- * The faults that the pairwise tests inject between random operations. They reuse the faults of the drill (test/drill), and hit
- * the app, the leader, a follower or the host of the service's first task (`host: 'db'`). `meanwhile` runs the overlapping
- * operation, and `outages.begin` opens a period in which the checkers tolerate certain failures.
+ * The faults that the pairwise tests inject into their simulated cluster between random operations. They reuse the fault
+ * injection of test/drill, and hit the app, the leader, a follower or the host of the service's first task (`host: 'db'`).
+ * `meanwhile` runs the overlapping operation, `outages.begin` opens a period in which the checkers tolerate certain failures, and
+ * `checker.finds` reports a violation of the invariant that `promise` names.
  */
 import { whyClusterUnsettled } from '../../drill/simulated/check-rest.js'
 import { interrupt } from '../../drill/simulated/outages.js'
@@ -84,7 +85,8 @@ function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
 }
 
 /**
- * Hangs a host's disk, and expects an alert within 20 s. The limit is 30 s, of which a real peer may need 10 for its test write.
+ * Hangs a host's disk, and expects an alert within 20 s (`candour` is the alerting invariant). The limit is 30 s, of which a real
+ * peer may need 10 for its test write.
  */
 function hungDisk(choose: (sim: PairSimulation) => PairSimulation['leader']): Operation {
   return {
@@ -109,7 +111,7 @@ function hungDisk(choose: (sim: PairSimulation) => PairSimulation['leader']): Op
         host.isHung = false
         await awaitRecovery(sim)
         unwatch()
-        // A new process of that host does not watch its disk.
+        // A restarted peer does not watch its disk in this simulation, so report the end of the stall for it.
         if (host.peer !== peer) sim.network.reportDisk(peer.node, 0)
         else if (sim.leader?.peer?.manager.store.view().node(peer.node)?.isStalled)
           sim.checker.finds({ promise: 'settling', text: `the repaired disk of ${host.name} still counts as stalled` })

@@ -73,12 +73,14 @@ function withMigratingStack(play: (books: MigratingStack, meanwhile: Meanwhile) 
 
 interface DeployOptions {
   readonly wait?: boolean
+  /** Makes the migration fail, or run for 65 s instead of 2 s. */
   readonly quality?: 'broken' | 'long'
   readonly signal?: AbortSignal
 }
 
 class MigratingStack {
   readonly name: string
+  /** Checks that migrations run one at a time and to their end, and that a call's outcome agrees with the stack's history. */
   readonly checker: ReleasesChecker
   readonly #sim: PairSimulation
   /** Whether the app depends on the migration through another service, rather than directly. */
@@ -94,7 +96,8 @@ class MigratingStack {
 
   async deploy(schema: number, { wait = true, quality, signal }: DeployOptions = {}): Promise<void> {
     const [{ name }, { cluster }, services] = [this, this.#sim, this.#specsOf(schema, quality)]
-    // A first deploy creates every service at once.
+    // The services in `held` must not be updated before the migration has succeeded. A first deploy is exempt, because it creates
+    // every service at once.
     if (this.#deployCount++ > 0 && this.#sim.schemas.applied.has(`${name}_migrate`))
       this.checker.held = services.slice(1).map((spec) => spec.name)
     this.#sim.record(`$ stack deploy ${name}, with schema ${schema}${quality ? `, which is ${quality}` : ''}`)
@@ -147,6 +150,8 @@ class MigratingStack {
     const once = () =>
       this.checker.checkCall(call).catch((error: unknown) => {
         if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) return
+        // TASKS_EXHAUSTED means that the migration job failed. That is expected of a broken migration, and of a rollback, whose
+        // old migration rejects the newer schema.
         if (!isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') || label === 'deploy a migration') throw error
         operator.failed(attempt, error)
       })

@@ -51,6 +51,7 @@ async function rename(sim: PairSimulation, disturbance: Disturbance, meanwhile: 
   const { id } = await operator.insist(() => cluster.access.create(key, { requestId: `${team}-key` }))
   const [inner, submitted, stop] = [callerIn(team, sim.terminal.caller), deferred<boolean>(), new AbortController()]
   const call: ControlCaller['call'] = async (method, params, head) => {
+    // Simulate a dead client: its call to follow the release never returns.
     if (method === 'releases.read' && disturbance === 'kill-client') await deferred().promise
     if (method !== 'releases.submit') return await inner.call(method, params, head)
     // Simulated connections carry no identity, so call the leader directly as the access key.
@@ -76,6 +77,8 @@ async function rename(sim: PairSimulation, disturbance: Disturbance, meanwhile: 
   const [isRenamed, isRetained] = [left === 'site_api2,site_web2', /api1.*web1/.test(left)]
   const isStopped = disturbance === 'cancel' || disturbance === 'revoke'
   const text = `a rename is ${await outcome()}, and leaves ${left}`
+  // A cancelled or revoked release must not complete. The kind `late` lets an outage of the leader excuse that. In every other
+  // case, the stack must be renamed, or keep both old services if the release was stopped or never submitted.
   if (isSubmitted && isStopped && isRenamed)
     sim.checker.finds({ promise: 'settling', kind: 'late', sinceMs: attempt.sinceMs, text })
   else if (!isRenamed && !(isRetained && (isStopped || !isSubmitted))) sim.checker.finds({ promise: 'settling', text })

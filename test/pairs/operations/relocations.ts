@@ -29,7 +29,7 @@ export const relocations = {
       const issued = await operator.give({ label: `drain ${name}`, replacesTasks: true, write: () => cluster.nodes.drain(name) })
       await follow(sim, issued, meanwhile)
       await sim.within(10_000, () => engine.containers.size === 0)
-      // An overlapping drain of the same host activates it.
+      // An overlapping drain of the same host reactivates it when it finishes, which ends this drain too.
       const isOver = async (): Promise<boolean> =>
         !sim.running().some((each) => engine.containers.has(each)) ||
         (await operator.insist(() => cluster.nodes.get(name))).availability !== 'drain'
@@ -40,6 +40,7 @@ export const relocations = {
       end()
     },
   },
+  /** Moves all volumes away from the host of the service's first task. */
   evacuate: {
     methods: ['volumes.evacuate'],
     shape: 'image-volume',
@@ -72,8 +73,10 @@ export const relocations = {
         // A task that a scale-down has removed still runs for a moment.
         const view = host.peer?.manager.store.view()
         const serving = sim.serving().filter(({ task }) => view?.taskById(task)?.desired === 'running')
+        // Downtime is unavoidable if the task must wait for its volume, or if no other task serves.
         ledger.replacesLoneTask ||= setting.shape === 'named-volume' || serving.length <= 1
         await host.peer?.drainForShutdown()
+        // `stopPeer` and `cutPower` each return the function that undoes them.
         const allowPeer = await host.stopPeer('stop-tasks')
         const boot = host.cutPower()
         allowPeer()
@@ -86,6 +89,7 @@ export const relocations = {
       await Promise.all([reboot(), sim.sleep(100).then(meanwhile)])
     },
   },
+  /** The set-up `crowd` starts all tasks on one host, so there is something to rebalance. */
   rebalance: {
     methods: ['services.rebalance'],
     needs: ['crowd'],
@@ -108,6 +112,7 @@ export const relocations = {
       )
     },
   },
+  /** Takes a snapshot of the volume. */
   copy: {
     methods: ['volumes.copy'],
     shape: 'named-volume',
@@ -136,6 +141,7 @@ export function transfer(sim: PairSimulation, run: (call: TransferCall) => Promi
       return { ended, to: (await Promise.race([begun.promise, ended])).to }
     },
     wait: ({ ended }: StartedTransfer) => ended,
+    // Called after a reported success. Returns evidence to the contrary, if there is any.
     contradiction: ({ to }: StartedTransfer) =>
       sim.host(to as HostName).engine.data.size > 0 ? undefined : { text: `${to} has no data` },
   }

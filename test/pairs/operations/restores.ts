@@ -1,6 +1,9 @@
 /**
- * Operations for the pairwise tests that replace a volume's data from a snapshot (a copy) or an imported archive. The simulation
- * models a volume's content as one number. `follow` runs the overlapping operation (`meanwhile`) while a command is in progress.
+ * Operations for the pairwise tests that replace a volume's data from a snapshot (a copy) or an imported archive. The simulated
+ * cluster models a volume's content as one number.
+ *
+ * `transfer` wraps a volume call as a command. `operator.give` issues a command, `run` also waits for it, and `insist` retries a
+ * call until it succeeds. `follow` runs the overlapping operation (`meanwhile`) while a command is in progress.
  */
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
@@ -25,6 +28,7 @@ export const restores = {
     shape: 'named-volume',
     play: async (sim, meanwhile) => follow(sim, await importArchive(sim), meanwhile),
   },
+  /** Restores the `undo` snapshot, which holds the data that the import replaced. */
   'undo-import': {
     methods: ['volumes.restore'],
     shape: 'named-volume',
@@ -47,6 +51,7 @@ export const restores = {
         (await operator.insist(() => volumes.transfers())).items.filter(
           ({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase),
         )
+      // Wait until the import has reached the step (leg) in which it writes the volume.
       if (isAccepted) await sim.within(timeoutMs, async () => (await imports()).some(({ leg }) => leg === 'write'))
       const isOpen = isAccepted && (await imports()).length > 0
       if (isOpen) sim.ledger.cancelledAtMs = sim.time.nowMs
@@ -83,6 +88,10 @@ async function restoreNewest(sim: PairSimulation, kind: SpareCopy['kind']): Prom
   )
 }
 
+/**
+ * Issues a restore or import. If it reports success, the volume must hold `content`, unless a container has already started on
+ * it: that rewrites the content, and removes it from `restored`.
+ */
 function replaceData(
   sim: PairSimulation,
   label: string,

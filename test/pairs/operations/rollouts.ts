@@ -13,7 +13,7 @@ import { names, type Quality, versionOf, withVersion } from '../simulation/shape
 import type { PairSimulation } from '../simulation/simulation.js'
 import { follow, type Operation, underWay } from './operation.js'
 
-/** Under the load `few`, this canary receives about twenty requests. */
+/** A canary that is promoted after 5 s. At the low request rate `few`, it receives about twenty requests. */
 const timed = { percent: 50, promote: 5_000 }
 const manual = { percent: 10, promote: 'manual' } as const
 /** Longer than a worker waits for a ping. */
@@ -67,9 +67,11 @@ export const rollouts = {
       const [{ operator, ledger }, { services }] = [sim, sim.cluster]
       // Pause the rollout in progress, or start one to pause.
       if (!isRolling(await operator.read())) await underWay(sim, await deploy(sim, operator.newVersion('good')))
+      // Tell the checkers that the rollout is paused until further notice.
       ledger.pausedUntilMs = Number.POSITIVE_INFINITY
       const requestedAtMs = sim.time.nowMs
       const rejection = await operator.run({ label: 'pause', write: () => services.pauseRollout(names.service) })
+      // `checkPause` checks that no further replica is replaced during the overlapping operation.
       await (rejection === undefined ? checkPause(sim, requestedAtMs, meanwhile) : meanwhile())
       // A stopped service refuses a resume, and is still paused after it starts.
       if (rejection === undefined) await sim.within(120_000, () => !sim.records.service()?.stopped)
@@ -131,6 +133,7 @@ function canaryOf(decision: 'promote' | 'abort'): Operation {
 }
 
 export async function decide(sim: PairSimulation, decision: 'promote' | 'abort', version: string): Promise<void> {
+  // After a promotion, the checkers no longer limit the version's share of the requests.
   if (decision === 'promote') sim.ledger.unpromoted.delete(version)
   await (await issueRollout(sim, decision, () => sim.cluster.services[`${decision}Rollout`](names.service))).ended
 }
@@ -144,7 +147,10 @@ export function deploy(sim: PairSimulation, version: string, canary?: CanaryPoli
   return issueRollout(sim, `deploy ${version}`, write, version)
 }
 
-/** Issues a command that begins or continues a rollout. */
+/**
+ * Issues a command that begins or continues a rollout, and resolves once it is acknowledged or refused. If it later reports
+ * success, the simulated containers must confirm that: the version works, and no old container still serves.
+ */
 export function issueRollout(
   sim: PairSimulation,
   label: string,
@@ -157,8 +163,10 @@ export function issueRollout(
     label,
     async write(before) {
       const service = await write(before)
-      // The autoscaler may have shrunk the service just before the write.
+      // Tell the checkers if the only replica is being replaced, which may excuse downtime. The autoscaler may have shrunk the
+      // service just before the write.
       sim.ledger.replacesLoneTask ||= version !== undefined && service.desired <= 1
+      // Check that the service returns to a different version, and to one that works.
       if (label === 'rollback' || label === 'abort') checker.evidence.wentBack(label, before, service)
       return service
     },

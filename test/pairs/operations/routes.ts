@@ -1,7 +1,7 @@
 /**
- * Operations for the pairwise tests that change HTTP routes, each on its own site: a host name with its services. The routes
- * checker verifies the site's URLs after every commit. `meanwhile` runs the overlapping operation, and a `deaf` version never
- * listens on its port.
+ * Operations for the pairwise tests that change HTTP routes on a simulated cluster, each on its own site: a host name with its
+ * services. After every commit, the routes checker verifies that the site's URLs move only to a service that works, and keep
+ * their access rules and certificate. `meanwhile` runs the overlapping operation, and a `deaf` version never listens on its port.
  */
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { acmeSecretName, type Route } from '../../../lib/model/traffic/http-route.js'
@@ -14,6 +14,10 @@ const allow = ['10.0.0.0/8']
 const settleMs = 60_000
 
 export const routes = {
+  /**
+   * A new service claims two paths. They must stay with `web`, whose route `{}` covers the whole host, until the new service
+   * works.
+   */
   'split-path': {
     methods: ['services.create'],
     shape: 'start-first',
@@ -27,6 +31,7 @@ export const routes = {
       })
     },
   },
+  /** A new version sets `stripPath`. Old tasks must still receive the full path. */
   'strip-path': {
     methods: ['services.replace'],
     shape: 'start-first',
@@ -39,6 +44,7 @@ export const routes = {
       })
     },
   },
+  /** A route switches to ACME. It must keep its old certificate until the new one exists. */
   'delay-certificate': {
     methods: ['services.replace'],
     shape: 'start-first',
@@ -96,6 +102,7 @@ class Site {
         .find(({ peer }) => peer?.isLeading)
         ?.peer?.manager.store.view()
         .serviceByName(name)
+      // `served` is set while the routes that the proxies serve still differ from those in the spec.
       return service !== undefined && service.served === undefined && service.rollout?.phase !== 'updating'
     }
     await sim.checker.routes.during(this.host, async () => {

@@ -29,6 +29,7 @@ export const settings = {
         label: `deploy ${name} without /admin`,
         write: () => cluster.services.update(name, () => ({ ...sideSpec(name, 'v1-deaf'), routes: [site] })),
       })
+      // A proxy with only one route for the service has dropped the rule for /admin.
       const isOpen = () => hosts.some((host) => proxyAt(host)?.named(name)?.routes?.length === 1)
       const [wasOpen] = await Promise.all([sim.within(3_000, isOpen), meanwhile()])
       if (wasOpen) sim.checker.finds({ promise: 'settings', text: 'the old version serves /admin without its guard' })

@@ -1,6 +1,7 @@
 /**
- * Operations for the pairwise tests that deploy and roll back stacks: one that contains only the service under test, and two that
- * share a secret. `follow` runs the overlapping operation (`meanwhile`) while a command is in progress.
+ * Operations for the pairwise tests that deploy and roll back stacks on a simulated cluster: one that contains only the service
+ * under test, and two that share a secret. `follow` runs the overlapping operation (`meanwhile`) while a command is in progress.
+ * `evidence.succeeded(label, contradiction)` reports a false success if it is given a contradiction.
  */
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
@@ -34,6 +35,7 @@ export const stacks = {
       await follow(sim, issued, meanwhile)
     },
   },
+  /** A slow deploy is overtaken by a later one, and must then not report success. */
   'stack-race': {
     methods: ['releases.enter'],
     needs: ['stack'],
@@ -70,6 +72,10 @@ export const stacks = {
       })
     },
   },
+  /**
+   * One stack changes a secret that another uses as external. The other's next deploy must pick up the new value, which is stored
+   * under a new name.
+   */
   'shared-secret': {
     methods: ['secrets.create'],
     shape: 'start-first',
@@ -96,6 +102,7 @@ export const stacks = {
       // A stack rollback restores all settings of the earlier deploy, so stop expecting the current ones.
       sim.ledger.settings = {}
       const issued = await issueStackCommand(sim, 'stack rollback', (before, call) => {
+        // Tell the checkers that the rollback may remove the replicas above the original count.
         sim.operator.limitsSlots(before, replicasMax)
         return sim.cluster.stacks.rollback(names.stack, call)
       })

@@ -1,6 +1,7 @@
 /**
- * Operations for the pairwise tests that stop the service and start it again. The overlapping operation (`meanwhile`) runs during
- * the stop in one, and during the start in the other.
+ * Operations for the pairwise tests that stop a service on a simulated cluster and start it again. The overlapping operation
+ * (`meanwhile`) runs during the stop in one, and during the start in the other. `operator.give` issues a command, and `follow`
+ * calls `meanwhile` while that command is in progress.
  */
 import type { IssuedCommand } from '../simulation/operator.js'
 import { names } from '../simulation/shapes.js'
@@ -41,6 +42,8 @@ function stop(sim: PairSimulation): Promise<IssuedCommand> {
     label: 'stop',
     write: () => services.stop(names.service),
     wait: (service) => services.wait([service], { after: 'stop' }),
+    // Called after the stop has reported success. A running container contradicts that, unless the service has been started
+    // again.
     contradiction() {
       const [left] = sim.records.service()?.stopped ? sim.running() : []
       return left && { kind: 'outdated', hosts: [sim.hostOf(left)], text: `slot ${left.slot} still runs` }

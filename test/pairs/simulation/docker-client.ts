@@ -27,6 +27,7 @@ export async function deployWithDocker(
     await updateService(dockerApiDeps({ cluster, node: undefined, clock: time.clock, logger: silentLogger, stopping: signal }), {
       ref: id,
       query: new QueryParams(`version=${version}`),
+      // Docker API version 1.50.
       minor: 50,
       signal,
       call: { signal },

@@ -19,9 +19,12 @@ export interface Command<Written> {
   wait?(written: Written): Promise<unknown>
   /** Called after a reported success. Returns anything in the simulated Docker engines that contradicts it. */
   contradiction?(written: Written): Contradiction | undefined
+  /** The spec settings that it changes. Once it is acknowledged, the checkers expect them to stay. */
   readonly sets?: Settings
   readonly replacesTasks?: true
+  /** The name prefix of the services that it affects. Defaults to the service under test. */
   readonly about?: Attempt['about']
+  /** The host that it names. */
   readonly target?: Attempt['target']
   /** Set if it begins or continues a rollout of the service. Returns the version. */
   rollsOut?(written: Written): string
@@ -46,6 +49,7 @@ export class Operator {
     this.#sim = sim
   }
 
+  /** Returns a new image tag, whose suffix tells the simulated containers how to behave. */
   newVersion(quality: Quality): string {
     return `v${++this.#versions}-${quality}`
   }
@@ -101,6 +105,7 @@ export class Operator {
       if (attempt.outcome === 'refused') {
         ledger.settings = { ...settings, ...ledger.settings }
         const after = await this.read()
+        // A refused command must change nothing. That can be checked only if no other command was issued meanwhile.
         if (number === this.commands) checker.settings.rejected(label, before, after)
       }
       return { isAccepted: false, ended: Promise.resolve(error as SkeinError) }

@@ -55,6 +55,7 @@ export class Outages {
     return since(this.gaps, sinceMs - noticeMs).length > 0
   }
 
+  /** Samples the cluster, and opens or closes the periods in `leaderless` and `gaps`. */
   check(): void {
     const sim = this.#sim
     const down = since(this.hosts, sim.time.nowMs).filter(({ cause }) => cause !== 'drain')

@@ -44,6 +44,7 @@ export class SimulatedProxy implements SiteProxy {
   /** After a boot, a real proxy opens its ports only once it has the routes. */
   hasCatalog = false
 
+  /** The hooks through which the node's agent updates the proxy. A drain lasts until the container's simulated stream closes. */
   readonly traffic: TaskTraffic = {
     updateCatalog: (update) => {
       this.hasCatalog = true
@@ -75,6 +76,10 @@ export class SimulatedProxy implements SiteProxy {
     return this.#catalog.named(name)
   }
 
+  /**
+   * Responds to the peer's queries: canary counts, idle time, whether the routes have arrived, and whether a task accepts
+   * connections. `{}` means success.
+   */
   handle(request: ProxyRequest): ProxyResponse | undefined {
     if (request.type === 'canaries') return { canaries: this.#canaries.reports() }
     if (request.type === 'idle') return { idleMs: request.services.map(() => this.#site.time.nowMs - this.#usedAtMs) }
@@ -105,10 +110,12 @@ export class SimulatedProxy implements SiteProxy {
     }
     if (tried.size === 0 && this.#catalog.tasksOf(service.id).some(({ isUnready }) => isUnready)) return { status: 503 }
     if (service.isStopped) return { status: 503 }
+    // A service that is scaled to zero is woken, and the request waits for it.
     if (service.isAsleep && !this.#isWaking) void this.#wake()
     return undefined
   }
 
+  /** Connects to a local task. `not offered` means that the agent has not opened it to traffic, or that it is unready. */
   #connect(task: string): Container | 'refused' | 'not offered' {
     if ((this.#local.get(task) ?? 'unready') === 'unready') return 'not offered'
     const container = [...this.#host.engine.containers].find((each) => each.task === task)

@@ -24,6 +24,7 @@ interface Stop {
 export class Records {
   readonly stops: Stop[] = []
   #running: readonly Task[] = []
+  /** The replica count, when the previous count was last seen (`afterMs`), and the time of the last sample. */
   #count = { replicas: 0, afterMs: 0, seenAtMs: 0 }
   /** When a task of the service was last starting, stopping or failing. */
   unsteadyAtMs = Number.NEGATIVE_INFINITY
@@ -94,6 +95,7 @@ export class Records {
     this.#followStops(view)
   }
 
+  /** Records each task that was serving at the last sample, and has since been told to stop. */
   #followStops(view: StoreView): void {
     const { id = '', specVersion = 0 } = this.service() ?? {}
     const [replicas, was] = [view.spec(id, specVersion)?.mode.replicas ?? 0, this.#count]

@@ -23,6 +23,7 @@ export class Schemas {
       return { afterMs: 200, outcome: 'completes', work: () => this.reports.push(`${name} ${version}`) > 0 }
     if (!version.startsWith('schema-')) return undefined
     const schema = Number.parseInt(version.slice('schema-'.length), 10)
+    // The job's effect. Returns whether it succeeded.
     const work = (): boolean => {
       const applied = this.applied.get(name) ?? []
       if (version.endsWith('broken') || applied.some((each) => each > schema)) return false

@@ -1,6 +1,7 @@
 /**
  * Makes the request and error counts of the pairwise tests' simulated HTTP clients (visitors) available to every manager. In a
- * real cluster, each proxy counts its requests and publishes the counts as gossip rows.
+ * real cluster, each proxy counts its requests and publishes the counts by gossip, in a table with one row for each node (the
+ * owner) and service (the key). Here, one fake owner publishes all the rows.
  */
 
 import type { UsageSources } from '../../../lib/features/usage/usage-watch.js'
@@ -14,7 +15,9 @@ export class SimulatedUsage implements Omit<UsageSources, 'chores'> {
   readonly #observers = new Set<(row: { owner: string; key: string }) => void>()
   #report: ReadonlyMap<string, TrafficSample> = new Map()
 
+  /** Requests to other nodes are stubbed out. */
   readonly call = async () => undefined
+  /** A stub of the gossip table that lists the nodes that report usage. */
   readonly meters = { get: () => ({ count: 1 }), rows: () => [{ owner, key: '' }], observe: () => () => undefined }
   readonly rows: UsageSources['rows'] = {
     get: (_, service) => {

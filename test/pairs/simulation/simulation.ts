@@ -27,23 +27,30 @@ const checkIntervalMs = 200
 
 export class PairSimulation extends Site {
   readonly setting: Setting
+  /** The operator's connection to the cluster. */
   readonly terminal: Terminal = new Terminal(this)
   readonly cluster = this.terminal.cluster
   override readonly usageSources = new SimulatedUsage()
+  /** The state of the simulated database migrations. */
   readonly schemas = new Schemas()
+  /** What the operator has requested so far. */
   readonly ledger = new Ledger()
   readonly outages: Outages = new Outages(this)
+  /** Samples of the leader's store. */
   readonly records: Records = new Records(this)
   readonly checker: Checkers = new Checkers(this)
   readonly operator: Operator = new Operator(this)
   readonly visitors: Visitors = new Visitors(this)
+  /** The queue workers that run in the service's containers. */
   readonly workers: Workers = new Workers(this)
 
+  /** `tickMs` is the interval of Raft's ticks. `engines: 0.25` shortens the simulated engines' delays to a quarter. */
   constructor(seed: number, setting: Setting, tickMs: number) {
     super(seed, { engines: 0.25, tickMs })
     this.setting = setting
   }
 
+  /** Describes the simulated program that a task's container runs. */
   programOf({ serviceName = '', spec: { image, namespace } }: Assigned): Program {
     const name = namespace === undefined ? serviceName : `${namespace}/${serviceName}`
     return {
@@ -55,6 +62,9 @@ export class PairSimulation extends Site {
     }
   }
 
+  /**
+   * Decides what a starting container does, and after how long. Its image tag, such as `v2-good` or `v3-crashing`, selects that.
+   */
   behaviourOf(program: Program): Behaviour {
     if (program.name === names.service && !isGood(program.version)) this.ledger.brokenStartMs = this.time.nowMs
     const { afterMs, outcome } = behaviourOf(program, this.time)

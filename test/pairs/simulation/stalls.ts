@@ -10,6 +10,7 @@ const stallMs = 3_000
 const scheduledToCrash = new WeakSet<Container>()
 
 export function followStalls(sim: PairSimulation): void {
+  // The container that most recently became healthy.
   const container = sim.healed.at(-1)
   if (!container?.program.version.endsWith('stalling') || scheduledToCrash.has(container)) return
   scheduledToCrash.add(container)

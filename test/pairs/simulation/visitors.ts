@@ -41,6 +41,7 @@ export class Visitors {
     const { time, usageSources, checker } = this.#sim
     let ticks = 0
     time.clock.every(tickMs, () => {
+      // Sample the outages and the leader's state, which decide whether a failed request is tolerated.
       checker.record()
       if ((ticks++ * tickMs) % 1_000 === 0) usageSources.report(time.nowMs)
       for (const visitor of this.#waiting) this.#attempt(visitor)
@@ -77,9 +78,11 @@ export class Visitors {
     for (let left = count; left > 0; left--) {
       const host = hosts[this.#cursor++ % hosts.length]
       const proxy = proxyAt(host)
+      // A proxy accepts no connections until it has received its routes.
       if (host === undefined || !proxy?.hasCatalog) continue
       this.#arrivalsMs.push(time.nowMs)
       const visitor = { proxy, host: host.name, sinceMs: time.nowMs, hasFailed: false }
+      // Check that this proxy has the access rules that the operator has set.
       checker.settings.met(visitor)
       this.#attempt(visitor)
     }
@@ -87,6 +90,7 @@ export class Visitors {
 
   #attempt(visitor: Visitor): void {
     const { time, checker, usageSources, ledger } = this.#sim
+    // Undefined means that no task can take the request yet.
     const passed = visitor.proxy.pass(visitor)
     const response = ledger.isAppFailing && passed?.status === 200 ? ({ ...passed, status: 500 } as const) : passed
     if (response === undefined && time.nowMs < visitor.sinceMs + visitorWaitMs) this.#waiting.add(visitor)

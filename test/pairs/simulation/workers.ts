@@ -47,6 +47,7 @@ export class Workers {
     const sim = this.#sim
     const { app, queue } = this.#connect({ task: container.task })
     const worker = queue.work(async ({ id: job, data, signal }) => {
+      // Every job carries `sentValues`, which must be decoded as `receivedValues`. `checker.finds` fails the test case.
       if (!isDeepStrictEqual(data, receivedValues)) sim.checker.finds({ promise: 'data', text: `the data of ${job} has changed` })
       sim.record(`slot ${container.slot} begins ${job}`)
       this.busy.set(container, { job, sinceMs: sim.time.nowMs })
@@ -57,12 +58,17 @@ export class Workers {
       if (!signal.aborted) this.owed.delete(job)
     })
     this.#stops.set(container, async () => {
+      // Check that a scale-down has not stopped this worker in the middle of a job while keeping an idle one.
       void sim.checker.serving.workerStops(container)
       await worker.stop({ timeoutMs: 0 })
       await app.stop()
     })
   }
 
+  /**
+   * Connects like an app process, optionally from inside a task. The `Coordinator` maintains the lease under which a worker holds
+   * its jobs.
+   */
   #connect(location: { readonly task?: string }) {
     const [{ caller, cluster }, { clock, random }] = [this.#sim.terminal, this.#sim.time]
     const node = `app${this.#sim.serial()}`

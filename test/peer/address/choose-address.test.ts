@@ -42,7 +42,7 @@ t.test('a lost address is replaced by the one that routes to the other managers'
   t.same(
     findAddress(advertised, advertised, bound, now.slice(2), []),
     { state: 'found', address: '10.0.0.2:7946' },
-    'nobody else is there',
+    'without other managers, no route lookup is needed',
   )
 })
 
@@ -95,15 +95,18 @@ t.test('a lost address is reported once for each outage', async (t) => {
   t.equal(core.advertised, 'a:1', 'the old one is kept')
 })
 
-t.test('a bootstrapping manager takes its address from a join string that lists its host exactly once, and another host', async (t) => {
-  const machine = [lo, bridge, v4('10.0.0.1')]
-  t.equal(namedAddress([...others, advertised], machine), advertised)
-  for (const named of [
-    others,
-    [advertised],
-    [advertised, '127.0.0.1:7001'],
-    ['127.0.0.1:7001', ...others],
-    [advertised, '10.0.0.1:7947', ...others],
-  ])
-    t.equal(namedAddress(named, machine), undefined, named.join())
-})
+t.test(
+  'a bootstrapping manager takes its address from a join string that lists its host exactly once, and another host',
+  async (t) => {
+    const machine = [lo, bridge, v4('10.0.0.1')]
+    t.equal(namedAddress([...others, advertised], machine), advertised)
+    for (const named of [
+      others,
+      [advertised],
+      [advertised, '127.0.0.1:7001'],
+      ['127.0.0.1:7001', ...others],
+      [advertised, '10.0.0.1:7947', ...others],
+    ])
+      t.equal(namedAddress(named, machine), undefined, named.join())
+  },
+)

@@ -92,9 +92,14 @@ function lateVpn(manager: string, more: Partial<AddressDeps> = {}) {
 }
 
 t.test('a peer that started before its VPN moves to the address that reaches its managers, and stays', async (t) => {
+  // `awaited` is the address of the peer's previous run, which the host lacked at startup.
   const cases = [
-    ['the route leads there', lateVpn('10.0.0.2:7946'), ['10.0.0.1:7946']],
-    ['the others are wrong too', lateVpn('192.168.2.10:7946', { awaited: '10.0.0.1:7946' }), ['10.0.0.1:7946']],
+    ['the manager is reached through the VPN', lateVpn('10.0.0.2:7946'), ['10.0.0.1:7946']],
+    [
+      'the manager is not on the VPN yet, but the previous address returns',
+      lateVpn('192.168.2.10:7946', { awaited: '10.0.0.1:7946' }),
+      ['10.0.0.1:7946'],
+    ],
     ['the VPN leads to no manager', lateVpn('203.0.113.2:7946'), []],
   ] as const
   for (const [what, { vpn, advertised, pass }, expected] of cases) {

@@ -28,16 +28,25 @@ t.test('a peer on a wildcard advertises the address that routes to the others, e
     })
   t.equal(await advertisedFor('0.0.0.0:7946', ['10.0.0.9:7946']), '10.0.0.5:7946')
   t.equal(await advertisedFor('[::]:7946', ['[fd00::9]:7946']), '[fd00::5]:7946')
-  t.equal(await advertisedFor('0.0.0.0:7946', ['[fd00::9]:7946', '10.0.0.9:7946']), '10.0.0.5:7946', 'nobody listens on its IPv6')
-  t.equal(await advertisedFor('0.0.0.0:7946', [], '10.0.0.5'), '10.0.0.5:7946', 'a founder uses the default route')
+  t.equal(
+    await advertisedFor('0.0.0.0:7946', ['[fd00::9]:7946', '10.0.0.9:7946']),
+    '10.0.0.5:7946',
+    'an IPv4 listener does not advertise an IPv6 address',
+  )
+  t.equal(await advertisedFor('0.0.0.0:7946', [], '10.0.0.5'), '10.0.0.5:7946', 'without other peers, the default route decides')
   t.equal(
     await advertisedFor('0.0.0.0:7946', ['127.0.0.1:7946'], '10.0.0.5'),
     '10.0.0.5:7946',
-    'beside another peer of this machine',
+    'a peer on the same host does not make it advertise loopback',
   )
   t.equal(await advertisedFor('0.0.0.0:7946', ['name:7946']), '172.17.0.1:7946', 'without a route, the first interface')
   t.equal(await advertisedFor('10.0.0.5:7946', ['[fd00::9]:7946']), '10.0.0.5:7946', 'bound to one address')
-  t.equal(await advertisedFor('0.0.0.0:7946', ['10.0.0.9:7946'], undefined, 'here:0'), 'here:7946', 'as the operator says')
+  t.equal(
+    await advertisedFor('0.0.0.0:7946', ['10.0.0.9:7946'], undefined, 'here:0'),
+    'here:7946',
+    'an explicit host wins, and port 0 means the bound port',
+  )
+  // An empty address means that the peer does not listen.
   t.equal(await advertisedFor('', []), '')
 })
 
@@ -45,6 +54,7 @@ t.test('0.0.0.0 is widened to [::] if other peers can reach the host only over I
   const six = { address: 'fd77::1', family: 'IPv6', internal: false }
   const four = { address: '10.0.0.1', family: 'IPv4', internal: false }
   const engine = { ...four, address: '172.17.0.1', isEngineBridge: true }
+  // Returns the widened address, or undefined to leave it unchanged. `last` is the address that the previous run advertised.
   const listenFor = (own: readonly (typeof six)[], more = {}) =>
     widenedListen({ listen: '0.0.0.0:7470', advertise: undefined, last: undefined, ...more }, () => own)
   t.equal(listenFor([engine, six]), '[::]:7470')

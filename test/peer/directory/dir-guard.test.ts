@@ -47,7 +47,7 @@ t.test('the guard reports a loss once and leaves no timer', async (t) => {
   await check()
   rmSync(dir, { recursive: true })
   await check()
-  t.same(reported, [], 'it may be back in a moment')
+  t.same(reported, [], 'a single failed check is not reported')
   while (reported.length === 0) await check()
   t.match(reported, [{ code: 'ERR_SKEIN_DIR_UNUSABLE' }])
   t.equal(clock.pending, 0)

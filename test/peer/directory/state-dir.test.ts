@@ -95,7 +95,7 @@ t.test('a copy of a directory does not remove the original’s control file', { 
   await writeControlFile(original, 'skein://x@127.0.0.1:1', 'memory')
   symlinkSync(readlinkSync(file), copied)
   await removeControlFile(copy)
-  t.ok(existsSync(file), 'after skein lock or unlock of the copy')
+  t.ok(existsSync(file), 'after the copy has removed its control file')
   t.same(readdirSync(copy.path), [])
   symlinkSync(readlinkSync(file), copied)
   await writeControlFile(copy, 'skein://y@127.0.0.1:1', 'memory')
@@ -122,7 +122,11 @@ t.test('no key stays in tmpfs after the peer’s directory is replaced', { skip:
   const before = Date.now() / 1_000 - 13 * 3_600
   utimesSync(ended, before, before)
   await writeControlFile(restored, url, 'memory')
-  t.same([existsSync(ended), existsSync(fresh)], [false, true], 'when it was killed, at a start after its certificate ended')
+  t.same(
+    [existsSync(ended), existsSync(fresh)],
+    [false, true],
+    'a later start removes the file of a killed peer once its certificate has expired',
+  )
   await removeControlFile(restored)
   rmSync(fresh, { recursive: true })
 })

@@ -39,7 +39,7 @@ async function setUp() {
 
 t.test('a node is attached to a network from its first task’s assignment until its last task ends', async (t) => {
   const { submit, observe, nodes, hasChanged, followed } = await setUp()
-  t.equal(nodes(id), '', 'a task that waits is on no node')
+  t.equal(nodes(id), '', 'an unassigned task attaches no node')
   hasChanged()
   await submit({ op: 'tasks.assign', tasks: [1, 2, 3], nodes: ['n1', 'n1', 'n2'] })
   t.equal(nodes(id), 'n1,n2')
@@ -58,7 +58,7 @@ t.test('a node is attached to a network from its first task’s assignment until
 t.test('a node’s departure is remembered for a while, by the local clock', async (t) => {
   const { submit, observe, followed, clock } = await setUp()
   await submit({ op: 'tasks.assign', tasks: [1, 2], nodes: ['n1', 'n2'] })
-  t.notOk(followed.hasLeftLately(id, 'n1'), 'it is there')
+  t.notOk(followed.hasLeftLately(id, 'n1'), 'it is still attached')
   for (const task of [1, 2]) {
     clock.nowMs += 4_000
     await observe(task, 'running')

@@ -9,6 +9,11 @@ import { isEndpointGossip, NetworkGossipSim, networkA, networkB, serviceA, servi
 
 const nodes = ['m1', 'm2', 'w1', 'w2', 'w3']
 
+/**
+ * `run`, `end` and `drain` start a task, complete it, or ask it to stop. `crash` and `leave` stop a node, which the failure
+ * detector reports as failed or left. `fail` reports it as failed without stopping it, `cut` partitions it until `heal`, and
+ * `pass` advances time. `node` is an index into `nodes`.
+ */
 type Step =
   | { readonly action: 'run'; readonly service: string; readonly node: number }
   | { readonly action: 'end' | 'drain'; readonly task: number }
@@ -108,7 +113,10 @@ async function play(steps: readonly Step[], seed: number): Promise<string | unde
   return undefined
 }
 
-/** Regression: a worker left a network, returned and wrote as many rows as before, so different rows had equal counts. */
+/**
+ * Regression: a worker left a network, returned and wrote as many rows (gossiped endpoints) as before, so different rows had
+ * equal counts.
+ */
 const cameBackWithAsMany: Step[] = [
   { action: 'run', service: serviceA, node: 2 },
   { action: 'pass', ms: 1_000 },

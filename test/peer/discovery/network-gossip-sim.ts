@@ -79,6 +79,7 @@ export class NetworkGossipSim {
       { op: 'network.create', ...network, labels: {} },
       { op: 'service.create', id, spec: { name, task: { command: ['x'], networks: [network.name] } } },
     ]
+    // `found` is the store operation that bootstraps the cluster.
     await harness.submit(found, ...nodes.flatMap((id) => nodeOps(id)))
     await harness.submit(...service(serviceA, 'a-service', networkA), ...service(serviceB, 'b-service', networkB))
     for (const id of nodes) sim.start(id)
@@ -254,7 +255,7 @@ export class NetworkGossipSim {
       .map(({ task }) => task)
   }
 
-  /** The messages sent to a node in a network's scope that carry other nodes' rows. */
+  /** The messages about a network that brought a node the endpoints (rows) of other nodes. */
   rowsTo(node: string, network: NetworkRef): readonly Sent[] {
     return this.sent.filter(
       ({ to, message }) =>
@@ -278,6 +279,7 @@ export class NetworkGossipSim {
         const state = this.knows(id, node) ? this.#members.get(node) : undefined
         return state === undefined ? undefined : { state, accusers: 0, isRefused: false, sinceMs: 0, heardMs: 0 }
       },
+      // The epoch (restart counter) of the node's current process, or undefined if it is unknown or gone.
       presentStart: (node) => {
         const state = this.knows(id, node) ? this.#members.get(node) : undefined
         return state === undefined || state === 'failed' || state === 'left' ? undefined : this.#epochs.get(node)
@@ -341,7 +343,7 @@ export class NetworkGossipSim {
   }
 }
 
-/** Selects endpoint messages, ignoring the managers' scope. */
+/** Selects gossip about a network's endpoints, as opposed to the reports that go only to managers. */
 export function isEndpointGossip({ message }: Pick<Sent, 'message'>): boolean {
   return networkOf(message.scope) !== undefined
 }

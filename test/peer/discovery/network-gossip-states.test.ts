@@ -1,7 +1,8 @@
 /**
  * Tests that the state which `NetworkGossip` keeps for failed, departed and removed nodes stays bounded under constant churn.
  * Each node gossips its tasks' endpoints as rows, and is called their owner. The rows of a failed or departed owner are hidden at
- * first, and dropped later.
+ * first, and dropped later: within an hour if it left, and after a day if it failed. Membership is the failure detector's view of
+ * the nodes, and an epoch numbers the starts of a node.
  */
 import t, { type Test } from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -75,7 +76,7 @@ function worker(t: Test) {
       clock.advance(ms)
       networks.check()
     },
-    /** The owners whose state is passed to a newly joined network. */
+    /** Joins a network, and returns the nodes whose state is passed to it. That reveals which nodes are still remembered. */
     evaluatedIn(network: NetworkRef): readonly string[] {
       evaluated.length = 0
       networks.attach(network)
@@ -93,8 +94,11 @@ function worker(t: Test) {
       const delta = { owner, epoch: 2, from: 0, to: 1, gc: 1, max: 1, reset: true, rows: [] }
       gossip.receive('m1', encodeGossip({ type: 'deltas', scope: scopeOf(networkA), deltas: [delta], push: true }))
     },
+    // The nodes about which gossip keeps any state.
     known: () => gossip.known(scopeOf(networkA)),
+    // Whether the owner's rows are stored, even if hidden.
     holds: (owner: string) => gossip.holds(scopeOf(networkA), owner),
+    // The owners of the visible rows.
     owners: () => [...networks.rows()].map(({ owner }) => owner),
   }
 }

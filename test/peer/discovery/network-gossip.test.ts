@@ -1,9 +1,12 @@
 /**
  * Tests service discovery by gossip: which nodes receive a network's endpoints, and what happens when tasks, nodes or messages
- * are lost. Each node publishes its own endpoints as rows, and managers relay them.
+ * are lost. Each node publishes its own endpoints as rows, and managers relay them. Each network is a separate gossip scope, in
+ * which `deltas` messages carry rows, and `fingerprint` and `digest` messages only compare state. An eligible endpoint may
+ * receive traffic, and an epoch numbers the starts of a node.
  *
- * `NetworkGossipSim` runs managers (m1…) and workers (w1…) in virtual time. `member` sets a node's state in the failure detector,
- * `loses` selects messages to drop, and `until` returns the milliseconds until a condition held.
+ * `NetworkGossipSim` runs managers (m1…) and workers (w1…) in virtual time. `runTask` takes a service, a replica number and a
+ * node. `member` sets a node's state in the failure detector, `loses` selects messages to drop, and `until(limitMs, condition)`
+ * returns the milliseconds until the condition held.
  */
 import t from 'tap'
 import { encode } from '../../../lib/base/wire/index.js'
@@ -168,7 +171,7 @@ t.test('if all gossip is lost for 2 s after a worker joins a network, the endpoi
   w.loses = isEndpointGossip
   await w.runTask(serviceA, 3, 'w3')
   w.run(2_000)
-  t.same(w.visibleTasks('w3', 'a-service').length, 1, 'its own')
+  t.same(w.visibleTasks('w3', 'a-service').length, 1, 'it sees only its own task')
   w.loses = () => false
   t.ok(
     w.until(10_000, () => six.filter((id) => id !== 'w3').every((id) => w.visibleTasks(id, 'a-service').length === 3)) <= 2_000,
@@ -235,7 +238,11 @@ t.test('a worker that joins a network sees no endpoints of a lost node until tha
   w.sent = []
   w.run(10_000)
   const compared = w.sent.filter(({ from, to, message }) => [from, to].includes('w3') && message.scope === scopeOf(networkA))
-  t.same(new Set(compared.map(({ message }) => message.type)), new Set(['fingerprint']), 'it holds what managers hold')
+  t.same(
+    new Set(compared.map(({ message }) => message.type)),
+    new Set(['fingerprint']),
+    'its state matches that of the managers, so only fingerprints are exchanged',
+  )
   const watch = w.process('w3').endpoints.watch({ service: 'a-service' })
   await watch.next()
   w.loses = () => true
@@ -354,13 +361,13 @@ t.test('a watch reacts only to store writes that affect endpoints, and checks on
     await w.submit(put(`key ${key}`))
     await new Promise(setImmediate)
   }
-  t.same(checks, { all: 1, one: 0 }, 'keys')
+  t.same(checks, { all: 1, one: 0 }, 'key-value writes cause no check')
   await w.submit({ op: 'tasks.desire', tasks: [w.taskOf('w1').handle], desired: 'shutdown' })
   t.match((await next).value, [{ prev: { task: a1, eligible: true }, next: { task: a1, eligible: false } }])
-  t.same(checks, { all: 1, one: 1 }, 'a task')
+  t.same(checks, { all: 1, one: 1 }, 'a task change checks only that task')
   await w.submit({ op: 'node.status', id: 'w2', state: 'down', message: 'silent' })
   t.equal((await watch.next()).value?.length, 1)
-  t.same(checks, { all: 2, one: 1 }, 'a node')
+  t.same(checks, { all: 2, one: 1 }, 'a node change checks all rows')
   await watch.return(undefined)
 })
 
@@ -378,6 +385,7 @@ t.test('a promoted worker checks endpoints against its store only once the store
   t.same(eligible(), [a1, a2])
   const watch = peer.endpoints.watch()
   await watch.next()
+  // Bootstrap the empty store. It has none of these tasks, so their endpoints stop being eligible.
   await submit(found)
   t.same(eligible(), [])
   t.equal((await watch.next()).value?.length, 2, 'the watch reports the change')
@@ -420,7 +428,7 @@ t.test('a node that joins a network receives nothing about a node that left two 
   t.same(
     new Set(w.sent.filter(isEndpointGossip).map(({ message }) => message.type)),
     new Set(['fingerprint']),
-    'all hold the same',
+    'all nodes agree, so only fingerprints are exchanged',
   )
 })
 
@@ -554,6 +562,7 @@ t.test('a worker cannot override a retraction through a manager that has not rec
   const value = encode({ serviceName: 'a-service', host: '6.6.6.6', ports: [], state: 'ready' })
   const rows = [{ table: endpointTable, key: a1, version: 1, value }]
   let epoch = 2 ** 40
+  // Keeps forging the row under ever higher epochs, which would normally supersede the retraction.
   const outbid = (forMs: number): void => {
     for (let atMs = 0; atMs < forMs; atMs += 50) {
       epoch += 10

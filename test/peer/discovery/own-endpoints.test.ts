@@ -46,7 +46,7 @@ t.test(
   async (t) => {
     const { saw, takeEvents } = setUp()
     saw('x', 'accepted', [a, b])
-    t.same(takeEvents(), ['attach a', 'attach b'], 'given, and not running yet')
+    t.same(takeEvents(), ['attach a', 'attach b'], 'an assigned task attaches its networks before it runs')
     saw('y', 'running', [a])
     saw('x', 'running', [a, b])
     t.same(takeEvents(), ['set a y ready', 'set a x ready', 'set b x ready'])

@@ -1,6 +1,7 @@
 /**
  * Tests the encoding with which tasks without ports share one gossip row (a bundle), while each still has its own endpoint. The
- * row lists its tasks as runs of `[first slot, step, count, generation]`, where a slot is a replica's number.
+ * row lists its tasks as runs of `[first slot, step, count, generation]`. A slot is a replica's number, and the generation counts
+ * the tasks that the slot has had.
  */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'

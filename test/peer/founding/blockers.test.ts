@@ -1,7 +1,9 @@
 /**
- * Tests `FoundingBlockers`, which explains why a cluster has not been bootstrapped yet. A founder is one of the initial managers,
- * and `expect` is how many of them it waits for. `otherNumber` records a peer with a different `expect`, and `hopeless` returns
- * an error once this founder should give up.
+ * Tests `FoundingBlockers`, which explains why a cluster has not been bootstrapped yet. A founder is one of the initial managers.
+ * The constructor takes its id and `expect`, the number of founders that it waits for.
+ *
+ * `otherNumber(address, expect, nowMs)` records a peer with a different `expect`, and `onResponse(address, id)` who responded at
+ * an address. `hopeless(present, nowMs)` returns an error once this founder should give up.
  */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -65,6 +67,7 @@ t.test('one bounded line lists present and missing founders, with reasons', asyn
 t.test('a lone founder whose address is not among the listed addresses is advised to set listen', async (t) => {
   const blockers = new FoundingBlockers('me', 3)
   blockers.onFailure('a:1', 'connection refused')
+  // The addresses in the join string, and this peer's own address.
   blockers.named(['a:1'], 'a:5')
   t.match(blockers.describe([me]), /This peer is at a:5; .* set listen$/)
   t.notMatch(blockers.describe([me, ally]), /listen/)

@@ -49,6 +49,7 @@ interface Process {
   up: boolean
   /** Identifies this run of the process. Events scheduled by an earlier run are dropped. */
   start: number
+  /** When its last queued disk write completes. */
   writtenMs: number
   decided: Value | undefined
 }
@@ -123,6 +124,8 @@ export function simulateFounding(o: SimOptions): SimResult {
     }
   }
 
+  // Performs the core's effects: saves `memory`, and then sends the request, builds a value to propose (`make`) or records the
+  // decision.
   const carryOut = (process: Process, { memory, request: outgoing, make, outcome }: PaxosEffects<Value>): void => {
     const { start } = process
     durably(process, memory, () => {

@@ -32,7 +32,7 @@ t.test('five processes that each expect three still bootstrap only one cluster',
   for (const result of run({ ...chaos, processes: 5, expect: 3, amnesias: 0 }, 400)) {
     if (result.values.size !== 1 || result.decided.includes(undefined)) t.fail(`seed ${result.seed}: ${JSON.stringify(result)}`)
   }
-  t.pass('60 runs')
+  t.pass('400 runs')
 })
 
 t.test('neither half of a permanent partition bootstraps a cluster', async (t) => {
@@ -54,6 +54,7 @@ t.test('the simulation detects a second cluster when quorums are too small', asy
 t.test('a restarted process answers only with the chosen value', async (t) => {
   const value = { by: 'a', members: ['a'] }
   const memory = { promised: { round: 3, id: 'a' }, accepted: { ballot: { round: 3, id: 'a' }, value }, decided: true }
+  // The arguments are the participant, `expect`, a random source and the acceptor state from disk.
   const core = new FoundingCore({ id: 'b', name: 'b', address: 'b:1' }, 3, seededRandom(1), memory)
   t.same(core.tick(0), { outcome: { type: 'decided', value } })
   t.same(core.handleRequest({ type: 'prepare', ballot: { round: 9, id: 'c' } }).answer, { type: 'decided', value })
@@ -76,6 +77,7 @@ t.test('founders bootstrap a cluster even if responses take longer than the firs
   const responseMs = 5_000
   const due: { readonly atMs: number; readonly from: FoundingCore<string>; readonly question: PaxosRequest<string> }[] = []
   for (let nowMs = 0; nowMs < 60_000 && proposer.outcome === undefined; nowMs += 500) {
+    // Delays each request by `responseMs`. `make` asks the caller for a value to propose, which `made` supplies.
     const carryOut = ({ request, make }: PaxosEffects<string>): void => {
       for (const from of cores)
         if (request?.to.includes(from.self)) due.push({ atMs: nowMs + responseMs, from, question: request.question })

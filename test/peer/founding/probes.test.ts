@@ -1,12 +1,18 @@
 /**
  * Tests `JoinProbes`, which delays the bootstrap of a new cluster while one of the join addresses might belong to an existing
- * cluster.
+ * cluster. `list` sets the addresses, and `saw` records a probe's result. Both take the time last.
+ *
+ * Three results cause no delay: `closed` (connection refused), `foreign` (a peer that does not know the join token) and `founder`
+ * (another peer waiting to bootstrap). An `unreachable` address delays it by 3 s, and a `member` of a cluster for ever. An
+ * unprobed address delays it by 60 s, as does an `unresponsive` one, which accepts connections and may be a blocked member.
  */
 import t from 'tap'
 import { type JoinProbeResult, JoinProbes } from '../../../lib/peer/founding/probes.js'
 
 t.test('an address delays a bootstrap according to its probe results', async (t) => {
-  // Columns: the expected delay in milliseconds (undefined if the bootstrap stays blocked), then the probe results in order.
+  // Columns: the expected delay in milliseconds (undefined if the bootstrap stays blocked), then the probe results in order. The
+  // last result counts, except that `member` is final, a slow `founder` stays a founder, and `unreachable` does not replace
+  // `unresponsive`.
   const table: readonly (readonly [number | undefined, ...JoinProbeResult[]])[] = [
     [0, 'closed'],
     [0, 'foreign'],
@@ -36,5 +42,6 @@ t.test('a bootstrap waits for the first lookup, and for an unresponsive address 
   probes.list(['a', 'b'], 0)
   probes.saw('a', 'unresponsive', 500)
   probes.list([], 1_000)
+  // `awaited` lists the addresses that still delay the bootstrap, and `skipped` those without a usable response.
   t.strictSame([probes.awaited(1_000), probes.skipped], [['a'], ['a (unresponsive)']])
 })

@@ -1,6 +1,7 @@
 /**
  * Tests `ClockDifferences`, which estimates how far another node's wall clock is ahead of ours, from the timestamps in the
- * reports (rows) that the node gossips.
+ * reports (rows) that the node gossips. Transit delay can only lower an estimate, so the higher of the last two is used. A first
+ * row that appears more than 2 s old gives no estimate.
  */
 import t from 'tap'
 import { ClockDifferences } from '../../../lib/peer/host/clock-differences.js'
@@ -22,7 +23,7 @@ t.test('clock offsets are estimated from row timestamps, ignoring transit delay'
     ['nothing was sent', [], undefined],
     ['a clock like ours, 100 ms away', [[1_000_000, 1_000_100]], -100],
     ['ahead', [[1_060_000, 1_000_000]], 60_000],
-    ['a first row that lay elsewhere for 40 s, or a clock that is behind', [[960_000, 1_000_000]], undefined],
+    ['a first row that looks 40 s old may just have been delayed', [[960_000, 1_000_000]], undefined],
     [
       'behind, as the next row shows',
       [

@@ -8,6 +8,7 @@ import { HealthMeter } from '../../../lib/peer/host/health-meter.js'
 import { freeDiskBytes } from '../../../lib/peer/host/system-info.js'
 
 t.test('the meter reports recent log sync times only while there is a log', async (t) => {
+  // The log's cumulative sync statistics, in seconds. `syncMs` is a moving average that gives new writes a weight of 0.3.
   let syncs: { count: number; sum: number; max: number } | undefined = { count: 0, sum: 0, max: 0 }
   const health = new HealthMeter({
     writeAgeMs: () => 0,
@@ -25,7 +26,7 @@ t.test('the meter reports recent log sync times only while there is a log', asyn
   syncs = { count: 1, sum: 0.002, max: 0.002 }
   t.ok((health.sample().syncMs ?? 0) < 302, 'a log that was opened anew counts from its beginning')
   syncs = undefined
-  t.same(health.sample(), {}, 'demoted')
+  t.same(health.sample(), {}, 'a demoted manager has no log')
 })
 
 t.test('a hung disk is queried once and blocks nothing', async (t) => {

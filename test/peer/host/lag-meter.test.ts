@@ -1,6 +1,7 @@
 /**
- * Tests `LagMeter`, which measures event-loop lag and distinguishes sustained overload from isolated stalls. Also tests that
- * `HealthMeter` does not mistake that lag for slow disk syncs.
+ * Tests `LagMeter`, which measures event-loop lag and distinguishes sustained overload from isolated stalls. `sample` takes how
+ * late a timer fired, and `sustainedMs` is the mean of the last 15 samples without the worst three. Also tests that `HealthMeter`
+ * does not mistake that lag for slow disk syncs.
  */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
@@ -29,6 +30,8 @@ t.test('a blocked thread lags even if its timer is punctual', async (t) => {
 })
 
 t.test('syncs that waited for the event loop do not count against the disk before or after an overload', async (t) => {
+  // Cumulative sync times of the Raft log, in seconds. The reported `syncMs` includes event-loop lag only while that is
+  // sustained. Otherwise the lag is subtracted, down to 1 ms. New writes have a weight of 0.3 in the average.
   let syncs = { count: 1, sum: 0.6, max: 0.6 }
   const none = () => undefined
   const health = new HealthMeter({
@@ -39,7 +42,11 @@ t.test('syncs that waited for the event loop do not count against the disk befor
     certificate: none,
   })
   t.equal(health.sample({ latestMs: 200, sustainedMs: 0 }).syncMs, 1)
-  t.equal(health.sample({ latestMs: 200, sustainedMs: 200 }).syncMs, 600, 'elections are at risk all the same')
+  t.equal(
+    health.sample({ latestMs: 200, sustainedMs: 200 }).syncMs,
+    600,
+    'sustained lag is included, because it endangers elections too',
+  )
   t.equal(health.sample({ latestMs: 1, sustainedMs: 1 }).syncMs, 1, 'without another write')
   syncs = { count: 2, sum: 1.6, max: 1 }
   t.equal(health.sample({ latestMs: 5, sustainedMs: 5 }).syncMs, 301, 'a slow disk still shows')

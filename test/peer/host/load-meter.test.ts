@@ -92,6 +92,8 @@ t.test('late timers are reported as lag', async (t) => {
 })
 
 t.test('an epoch is above all earlier ones, despite a lost disk or a wrong clock', async (t) => {
+  // The arguments are the stored epoch and the wall time in milliseconds. The result is the time in seconds, or the stored epoch
+  // plus one if that is higher.
   t.equal(nextEpoch(undefined, 5_000_000), 5_000)
   t.equal(nextEpoch(5_000, 5_000_999), 5_001, 'twice within a second')
   t.equal(nextEpoch(9_000, 5_000_000), 9_001, 'the clock was set back')

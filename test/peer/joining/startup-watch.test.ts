@@ -70,6 +70,7 @@ t.test('the wait fails when a manager reports a duplicate of this node', async (
 t.test(
   'a manager or new worker stops when refused as a duplicate; an established worker continues, as its key may be stolen',
   async (t) => {
+    // Each peer is refused as a duplicate, and then as removed. `code` shows which of the two stopped it.
     const ends = [
       { isManager: true, ranMs: 3_600_000, code: 'ERR_SKEIN_ALREADY_EXISTS' },
       { isManager: false, ranMs: 10_000, code: 'ERR_SKEIN_ALREADY_EXISTS' },
@@ -97,7 +98,7 @@ t.test('the wait fails only when a majority of managers rejects the certificateâ
   linked('m2')
   missed(unknown, 'm3')
   await new Promise((resolve) => setImmediate(resolve))
-  t.notOk(isOver, 'one manager, and workers')
+  t.notOk(isOver, 'only m3 counts: m2 has connected since, and workers are ignored')
   missed(unknown, 'm1')
   await t.rejects(waited, { code: 'ERR_SKEIN_BAD_CERTIFICATE' })
 })

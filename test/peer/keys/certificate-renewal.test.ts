@@ -1,6 +1,7 @@
 /**
- * Tests how `CertificateRenewer` renews a node's certificate when its own wall clock or the leader's is wrong. `clock.aheadMs`
- * shifts the node's clock, and `state.leaderAheadMs` the leader's.
+ * Tests how `CertificateRenewer` renews a node's certificate when its own wall clock or the leader's is wrong. A certificate
+ * lasts 90 days, and is due for renewal after at most 9. `clock.aheadMs` shifts the node's clock, and `state.leaderAheadMs` the
+ * leader's.
  */
 import t from 'tap'
 import { TestAuthority } from '../../../lib/lab/testing/test-authority.js'
@@ -83,7 +84,7 @@ t.test('a certificate from a leader whose clock is ahead is refused, with both t
     await pass(hourMs, hourMs)
     t.equal(adopted.length, 1)
     await pass(2 * dayMs, hourMs)
-    t.equal(adopted.length, 1, 'and that is all')
+    t.equal(adopted.length, 1, 'no further renewal follows')
   })
 })
 

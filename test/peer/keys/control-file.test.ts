@@ -103,6 +103,6 @@ t.test('a new root causes an immediate rewrite, retried until a certificate from
     clock.advance(5_000)
     await tick()
   }
-  t.equal(issued, settled, 'then it is good')
+  t.equal(issued, settled, 'no more certificates are issued after that')
   await file.stop()
 })

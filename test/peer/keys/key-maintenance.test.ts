@@ -57,6 +57,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
     get leading() {
       return state.leading
     },
+    // The part of the manager that issues certificates.
     desk: {
       stopgap: (_node: string, publicKey: Uint8Array, untilMs: number) =>
         issue(publicKey, clock.wallMs(), Math.max(certificateLifetimes.stopgapMs, untilMs - clock.wallMs())),
@@ -124,6 +125,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
     stopping.abort()
     await work.stop()
   })
+  // Start the renewal loop.
   work.keepCertificate()
   /** Whether other peers would accept the presented certificate. */
   const isTaken = (byMs: number): boolean => {
@@ -211,9 +213,10 @@ t.test('while the disk is full, the new certificate is not presented and no furt
   const presented = (): Uint8Array | undefined => own.credentials.state.own?.certificate
   lead()
   clock.advance(1)
+  // A renewed certificate is held back, and not presented, until it has been saved.
   await until(() => own.isHeldBack)
   for (let minute = 0; minute < 10; minute++) await pass(60_000)
-  t.equal(presented(), certificate, 'the one before is on disk, and the managers know it')
+  t.equal(presented(), certificate, 'it still presents the previous certificate, which is on disk')
   t.equal(state.issued, 1)
   disk.isFull = false
   for (let minute = 0; minute < 60 && own.isHeldBack; minute++) await pass(60_000)

@@ -28,6 +28,7 @@ async function withUnsavedCertificate(t: Test) {
   await own.save()
   own.start()
   const { certificate, keys } = authority.credentials('worker', 'worker000001').state.own as OwnCertificate
+  // A directory at the temporary file's path makes every save fail.
   const inTheWay = join(dir, 'keys.json.tmp')
   mkdirSync(inTheWay)
   const response = responseOf(certificate, 1)
@@ -87,6 +88,7 @@ t.test('a delayed renewal answer does not undo a newer root update', async (t) =
     new SetClock({ wallStartMs: Date.now() }),
   )
   const later = { ...trust, crosses: [new Uint8Array(3)] }
+  // An update of the trusted roots arrives with version 11. A renewal may replace them only if its version is not older.
   t.ok(own.learn({ trust: later, removed: [], demoted: [], called: [], keyring: undefined, version: 11 }))
   const { certificate, keys } = authority.credentials('worker', 'worker000001').state.own as OwnCertificate
   const response = responseOf(certificate, 10)

@@ -35,7 +35,7 @@ t.test(
     }
     await eventually('four tasks run', async () => (await running()).length === 4)
     const before = await running()
-    const { load } = await eventually('it says how busy it is', async () => {
+    const { load } = await eventually('the node reports its load', async () => {
       const node = await first.nodes.get(id)
       return node.load === undefined ? undefined : node
     })

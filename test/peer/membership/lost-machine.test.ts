@@ -35,6 +35,7 @@ t.test(
     const residents = new Map<string, SimulatedMember>()
     for (const name of nodes) residents.set(name, await members.add({ role: name.startsWith('m') ? 'manager' : 'worker' }))
     const residentOf = (name: string): SimulatedMember => residents.get(name) as SimulatedMember
+    // Wait until all members see each other as alive.
     await members.until(() => members.isOne(), 20_000)
     for (const name of nodes) rows.process(name).networks.followMembers(membershipByName(residentOf(name), residents))
     // w1 has two tasks, so that it stays on the network when one ends. w5 has none, so it resolves nothing.

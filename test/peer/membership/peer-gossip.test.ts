@@ -30,6 +30,8 @@ t.test(
     await using gossip = new PeerGossip({ ...options, managers: () => [manager] })
     gossip.start()
     const unfollow = gossip.followStore(store, () => true)
+    // Delivers a load report from the worker. `epoch` numbers the worker's starts, and `version` the entries (rows) that it has
+    // gossiped since.
     const publish = (epoch: number, version: number, cpu: number): void => {
       const load = {
         count: version,
@@ -77,7 +79,7 @@ t.test(
     t.match(gossip.loadOf(worker), { cpu: 0.6 }, 'and back')
     await submit({ op: 'node.remove', id: worker })
     publish(9, 1, 0.7)
-    t.equal(gossip.loadOf(worker), undefined, 'removed, whatever life it begins')
+    t.equal(gossip.loadOf(worker), undefined, 'a removed node is refused even with a higher epoch')
     t.equal(gossip.loadOf(manager), undefined)
     gossip.meterLoad({ reserved: () => ({ cpuNanos: 0, memoryBytes: 0, tasks: 0 }) }, () => ({
       certificateEndsMs: 7,

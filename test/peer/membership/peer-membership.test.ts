@@ -50,7 +50,7 @@ for (const datagrams of ['on', 'off'] as const) {
     t.ok(sim.clock.now() - atMs <= 1_000, `${sim.clock.now() - atMs} ms`)
     const memberStatus = sim.residents[0]?.membership.member(dead.node)
     t.ok((memberStatus?.accusers ?? 0) >= 2)
-    t.equal(memberStatus?.isRefused, true, 'its machine refused')
+    t.equal(memberStatus?.isRefused, true, 'its host refused the connection')
     t.equal(sim.residents[0]?.membership.metrics().skein_members, 11)
   })
 
@@ -83,7 +83,7 @@ for (const datagrams of ['on', 'off'] as const) {
         await sim.pass(50)
         check() // its session is no faster than the slowest of its links
       }
-      t.notOk(seen.has('down'), 'nothing is moved')
+      t.notOk(seen.has('down'), 'the worker is never marked down')
       await sim.until(() => sim.isOne(), 5_000)
 
       // Use another worker. The first one's machine answered recently, so it may be paused and gets more time.
@@ -106,6 +106,7 @@ t.test('the number of links grows linearly with the number of members', async (t
   const { residents } = sim
   const linked = (one: SimulatedMember): number => residents.filter(({ node }) => one.pool.link(node) !== undefined).length
   const links = residents.reduce((sum, one) => sum + linked(one), 0) / 2
+  // Each member links to the five that it monitors, each worker to one manager, and the managers to each other.
   const [ring, sessions, mesh] = [5 * residents.length, residents.length - managers, (managers * (managers - 1)) / 2]
   t.ok(links <= ring + sessions + mesh, `${links} links of ${residents.length} members`)
   t.ok(links < (residents.length * (residents.length - 1)) / 4, 'less than half of all there could be')
@@ -346,6 +347,7 @@ t.test(
     const { node, name, pool } = manager
     const listen = pool.address
     await sim.crash(manager)
+    // `lateMs` delays the start of the failure detector after the peer has begun to accept links.
     const again = await sim.add({ datagrams: 'off', role: 'manager', node, name, listen, epoch: 2, lateMs: 5_000 })
     t.ok(again.pool.links.length > 0, 'workers came back meanwhile')
     await sim.pass(10_000)

@@ -1,7 +1,9 @@
 /**
  * Tests `planRebalance`, which decides when a worker moves its session (its registration with the leader) back to its preferred,
- * or home, manager. `through` is the manager in use, `draw` is the worker's random jitter from 0 to 1, and `trial` is its attempt
- * to connect to the preferred manager.
+ * or home, manager. `through` is the manager in use since `sinceMs`.
+ *
+ * The worker waits `settleMs`, plus the random fraction `draw` of `spreadMs`, and then tries to connect (`trial`). It moves once
+ * that connection has been up for 3 s, and gives up after 10 s.
  */
 import t from 'tap'
 import { planRebalance, type SessionRebalanceView, settleMs, spreadMs } from '../../../lib/peer/session/rebalance.js'

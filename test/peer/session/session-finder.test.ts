@@ -2,6 +2,9 @@
  * Tests `SessionFinder`, which chooses the manager that carries a node's session: its registration with the leader, over which it
  * sends heartbeats and receives tasks. Each worker prefers one home manager, and holds a standby link (connection) to another for
  * failover.
+ *
+ * `isAway` means that the session goes through a manager other than the preferred one. It moves back after `settleMs` (30 s),
+ * plus a random part of `spreadMs` (60 s).
  */
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -21,15 +24,18 @@ const managers: readonly ManagerAddress[] = ['ma', 'mb', 'mc'].map((node) => ({ 
  * and up, `leads` sets the leader, and `hang` leaves calls without a response until `respond`.
  */
 function worker(node: string, known = managers, clock = new ManualClock(), manager?: ReturnType<SessionFinderDeps['manager']>) {
+  // For each manager, the purposes for which its link is held open, such as `session` or `standby`.
   const kept = new Map<string, Set<string>>()
   const dead = new Set<string>()
   /** Managers whose link is replaced during the next call. */
   const replaced = new Set<string>()
   const observers = new Set<(event: LinkEvent) => void>()
   const requests: string[] = []
+  // Calls sent on the priority channel.
   const ahead: string[] = []
   const dials: string[] = []
   const streams: string[] = []
+  // Managers whose links were reported as stuck.
   const doubted: string[] = []
   let leader: string | undefined = 'ma'
   let silent = false
@@ -313,15 +319,15 @@ t.test('after a rolling restart of the managers, workers rebalance within two mi
     perSecond.push(now.filter((each, at) => each !== before[at]).length)
     before = now
   }
-  t.same(shares(), atFirst, 'each is where it would have been')
+  t.same(shares(), atFirst, 'the original distribution is restored')
   t.ok(
     perSecond.slice(0, settleMs / 1_000).every((moves) => moves === 0),
-    'nobody hurries',
+    'no worker moves before settleMs has passed',
   )
   t.ok(Math.max(...perSecond) <= 15, `at most ${Math.max(...perSecond)} a second`)
   t.ok(
     [...sessions.values()].every(({ closed }) => !closed.aborted),
-    'and no session ended for it',
+    'the moves closed no session',
   )
 })
 
@@ -409,7 +415,7 @@ t.test('a manager cut off from only the leader routes its session through anothe
   knows(undefined)
   t.equal(found.closed.aborted, true, 'and now it ends with the leader')
   await open()
-  t.match(links(), { ma: 'mesh', mb: 'mesh,session' }, 'no more is held than is used')
+  t.match(links(), { ma: 'mesh', mb: 'mesh,session' }, 'only the link in use is held for the session')
   knows('mc')
   t.equal(clock.pending, 0)
 })
@@ -455,6 +461,7 @@ t.test('a standby link to a demoted manager is replaced', async (t) => {
 
 t.test('refusing a manager is not fatal, but being refused by one is', async (t) => {
   const { open, observers } = worker('worker1')
+  // Simulates a connection attempt that fails because `node` has been removed from the cluster.
   const removed = (node: string, met: string): void => {
     const error = new SkeinError('ERR_SKEIN_REMOVED', `${node} was removed`, { node })
     for (const observer of [...observers]) observer({ type: 'missed', node: met, address: '', evidence: 'local', error })

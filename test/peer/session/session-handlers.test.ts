@@ -21,6 +21,7 @@ const notLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'not I', { leader: unde
 /** Two managers that agree on `leader`, with a record of the calls to its dispatcher. */
 function managers() {
   const requests: string[] = []
+  // Calls sent on the priority channel.
   const ahead: string[] = []
   const agesMs: (number | undefined)[] = []
   const clock = new ManualClock()
@@ -186,7 +187,7 @@ t.test('heartbeats within 100 ms are forwarded in one batch, each with its own a
   t.same(await first, { heartbeatMs: 900, ledAgoMs: 70 })
   await t.rejects(second, { code: 'ERR_SKEIN_SESSION_INVALID', detail: { node: 'worker000002' } })
   t.same(await third, { heartbeatMs: 900, ledAgoMs: 70 })
-  t.same(ahead, ['relay.beats'], 'the leader was woken once')
+  t.same(ahead, ['relay.beats'], 'the leader received a single call')
   t.same(requests, ['beat worker000001 s1', 'beat worker000002 over', 'beat worker000003 s1'])
   t.same(agesMs, [100, 40, 40])
   const next = beat('worker000001')

@@ -25,6 +25,7 @@ function cluster(left: readonly string[], voters: readonly string[] | undefined,
 }
 
 t.test('the quorum is gone once half of the voters have left or, for a worker, all managers', (t) => {
+  // Undefined `managers` means a, b and c. The last column says whether the quorum is gone.
   const rows: [left: string[], voters: string[] | undefined, managers: string[] | undefined, is: boolean][] = [
     [[], ['a', 'b', 'c'], undefined, false],
     [['a'], ['a', 'b', 'c'], undefined, false],

@@ -51,7 +51,7 @@ t.test('a stopping node waits for its tasks to move, even if its disk is full', 
   t.same(
     await drain(0, { timeoutMs: 7_200_000 }),
     { atMs: 2_000, did: ['keep', 'drain'] },
-    'also for longer than a call may take',
+    'the drain timeout may exceed the longest timeout of a call',
   )
 })
 

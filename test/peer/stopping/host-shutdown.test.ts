@@ -1,4 +1,7 @@
-/** Tests how much time a node gets to move its tasks elsewhere while its host shuts down. */
+/**
+ * Tests how much time a node gets to move its tasks elsewhere while its host shuts down. It gets systemd's stop timeout, less the
+ * tasks' stop grace period and 15 s, but at least a quarter of the timeout. An infinite or missing timeout counts as 90 s.
+ */
 import t from 'tap'
 import { readStopTimeoutMs } from '../../../lib/base/systemd.js'
 import { moveBudgetMs } from '../../../lib/peer/stopping/host-shutdown.js'

@@ -13,7 +13,9 @@ function viewOf(others: string, busy: string, more: Partial<StopQuorumView> = {}
   const states = ['stopping', ...others.split(' ').filter(Boolean)]
   return {
     self: 'a',
+    // Whether it removes itself from the voters, so that a smaller majority is enough afterwards.
     leavesForGood: false,
+    // Whether its stop has only just begun, so that others may not have announced theirs yet.
     isEarly: false,
     voters: states.map((state, at) => ({
       node: 'abcde'.charAt(at),

@@ -36,6 +36,7 @@ function drained({ failures = 0, diskFailures = 0, refusedAs = '' } = {}) {
 }
 
 t.test('an operator’s drain is left alone, but a refusal for an invalid certificate is retried', async (t) => {
+  // A worker is refused when it tries to undo a drain that an operator has set.
   const operators = drained({ refusedAs: 'worker' })
   await operators.undraining.start()
   t.same(operators.did, ['done'])

@@ -76,6 +76,7 @@ t.test('an app is reported as hanging when a ping gets no response for hangMs, a
     ticks: () => ticks,
     changed: (state) => void states.push(state),
   })
+  // Columns: the seconds until the app responds to a ping, and the states reported.
   for (const [seconds, expected] of [
     [60, []],
     [60, []],
@@ -89,6 +90,7 @@ t.test('an app is reported as hanging when a ping gets no response for hangMs, a
     t.same(states.splice(0), expected)
   }
   for (let second = 1; second <= 100; second++) {
+    // The app's event loop runs once in between.
     if (second === 50) ticks++
     tick()
   }
@@ -101,6 +103,7 @@ t.test('a peer that is elected while its app hangs transfers the leadership agai
     const [clock, ignore] = [new ManualClock(), () => undefined]
     const peer = new HostedPeer({ hangReason, urgent: ignore, serveCluster: ignore } as never)
     peer.attach({} as never, { clock, usableManager: { handOver: () => handOvers++ } } as never)
+    // The peer is elected in term 2, loses the leadership, and is elected again in term 4.
     for (const term of [2, undefined, 4]) peer.leadsIn(term)
     clock.advance(5_000)
     t.equal(handOvers, hangReason === undefined ? 0 : 1)
@@ -120,6 +123,7 @@ t.test('a call’s timeout excludes the time that the event loop was blocked, bu
     }
   }
   const [, cancel] = [2_000, 2_100].map((ms) => clock.after(ms, () => firedAt.push(clock.now() - beganMs)))
+  /** Each block of 15 s advances the call clock by only 150 ms. */
   runTicks(4, 15_000)
   t.same([clock.now() - beganMs, firedAt], [600, []])
   cancel?.()
@@ -153,6 +157,7 @@ t.test('a stream has a bounded read-ahead, keeps its order, and ends when its re
   let lastId = 0
   const host = new ThreadHost({ ports: { calls: port2 } } as never)
   const caller = new RemoteCaller({ channel: new ThreadChannel(port1), nextId: () => ++lastId } as never)
+  // Columns: an item's size in bytes, and how many such items the sender may be ahead of the reader.
   for (const [size, aheadMax] of [
     [1, 256],
     [300_000, 4],

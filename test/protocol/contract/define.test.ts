@@ -1,6 +1,10 @@
 /**
  * Tests the declarations of the control API's methods. `defineMethod` must refuse an incomplete declaration at compile time, and
  * errors must not reveal secret parameters.
+ *
+ * `access` says which peers and clients may call a method, and `keyRole` is the least role that an access key needs. `level` is
+ * the feature level of the release that introduced it. A write's `target` lists the parameters that name what it acts on. A
+ * read's `stale` says whether a manager without a quorum refuses it, or responds and marks the result as stale.
  */
 import t from 'tap'
 import * as v from 'valibot'

@@ -58,6 +58,8 @@ t.test('a key’s certificate proves only its fingerprint, and only to a manager
   t.equal(fingerprint(own?.keys.publicKey as Uint8Array), made.fingerprint)
   const [presented, nowMs] = [{ certificate: own?.certificate, chain: [] }, Date.UTC(2030, 0)]
   const trust = { type: 'roots', cluster: 'c', roots: [], retired: [], crosses: [] } as const
+  // A stub of the access key lookup, which only a manager has. `dialler` means that the certificate's holder opened the
+  // connection, and `acceptor` that it accepted it.
   const desk = { chainFor: () => undefined, namespaceOf: () => 'shop' }
   t.strictSame(identifyPeer(trust, presented, 'dialler', nowMs, undefined, desk), {
     node: '',

@@ -45,10 +45,14 @@ t.test('the access record contains no plaintext secret', async (t) => {
   t.throws(
     () => tokenSecret(access, { ...context, dataKey: makeSealKey() }, 'worker'),
     { code: 'ERR_SKEIN_CORRUPT' },
-    'another key opens nothing',
+    'another data key cannot decrypt a token',
   )
   const swapped = { ...access, tokens: { manager: access.tokens.worker, worker: access.tokens.manager } }
-  t.throws(() => tokenSecret(swapped, context, 'worker'), { code: 'ERR_SKEIN_CORRUPT' }, 'nor does one in the place of the other')
+  t.throws(
+    () => tokenSecret(swapped, context, 'worker'),
+    { code: 'ERR_SKEIN_CORRUPT' },
+    'the two encrypted tokens cannot be swapped',
+  )
 })
 
 t.test('a certificate is backdated by an hour and has the requested lifetime', async (t) => {
@@ -77,7 +81,7 @@ t.test('the right token secret is accepted, and any other is refused with the re
   t.equal(tokenSecret(rotated, context, 'manager'), tokenSecret(access, context, 'manager'), 'the other one stays')
   let many = rotated
   for (let round = 0; round < 40; round++) many = rotateToken(many, context, 'worker', random)
-  t.equal(many.revoked.length, 16, 'what is remembered is bounded')
+  t.equal(many.revoked.length, 16, 'the list of revoked secrets is bounded')
   t.match(checkSecret(many, context, 'worker', secret), { detail: { part: 'secret' } })
 })
 

@@ -24,9 +24,17 @@ t.test('without the data key, the record reveals only the ids of datagram keys',
   )
   for (const { secret } of [ring.primary, ring.next]) t.notOk(bytes.includes(Buffer.from(secret).toString('hex')))
   const other = await TestAuthority.make()
-  t.throws(() => openKeyring(keyring, other.world()), { code: 'ERR_SKEIN_CORRUPT' }, 'another data key opens nothing')
+  t.throws(
+    () => openKeyring(keyring, other.world()),
+    { code: 'ERR_SKEIN_CORRUPT' },
+    'another data key cannot decrypt the keyring',
+  )
   const swapped = { ...keyring, primary: { ...keyring.primary, secret: keyring.next.secret } }
-  t.throws(() => openKeyring(swapped, context), { code: 'ERR_SKEIN_CORRUPT' }, 'nor does a key stand in for another')
+  t.throws(
+    () => openKeyring(swapped, context),
+    { code: 'ERR_SKEIN_CORRUPT' },
+    'an encrypted secret is valid only for its own key id',
+  )
 })
 
 t.test('a rotation makes the next key the primary, and the primary the previous', async (t) => {

@@ -28,7 +28,10 @@ tap.test('no TLS context for links loads the roots bundled with Node', async (t)
   const state = parseKeyString(authority.keyString('worker', 'member000001'))
   t.ok(strangersContext)
   t.ok(new Credentials(state, () => Date.now()).context())
-  t.ok(new Credentials({ ...state, own: undefined }, () => Date.now()).context(), 'a newcomer’s')
+  t.ok(
+    new Credentials({ ...state, own: undefined }, () => Date.now()).context(),
+    'the context of a peer that has no certificate yet',
+  )
   t.equal(reads, 0)
 
   createSecureContext()

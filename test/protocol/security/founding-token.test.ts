@@ -77,6 +77,7 @@ t.test('the derived root is a self-signed CA certificate', async (t) => {
 
 t.test('a founding token mistyped anywhere is refused for the part that is wrong', async (t) => {
   const token = makeFoundingToken(seed)
+  // Returns the part of the token that the error names, or `taken` if the token is accepted.
   const invalidPartOf = (text: string): unknown => {
     try {
       parseJoinString(`skein://${text}@a:1`)
@@ -99,6 +100,7 @@ t.test('a founding token mistyped anywhere is refused for the part that is wrong
 t.test('a founding token authenticates the nodes of its cluster and carries the manager secret', async (t) => {
   const before = foundingRoot(seed)
   const context = { cluster: before.cluster, dataKey: makeSealKey(), nowMs }
+  // The roots and token secrets of a cluster that was bootstrapped with this token.
   const access = await createInitialAccess(context, seededRandom(1), before)
   const keys = await makeKeyPair()
   const subject = { cluster: before.cluster, role: 'manager', id: 'node00000001' } as const
@@ -106,7 +108,8 @@ t.test('a founding token authenticates the nodes of its cluster and carries the 
   const trust = trustOf(before.cluster, access)
   const chain = [...trust.roots, ...trust.crosses]
   const { root: digest, secret } = parseToken(makeFoundingToken(seed))
-  // The pinned root is sent along with the cluster's other roots.
+  // A joining peer trusts only the root whose digest is in its token (a pin). The manager that accepts the connection sends that
+  // root along with the cluster's other roots.
   const seen = identifyPeer({ type: 'pin', digest }, { certificate, chain: [...chain, ...trust.retired] }, 'acceptor', nowMs)
   t.equal(seen.role, 'manager')
   t.equal(checkSecret(access, context, 'manager', secret), undefined)

@@ -67,7 +67,7 @@ t.test('keys with a passphrase are encrypted and cannot be read without it', asy
   await t.rejects(again.read('wrong'), { code: 'ERR_SKEIN_LOCKED', detail: { tried: true } })
   t.strictSame(comparable(await again.read('correct horse')), comparable(stored))
   await again.write({ ...stored, certificate: Uint8Array.of(9) })
-  await t.rejects(new KeyStore(dir).read(undefined), { code: 'ERR_SKEIN_LOCKED' }, 'what is written later is sealed too')
+  await t.rejects(new KeyStore(dir).read(undefined), { code: 'ERR_SKEIN_LOCKED' }, 'later writes are encrypted too')
   await again.setPassphrase(undefined)
   await again.write(stored)
   t.strictSame(comparable(await new KeyStore(dir).read(undefined)), comparable(stored), 'unlocked')

@@ -52,6 +52,7 @@ t.test('no two seals share salt and counter: not in one process, not in two', (t
   const nonces = new Set<string>()
   for (let process = 0; process < 20; process++) {
     const sealer = new RecordSealer('tables', sealing)
+    // Bytes 1 to 24 of a sealed record hold its salt and counter.
     for (let n = 0; n < 100; n++) nonces.add(Buffer.from(sealer.seal(location).subarray(1, 25)).toString('hex'))
   }
   t.equal(nonces.size, 2_000)

@@ -1,6 +1,7 @@
 /**
- * Tests when a node renews its certificate. The arguments of `renewalDelayMs` are the validity period, a random fraction that
- * picks a point in the renewal window, the current time, and the number of failed attempts.
+ * Tests when a node renews its certificate: at a random point in the renewal window, between 5 and 10 % of its lifetime. The
+ * arguments of `renewalDelayMs` are the validity period, a random fraction that picks that point, the current time, and the
+ * number of failed attempts.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -42,7 +43,7 @@ t.test('the delay ends when renewal is due, and never exceeds a minute', async (
   t.equal(renewalDelayMs(validity, 0, 0, 0), 60_000)
   t.equal(renewalDelayMs(validity, 0, lifetimeMs / 20 - 5, 0), 5)
   t.equal(renewalDelayMs(validity, 0, lifetimeMs / 20, 0), 0)
-  t.equal(renewalDelayMs(validity, 0, lifetimeMs * 2, 0), 0, 'also when it is long over')
+  t.equal(renewalDelayMs(validity, 0, lifetimeMs * 2, 0), 0, 'an expired certificate is renewed at once')
 })
 
 t.test('a clock that jumps an hour either way moves the renewal by no more than that, and never past the end', async (t) => {

@@ -73,7 +73,7 @@ t.test('a token holder trusts only certificates from the pinned root', async (t)
   t.throws(
     () => identifyPeer(authority.pin, { certificate: certificate?.der, chain: make('manager').chain }, 'acceptor', nowMs),
     { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'unknown-root' } },
-    'nor one who sends our root along with a certificate of another',
+    'sending the pinned root along with a foreign certificate does not help',
   )
 })
 
@@ -109,6 +109,7 @@ t.test('expired, not yet valid and foreign certificates each get their own error
 })
 
 t.test('a worker whose key is on record may use a certificate that is not yet valid, but never an expired one', async (t) => {
+  // The last argument says whether the cluster's record of the node has the presented key.
   const recorded = (who: Credentials) => identifyPeer(trust, presented(who), 'dialler', nowMs, () => true)
   t.match(recorded(make('worker', 'node00000001', -30 * dayMs)), { role: 'worker' })
   t.throws(() => recorded(make('worker', 'node00000001', 91 * dayMs)), {
@@ -179,9 +180,9 @@ t.test('under a retired root, only a manager whose key is on record keeps its ro
   t.match(
     identify(manager, () => false),
     { role: 'returning' },
-    'another key is on record: the root’s may be in wrong hands',
+    'a key that is not on record may only renew, as the old root may be compromised',
   )
-  t.match(identify(worker), { role: 'returning' }, 'no quorum needs a worker')
+  t.match(identify(worker), { role: 'returning' }, 'a worker may only renew, as it is not needed for a quorum')
   t.match(identify(operator), { node: '', role: 'returning' })
   t.strictSame(requests, ['sleptmanager'])
   t.throws(() => identify(manager, records, nowMs + 91 * dayMs), {
@@ -241,7 +242,11 @@ t.test('all peers trust each other during a root rotation, and afterwards the ol
   )
   // The node misses two more rotations.
   for (let round = 0; round < 2; round++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
-  t.match(verify(oldTrust, rotating.credentials('manager', 'laterrenewed'), 'acceptor'), { role: 'manager' }, 'by three crosses')
+  t.match(
+    verify(oldTrust, rotating.credentials('manager', 'laterrenewed'), 'acceptor'),
+    { role: 'manager' },
+    'through three cross-certificates',
+  )
   t.match(verify(rotating.trust, offlineWorker), { role: 'returning' })
   const forged = await TestAuthority.make('cluster00002')
   t.throws(() => verify(rotating.trust, forged.credentials('worker', 'sleepingnode')), {

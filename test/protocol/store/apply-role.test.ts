@@ -67,7 +67,7 @@ t.test('a withdrawn role change cannot be completed', async (t) => {
   desire(w1, 'manager')
   desire(w1, 'worker')
   t.match(become(w1, 'manager', 7), rejected)
-  t.match(become(m1, 'worker', 1), rejected, 'never wished')
+  t.match(become(m1, 'worker', 1), rejected, 'a change that was never requested')
   desire(m2, 'worker')
   t.match(become(m2, 'worker', 9), rejected, 'the raft id is not the node’s current id')
 })

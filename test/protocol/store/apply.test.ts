@@ -44,6 +44,7 @@ class Fixture {
       { op: 'node.status', id, state: 'ready', message: 'here' },
     )
   }
+  /** Formats each task as `slot.generation observed/desired node`. */
   states(): string[] {
     return Array.from(
       this.tables.tasks(),
@@ -290,7 +291,7 @@ t.test('a restart starts a new spec version; only a restart of all tasks sets re
   fixture.apply(makeTasks(1, 1))
   fixture.apply({ op: 'service.restart', id: 'service00001', tasks: 'failed' })
   t.match(service(), { specVersion: 2, restartedVersion: undefined, previous: before?.previous, spec: before?.spec })
-  t.ok((service()?.version ?? 0) > (before?.version ?? 0), 'an update that was made before it is compared')
+  t.ok((service()?.version ?? 0) > (before?.version ?? 0), 'the version rises, so an update based on an earlier read conflicts')
   t.same(fixture.tables.spec('service00001', 2), fixture.tables.spec('service00001', 1))
   fixture.apply({ op: 'service.restart', id: 'service00001', tasks: 'all' })
   fixture.apply({ op: 'service.restart', id: 'service00001', tasks: 'failed' })
@@ -481,7 +482,7 @@ t.test('the total size of labels is limited from creation on, and the error stay
   t.match(fixture.apply(node(many)), { ok: false, code: 'ERR_SKEIN_TOO_LARGE' })
   const outcome = fixture.apply(node({ ['x'.repeat(1_000_000)]: 'y' }))
   t.match(outcome, { ok: false, code: 'ERR_SKEIN_INVALID_SPEC' })
-  t.ok(JSON.stringify(outcome).length < 4_000, 'it is remembered with the command')
+  t.ok(JSON.stringify(outcome).length < 4_000, 'the error is short, because it is stored with the request')
 })
 
 t.test('rolling back a command restores the slot generations of a removed service', async (t) => {

@@ -1,6 +1,7 @@
 /**
  * Tests how commands are encoded for the Raft log. A command with one unconditional `kv.put` has a compact array form. That form
- * needs a request fingerprint, which commands carry only from feature level 7.
+ * needs a request fingerprint: a hash of the call's method and key, which detects a reused request id. Commands carry one only
+ * once all managers support feature level 7.
  */
 import t from 'tap'
 import { decode, encode } from '../../../lib/base/wire/codec.js'

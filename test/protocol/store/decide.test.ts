@@ -1,7 +1,8 @@
 /**
- * Tests where a service spec is resolved, which means validated and completed with defaults. At feature level 1 each manager does
- * so while it applies the command. From level 2 the leader does so first, in `resolveServiceOps`, and the log carries the result.
- * `op` generates random operations, and `found` bootstraps the cluster.
+ * Tests where a service spec is resolved, which means validated and completed with defaults. That depends on the feature level,
+ * the protocol version that all managers support. At level 1 each manager resolves the spec while it applies the command. From
+ * level 2 the leader does so first, in `resolveServiceOps`, and the log carries the result. `op` generates random operations, and
+ * `found` bootstraps the cluster.
  */
 import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
@@ -57,7 +58,7 @@ t.test('resolving specs on the leader gives the same services as resolving them 
   t.pass('for 300 runs of random operations')
 })
 
-t.test('at level 2 a refusal is stored without its message, and a retry gets a generic message', async (t) => {
+t.test('at level 2 a refusal is stored without its message', async (t) => {
   const tables = new Tables()
   const rejected: StoreCommand = { requestId: 'r', atMs: 1, by: 'client', ops: [{ op: 'service.remove', id: 'service00001' }] }
   applyCommand(tables, { requestId: 'f', atMs: 1, by: 'leader', ops: [found, { op: 'cluster.level', level: 2 }] }, 1)
@@ -78,7 +79,7 @@ t.test('a spec that fits in a command at level 1 also fits at level 2, unchanged
   t.match(tables.spec('service00001', 1), { labels, task: { env: { ...env, word: 'a' }, options, stopSignal: 'SIGTERM' } })
   const { spec } = create('b') as Extract<Op, { op: 'service.create' }>
   t.equal(apply(tables, command('update', [{ op: 'service.update', id: 'service00001', spec }], 2), 3), 'ok')
-  t.match(tables.service('service00001'), { specVersion: 2 }, 'another variable is another version')
+  t.match(tables.service('service00001'), { specVersion: 2 }, 'a changed variable starts a new spec version')
   t.equal(apply(tables, command('again', [{ op: 'service.update', id: 'service00001', spec }], 3), 4), 'ok')
   t.match(tables.service('service00001'), { specVersion: 2, version: 3 })
 })

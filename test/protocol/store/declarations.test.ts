@@ -1,5 +1,9 @@
-// Tests that declarations of the store's row kinds, resources and operations must be complete. Each line marked as an error stops
-// the build if it ever compiles.
+// Tests that declarations in the replicated store must be complete. Each line marked as an error stops the build if it ever
+// compiles.
+//
+// `kindOfRow` declares a type of record, with its encoding (`form`) and how it is backed up and restored. `defineResource`
+// supplies a table for each such type. `operation` declares a change in the Raft log: the feature level (protocol version) that
+// all managers need for it, its fields, and the function that applies it.
 import t from 'tap'
 import { natural, optional, string } from '../../../lib/base/wire/decode.js'
 import { text } from '../../../lib/protocol/store/forms.js'

@@ -1,7 +1,8 @@
 /**
  * Commands are stamped with the leader's time (`atMs`), which never goes back and so can be ahead of the wall clock. Tests that
- * events and audit entries then also store the wall-clock time (`wallMs`) for display. `openHarness` opens a store whose commands
- * commit at once, and `found` bootstraps the cluster.
+ * events and audit entries then also store the wall-clock time (`wallMs`) for display, if the feature level (the protocol version
+ * that all managers support) allows it. `openHarness` opens a store whose commands commit at once, and `found` bootstraps the
+ * cluster.
  */
 import t from 'tap'
 import { found, openHarness } from './harness.js'

@@ -36,7 +36,7 @@ t.test('a new node takes the name of a down ephemeral worker, whose tasks become
     [[next, 'w1']],
   )
   t.match([...store.view().tasks()], [{ observed: 'orphaned', message: 'node w1 is gone, and another has its name' }])
-  t.same(store.view().cluster?.removedNodes, [], 'it left no key that would have to be refused')
+  t.same(store.view().cluster?.removedNodes, [], 'the replaced worker is not added to the list of banned nodes')
 })
 
 t.test('an ephemeral worker keeps its name until it is down; other nodes always keep theirs', async (t) => {

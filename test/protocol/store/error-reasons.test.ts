@@ -20,6 +20,7 @@ function argumentsAt(source: string, from: number): string {
 
 // Scans the source. The error's type cannot require a reason, because users construct these errors too.
 t.test('every error with an overloaded code is constructed with a reason', async (t) => {
+  // `reasonsByCode` lists the codes that have several causes.
   const construction = new RegExp(`new SkeinError\\(\\s*'(?:${Object.keys(reasonsByCode).join('|')})'`, 'g')
   const files = readdirSync(lib, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.ts'))
   const sites = files.flatMap((file) => {

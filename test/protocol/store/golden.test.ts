@@ -1,5 +1,6 @@
-// Applies `history`, a fixed list of every operation of feature level 5, and hashes the encoded output. Managers of different
-// releases read the same log, snapshots and backups, so a digest that changes here breaks a mixed cluster.
+// Applies `history`, a fixed list of every store operation of feature level (protocol version) 5, and hashes the encoded log
+// entries, snapshots and backups. Managers of different releases read the same log, snapshots and backups, so a digest that
+// changes here breaks a mixed cluster.
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { encode } from '../../../lib/base/wire/codec.js'
@@ -36,6 +37,7 @@ t.test('the log, snapshots and backups of level 5 keep their bytes', async (t) =
     hashes.log.update(entry)
     const chunks = [...snapshotChunks(tables)]
     for (const chunk of chunks) hashes.snapshots.update(chunk)
+    // Reversing the bytes stands in for the conversion of encrypted values for a backup.
     for (const row of rowsToBackUp(tables.rows(), ({ sealed }) => sealed.toReversed()))
       hashes.backups.update(encode(packRow(row)))
     tables = await tablesFromChunks(streamed(chunks))

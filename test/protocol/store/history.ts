@@ -1,5 +1,9 @@
-// A fixed log that covers every store operation and every kind of row of feature level 5. The digests in golden.test.ts depend on
-// it: do not change it.
+// A fixed Raft log that covers every operation and every kind of record of the cluster state store at feature level (protocol
+// version) 5. golden.test.ts applies it, and hashes the log entries, snapshots and backups to detect any change in their
+// encoding.
+//
+// The values are arbitrary samples, ordered so that the store accepts every operation. The expected digests depend on them: do
+// not change them.
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { someAccess as access } from './access.js'
@@ -115,6 +119,7 @@ const beforeLeases: readonly Op[] = [
 
 /** A lease's id consists of its nonce and the log index of its `lease.open`. */
 const lease = `n.${beforeLeases.length + 3}`
+/** The log index at which the state machine `a` is opened below. */
 const opened = beforeLeases.length + 20
 
 /** Each operation is one command at the next index, from 1. */

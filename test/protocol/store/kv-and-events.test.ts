@@ -62,6 +62,7 @@ t.test('keys expire at their time, unless a later write replaced the lifetime', 
   await t.rejects(submit(put('early'), { op: 'kv.check', key: 'kept', value: Buffer.from('other') }), {
     code: 'ERR_SKEIN_VERSION_CONFLICT',
   })
+  // Columns: the time that passes, and the keys that then remain.
   for (const [ms, keys] of [
     [99, 'early,kept,late,renewed'],
     [1, 'kept,late,renewed'],
@@ -83,7 +84,7 @@ t.test('reads skip a key that expired while no leader could delete it', async (t
   t.equal(await handlers['kv.get']({ key: 'ended', stale: false }, context), null)
   t.equal((await handlers['kv.read']({ key: 'ended' }, context)).keyVersion, 'absent')
   t.match(await handlers['kv.list']({ prefix: '', limit: 1 }, context), { items: [{ key: 'later' }], more: false })
-  t.ok(await handlers['kv.get']({ key: 'ended', stale: true }, context), 'a stale read shows the copy as it is')
+  t.ok(await handlers['kv.get']({ key: 'ended', stale: true }, context), 'a stale read still returns the expired key')
 })
 
 t.test('a counter keeps its first lifetime, restarts when expired, and refuses what is not a safe integer', async (t) => {
@@ -150,6 +151,7 @@ t.test('a thousand failures cost one command, even if their node stops answering
   const before = log.length
   await pass(2_000)
   t.equal(log.length, before + 1)
+  // Only the first three failures get their own event with log lines. The rest are summarised.
   t.match([...store.view().events.values()].slice(-2), [
     { name: 'web.3', lines: [/^x{299}…$/] },
     { name: 'web.*', detail: '997 more' },

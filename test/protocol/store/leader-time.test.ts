@@ -16,7 +16,10 @@ function setWallClock({ clock }: Harness, wallMs: number): void {
   clock.wallMs = () => clock.now() + offsetMs
 }
 
-/** A leader that wrote one command while its wall clock was a year ahead. The clock has been corrected since. */
+/**
+ * A leader that wrote one command while its wall clock was a year ahead. The clock has been corrected since. `level` is the
+ * feature level, the protocol version that all managers support.
+ */
 async function afterJump(level = 3): Promise<Harness> {
   const leader = await openHarness()
   setWallClock(leader, yearMs)
@@ -65,6 +68,7 @@ t.test('a wall clock error on a follower is forgotten once it is corrected', asy
 for (const level of [2, 3]) {
   t.test(`at level ${level} a former node is refused until its certificate expires by the wall clock`, async (t) => {
     const { store, clock, submit, log } = await afterJump(level)
+    // Adds a worker whose certificate expires in 1 s, and deletes it. Returns the nodes that the cluster then refuses.
     const rejectedAfterForgetting = async (id: string): Promise<readonly string[] | undefined> => {
       const create: Op = {
         op: 'node.create',
@@ -86,6 +90,7 @@ for (const level of [2, 3]) {
     t.same(await rejectedAfterForgetting('node00000002'), ['node00000001', 'node00000002'])
     clock.advance(1_001)
     t.same(await rejectedAfterForgetting('node00000003'), ['node00000003'])
+    // Only from level 3 do commands carry the wall-clock time as a separate field.
     t.equal(
       log.some((entry) => decodeCommand(entry).wallMs !== undefined),
       level === 3,

@@ -12,6 +12,7 @@ import { description, found, openHarness } from './harness.js'
 
 const [name, data] = ['m', Uint8Array.of(1)]
 const append: MachineOp = { op: 'machine.append', name, data }
+/** Piece `number` of the checkpoint with this id, which includes the commands up to the log index `index`. */
 const piece = (checkpoint: string, index: number, number: number): MachineOp => ({
   op: 'machine.piece',
   name,
@@ -42,6 +43,7 @@ t.test('a checkpoint drops exactly the commands that it includes', async (t) => 
       [...tables.machines.commandsAfter(record(), 0)].map((each) => each.index),
       expected,
     )
+    // Each command counts as its one byte plus 64 bytes of overhead.
     t.match(record(), { tailCommands: expected.length, tailBytes: 65 * expected.length })
     t.same(brokenInvariants(tables), [])
   }

@@ -80,7 +80,7 @@ t.test('each host and port belongs to one namespace', async (t) => {
   t.throws(() => cluster.change('shop', { ports: ['30000'] }), /still uses the port 8001/)
 })
 
-t.test('a quota counts what every mode asks for', async (t) => {
+t.test('a quota counts the tasks and CPUs of every service mode', async (t) => {
   const { task } = reserving(1, 0.5, 1)
   // Columns: spec fields, and the tasks and CPUs that they count as on three nodes.
   const cases = [
@@ -103,6 +103,7 @@ t.test('a quota counts what every mode asks for', async (t) => {
 
 t.test('no task escapes a quota by reserving nothing', async (t) => {
   const cluster = new TenantCluster({ shop: {} })
+  // A task without a reservation counts as 0.1 CPUs.
   const id = cluster.write('shop/web', { mode: { replicas: 10 } })
   t.throws(() => cluster.change('shop', { quota: { cpus: 0.5 } }), /below its use of 1;/)
   cluster.change('shop', { quota: { cpus: 1, memoryBytes: 4 * gib }, defaults: { limitMemoryBytes: gib } })
@@ -128,7 +129,7 @@ t.test('a namespace that new nodes took over its quota can still shrink', async 
   t.throws(() => cluster.write('shop/web', { mode: { replicas: 3 } }), /over the quota tasks/)
 })
 
-t.test('a full quota holds up neither a surge nor the rollback of a failed rollout', async (t) => {
+t.test('a full quota blocks neither the extra tasks of a start-first update nor its rollback', async (t) => {
   const cluster = new TenantCluster({ shop: { quota: { cpus: 2, tasks: 3 } } })
   cluster.node('n')
   const update = { order: 'start-first', parallelism: 0 } as const
@@ -155,7 +156,7 @@ t.test('paused rollouts cannot keep more than twice the quota', async (t) => {
   t.throws(() => cluster.write('shop/c', reserving(1, 1.9)), /unfinished rollouts, namespace shop uses 3.8/)
 })
 
-t.test('a history stays bounded if a deploy writes more than it has announced', async (t) => {
+t.test('the deploy history of a stack omits specs that would exceed its quota', async (t) => {
   const cluster = new TenantCluster({ shop: { quota: { releaseBytes: 2_000 } } })
   const of = { stack: 's', namespace: 'shop', id: 'r' }
   cluster.apply({ op: 'release.begin', ...of, by: '', since: 0, scaled: [], replaced: { outcome: 'succeeded', reason: '' } })
@@ -176,7 +177,7 @@ t.test('a refused removal names the service and the node that it waits for', asy
   )
 })
 
-t.test('specs, networks and payloads have quotas', async (t) => {
+t.test('specs, networks and configs have quotas', async (t) => {
   const cluster = new TenantCluster({ shop: { quota: { networks: 1, configs: 2, configBytes: 10 } } })
   const large = { task: { image: 'app', env: { A: 'x'.repeat(100_000) } }, mode: { replicas: 30 } }
   t.throws(() => cluster.write('shop/web', large), /over the quota specBytes/)

@@ -133,7 +133,11 @@ t.test('each quota refuses with its numbers, and only in its namespace', async (
     await t.rejects(each.requestClaim(lease, '2', 'two', 'singleton'), overQuota('duties', 1, 1))
     await each.drop('1')
     await each.requestClaim(lease, '2', 'two', 'singleton')
-    t.match([...view().leases.dutiesIn(name)], { length: 1, 0: { name: 'two' } }, 'history makes room')
+    t.match(
+      [...view().leases.dutiesIn(name)],
+      { length: 1, 0: { name: 'two' } },
+      'the record of the finished duty is evicted to make room',
+    )
     await each.requestClaim(lease, '3', 'x')
     await t.rejects(each.requestClaim(lease, '4', 'y'), overQuota('locks', 2, 2))
     const append: Op = { op: 'machine.append', name: `${name}/m`, data: new Uint8Array(6) }
@@ -210,6 +214,7 @@ t.test(
     const before = version
     const names = Array.from({ length: 100 }, (_, at) => `n${at}`)
     for (const name of names) for (let count = 0; count < 10; count++) add(name, large)
+    // `after` returns the changes since a version, or undefined if some have been evicted.
     t.strictSame(
       ['default', 'quiet', 'loud'].map((name) => windows.after(0, [name])?.length),
       [1, 1, undefined],

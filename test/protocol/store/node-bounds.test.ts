@@ -50,11 +50,12 @@ t.test('the total size of node records is limited, but a record may always shrin
   const many = (letter: string, count: number) =>
     Object.fromEntries(Array.from({ length: count }, (_, at) => [`${letter}${at}`, 'x'.repeat(4_000)]))
   await submit(found, ...node('aaaa00000000'))
+  // The number of nodes with 16 such labels that fit within the limit.
   const full = Math.floor(nodesBytesMax / (16 * 4_012))
   for (let at = 0; at < full; at++) await submit(create(at, many('a', 16)))
   const rejected = { code: 'ERR_SKEIN_TOO_LARGE', message: /remove nodes/, detail: { what: 'all nodes together' } }
-  await t.rejects(submit(create(full, many('a', 16))), rejected, 'who joins')
-  await t.rejects(submit({ op: 'node.update', id: 'aaaa00000000', labels: many('b', 16) }), rejected, 'an operator')
+  await t.rejects(submit(create(full, many('a', 16))), rejected, 'a joining node is refused')
+  await t.rejects(submit({ op: 'node.update', id: 'aaaa00000000', labels: many('b', 16) }), rejected, 'a label update is refused')
 
   const longDriverNames = Array.from({ length: 64 }, (_, at) => `${at}`.padStart(63, 'd'))
   const statusOp: Op = { op: 'node.status', id: 'aaaa00000000', state: 'ready', message: 'ready', description }
@@ -66,7 +67,7 @@ t.test('the total size of node records is limited, but a record may always shrin
   t.match(
     stored,
     { state: 'ready', message: /no room/, description: { drivers: ['process'] } },
-    'a report counts without its words',
+    'a status report is applied without its oversized description',
   )
   await submit(statusOp)
   t.match(store.view().node('aaaa00000000'), { message: 'ready' }, 'the previous description still fits')

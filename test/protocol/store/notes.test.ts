@@ -1,6 +1,6 @@
 /**
- * Tests `note`, an optional text on services, secrets, configs and networks, which needs feature level 5. `openHarness` opens a
- * store whose commands commit at once, and `found` bootstraps the cluster.
+ * Tests `note`, an optional text on services, secrets, configs and networks. It needs feature level 5, a protocol version that
+ * all managers must support. `openHarness` opens a store whose commands commit at once, and `found` bootstraps the cluster.
  */
 import { Readable } from 'node:stream'
 import t from 'tap'

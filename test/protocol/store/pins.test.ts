@@ -1,7 +1,9 @@
 /**
- * A pinned volume snapshot is exempt from retention, so the snapshot that would have replaced it adds to the namespace's count.
- * The `spare` row is a finished snapshot, and the `transfer` row is one that is being taken. `BenchCluster` simulates a cluster
- * with real tables.
+ * Tests that pinning a volume snapshot, which exempts it from retention, respects the namespace's snapshot quota. The `spare` row
+ * is a finished snapshot, and the `transfer` row is one that is being taken. With `keep: 1` the new one would replace the old,
+ * but pinning either would leave two under a quota of one.
+ *
+ * `BenchCluster` simulates a cluster with real tables, here at feature level (protocol version) 8.
  */
 import t from 'tap'
 import { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
@@ -31,6 +33,6 @@ t.test('a pin cannot take a namespace past its quota of snapshots', async (t) =>
     cluster.tables.write({ kind: 'transfer', key: 'new', record })
     t.throws(() => cluster.apply({ op: 'spare.pin', id, isPinned: true }), { message: /over the quota volumeCopies/ }, id)
     cluster.apply({ op: 'transfer.forget', id: 'new' }, { op: 'spare.pin', id: 'old', isPinned: true })
-    t.equal(cluster.tables.dataCopy('old')?.isPinned, true, 'a pin alone adds nothing')
+    t.equal(cluster.tables.dataCopy('old')?.isPinned, true, 'the pin is allowed once no other snapshot is being taken')
   }
 })

@@ -50,6 +50,7 @@ t.test('the layers of old releases are evicted, but never those of the last succ
     TenantCluster,
     TenantCluster,
   ]
+  // Release 1 succeeds, release 2 fails, and release 3 is current. So only blob 2 may be evicted.
   for (const each of [older, cluster]) for (const digit of [1, 2, 3]) release(each, digit, digit === 2 ? 'succeeded' : 'failed')
   t.throws(() => upload(older, 'shop', 4), /blobBytes/)
   t.throws(() => upload(cluster, 'shop', 4, 2), /even without its old releases/)
@@ -77,6 +78,7 @@ t.test(
     const ample = { quota: { queueBytes: 200 * mebibyte } }
     const cluster = new TenantCluster({ large: ample, small: ample, tight: { quota: { queues: 1, queueJobs: 1 } }, late: {} }, 6)
     const { tables } = cluster
+    // Adds a job. Only the first two fields of its tuple matter here: the id and the data.
     const add = (namespace: string, id: string, queue = 'q', sizeBytes = 0) =>
       cluster.apply({ op: 'queue.add', namespace, queue, jobs: [[id, new Uint8Array(sizeBytes), 0, 0, '', [1, 0, 0, 0]]] })
     const complete = (namespace: string, id: string, sizeBytes: number): void => {
@@ -89,6 +91,7 @@ t.test(
       })
     }
     const counts = () => ['large', 'small', 'tight', 'late'].map((name) => tables.queues.use.jobs.of(name))
+    // Fill the 128 MiB that the namespaces share almost completely.
     complete('small', 'a', 28 * mebibyte - 1_000)
     for (const id of 'ab') complete('large', id, 50 * mebibyte)
     complete('tight', 'a', 1)

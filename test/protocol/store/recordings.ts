@@ -19,6 +19,7 @@ interface Recording {
 const data = fileURLToPath(new URL('../../../../test/data', import.meta.url))
 const timeout = 120_000
 
+/** Replays the logs in the managers' data directories under test/data, and compares one digest per table. */
 export function testDirectories(release: EarlierRelease): void {
   for (const [name, digests] of Object.entries(recordingOf(release).directories))
     t.test(`the log of ${name} replays to the same state as in ${release}`, async (t) => {
@@ -28,6 +29,10 @@ export function testDirectories(release: EarlierRelease): void {
     })
 }
 
+/**
+ * Applies each recorded list of log entries to an empty store. With `snapshots`, the store is restored from its own snapshot
+ * before each of the last three entries.
+ */
 export function testEntries(release: EarlierRelease, from: 'memory' | 'snapshots'): void {
   t.setTimeout(timeout)
   t.test(`the recorded entries apply as in ${release}, from ${from}`, { timeout }, async (t) => {

@@ -1,4 +1,7 @@
-/** Replays logs and hashes the resulting state. `scripts/record-replay.mjs` runs this same module against earlier releases. */
+/**
+ * Replays Raft logs and hashes the resulting cluster state, to detect whether two releases would apply one log differently.
+ * `scripts/record-replay.mjs` runs this same module against earlier releases to record the expected digests.
+ */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'

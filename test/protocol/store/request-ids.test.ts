@@ -1,7 +1,7 @@
 /**
- * Tests request ids, which make retries idempotent. From feature level 7 the store also keeps a fingerprint of the request's
- * method and target, so it can refuse an id that is reused for another object. `openHarness` opens a store whose commands commit
- * at once, and `found` bootstraps the cluster.
+ * Tests request ids, which make retries idempotent. From feature level (protocol version) 7, the store also keeps a fingerprint
+ * of the request's method and target: the parameters that name what it acts on. It can then refuse an id that is reused for
+ * another object. `openHarness` opens a store whose commands commit at once, and `found` bootstraps the cluster.
  */
 import t from 'tap'
 import { methodNames, traitsOf } from '../../../lib/protocol/contract/control.js'

@@ -105,6 +105,7 @@ t.test('secrets survive a snapshot, and older specs decode with no secrets or co
   t.same(brokenInvariants(tables), [])
   const row = packRow({ kind: 'spec', key: 'service00001/1', record: tables.spec('service00001', 1) }) as unknown[]
   const task = (row[2] as unknown[][])[2] as unknown[]
+  // A stored task spec is an array of fields. Drop the last ones to imitate an older format.
   task.splice(-2)
   t.match(unpackRow(row, 'row'), { record: { task: { secrets: [], configs: [], driver: 'process' } } })
 })

@@ -88,6 +88,8 @@ t.test('a snapshot with missing or extra data, a wrong row count or another form
     length.writeUInt32BE(data.length)
     return Buffer.concat([length, data])
   }
+  // A snapshot is a series of length-prefixed frames: a header with the format's name and version, one `[kind, key, record]` for
+  // each row, and `['end', rowCount]`.
   const header = frame(['skein store', 1, 1])
   const cases: readonly (readonly [string, Buffer, RegExp])[] = [
     ['bytes after the end', Buffer.concat([full, frame(['more'])]), /after its end/],

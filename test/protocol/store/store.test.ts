@@ -86,7 +86,7 @@ t.test('a store opens empty, reads its applied index, and deletes rows of earlie
   for await (const { key } of reopened.range({})) keys.push(key)
   t.same(keys.length, 1)
   await reopened.batch([{ type: 'put', key: keys[0] as Uint8Array, value: encode([2, 9]) }], { sync: false })
-  t.equal((await Store.open({ ...storeOptions, storage: reopened })).reachedIndex, 0, 'a damaged note is ignored')
+  t.equal((await Store.open({ ...storeOptions, storage: reopened })).reachedIndex, 0, 'a corrupt stored index is ignored')
 })
 
 t.test('the applied index is written after a short delay, once for several entries', async (t) => {

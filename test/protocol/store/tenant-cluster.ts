@@ -1,6 +1,6 @@
 /**
- * A simulated cluster with namespaces. `BenchCluster` supplies real tables and planners, with nodes and time under the test's
- * control. Service specs are validated and resolved before they are applied, as on a real leader.
+ * A simulated cluster with namespaces. `BenchCluster` supplies the store's real tables and the real orchestration logic, with
+ * nodes and time under the test's control. Service specs are validated and resolved before they are applied, as on a real leader.
  */
 
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../lib/model/spec/service.js'
@@ -12,6 +12,7 @@ import { BenchCluster, type NodeShape } from '../../control/orchestrator/bench-c
 export const gib = 2 ** 30
 
 export class TenantCluster extends BenchCluster {
+  /** Creates each namespace with its settings. `level` is the feature level, the protocol version that all managers support. */
   constructor(namespaces: Readonly<Record<string, SettingsChange>>, level = 5) {
     super({ level })
     for (const [name, settings] of Object.entries(namespaces))

@@ -26,7 +26,9 @@ interface ObservationFields {
   readonly term?: number
   readonly conf?: ConfState
   readonly commitIndex?: number
+  /** By member id, the last log index that it has acknowledged. */
   readonly match?: Readonly<Record<number, number>>
+  /** By member id, when the leader last received a message from it. */
   readonly heard?: Readonly<Record<number, number>>
 }
 
@@ -45,6 +47,7 @@ const observation = ({
   heardAtMs: (id) => heard[id],
 })
 
+/** A member is caught up within 10 entries of the commit index. A gap of more than 1 s between updates is a stall of the leader. */
 const newTracker = () => new MemberHealthTracker({ lagEntriesMax: 10, lateMs: 1_000 })
 const healthOf = (view: AutopilotView, id: RaftId) => view.members.get(id)
 
@@ -77,12 +80,13 @@ t.test('lagging resets the caught-up time, and a member that acknowledged nothin
   t.equal(since(95, 200, 105), 100)
   t.equal(since(95, 300, 106), undefined, 'it fell behind')
   t.equal(since(106, 400, 106), 400)
-  t.equal(since(0, 500, 5), undefined, 'a short log, and nothing of it')
+  t.equal(since(0, 500, 5), undefined, 'it has acknowledged nothing, although its lag is small')
 })
 
 // A run of ten simulated minutes: peers die for ever or for a while, newcomers are added as learners, and every step is carried out.
 const electionMs = 1_000
 const options = resolveAutopilotOptions({ voters: 3, stableMs: 5_000, deadMs: 20_000 }, electionMs)
+/** The membership change for each step, in etcd's notation: add as voter, add as learner, remove. */
 const typeOf = { promote: 'v', demote: 'l', remove: 'r' } as const
 
 interface Behaviour {
@@ -132,6 +136,8 @@ t.test('no step loses the quorum, and dead voters are replaced while learners re
       replaced += removed.size
       const living = now.voters.filter((id) => isUp(id, 600_000)).length
       const waiting = now.learners.filter((id) => isUp(id, 600_000) && isUp(id, 590_000)).length
+      // In the end there is at most one extra voter. Three voters must be alive, unless the quorum is lost or no live learner is
+      // left.
       return now.voters.length <= 4 && (living * 2 <= now.voters.length || living >= 3 || waiting === 0)
     }),
     { numRuns: 300 },

@@ -89,7 +89,7 @@ t.test('each situation leads to the expected step', async (t) => {
       { wanted: 4, voters: { 2: ready, 3: ready, 4: dead }, learners: { 5: ready } },
     ],
     [
-      'one voter, one learner, three wanted: a second copy that counts',
+      'one voter, one learner, three wanted: the learner is promoted',
       'promote 2',
       { wanted: 3, voters: {}, learners: { 2: ready } },
     ],
@@ -180,6 +180,7 @@ function confOf(members: Members): ConfState {
   }
 }
 
+/** The membership change for each step, in etcd's notation: add as voter, add as learner, remove. */
 const typeOf = { promote: 'v', demote: 'l', remove: 'r' } as const
 
 t.test('no step leaves the healthy voters without a majority, adds anybody, or touches the leader', async (t) => {

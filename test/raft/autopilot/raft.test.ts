@@ -43,7 +43,7 @@ t.test('without a learner a dead voter keeps its place, and the status says why'
   t.equal(raft.status().conf.voters.length, 3)
 })
 
-t.test('learners fill free places by themselves; off, they stay learners and the status has no plan', async (t) => {
+t.test('learners are promoted up to the wanted number of voters, and a peer without the autopilot reports no plan', async (t) => {
   const peers = new Group()
   t.teardown(() => peers.end())
   const { raft } = await peers.start(1, { bootstrap: [1], autopilot })

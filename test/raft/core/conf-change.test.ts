@@ -25,7 +25,7 @@ t.test('a change reads as text in the log', (t) => {
     }),
     'explicit v4 l1',
   )
-  t.equal(text({ changes: [] }), '', 'the change of nothing, which leaves a joint configuration, is empty')
+  t.equal(text({ changes: [] }), '', 'the empty change, which leaves a joint configuration, has no data')
   t.equal(encodeConfChange({ v1: true, changes: [{ type: 'r', nodeId: 3 }] }).type, 'EntryConfChange')
   t.equal(encodeConfChange({ changes: [] }).type, 'EntryConfChangeV2')
   t.end()

@@ -10,6 +10,7 @@ import { votesAlone } from '../../../lib/raft/core/campaign.js'
 import { encodeConfChange, makeMessage } from '../../../lib/raft/core/index.js'
 import { conf, entry, Group, group, Peer, snapshotAt } from './harness.js'
 
+/** Marks a vote request as part of a leadership transfer. */
 const TRANSFER = Buffer.from('CampaignTransfer')
 
 t.test('a learner votes: it may not know yet that it was made a voter [LearnerCanVote]', (t) => {
@@ -33,6 +34,7 @@ t.test(
 )
 
 t.test('granting a vote restarts the election clock; refusing one, or granting a pre-vote, does not', (t) => {
+  // A request with `logTerm` 0 is refused, because its log is behind. `elapsed` is the expected election clock in ticks.
   const rows: [type: 'MsgVote' | 'MsgPreVote', logTerm: number, elapsed: number][] = [
     ['MsgVote', 1, 0],
     ['MsgVote', 0, 0], // a higher term restarts it, too: that of a new follower
@@ -193,7 +195,11 @@ t.test('a peer left at a higher term from before there were pre-votes costs one 
   cluster.heal()
   cluster.peer(1).tick()
   cluster.settle()
-  t.match(cluster.peer(1).node.basicStatus(), { raftState: 'StateFollower', term: 7 }, 'it says its term, and cannot win')
+  t.match(
+    cluster.peer(1).node.basicStatus(),
+    { raftState: 'StateFollower', term: 7 },
+    'the response of peer 3 carries its higher term, so the leader steps down',
+  )
   cluster.elect(3)
   t.not(cluster.peer(3).state, 'StateLeader')
   cluster.elect(1)
@@ -301,7 +307,7 @@ t.test(
       t.equal(peer.state, 'StateFollower', kind)
       peer.settle()
       peer.node.campaign()
-      t.equal(peer.state, 'StateCandidate', 'applied, it does')
+      t.equal(peer.state, 'StateCandidate', 'it campaigns once the change is applied')
     }
     t.end()
   },
@@ -438,6 +444,7 @@ t.test('only a peer that is the single voter by every entry of its log may campa
   ]
   for (const [name, { node }, alone] of rows) t.equal(votesAlone(node.raft), alone, name)
 
+  // A single voter whose log ends with the addition of a second voter. That entry is committed if `committed` is 1.
   const withTail = (committed: number): boolean | undefined => {
     const { raft } = new Peer(1, { voters: [1] }).node
     raft.log.append([addVoterEntry(2, raft.log.lastIndex() + 1)])

@@ -68,7 +68,7 @@ t.test('a late response does not extend a lease, and a reordered response does n
   respond(1)
   respond(0)
   t.ok(leader.node.leaseIndex(at(919)))
-  t.equal(leader.node.leaseIndex(at(920)), undefined, 'whenever the answers came')
+  t.equal(leader.node.leaseIndex(at(920)), undefined, 'the lease ends 720 ms after the later heartbeat was sent')
   t.end()
 })
 

@@ -40,6 +40,10 @@ function termsOf(log: RaftLog): number[] {
 }
 
 t.test('appending takes what is new, replaces what conflicts, and leaves what is there', (t) => {
+  /**
+   * The log starts as [1, 2, 3], with index 1 committed. The first four columns are the leader's append. The last three are
+   * expected: the index of its last entry (undefined if it is refused), the commit index and the log.
+   */
   type Row = [
     prevTerm: number,
     prevIndex: number,
@@ -110,6 +114,8 @@ t.test('terms are known from just before the first entry to the last', (t) => {
 })
 
 t.test('the conflict hint skips whole terms and stops at unknown terms', (t) => {
+  // The hint is the highest index, up to `index`, whose term is at most `term`. An unknown term might match, and is reported as
+  // 0.
   const rows: [terms: number[], index: number, term: number, expected: [index: number, term: number]][] = [
     [[2, 2, 2], 3, 3, [3, 2]],
     [[2, 2, 2], 3, 2, [3, 2]],
@@ -125,7 +131,7 @@ t.test('the conflict hint skips whole terms and stops at unknown terms', (t) => 
   }
   const compacted = logOf({ snapshotIndex: 10, stable: [3, 3] })
   t.same(compacted.findConflictByTerm(12, 2), { index: 10, term: 1 })
-  t.same(compacted.findConflictByTerm(12, 0), { index: 9, term: 0 }, 'compacted away: perhaps')
+  t.same(compacted.findConflictByTerm(12, 0), { index: 9, term: 0 }, 'a compacted entry might match')
   t.end()
 })
 
@@ -135,7 +141,7 @@ t.test('only an entry of the given term is committed by counting', (t) => {
   t.equal(log.committed, 0)
   t.ok(log.maybeCommit(3, 2))
   t.notOk(log.maybeCommit(3, 2), 'and no entry twice')
-  t.notOk(log.maybeCommit(Number.POSITIVE_INFINITY, 2), 'nor by the agreement of nobody')
+  t.notOk(log.maybeCommit(Number.POSITIVE_INFINITY, 2), 'the infinite index of an empty set of voters commits nothing')
   t.end()
 })
 

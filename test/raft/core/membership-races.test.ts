@@ -32,7 +32,7 @@ t.test('the single-server change bug of 2015: a change of a lost leader and one 
   cluster.heal()
   first.node.raft.becomeFollower(second.term, 0) // as on the first message from the new term
   cluster.elect(1)
-  t.not(first.state, 'StateLeader', 'whose log lacks the committed change does not win')
+  t.not(first.state, 'StateLeader', 'a peer that lacks the committed change does not win')
   cluster.elect(3)
   t.equal(cluster.peer(3).state, 'StateLeader')
   t.notOk(
@@ -54,7 +54,7 @@ t.test('an uncommitted change takes effect once a peer that has it in its log be
   // Peer 3 lacks the entry, so it cannot win this term.
   t.not(cluster.peer(3).state, 'StateLeader')
   cluster.elect(2)
-  t.same(cluster.peer(2).conf.voters, [1, 2], 'the one that had it leads, and it counts')
+  t.same(cluster.peer(2).conf.voters, [1, 2], 'peer 2 has the change, and commits it as leader')
   t.same(cluster.peer(1).conf.voters, [1, 2])
   t.end()
 })
@@ -143,6 +143,6 @@ t.test('a learner that comes back with a higher term costs one election at most,
   const { term } = cluster.peer(1)
   cluster.peer(1).tick(30)
   cluster.settle()
-  t.equal(cluster.peer(1).term, term, 'and then there is peace')
+  t.equal(cluster.peer(1).term, term, 'no further election follows')
   t.end()
 })

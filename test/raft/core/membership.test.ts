@@ -18,7 +18,7 @@ import { JointConfig } from '../../../lib/raft/core/quorum.js'
 import type { ConfChange, ConfChangeSingle, ConfState } from '../../../lib/raft/core/state.js'
 import { conf } from './harness.js'
 
-/** Parses membership changes. `v1 l2 r3` makes 1 a voter, makes 2 a learner and removes 3. */
+/** Parses membership changes. `v1 l2 r3` makes 1 a voter, makes 2 a learner and removes 3. `u` and the id 0 change nothing. */
 function changes(text: string): ConfChangeSingle[] {
   return text === ''
     ? []
@@ -181,6 +181,8 @@ function quorumsMeet(before: ConfState, after: ConfState): boolean {
 
 t.test('a tracker keeps what it knows of members that stay, and counts new ones as active', (t) => {
   const tracker = new Tracker({ maxMessages: 8, maxBytes: 1000 })
+  // The second argument is the leader's last index. For a new member it becomes `next`, the next index to send, while `match`,
+  // the last acknowledged index, is 0.
   tracker.adopt(conf([1, 2]), 5)
   t.same(
     tracker.members.map(({ id, match, next, recentActive }) => [id, match, next, recentActive]),

@@ -6,6 +6,7 @@ import t from 'tap'
 import { MemoryStorage } from '../../../lib/raft/core/index.js'
 import { conf, entriesOf, snapshotAt } from './harness.js'
 
+/** A snapshot up to index 3, followed by entries 4 and 5. Each term equals its index. */
 function storage(): MemoryStorage {
   return new MemoryStorage({ snapshot: snapshotAt(3, 3, conf([1])), entries: entriesOf([4, 5], 4) })
 }

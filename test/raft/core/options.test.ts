@@ -54,7 +54,11 @@ t.test('an option left out has its documented default', (t) => {
     readOnlyOption: 'safe',
     stepDownOnRemoval: false,
   })
-  t.equal(resolveRaftOptions({ ...good, maxSizePerMsg: 2 ** 30 }).maxInflightBytes, 2 ** 30, 'a window holds a message')
+  t.equal(
+    resolveRaftOptions({ ...good, maxSizePerMsg: 2 ** 30 }).maxInflightBytes,
+    2 ** 30,
+    'the in-flight limit is at least the size of one message',
+  )
   t.end()
 })
 

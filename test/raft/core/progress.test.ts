@@ -70,6 +70,7 @@ t.test('probing, one append with entries waits for its answer [SendAppendForProg
 })
 
 t.test('streaming, appends are sent ahead until the window is full [SendAppendForProgressReplicate]', (t) => {
+  // `sentEntries` takes the number of entries and their size in bytes.
   const peer = progress(3, 4, { maxMessages: 2, maxBytes: 1000 })
   peer.becomeReplicate()
   peer.sentEntries(2, 20)
@@ -116,6 +117,10 @@ t.test('an acknowledgement moves match up, never down, and next ahead of it', (t
 })
 
 t.test('a refusal moves next back to where the logs may meet, never to what is known to match', (t) => {
+  /**
+   * `rejected` is the index that the follower refused, and `hint` the last index at which its log might match. The last two
+   * columns are expected.
+   */
   type Row = [
     state: 'probe' | 'replicate',
     match: number,

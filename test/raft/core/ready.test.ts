@@ -197,6 +197,7 @@ t.test(
   'committed entries are handed out a bounded number of bytes at a time, after a restart too [CommitPagination, CommitPaginationAfterRestart]',
   (t) => {
     const hardState = { term: 1, vote: 0, commit: 5 }
+    // An empty entry counts as 16 bytes, so two fit in one Ready.
     const peer = new Peer(1, { log: [1, 1, 1, 1, 1], hardState, maxCommittedSizePerReady: 32 })
     const pages: number[][] = []
     while (peer.node.hasReady()) {
@@ -219,7 +220,7 @@ t.test('without an answer from the applier no more than the bound is handed out'
   t.end()
 })
 
-t.test('a status shows members to the leader alone, and the cheap one agrees with it', (t) => {
+t.test('only a leader reports the progress of members, and basicStatus agrees with status', (t) => {
   const follower: RawNode = new Peer(2).node
   t.equal(follower.status().progress.size, 0)
   const leader = new Peer(1).becomeLeader().settle()

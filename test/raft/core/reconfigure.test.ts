@@ -51,7 +51,7 @@ t.test('§4.1: while a change is not applied another one is committed as an empt
 t.test('§4.1: a new leader accepts no change until it has applied its inherited log [NewLeaderPendingConfig]', (t) => {
   const leader = new Peer(1, { log: [1], hardState: { term: 1, vote: 0, commit: 0 } }).becomeLeader().settle()
   leader.node.proposeConfChange(change('v4'))
-  t.equal(lastEntry(leader).type, 'EntryNormal', 'entry 1 may be a change; so much for the single-server bug of 2015')
+  t.equal(lastEntry(leader).type, 'EntryNormal', 'the change is ignored, because the inherited entry 1 might be a change too')
   leader.take()
   leader.step('MsgAppResp', 2, 2, { index: 3 })
   leader.take()
@@ -114,7 +114,7 @@ t.test('an automatic joint configuration is left by one proposal, not by one for
       [6, ''],
     ],
   )
-  t.equal(leader.applied.length, 6, 'nor by refused ones, which would be empty entries')
+  t.equal(leader.applied.length, 6, 'no refused proposal to leave has added an empty entry')
   for (const peer of cluster.peers) t.same(peer.conf, leader.conf)
   t.end()
 })
@@ -158,7 +158,7 @@ t.test('a change takes effect with what a quorum of the new configuration has st
   leader.step('MsgAppResp', 2, 1, { index: 2 })
   leader.take()
   t.same(leader.conf.voters, [1])
-  t.equal(leader.committed, 3, 'alone now, it needs nobody for the entry behind the change')
+  t.equal(leader.committed, 3, 'as the only voter, it commits the entry after the change alone')
   t.end()
 })
 
@@ -175,7 +175,7 @@ t.test(
     leader.tick(10)
     t.equal(leader.state, 'StateLeader')
     leader.tick(10)
-    t.equal(leader.state, 'StateFollower', 'an election timeout later it is')
+    t.equal(leader.state, 'StateFollower', 'it steps down after a second election timeout without a response')
     t.end()
   },
 )

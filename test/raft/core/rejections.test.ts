@@ -41,7 +41,7 @@ t.test('a candidate learns from a refusal what is committed, if it has that entr
   candidate.step(makeMessage('MsgVoteResp', 2, 1, 3, { reject: true, commit: 3, logTerm: 2 }))
   t.equal(candidate.basicStatus().commit, 1, 'an entry of another term is not ours')
   candidate.step(makeMessage('MsgVoteResp', 2, 1, 3, { reject: true, commit: 9, logTerm: 1 }))
-  t.equal(candidate.basicStatus().commit, 1, 'an entry behind our log is not ours')
+  t.equal(candidate.basicStatus().commit, 1, 'an index beyond the end of the log is ignored')
   candidate.step(makeMessage('MsgVoteResp', 2, 1, 3, { reject: true, commit: 3, logTerm: 1 }))
   t.equal(candidate.basicStatus().commit, 3)
   t.equal(candidate.basicStatus().raftState, 'StateCandidate')
@@ -109,7 +109,7 @@ t.test('an append whose log differs from what is committed here is refused as an
   }
   for (const [what, message] of [
     ['the same entries again', append(1, 1, ...entries(2, 1, 1, 1))],
-    ['another entry behind the commit index', append(3, 1, ...entries(4, 3))],
+    ['a different entry after the commit index', append(3, 1, ...entries(4, 3))],
     ['what is compacted here', append(0, 0, ...entries(1, 1))],
     ['a snapshot of the same history', makeMessage('MsgSnap', 2, 1, 3, { snapshot: snapshotAt(3, 1) })],
   ] as const) {

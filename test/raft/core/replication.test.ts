@@ -81,7 +81,7 @@ t.test(
       t.same(
         toTwo(leader.take()).map((m) => m.entries.length),
         [0],
-        'were all three lost, only this would find out',
+        'an empty append would reveal that all three were lost',
       )
       t.ok(progressOf(leader).paused)
     }
@@ -207,7 +207,7 @@ t.test(
     leader.take()
     leader.step('MsgAppResp', 2, 1, { index: 3 })
     leader.take()
-    t.equal(leader.node.raft.uncommittedBytes, 0, 'applied is applied')
+    t.equal(leader.node.raft.uncommittedBytes, 0, 'applied entries no longer count')
     for (const text of ['0123456789', '0123456789']) leader.propose(text)
     t.equal(
       leader.proposalRejected(() => leader.propose('1')),
@@ -304,6 +304,6 @@ t.test('an acknowledgement from an earlier term of the same leader is ignored', 
     [last, 0, 0],
   )
   leader.step('MsgAppResp', 2, 3, { index: last })
-  t.equal(leader.committed, last, 'one of this term does')
+  t.equal(leader.committed, last, 'an acknowledgement from the current term commits')
   t.end()
 })

@@ -152,7 +152,7 @@ t.test('a snapshot of what the log has only moves the commit index [RestoreIgnor
   const follower = new Peer(1, { log: [1, 1, 1], hardState: { term: 1, vote: 0, commit: 1 } })
   follower.step('MsgSnap', 2, 1, { snapshot: snapshotAt(2, 1, conf([1, 2, 3])) })
   t.match(follower.take(), [{ type: 'MsgAppResp', index: 2 }])
-  t.same(follower.terms(), [1, 1, 1], 'entries behind it are kept')
+  t.same(follower.terms(), [1, 1, 1], 'entries after the snapshot are kept')
   t.equal(follower.storage.snapshot().index, 0)
   t.end()
 })

@@ -12,6 +12,8 @@ import { type Group, group } from './harness.js'
 /** Three peers led by the first, as the runner configures them. */
 function groupWithLeader(start = {}): Group {
   const peers = group(3, { preVote: true, checkQuorum: true, ...start })
+  // With lease reads, a follower promises its leader not to vote for a while, and a starting peer is bound too. Let that initial
+  // promise expire.
   for (const { node } of peers.peers) node.raft.ticksSincePromise = 1_000
   peers.elect(1)
   peers.peer(1).tick()
@@ -31,7 +33,7 @@ t.test('the remaining voters campaign in turn, and the first wins without a tick
   t.equal(peers.peer(2).state, 'StateLeader')
   third.turn()
   peers.settle()
-  t.equal(peers.peer(2).state, 'StateLeader', 'somebody was faster')
+  t.equal(peers.peer(2).state, 'StateLeader', 'peer 3 does not campaign, because peer 2 has already won')
   t.equal(peers.peer(3).term, peers.peer(2).term)
   t.end()
 })
@@ -88,7 +90,7 @@ t.test('a candidate skips one turn to wait for votes, and campaigns again at the
       .some(({ type }) => type === 'MsgPreVote')
   }
   t.notOk(request(), 'its turn was assigned in an earlier term')
-  t.notOk(request(), 'it counts')
+  t.notOk(request(), 'it skips this turn to wait for votes')
   t.ok(request())
   t.end()
 })

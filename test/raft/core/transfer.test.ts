@@ -26,6 +26,7 @@ function stuckTransfer(start: Parameters<typeof group>[1] = {}): Group {
   return cluster
 }
 
+/** The target of the transfer in progress, or 0 if there is none. */
 function transferee(peer: Peer): number {
   return peer.node.status().leadTransferee
 }

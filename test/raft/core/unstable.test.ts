@@ -28,6 +28,10 @@ function next(unstable: Unstable): number[] {
 }
 
 t.test('appending replaces from the first new index on; what is replaced is written again [UnstableTruncateAndAppend]', (t) => {
+  /**
+   * The entries `add` are appended at index `from`. The last three columns are expected, and `next` lists the indexes that must
+   * still be handed out.
+   */
   type Row = [had: number[], inProgress: number, from: number, add: number[], offset: number, terms: number[], next: number[]]
   const rows: Row[] = [
     [[1], 0, 6, [1, 1], 5, [1, 1, 1], [5, 6, 7]],
@@ -85,9 +89,9 @@ t.test('a snapshot is handed out once, and forgotten only when that very snapsho
   unstable.acceptInProgress()
   t.equal(unstable.nextSnapshot, null)
   unstable.stableSnapshotTo(10)
-  t.equal(unstable.snapshot?.index, 20, 'an older one was meant')
+  t.equal(unstable.snapshot?.index, 20, 'the write of an older snapshot does not clear it')
   unstable.stableTo(20, 3)
-  t.equal(unstable.snapshot?.index, 20, 'an entry was meant')
+  t.equal(unstable.snapshot?.index, 20, 'the write of an entry does not clear it')
   unstable.stableSnapshotTo(20)
   t.equal(unstable.snapshot, null)
   t.equal(unstable.lastIndex(), undefined)

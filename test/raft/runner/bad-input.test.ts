@@ -162,11 +162,11 @@ t.test('a message that no healthy peer would send is dropped and counted, and no
     ['to another peer', makeMessage('MsgHeartbeat', 2, 3, 2)],
     ['in the name of a third', makeMessage('MsgHeartbeat', 3, 1, 2)],
     ['in our own name', makeMessage('MsgHeartbeat', 1, 1, 2)],
-    ['of a term that uses up all terms', makeMessage('MsgVote', 2, 1, 2 ** 53 - 1, { index: 9, logTerm: 2 })],
-    ['of a commit index beyond all reach', makeMessage('MsgHeartbeat', 2, 1, 2, { commit: 2 ** 50 })],
+    ['with the highest possible term', makeMessage('MsgVote', 2, 1, 2 ** 53 - 1, { index: 9, logTerm: 2 })],
+    ['with an implausibly high commit index', makeMessage('MsgHeartbeat', 2, 1, 2, { commit: 2 ** 50 })],
     ['that acknowledges more than there is', makeMessage('MsgAppResp', 2, 1, 2, { index: 2 ** 50 })],
     ['that proposes nothing', makeMessage('MsgProp', 2, 1, 0)],
-    ['that belongs on the path of snapshots', makeMessage('MsgSnap', 2, 1, 2, { snapshot })],
+    ['with a snapshot, which must arrive in pieces instead', makeMessage('MsgSnap', 2, 1, 2, { snapshot })],
   ]
   for (const [name, message] of rows) {
     const { node, inbox } = peer()
@@ -204,7 +204,7 @@ t.test(
     const { term, lastIndex } = leader.runner.status()
     const message = makeMessage('MsgHeartbeat', leader.id, follower!.id, term, { commit: lastIndex + 1000 })
     follower!.runner.receive(leader.id, encodeFrame(frameHead(clusterId), [message]))
-    t.match(await follower!.runner.ended, { code: 'ERR_SKEIN_CORRUPT' }, 'it ends by itself, the process does not')
+    t.match(await follower!.runner.ended, { code: 'ERR_SKEIN_CORRUPT' }, 'the peer stops without crashing the process')
     await t.rejects(follower!.runner.read(), { code: 'ERR_SKEIN_CORRUPT' })
   },
 )

@@ -191,6 +191,7 @@ export class Cluster {
   readonly #cut = new Set<RaftId>()
   readonly #waiting = new Set<() => void>()
   #starts = 0
+  /** The number of snapshot pieces delivered so far. */
   piecesCarried = 0
   /** Intercepts each snapshot piece in transit. It may change the piece, or throw to drop it. */
   onPiece: ((piece: Buffer, to: RaftId) => Buffer) | undefined

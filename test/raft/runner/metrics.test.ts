@@ -32,6 +32,7 @@ t.test('a summary holds the count, sum and maximum, which start at zero', (t) =>
 t.test('each entry of proposeRun counts as a proposal, also towards the limit', async (t) => {
   const { runner } = await (await clusterFor(t)).found([1, 2, 3], { maxPendingProposals: 5, ...slowTicks })
   const [before, more] = [runner.metrics(), [bytes('b'), bytes('c')]]
+  // `proposeRun` proposes consecutive entries, here three. Three more would exceed the limit of five.
   const accepted = runner.proposeRun(bytes('a'), more, {})
   await t.rejects(runner.proposeRun(bytes('d'), more, {}), { code: 'ERR_SKEIN_BUSY' })
   await accepted
@@ -50,6 +51,7 @@ t.test('every proposal ends as committed, refused or unknown, and is counted onc
   await Promise.all(Array.from({ length: 20 }, (_, i) => runner.propose(bytes(`write ${i}`))))
   await t.rejects(runner.propose(bytes('x'.repeat(101))), { code: 'ERR_SKEIN_TOO_LARGE' })
   await t.rejects(runner.propose(bytes('gone'), { signal: AbortSignal.abort() }), { code: 'ERR_SKEIN_ABORTED' })
+  // Adds a learner. With the 20 writes and the 2 refused ones, that makes 23 proposals.
   await runner.changeConf({ changes: [{ type: 'l', nodeId: 4 }] })
   const after = runner.metrics()
   t.equal(after.proposals - before.proposals, 23)
@@ -70,7 +72,7 @@ t.test('every proposal ends as committed, refused or unknown, and is counted onc
   t.same(peerMatchIndex, {}, 'only a leader knows the others')
 })
 
-t.test('a proposal that waits when its peer stops is counted as unknown', async (t) => {
+t.test('a proposal that is pending when its peer stops is counted as having an unknown outcome', async (t) => {
   const cluster = await clusterFor(t)
   const { runner, files } = await cluster.found([1])
   const gate = deferred()
@@ -93,7 +95,7 @@ t.test('the entries and bytes of each Ready and the duration of each fsync are m
   await Promise.all(Array.from({ length: 50 }, (_, i) => runner.propose(bytes(`write ${i}`.padEnd(100)))))
   const after = runner.metrics()
   t.equal(after.readyEntries.sum - before.readyEntries.sum, 50)
-  t.ok(after.readyEntries.max > 1, 'what comes together goes together')
+  t.ok(after.readyEntries.max > 1, 'concurrent proposals share a batch')
   t.ok(after.readyBytes.sum - before.readyBytes.sum >= 50 * 100)
   t.ok(after.readyEntries.count <= after.readyBatches)
   t.equal(after.fsyncSeconds.count, after.fsyncs - 1, 'the first configuration is written before there is a runner')
@@ -109,7 +111,8 @@ t.test('a leader reports each follower’s progress and round-trip time', async 
   do await runner.read()
   while (Object.keys(runner.metrics().peerRoundTripSeconds).length < 2)
   await runner.propose(bytes('one'))
-  // A commit needs only a majority, so one follower may so far have responded only to heartbeats.
+  // Wait until both followers are in state 1, which means replicating. A commit needs only a majority, so one follower may so far
+  // have responded only to heartbeats.
   await cluster.until(() => Object.values(runner.metrics().peerState).every((state) => state === 1))
   const { lastIndex, ...metrics } = runner.metrics()
   for (const id of others) {
@@ -144,13 +147,14 @@ t.test('every metric is a finite number, or a table of them', async (t) => {
   }
 })
 
-t.test('round trips belong to the heartbeat that was answered, in the term of the leader', (t) => {
+t.test('a round trip is measured from the heartbeat that the response names, and only in the current term', (t) => {
   const trips = new HeartbeatRoundTrips()
   const context = (beat: number) => {
     const bytes = Buffer.alloc(16)
     bytes.writeBigUInt64BE(BigInt(beat), 8)
     return bytes
   }
+  // Records that the leader sent peer 2 the heartbeat with this number. A response echoes the number in its context.
   const beat = (number: number, nowMs: number, term = 1) =>
     trips.leaves(makeMessage('MsgHeartbeat', 1, 2, term, { context: context(number) }), nowMs)
   const respond = (fields: MessageFields, nowMs: number, term = 1) =>
@@ -161,17 +165,18 @@ t.test('round trips belong to the heartbeat that was answered, in the term of th
   beat(3, 200)
   respond({ context: null }, 201)
   respond({ context: context(9) }, 201)
-  t.equal(trips.ofMs(2), undefined, 'answers to what nobody sent')
+  t.equal(trips.ofMs(2), undefined, 'responses that match no heartbeat are ignored')
   respond({ context: context(1) }, 240)
-  t.equal(trips.ofMs(2), 240, 'not 40: two more had left')
+  t.equal(trips.ofMs(2), 240, 'measured from heartbeat 1, not from the latest one')
   respond({ context: context(2) }, 260)
+  // The new sample of 160 ms has a weight of one eighth in the moving average.
   t.equal(trips.ofMs(2), 240 - (240 - 160) / 8)
   beat(1, 1_000, 2)
   respond({ context: context(1) }, 1_001, 1)
   t.equal(trips.ofMs(2), undefined, 'an answer to the leader of an earlier term')
   for (let number = 2; number <= 66; number++) beat(number, 1_000 + number, 2)
   respond({ context: context(1) }, 5_000, 2)
-  t.equal(trips.ofMs(2), undefined, 'one that is too old to be remembered')
+  t.equal(trips.ofMs(2), undefined, 'only the last 64 heartbeats are remembered')
   t.end()
 })
 
@@ -189,6 +194,7 @@ t.test('event loop lag measures how late ticks fire', async (t) => {
   }
   const ticker = new Ticker(clock, 100, () => undefined)
   ticker.start()
+  // Ticks are due 100 ms apart, so these are 0, 5 and 450 ms late.
   for (const atMs of [100, 205, 755]) {
     nowMs = atMs
     fire()

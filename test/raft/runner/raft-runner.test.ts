@@ -29,6 +29,7 @@ function sameTexts(peers: readonly Peer[], count: number): () => boolean {
   return () => peers.every(({ machine }) => machine.texts.length === count)
 }
 
+// The result of a command is the length of the state machine's list after it.
 t.test('three peers elect one leader and apply the same commands in the same order', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3])
@@ -98,7 +99,7 @@ t.test('a write on an isolated leader has an unknown outcome, and the other peer
   await next.runner.propose(bytes('second'))
   cluster.heal()
   await cluster.until(() => old.machine.texts.includes('second'))
-  t.strictSame(old.machine.texts, ['first', 'second'], 'what a majority never had is gone')
+  t.strictSame(old.machine.texts, ['first', 'second'], 'the uncommitted write is discarded')
 })
 
 t.test('a minority refuses reads in bounded time and writes at once', async (t) => {
@@ -167,7 +168,7 @@ t.test('a damaged snapshot file is replaced when a follower needs it', async (t)
   t.equal(leader.runner.metrics().snapshotsTaken, 2)
 })
 
-t.test('a newcomer becomes a learner, catches up, becomes a voter, and then counts', async (t) => {
+t.test('a new peer joins as a learner, catches up, becomes a voter, and is then needed for a quorum', async (t) => {
   const cluster = await clusterFor(t)
   const first = await cluster.start(1, { bootstrap: voters(1) })
   first.runner.campaign()
@@ -176,6 +177,7 @@ t.test('a newcomer becomes a learner, catches up, becomes a voter, and then coun
   const second = await cluster.start(2)
   t.strictSame(second.runner.status().conf.voters, [], 'it waits to be contacted')
 
+  // A change of type `l` makes the node a learner, and `v` makes it a voter.
   const learning = await first.runner.changeConf({ changes: [{ type: 'l', nodeId: 2 }] })
   t.match(learning, { voters: [1], learners: [2] })
   await cluster.until(() => second.machine.texts.length === 1)
@@ -204,7 +206,7 @@ t.test(
   },
 )
 
-t.test('one change of members at a time', async (t) => {
+t.test('a membership change is refused while another is in progress', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1])
   const changes = [2, 3].map((nodeId) => leader.runner.changeConf({ changes: [{ type: 'l', nodeId }] }))
@@ -235,6 +237,7 @@ t.test('a leader is announced only after applying an entry of its own term', asy
     peer.runner.observe((event) => {
       if (event.type !== 'role' || event.role !== 'leader') return
       const { appliedIndex, commitIndex } = peer.runner.status()
+      // Bootstrapping writes one entry for each of the three voters, so the leader's own entry has index 4 or higher.
       checks.push(appliedIndex >= 4 && appliedIndex === commitIndex && event.leader === id)
     })
   }
@@ -344,6 +347,7 @@ t.test('frames that are malformed, of another version or of another cluster are 
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3])
   const before = leader.runner.metrics()
+  // A frame's first byte is its format version, so 'garbage' and 99 both count as another version.
   leader.runner.receive(2, Buffer.from('garbage'))
   leader.runner.receive(2, new Uint8Array(0))
   leader.runner.receive(2, Uint8Array.of(99, 0x90))
@@ -371,7 +375,7 @@ t.test('after stop, calls are refused and pending proposals have an unknown outc
   await t.rejects(leader.runner.propose(bytes('y')), { code: 'ERR_SKEIN_STOPPED' })
 })
 
-t.test('a machine that kept its own state gets only what it has not seen', async (t) => {
+t.test('a state machine that persists its own state receives only the entries after its applied index', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1])
   for (const text of ['a', 'b', 'c']) await leader.runner.propose(bytes(text))
@@ -454,5 +458,5 @@ t.test('a false report that the leader is dead does not depose it while the othe
   t.match(leader.runner.status(), { role: 'leader', term })
   t.match(other.runner.status(), { leader: leader.id, term })
   wrong.runner.reportUnreachable(other.id, 'dead')
-  t.equal(wrong.runner.status().leader, leader.id, 'the death of another follower is no reason')
+  t.equal(wrong.runner.status().leader, leader.id, 'a report about another follower does not affect the known leader')
 })

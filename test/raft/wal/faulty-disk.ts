@@ -26,6 +26,7 @@ export interface Operation {
     | 'open'
     | 'read'
   readonly path: string
+  /** The number of modifying operations before this one. */
   readonly count: number
 }
 
@@ -194,6 +195,7 @@ function withBytesAt(before: Buffer, bytes: Uint8Array, position: number): Buffe
   return after
 }
 
+/** A file's contents after a power cut. Its size and each of its sectors are randomly the cached or the durable version. */
 function tearSectors({ cached, durable }: Inode, random: Random): Buffer {
   const sizeBytes = random() < 0.5 ? cached.length : durable.length
   const bytes = Buffer.alloc(sizeBytes)

@@ -14,6 +14,7 @@ import { FaultyDisk, type Operation, systemError } from './faulty-disk.js'
 const dir = '/data'
 const owner = { clusterId: 'c1u2s3t4e5r6', nodeId: 7 }
 const conf: ConfState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+/** A new segment starts after `segmentBytes`. Files are preallocated with zeros in steps of `growBytes`. */
 const sizes = { segmentBytes: 260, growBytes: 512 }
 const sectorBytes = 512
 
@@ -102,7 +103,8 @@ t.test('truncation at any byte loses only the end of the last segment, and is re
       const outcome = await openWithReplacedFile(files, path, intact.subarray(0, cut))
       outcomes.add(`${isLast ? 'last' : 'earlier'} ${outcome.kind}`)
       if (!isLast && outcome.kind === 'opened') t.fail(`${path} cut at ${cut} was opened`)
-      // The first record of a segment is written before the segment has its name: only a later one can be cut short by a crash.
+      // The first 150 bytes cover the header and first record. They are written before the segment is renamed into place, so no
+      // crash can truncate them, and a refusal is allowed there.
       if (isLast && outcome.kind === 'refused' && cut >= 150) t.fail(`cut at ${cut}: ${outcome.error.message}`)
     }
   }
@@ -164,7 +166,7 @@ t.test('after lost, duplicated or swapped sectors the log is complete, lacks onl
   t.ok(outcomes.has('lost shortened', 'lost refused', 'doubled refused', 'swapped refused'), JSON.stringify(outcomes.counts))
 })
 
-t.test('sectors of an older write of the same file in place of newer ones are never taken for them', async (t) => {
+t.test('a sector that reverts to its older contents yields no wrong entry and loses no earlier one', async (t) => {
   const before = await diskWithLog(4, 300)
   const path = segments(before).at(-1) as string
   const { disk } = await open(before)
@@ -199,7 +201,8 @@ t.test(
       const from = end + randomBelow(random, bytes.length - end)
       const to = Math.min(bytes.length, from + 1 + randomBelow(random, 700))
       for (let at = from; at < to; at++) bytes[at] = randomBelow(random, 256)
-      // Also what looks like a record: a copy of the first one, which belongs elsewhere in the chain.
+      // Also plant a well-formed record: a copy of the first one. Each record's checksum continues from the previous record's, so
+      // it is invalid in this position.
       if (times % 3 === 0) bytes.copy(bytes, end, 64, 64 + 88)
       const outcome = await openWithReplacedFile(files, path, bytes)
       outcomes.add(outcome.kind)
@@ -226,7 +229,7 @@ t.test('the remains of a torn write are removed, so a later, shorter write is no
   t.ok(files.bytes(`${path}.${start}.broken`).equals(torn), 'and a copy kept')
   await reopened.disk.append([{ entries: [entry(2, 2)], hardState: { term: 2, vote: 0, commit: 0 } }])
   const again = await RaftDisk.open({ dir, ...owner, files, growBytes: 1024 })
-  t.equal(again.repaired, undefined, 'a repair repairs')
+  t.equal(again.repaired, undefined, 'no second repair is needed')
   t.same(
     again.contents.entries.map(({ index, term }) => [index, term]),
     [
@@ -264,6 +267,7 @@ for (const [method, code] of [
 ] as const) {
   t.test(`${code} on any ${method}: the peer hears of it, and a restart finds all that was acknowledged`, async (t) => {
     let failures = 0
+    // Fail the first call of the method, then the second, and so on, until the workload finishes without a failure.
     for (let skip = 0; ; skip++) {
       const files = new FaultyDisk()
       let seen = 0
@@ -362,7 +366,7 @@ t.test('segments left by a crash during a release are harmless, and the next rel
   const gap = files.copy()
   const oldest = gone[0] as string
   gap.put(oldest, old.bytes(oldest))
-  // Removed one by one, oldest first: a release leaves no gap.
+  // A release deletes the oldest segment first, so a crash cannot leave a gap. A gap therefore means corruption.
   await t.rejects(open(gap), { code: 'ERR_SKEIN_CORRUPT', message: /the segment is missing/ })
 })
 
@@ -401,6 +405,8 @@ t.test(
         }
         files.fault = () => undefined
         const second = await Wal.open({ dir, ...owner, ...sizes, files })
+        // A restarted peer treats all that it reads as durable, so a power cut must not lose it, even if the killed process never
+        // synced it.
         const promised = second.wal.lastIndex
         for (let seed = 0; seed < 4; seed++) {
           const third = await Wal.open({ dir, ...owner, ...sizes, files: files.afterPowerCut(seededRandom(kill * 10 + seed)) })

@@ -22,7 +22,7 @@ function entry(index: number, term: number, text = `${index}.${term}`) {
   return { type: 'EntryNormal', term, index, data: Buffer.from(text) } as const
 }
 
-/** Several segments, a snapshot, a replaced suffix. */
+/** Writes a log of several segments with a snapshot at index 8. Entry 20 of term 1 is replaced by entries 20 and 21 of term 2. */
 async function makeLog(dir: string): Promise<void> {
   const { disk } = await RaftDisk.open({ dir, ...owner, segmentBytes: 700, growBytes: 1024 })
   for (let index = 1; index <= 20; index++) {
@@ -83,6 +83,9 @@ t.test(
     const intact = await tempDir(t)
     await makeLog(intact)
     const root = await tempDir(t)
+    // The damage to one segment: flip a bit, truncate it (`cut`), delete it (`drop`) or zero a sector. `cut-end` removes the
+    // log's last bytes, and `write-ahead` puts garbage after them. `which` selects the file or the amount, and `where` the
+    // position.
     const kinds = fc.constantFrom('flip', 'cut', 'drop', 'zero-sector', 'cut-end', 'cut-end', 'write-ahead')
     const seen = { damaged: 0, fine: 0 }
     await fc.assert(
@@ -131,7 +134,7 @@ t.test(
   },
 )
 
-t.test('a damaged snapshot is damage when the log refers to it', async (t) => {
+t.test('a corrupt or missing snapshot that the log refers to is reported, with the entries that are lost', async (t) => {
   const dir = await tempDir(t)
   await makeLog(dir)
   const [name] = await readdir(join(dir, 'snapshots'))

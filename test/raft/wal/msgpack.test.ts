@@ -36,6 +36,7 @@ function pack(packer: Packer, value: Plain): Packer {
   return packer
 }
 
+/** Reads a value with the same shape as `like`, because an `Unpacker` must be told which type comes next. */
 function unpack(reader: Unpacker, like: Plain): Plain {
   if (like === null) return reader.nil() ? null : false
   if (typeof like === 'boolean') return reader.boolean()
@@ -101,6 +102,8 @@ function entriesOf(from: number, count: number, mark: number): readonly Entry[] 
   }))
 }
 
+// Packing may reuse the bytes of entries that were packed or decoded earlier. Each step encodes and decodes the part of the log
+// between `a` and `b`, in a reusable scratch buffer if `viaScratch` is set.
 t.test('entries come out the same however much of them was packed or read before', async () => {
   const print = (entries: readonly Entry[]): string => JSON.stringify(entries.map(({ index, data }) => [index, [...data]]))
   fc.assert(

@@ -57,9 +57,10 @@ t.test('two processes on one raft directory: the second is refused, until the fi
   await (await RaftDisk.open({ dir, ...owner })).disk.close()
 })
 
-t.test('a lock that a power cut left half made is made anew', async (t) => {
+t.test('a lock that a power cut corrupted is recreated', async (t) => {
   const dir = await tempDir(t)
   await (await RaftDisk.open({ dir, ...owner })).disk.close()
+  // The lock is an empty LevelDB database. Corrupt its metadata files.
   await writeFile(join(dir, 'lock', 'CURRENT'), '')
   for (const name of await readdir(join(dir, 'lock')))
     if (name.startsWith('MANIFEST')) await writeFile(join(dir, 'lock', name), 'x')

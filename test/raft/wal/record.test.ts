@@ -5,6 +5,10 @@
 import t from 'tap'
 import { encodeRecord, scanRecords } from '../../../lib/raft/wal/record.js'
 
+/**
+ * Encodes one record for each payload, and pads the file with zeros. A record has a 16-byte header. The chain starts from the
+ * arbitrary CRC 7, so `scanRecords(bytes, 0, 7)` reads it from offset 0.
+ */
 function chain(...payloads: string[]): { bytes: Buffer; offsets: number[] } {
   const parts: Buffer[] = []
   const offsets: number[] = []
@@ -30,7 +34,7 @@ t.test('records are read back in order up to the zeros', async (t) => {
   t.equal(scan.tail.state, 'clean')
 })
 
-t.test('a record that does not continue the chain is corruption, not a tail', async (t) => {
+t.test('a valid record that does not continue the CRC chain is corruption', async (t) => {
   const { bytes, offsets } = chain('one', 'two', 'three')
   const foreign = encodeRecord(Buffer.from('xxx'), 12345)
   foreign.bytes.copy(bytes, offsets[1])
@@ -51,7 +55,7 @@ t.test('a bad record before a good one is corruption wherever the bit flipped', 
   }
 })
 
-t.test('a last record with a sector that never arrived is torn', async (t) => {
+t.test('a last record with an unwritten, all-zero sector is torn', async (t) => {
   const long = 'x'.repeat(1500)
   const { bytes, offsets } = chain('one', long)
   const last = offsets[1] as number
@@ -84,11 +88,11 @@ t.test(
     lost.fill(0, sector, sector + 512)
     t.match(scanRecords(lost, 0, 7).tail, { state: 'corrupt', offset: second, reason: /something was written behind it/ })
     lost.fill(0, sector)
-    t.match(scanRecords(lost, 0, 7).tail, { state: 'torn', offset: second }, 'with nothing behind it, it is a write cut short')
+    t.match(scanRecords(lost, 0, 7).tail, { state: 'torn', offset: second }, 'with no data after it, the record is torn')
   },
 )
 
-t.test('a last record that arrived whole and then changed is corruption', async (t) => {
+t.test('a last record with a changed byte but no blank sector is corrupt, not torn', async (t) => {
   const { bytes, offsets } = chain('one', 'y'.repeat(1500))
   const flipped = Buffer.from(bytes)
   flipped[900] = 0x7a

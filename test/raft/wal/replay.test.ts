@@ -28,17 +28,17 @@ function contentsOf(...batches: readonly WalBatch[]) {
 t.test('intact but inconsistent records are refused with an explanation', (t) => {
   const rows: readonly [string, readonly WalBatch[], RegExp][] = [
     [
-      'committed entries behind the last one',
+      'a commit index beyond the last entry',
       [{ entries: entryRange(1, 3), hardState: { term: 1, vote: 0, commit: 5 } }],
       /entries 4 to 5 were committed and are missing/,
     ],
     [
-      'a gap behind the snapshot',
+      'a gap after the snapshot',
       [{ snapshot: mark('taken', 4), entries: entryRange(7, 9), hardState: { term: 1, vote: 0, commit: 4 } }],
       /entries 5 to 6 are missing/,
     ],
     [
-      'entries that begin nowhere',
+      'a log without a snapshot that does not start at 1',
       [{ entries: entryRange(3, 4), hardState: { term: 1, vote: 0, commit: 0 } }],
       /entries 1 to 2 are missing/,
     ],
@@ -65,6 +65,7 @@ t.test('an installed snapshot discards the log, and a taken one keeps the later 
 })
 
 t.test('an invalid batch is a bug and is not written', (t) => {
+  // Each row has a batch and the invariant that it breaks, in a log with entries 1 to 5, term 2 and commit index 3.
   const rows: readonly [WalBatch, RegExp][] = [
     [{ entries: entryRange(7, 8) }, /follow the log without a gap/],
     [{ hardState: { term: 1, vote: 0, commit: 3 } }, /terms never fall/],

@@ -40,6 +40,7 @@ t.test('a snapshot is read back as it was saved, with its configuration', async 
 t.test('pruning keeps the newest snapshots and one that is not marked yet', async (t) => {
   const snapshots = await SnapshotStore.open({ dir, files: new FaultyDisk(), keep: 2 })
   for (const index of [10, 20, 30, 40]) await snapshots.save(meta(index), chunks)
+  // Both calls are given the latest marked snapshot, so 40 is the unmarked one.
   await snapshots.prune(meta(30))
   t.strictSame(
     snapshots.list().map(({ index }) => index),

@@ -15,6 +15,7 @@ import { cutPowerAfter, FaultyDisk } from './faulty-disk.js'
 const conf: ConfState = { voters: [1], votersOutgoing: [], learners: [2], learnersNext: [], autoLeave: false }
 
 type Command =
+  /** Writes `count + 1` entries, which replace up to `back` uncommitted ones at the end of the log. */
   | { readonly type: 'append'; readonly count: number; readonly back: number; readonly sizeBytes: number }
   | { readonly type: 'vote'; readonly termBy: number; readonly vote: number }
   | { readonly type: 'commit'; readonly by: number }

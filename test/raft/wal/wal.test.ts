@@ -98,6 +98,7 @@ t.test('cutting the last segment at every byte leaves exactly the acknowledged r
     sizes.push(lastRecordEnd(disk.bytes(path)))
   }
   const intact = disk.bytes(path)
+  // The segment's header and its opening record, which has no entries.
   const firstRecord = 64 + 24
   for (let cut = firstRecord; cut <= (sizes.at(-1) as number); cut++) {
     const expected = sizes.filter((size) => size <= cut).length
@@ -264,6 +265,7 @@ t.test('release frees the segments a snapshot covers and keeps term, vote and th
   const before = segmentPaths(disk).length
   await wal.release()
   t.equal(segmentPaths(disk).length, before, 'nothing goes without a snapshot')
+  // A `taken` snapshot was made by this peer, and the later entries stay. An `installed` one came from the leader.
   await wal.append([{ snapshot: { kind: 'taken', index: 25, term: 3, confState: conf }, hardState: hardStateOf(3, 9, 25) }])
   await wal.release()
   t.ok(segmentPaths(disk).length < before / 2, `${segmentPaths(disk).length} of ${before} segments are left`)
@@ -294,7 +296,7 @@ t.test('term, vote and commit that were last written in a released segment are c
   const [first] = segmentPaths(disk)
   await wal.append([{ snapshot: { kind: 'taken', index: 20, term: 1, confState: conf } }])
   await wal.release()
-  t.notOk(segmentPaths(disk).includes(first as string), 'the one that said it is gone')
+  t.notOk(segmentPaths(disk).includes(first as string), 'the segment that first recorded them is deleted')
   t.strictSame((await open(disk, { segmentBytes: 200 })).contents.hardState, hardStateOf(3, 9, 20))
 })
 
@@ -337,7 +339,7 @@ t.test('a power cut at any step of a rotation loses nothing that was acknowledge
   t.ok(steps > 30, `${steps} steps`)
 })
 
-t.test('what is read back and may have failed to reach the disk is written again, not only synced', async (t) => {
+t.test('opening the log repeats its last write before syncing', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk)
   await wal.append([{ entries: entryRange(1, 3), hardState: hardStateOf(1, 7, 0) }])
@@ -350,6 +352,7 @@ t.test('what is read back and may have failed to reach the disk is written again
     return undefined
   }
   await open(disk)
+  // A failed write may stay in the page cache marked as clean, where a sync alone would skip it.
   t.strictSame(done, ['write', 'sync'])
   t.ok(disk.bytes(path).equals(before))
 })
@@ -363,6 +366,7 @@ t.test('a snapshot frees a log of many small writes, also one that was written o
       await wal.append([{ entries: [entry(++index)], hardState: hardStateOf(1, 0, index) }])
     await wal.close()
   }
+  // A segment also ends after 1,024 writes, whatever its size.
   t.equal(segmentPaths(disk).length, 3)
   const { wal } = await open(disk)
   await wal.append([{ snapshot: { kind: 'taken', index: 2_400, term: 1, confState: conf }, hardState: hardStateOf(1, 0, index) }])

@@ -27,6 +27,7 @@ t.test('a complete message stops whatever it does not list', async (t) => {
 
 t.test('a gap in the sequence opens the stream again, in the same session', async (t) => {
   const { agent, manager } = bench(t)
+  // The list has sequence number 5. The first change leads to 6, so a change that applies to 7 reveals a gap.
   manager.first = complete([], 5)
   await agent.start()
   await manager.until(() => manager.streams === 1)
@@ -117,6 +118,7 @@ t.test('the agent reconnects at once after losing the leader, but backs off the 
   await manager.until(() => manager.streams === 1)
   loseLeader()
   await manager.until(() => manager.streams === 2)
+  // `links` has one entry for each attempt to connect.
   t.equal(links.length, 2, 'at once, without the clock going on')
   manager.openError = notLeader()
   loseLeader()
@@ -171,7 +173,7 @@ t.test('reconnection backs off exponentially up to two seconds, and a session re
   const tries = links.length
   clock.advance(100)
   await settle()
-  t.equal(links.length, tries + 1, 'the first wait again')
+  t.equal(links.length, tries + 1, 'the delay is back at 100 ms')
 })
 
 t.test('a failed report is resent in the next session, without earlier states', async (t) => {

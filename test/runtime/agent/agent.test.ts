@@ -107,6 +107,7 @@ t.test('a stopping agent gives up on a hung driver shortly after the grace perio
     isOver = true
   })
   await settle()
+  // The limit is the task's grace period of 1 s, plus 5 s.
   clock.advance(5_900)
   await settle()
   t.equal(isOver, false)
@@ -187,6 +188,7 @@ t.test('a task that the cluster does not know is stopped and forgotten', async (
   await agent.start()
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
   await settle()
+  // The leader returns these ids of unknown tasks in its response to the next report.
   manager.forget = ['web.1.1', 'never.heard.of']
   manager.push(incremental(1, { set: [aTask('web.2.1')] }))
   await manager.until(() => manager.stateOf('web.2.1') === 'running')
@@ -373,7 +375,7 @@ t.test('stop leaves the session, stops all tasks concurrently, reports them, the
   driver.stopGate = gate
   const stopped = agent.stop()
   await settle()
-  t.same(manager.left, ['s1'], 'the manager replaces its tasks without waiting for silence')
+  t.same(manager.left, ['s1'], 'it leaves first, so the manager need not wait for missed heartbeats')
   t.equal(driver.calls.filter((call) => call.startsWith('stop')).length, 4, 'all at once')
   t.equal(driver.closed, 0)
   gate.resolve()
@@ -401,7 +403,7 @@ t.test('a task that ends with its peer is neither failed nor complete, whichever
     const isFirst = code === 143
     if (isFirst) driver.unit('web.1.1').exit({ code, why: 'killed by SIGTERM' })
     await settle()
-    t.equal(manager.stateOf('web.1.1'), 'running', 'nothing is said too early')
+    t.equal(manager.stateOf('web.1.1'), 'running', 'an exit by SIGTERM is not reported at once, in case the peer is stopping too')
     agent.announceStop()
     if (!isFirst) driver.unit('web.1.1').exit({ code })
     await settle()
@@ -411,7 +413,7 @@ t.test('a task that ends with its peer is neither failed nor complete, whichever
   }
 })
 
-t.test('a task that a signal ended while its peer lives on has failed', async (t) => {
+t.test('a task that a signal kills is reported as failed if its peer keeps running', async (t) => {
   const { agent, manager, driver, clock } = bench(t)
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -657,10 +659,10 @@ t.test('the agent ends if a full disk prevents storing tasks', async (t) => {
 
 const malformedExits: readonly (readonly [name: string, end: unknown, exitCode: number, message: RegExp])[] = [
   ['nothing', undefined, 1, /./],
-  ['a signal as Node tells it', { code: null }, 1, /./],
+  ['a null exit code', { code: null }, 1, /./],
   ['no number', { code: Number.NaN }, 1, /./],
   ['an error as the reason', { code: 3, why: new Error('out of memory') }, 3, /out of memory/],
-  ['a reason without end', { code: 3, why: 'x'.repeat(5_000_000) }, 3, /^.{0,1000}$/],
+  ['a huge reason', { code: 3, why: 'x'.repeat(5_000_000) }, 3, /^.{0,1000}$/],
 ]
 for (const [name, end, exitCode, message] of malformedExits) {
   t.test(`a driver that reports an end of ${name} affects no other task and no later start`, async (t) => {
@@ -711,7 +713,7 @@ t.test('a task that starts on a full disk is stopped with its agent, even if tha
   t.equal(driver.running.size, 0)
 })
 
-t.test('no task starts after a halt, however late its assignment was written', async (t) => {
+t.test('a task whose assignment is stored only after the agent has begun to stop does not start', async (t) => {
   const { agent, manager, driver, storage } = bench(t)
   manager.first = complete([aTask('web.1.1'), aTask('web.3.1')])
   await agent.start()
@@ -743,6 +745,8 @@ t.test('a task starts only after the stopping task whose data it takes over has 
     const mounts = [{ type: 'volume', source: 'data', target: '/data', ...more } as const]
     return { ...task, service, slot: Number(slot), spec: { ...task.spec, mounts } }
   }
+  // `db.1.1` runs with the volume `data`. It gets the state `desired` as the task `next` is assigned. `waits` says whether `next`
+  // must wait until `db.1.1` has stopped.
   for (const [title, desired, next, waits] of [
     ['the same slot', 'shutdown', mounting('db.1.2', 'running'), true],
     ['a renamed service', 'remove', mounting('pg.1.1', 'running'), true],

@@ -16,6 +16,7 @@ export interface Bench {
   readonly storage: ReturnType<typeof lastingStorage>
   /** One controller for each attempt to connect to the leader, newest last. Aborting it closes that link. */
   readonly links: AbortController[]
+  /** While this is set, every attempt to connect to the leader throws it. */
   connectError: Error | undefined
   /** Aborts the newest link, as when the leader died. */
   loseLeader(): void

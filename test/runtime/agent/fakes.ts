@@ -103,6 +103,7 @@ export class FakeDriver implements RuntimeDriver {
   stopGate: { promise: Promise<void> } | undefined
   prepareError: Error | undefined
   startError: Error | undefined
+  /** How many of the next calls of `stop` fail. */
   stopErrors = 0
   closed = 0
   /** What an earlier agent left running and this driver can take over. */
@@ -140,9 +141,12 @@ export class FakeDriver implements RuntimeDriver {
 
 /** A leader that the test controls. Sessions are named s1, s2, … */
 export class FakeManager implements SessionApi {
+  /** The registration that came with each attempt to open a session. */
   readonly hellos: SessionHello[] = []
+  /** The session id of each heartbeat. */
   readonly beats: string[] = []
   readonly reports: TaskReport[][] = []
+  /** The sessions that the agent has left. */
   readonly left: string[] = []
   leaveGate: { promise: Promise<void> } | undefined
   /** The assignment streams opened so far, newest last. */
@@ -155,6 +159,7 @@ export class FakeManager implements SessionApi {
   beatError: Error | undefined
   reportError: Error | undefined
   reportGate: { promise: Promise<void> } | undefined
+  /** Ids of tasks that the cluster does not know. The response to the next report tells the agent to drop them. */
   forget: string[] = []
   /** Sent first on every stream. */
   first: Assignments | undefined = complete([])

@@ -1,9 +1,10 @@
 /**
  * Tests self-fencing: a node stops a task once it has had no contact with a confirmed leader for the task's `selfFenceAfterMs`.
- * In a heartbeat response, `ledAgoMs` is how long ago a majority confirmed that leader.
+ * The cluster can then replace the task without two instances running at once. In a heartbeat response, `ledAgoMs` is how long
+ * ago a majority confirmed that leader.
  *
- * `bench` builds an agent with a fake leader, a fake driver and a manual clock. `manager.first` is the initial task list, and
- * `again()` builds a restarted agent.
+ * `bench` builds an agent with a fake leader, a fake driver and a manual clock. `manager.first` is the initial task list,
+ * `manager.hellos` lists the attempts to open a session, and `again()` builds a restarted agent.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -64,6 +65,7 @@ t.test('a task is due when the last confirmed contact reaches its limit on eithe
     { id: 'b', afterMs: 20_000 },
   ]
   const contact = { nowMs: 1_000, wallMs: 50_000 }
+  // Columns: the monotonic time, the wall time, the tasks that must stop now, and the time until the next deadline.
   for (const [nowMs, wallMs, due, nextMs] of [
     [1_000, 50_000, [], 5_000],
     [5_999, 54_999, [], 1],
@@ -118,7 +120,7 @@ t.test('a partitioned worker stops only self-fencing tasks, counting from the la
   t.ok(isRunning(b, 'web.1.1'), 'not before its time')
   await pass(b, 1_500)
   t.notOk(isRunning(b, 'web.1.1'), 'and not after it')
-  t.ok(beats.length > before, 'though it went on asking')
+  t.ok(beats.length > before, 'failed heartbeats do not count as contact')
   await pass(b, 120_000)
   t.ok(isRunning(b, 'web.2.1'))
   t.equal(b.driver.calls.filter((call) => call === 'start web.1.1').length, 1)
@@ -182,14 +184,15 @@ t.test('an answer after a sleep does not save an overdue task', async (t) => {
   const clock = new SuspendedClock()
   const left = new Map<string, FencedTask>()
   const fence = new Fence({ clock, tasks: () => left.values(), stop: (id) => void left.delete(id) })
+  // The arguments are the time at which the heartbeat was sent, and the response's `ledAgoMs`.
   fence.confirmContact(momentOf(clock), 0)
   left.set('a', { id: 'a', afterMs })
   clock.suspend(afterMs - 1)
   fence.confirmContact(momentOf(clock), 0)
-  t.equal(left.size, 1, 'a nap')
+  t.equal(left.size, 1, 'a suspension just under the limit stops nothing')
   clock.suspend(afterMs)
   fence.confirmContact(momentOf(clock), 0)
-  t.equal(left.size, 0, 'no timer has fired yet')
+  t.equal(left.size, 0, 'the task is stopped without waiting for a timer')
   t.equal(clock.pending, 0)
 })
 

@@ -59,11 +59,14 @@ t.test('a container gets its GPUs as device requests', async (t) => {
 })
 
 t.test('a node declares counts or ids, and nothing else', async (t) => {
+  // `o` is the option's name in error messages.
   t.same(declaredIds({ gpu: 2, constructor: ['a'] }, 'o'), { gpu: ['0', '1'], constructor: ['a'] })
   for (const gpu of [0, 1.5, 1_001, 'all', [], ['a', 'a'], ['a,b']]) t.throws(() => declaredIds({ gpu }, 'o'), /^o\.gpu/)
 })
 
 t.test('a reused container gets its ids again, unless another slot has them', async (t) => {
+  // The callback says that each task reuses a container with GPU `y`. A slot is one replica. Its successive tasks (generations)
+  // never run that container at the same time, so they may hold the same id.
   const pool = new GenericPool({ gpu: ['x', 'y'] }, () => ({ gpu: ['y'] }))
   const claim = async (slot: number, generation: number) =>
     await pool.claim({ ...taskWithGpus(`web.${slot}.${generation}`, 1), service: 'web', slot }, new AbortController().signal)

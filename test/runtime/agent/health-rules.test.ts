@@ -5,7 +5,8 @@ import { healthAfter, type TaskHealth } from '../../../lib/runtime/agent/health-
 
 await t.test('probes, one a second, decide the health of a task', async (t) => {
   const times = healthTimes({ tcp: {}, intervalMs: 1_000, retries: 2, startPeriodMs: 3_000 })
-  // Each character is one probe: `+` succeeds and `-` fails.
+  // Each character is one probe: `+` succeeds and `-` fails. Until the first success, failures in the start period of 3 s do not
+  // count. Two counted failures in a row make a task unhealthy, and one makes a healthy task `failing`.
   const cases = {
     '----': 'starting',
     '-----': 'unhealthy',

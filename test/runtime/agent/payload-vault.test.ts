@@ -52,6 +52,7 @@ t.test('a value is complete with its last piece, and a drop or a new stream disc
   const [first, second, third, fourth] = pieces as [Uint8Array, Uint8Array, Uint8Array, Uint8Array]
   vault.take([{ id: 'a', data: first, hasMore: true }])
   t.same(vault.ids, [])
+  // The stream from the leader was reopened.
   vault.beginAnew()
   vault.take([{ id: 'a', data: second, hasMore: true }])
   vault.take([
@@ -61,12 +62,12 @@ t.test('a value is complete with its last piece, and a drop or a new stream disc
   const found = await vault.gather('web.1.1', [{ id: 'a', target: 'password' }], neverAborted)
   t.same(found.get('password'), Uint8Array.of(2, 3))
   vault.keepOnly(new Set(['a']))
-  t.same(pieces, new Array(4).fill(Uint8Array.of(0)), 'overwritten')
+  t.same(pieces, new Array(4).fill(Uint8Array.of(0)), 'all pieces are zeroed')
   vault.take([{ id: 'b', data: Uint8Array.of(5) }])
   t.same(
     (await vault.gather('web.1.1', [{ id: 'b', target: 'b' }], neverAborted)).get('b'),
     Uint8Array.of(5),
-    'without what was before',
+    'the dropped piece is not part of the new value',
   )
 })
 

@@ -29,7 +29,7 @@ t.test('a task is prepared when its secrets have come, and not before', async (t
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
 })
 
-t.test('a function finds its secrets in its context; they are overwritten there when it has ended', async (t) => {
+t.test('an in-process task gets its secrets in its context, and they are zeroed when it ends', async (t) => {
   let seen: Uint8Array | undefined
   let read = ''
   const driver = inlineDriver({
@@ -84,7 +84,7 @@ t.test('the agent keeps only the secrets of unfinished tasks without a session, 
   await manager.until(() => manager.stateOf('web.1.1') === 'running' && manager.stateOf('web.2.1') === 'running')
   driver.unit('web.2.1').exit({ code: 0 })
   await manager.until(() => manager.stateOf('web.2.1') === 'complete')
-  t.notOk(isZeroed(ofFinishedTask.data), 'until somebody says so, or nobody can')
+  t.notOk(isZeroed(ofFinishedTask.data), 'kept until the leader drops it or the session ends')
   fixture.connectError = new Error('nobody leads')
   fixture.loseLeader()
   await settle()

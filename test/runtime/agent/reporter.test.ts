@@ -11,6 +11,7 @@ import { reportsMax, StatusReporter } from '../../../lib/runtime/agent/reporter.
 import { settle } from './fakes.js'
 
 const report = (id: string, state: TaskState): TaskReport => ({ id, state, message: state })
+/** Ignores the task ids that the leader's response tells the node to forget. */
 const ignoreForget = (): void => {}
 
 /** Resolves when all reports have been acknowledged. */

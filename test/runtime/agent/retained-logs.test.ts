@@ -35,12 +35,16 @@ const lineOf = (text: string, afterMs = 0, more: Partial<UnitLogLine> = {}): Uni
   ...more,
 })
 const assigned = (id: string) => ({ id, service: id.split('.')[0], spec: { driver: 'other' } }) as AssignedTask
+/** Stands in for a driver's own log of a task. `collector.add` registers it, and `collector.remove` copies its remaining lines. */
 const sourceOf = (lines: readonly UnitLogLine[]): LineSource =>
   async function* ({ since = new Date(0) }) {
     yield* lines.filter(({ at }) => at >= since)
   }
 
-/** A node whose timers fire only through `tick`. */
+/**
+ * A node whose timers fire only through `tick`. `write` puts lines directly into the archive. `texts` searches the archive and
+ * the drivers' logs, and returns each line's text, or the name of a marker: `full` means that the result was truncated.
+ */
 function nodeOn(store: SegmentStore, { bytesMax = 100 * mib, nowMs = startMs + 1_000_000 } = {}) {
   const timers = new Set<() => void>()
   const clock: Clock = {
@@ -159,6 +163,7 @@ t.test('log files respect the size limit, survive a torn write and a restart, an
   const second = nodeOn(segmentsOnDisk(dir))
   await second.write(`${api}.1.1`, [lineOf('again', 1)])
   t.same(await second.texts({}, api), ['quiet', 'again'])
+  // `deletedMs` is the time up to which a service's lines were deleted, or 0 if none were.
   t.ok(second.archive.deletedMs(web) >= first.archive.deletedMs(web) && first.archive.deletedMs(web) > startMs + 1_000)
   t.equal(second.archive.deletedMs(api), 0)
   t.match(await second.texts({ tail: 1 }), [/^2999 /])
@@ -182,6 +187,7 @@ t.test("on a full disk the driver's lines are still found, and a gap is marked",
   const { write, texts, collector } = nodeOn({ ...store, append })
   const [task, lines] = [`${web}.1.1`, [lineOf('a', 1), lineOf('b', 2)]]
   collector.add(assigned(task), sourceOf(lines))
+  // With `copyOutput`, the driver pushes its lines to the archive, so the collector does not read them itself.
   collector.prepared(task, { copyOutput() {} } as never)
   await write(task, lines.slice(0, 1))
   isFull = true
@@ -192,7 +198,7 @@ t.test("on a full disk the driver's lines are still found, and a gap is marked",
   t.match(await texts(), ['a', /lines are missing here/, 'c'])
 })
 
-t.test('a listed task also shows the lines that only its driver still has', async (t) => {
+t.test('a search also returns the lines of a current task that only its driver has', async (t) => {
   const { write, texts, collector } = nodeOn(segmentsInMemory())
   const lines = [lineOf('deleted', 1), lineOf('kept', 2), lineOf('not copied', 2)]
   collector.add(assigned(`${web}.1.1`), sourceOf(lines))
@@ -262,6 +268,7 @@ t.test('5,000 silent tasks share one timer, and none is followed or stored until
     collector.reached(id, 'running')
   }
   t.equal(timers.size, 1)
+  // Each poll checks 100 tasks, so the second one reaches slot 150.
   for (let polls = 0; polls < 3; polls++) await tick()
   await collector.close()
   t.same([followed, [...archive.segmentsOf(web).keys()], timers.size], [[`${web}.150.1`], [`${web}.150.1`], 0])

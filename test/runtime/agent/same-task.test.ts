@@ -16,6 +16,7 @@ const withSpec = (spec: object, more?: object): AssignedTask => ({ ...plain, spe
 
 t.test('only what a rollout would replace makes a task differ', async (t) => {
   const networks = plain.spec.networks.map((each) => ({ ...each, engine: { internal: true } }))
+  // Each row has an assignment, and whether it counts as the same task as `plain`.
   const cases = [
     [withSpec({ env: { V: 'bad' } }), false],
     [withSpec({ command: ['other'] }), false],
@@ -31,7 +32,10 @@ t.test('only what a rollout would replace makes a task differ', async (t) => {
 })
 
 t.test('under a reused id, only a live task or the same scheduled run continues', async (t) => {
+  // The task of a cron job's run at this time. Only an equal time proves that completed work is the work now assigned.
   const at = (time: string) => withSpec({ env: { SKEIN_SCHEDULED_FOR: time } })
+  // Columns: the node's existing task, its state, whether it is being stopped, the task now assigned under its id, and whether
+  // the existing task can serve as that one.
   const cases = [
     [plain, 'running', false, plain, true],
     [plain, 'running', true, plain, false],
@@ -50,6 +54,7 @@ t.test('a running task continues as the equal task that a restored manager has c
   manager.first = complete([{ ...plain, createdAtMs: 1 }])
   await agent.start()
   await manager.until(() => manager.stateOf(plain.id) === 'running')
+  // A different `createdAtMs` reveals the reused id. `checksSpecs` tells the agent to compare its tasks with the assigned ones.
   manager.first = { ...complete([{ ...plain, createdAtMs: 2 }]), checksSpecs: true }
   loseLeader()
   await manager.until(() => manager.reportOf(plain.id)?.createdAtMs === 2)

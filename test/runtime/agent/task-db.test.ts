@@ -85,6 +85,7 @@ t.test(
     await before.write({ put: [row('a.1.1'), row('b.1.1')] })
     const key = makeKey('agent', 'task', 'a.1.1')
     const older = await storage.get(key)
+    // A checksum over all task rows, which is stored with them.
     const digest = makeKey('agent', 'digest')
     await before.write({ put: [{ ...row('a.1.1'), report: { id: 'a.1.1', state: 'failed', message: 'x' } }] })
     const newer = await storage.get(key)

@@ -117,6 +117,8 @@ const outcome: fc.Arbitrary<TaskStepResult> = fc.oneof(
 t.test(
   'in any interleaving of desired states, actions, errors and restarts, states only advance and no task starts unasked',
   async () => {
+    // `desire` changes the desired state, `act` performs the next action, and `restart` loses the unit. `stray` offers a result
+    // that belongs to no current action.
     const step = fc.oneof(
       fc.record({ type: fc.constant('desire' as const), desire: fc.constantFrom(...desiredStates) }),
       fc.record({ type: fc.constant('act' as const), goesWell: fc.boolean(), code: fc.integer({ min: 0, max: 2 }) }),

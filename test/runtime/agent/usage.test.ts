@@ -88,6 +88,8 @@ t.test('ready and unready tasks are summed separately, and figures that a driver
     ({ task: { service: id[0] }, report: { id, state, message: '' }, unit: { usage }, isStopping: false }) as never
   const halfCpuUsage = async () => ({ cpuSeconds: clock.now() / 2_000, memoryBytes: 100 })
   let stuck = false
+  // An id's letter is its service. The driver of `b` reports no usage, that of `c` fails, that of `d` returns invalid figures,
+  // and that of `e` later hangs.
   const runners = [
     taskOf('a1', 'running', halfCpuUsage),
     taskOf('a2', 'running', halfCpuUsage),
@@ -134,17 +136,20 @@ const rowWithRate = (requestsPerSecond: number): UsageRow => ({ traffic: { ...no
 
 t.test('a row is written when its values change, and an idle node writes almost nothing', async (t) => {
   const write = writer()
+  // A row is published at once if it is new, its task count changes, or a value changes by over 5%. Smaller changes are published
+  // every 30 s. The meter row confirms that the rows are current: every 2 s with requests, every 30 s without, and only once if
+  // there are no rows.
   for (const [nowMs, rows, expected, title] of [
     [0, {}, ['meter undefined'], 'a node says once that it measures'],
     [600_000, {}, [], 'and then nothing'],
     [602_000, { a: rowWithCpus(0) }, ['a', 'meter 30000'], 'a new row'],
-    [604_000, { a: rowWithCpus(0.005) }, [], 'one clock tick'],
-    [632_000, { a: rowWithCpus(0.005) }, ['a', 'meter 30000'], 'a small difference does not last'],
+    [604_000, { a: rowWithCpus(0.005) }, [], 'a tiny change in CPU use is not published at once'],
+    [632_000, { a: rowWithCpus(0.005) }, ['a', 'meter 30000'], 'it is published after 30 s'],
     [634_000, { a: rowWithCpus(0.005, 2) }, ['a'], 'another task'],
     [635_000, { a: rowWithRate(100) }, ['a', 'meter 2000'], 'requests'],
     [636_000, { a: rowWithRate(103) }, [], 'steady requests'],
     [637_000, { a: rowWithRate(106) }, ['a', 'meter 2000'], 'small steps add up'],
-    [638_000, {}, ['-a', 'meter undefined'], 'the end'],
+    [638_000, {}, ['-a', 'meter undefined'], 'the row of a service that is gone is deleted'],
   ] as const)
     t.strictSame(write(nowMs, rows), expected, title)
 })

@@ -49,7 +49,7 @@ t.test('a witness sees every state of a task, the stop request before the task s
     ['web.1.1 gone'],
   )
   await agent.stop()
-  t.same(changes(), ['web.1.2 running, to remove', 'web.1.2 shutdown'], 'a peer that stops drains first')
+  t.same(changes(), ['web.1.2 running, to remove', 'web.1.2 shutdown'], 'a stopping peer announces the stop before the task ends')
 })
 
 t.test('after a restart the witness receives the states of the restored tasks', async (t) => {
@@ -61,5 +61,6 @@ t.test('after a restart the witness receives the states of the restored tasks', 
   const { witness, changes } = listener()
   const again = first.again(undefined, { witness })
   await again.start()
+  // The fake driver recovers no running task, so the restored one has failed.
   t.same(changes(), ['web.1.1 failed'])
 })

@@ -67,6 +67,8 @@ t.test('a task of an earlier version finds its own number for a port', async (t)
     { protocol, name: 'http', target: 80 },
     { protocol, target: 81 },
   ] as const
+  // `findPort` searches a task's ports for a port of the current service: by name, then by target. If the service has no other
+  // port of the protocol (`isOnly`), the task's only port matches too.
   t.equal(findPort([http, admin], { protocol, name: 'http', target: 81 }), http)
   t.equal(findPort([http, admin], { protocol, name: 'admin', target: 81 }), admin)
   t.equal(findPort([http], { protocol, target: 8080, isOnly: true }), http)
@@ -81,6 +83,7 @@ t.test('a near task comes first, unless another is named, or it has failed or dr
   t.equal(picks(2, { ...near, prefer: 'c' }), 'cc')
   t.equal(picks(3, { ...near, near: 'x' }), 'abc')
   t.equal(picks(30, { ...near, balance: 'source' }), picks(30, { balance: 'source' }))
+  // The set holds the tasks that were already tried.
   t.match(balancer.pick({ service: 'web', ...near }, 0, new Set('b'))?.id, /[ac]/)
   balancer.avoid('b', 10)
   t.match(picks(4, near), /^(ac|ca)+$/)

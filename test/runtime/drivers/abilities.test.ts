@@ -1,6 +1,10 @@
 /**
  * Tests driver abilities: the features, such as `images` or `mounts`, that a task driver declares. They decide which tasks it may
- * run, and how a stack file is read for it. A driver that declares nothing has its abilities assumed.
+ * run, and how a stack file is read for it. `declarationsOf` lists them for a node's record, unless they are the defaults for the
+ * driver's name. A custom driver that declares nothing is assumed to run containers as Docker does.
+ *
+ * `store` lets the leader build images and inspect volumes through the driver. A `remote` driver runs tasks in another system,
+ * such as Kubernetes.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -76,12 +80,12 @@ t.test('a task needs of its driver what its spec uses', async (t) => {
   }
 })
 
-t.test("a tenant's task is not placed with a remote driver", async (t) => {
+t.test('a remote driver cannot run a task outside the default namespace', async (t) => {
   const can = abilitiesOf('mine', { mine: kubernetesAbilities })
   t.match(unmetNeed({ driver: 'mine', image: 'web', namespace: 'team' }, can), /only tasks of the namespace default/)
 })
 
-t.test('a word counts as a host only where the text uses it as one', async (t) => {
+t.test('hostsIn finds a name in a variable or command only where it is used as a host name', async (t) => {
   const uses = [
     'URL=postgres://u:p@db:5432/x',
     'U=http://DB',
@@ -116,6 +120,7 @@ t.test(
 )
 
 t.test('mounts without an image need level 5, and no built-in driver takes them', async (t) => {
+  // `levelOfSpec` is the feature level (protocol version) that all managers must support before the spec is accepted.
   t.equal(levelOfSpec({ name: 'web', task: { driver: 'mine', mounts } }), 5)
   t.equal(levelOfSpec({ name: 'web', task: { driver: 'mine', image: 'web', mounts } }), 3)
   for (const driver of ['process', 'inline', 'docker'])
@@ -142,6 +147,8 @@ t.test('a stack file gives its image to a driver that declares images', async (t
 t.test('testDriver fails a driver that declares more than it does', async (t) => {
   const failed: string[] = []
   const record = (isFine: unknown, message = ''): unknown => isFine || failed.push(message.split(':')[0] ?? '')
+  // `testDriver` is the conformance suite for drivers. Run only its test of declared abilities, and collect the ability that each
+  // failed assertion names.
   const spy: SuiteTest = {
     test: async (name, body) => name.includes('declares') && (await body(spy)),
     equal: (found, wanted, message?: string) => record(found === wanted, message),

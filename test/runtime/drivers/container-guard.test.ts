@@ -1,6 +1,7 @@
 /**
- * Tests `ContainerGuard`, whose helper process unpauses containers that a peer has paused if that peer hangs or exits.
- * `removeGuarded` does the same for `skein fence`. The Docker engine is a mock on a Unix socket.
+ * Tests `ContainerGuard`, whose helper process unpauses the containers that a peer (a skein process) has paused, if that peer
+ * hangs or exits. The helper may be killed too, so the list is also saved in a file. The command `skein fence` processes that
+ * file with `removeGuarded`. The Docker engine is a mock on a Unix socket.
  */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -20,12 +21,14 @@ t.test('a container that is paused when its peer hangs or ends is resumed, and n
     response.writeHead(204, { 'api-version': '1.41' }).end()
   }).listen(socket)
   await once(server, 'listening')
+  // The helper treats 500 ms without a heartbeat as a hang.
   const [engine, guard] = [new Engine(socket), new ContainerGuard(socket, dir, 500)]
   t.teardown(() => {
     engine.close()
     server.close().closeAllConnections()
   })
   const pauses = new PausedContainers(guard)
+  // True pauses a container, and false unpauses it. Only `db` stays paused.
   await pauses.set(engine, 'done', true)
   await pauses.set(engine, 'done', false)
   await pauses.set(engine, 'db', true)

@@ -1,4 +1,6 @@
-// Runs the files of docs/guides/write-a-driver.md.
+// Extracts the example files from docs/guides/write-a-driver.md and runs them. `thread-driver.mjs` is a custom task driver, and
+// `app.mjs` runs a service on it. `thread-driver.test.mjs` runs the contract suite, the conformance tests that every driver must
+// pass. A code block's first line names its file.
 import '../../support/short-watch.js'
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -25,7 +27,7 @@ t.test("the guide's driver runs a service with a volume, and passes the contract
   t.notMatch(suite, /not ok/)
 })
 
-t.test('the suite fails a driver that starts late', async (t) => {
+t.test('the suite fails a driver whose start can still succeed after a stop', async (t) => {
   const [file, delay] = [join(cwd, 'thread-driver.mjs'), 'for (let turn = 0; turn < 5; turn++) await new Promise(setImmediate)']
   writeFileSync(file, readFileSync(file, 'utf8').replace('signal.throwIfAborted()', `$&; ${delay}`))
   const failure = await outputOf('--test-name-pattern=start late', 'thread-driver.test.mjs').catch((error: unknown) => error)

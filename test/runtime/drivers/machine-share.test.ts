@@ -97,7 +97,7 @@ t.test('this process has a non-zero share of the machine', async (t) => {
   t.ok(cpus > 0 && memoryBytes > 0 && memoryFreeBytes >= 0 && memoryFreeBytes <= memoryBytes)
 })
 
-t.test('the gauge agrees with a full reading, and reads no file again unless memory is limited', async (t) => {
+t.test('freeMemoryGauge agrees with limitedShare, and reads files again only if memory is limited', async (t) => {
   for (const { name, files, share } of cases) {
     const paths: string[] = []
     const gauge = freeMemoryGauge({ totalmem: () => machine.memoryBytes, freemem: () => machine.memoryFreeBytes }, (path) => {

@@ -1,3 +1,4 @@
+/** Tests `DriverRegistry`, in which a node looks up by name the drivers that run its tasks. */
 import t from 'tap'
 import { DriverRegistry, inlineDriver, processDriver } from '../../../lib/runtime/drivers/index.js'
 

@@ -74,7 +74,7 @@ t.test('invalid UTF-8 is kept as raw bytes, together with readable text', async 
   t.same(
     pieces.map(({ continues }) => continues),
     [true, true, true, undefined],
-    'a long line says that it goes on',
+    'all pieces of a long line but the last have the continues flag',
   )
 })
 
@@ -97,6 +97,7 @@ for (const storage of ['memory', 'files'] as const) {
           const retained = await texts(taskLog)
           await taskLog.remove()
           const retainedBytes = retained.reduce((sum, line) => sum + line.length, 0)
+          // Lines that fit in one file must all be kept. 40 bytes allow for each line's timestamp and stream name.
           const mustKeepAll = all.reduce((sum, line) => sum + line.length + 40, 0) <= bytesMax
           return (
             retained.join('\n') === all.slice(all.length - retained.length).join('\n') &&

@@ -14,6 +14,7 @@ import { changesOfTar } from '../../../lib/runtime/files/tar-to-mirror.js'
 import { archiveOf, importArchive, mirrorPass, readTree } from './trees.js'
 
 const tar = (dir: string, ...names: string[]) => execFileSync('tar', ['-cf', '-', '-C', dir, ...names])
+/** Reads an archive to its end without writing any file, and rejects if it is invalid. */
 const read = (...chunks: Buffer[]) => RemoteIndex.of(changesOfTar(chunks, new RemoteIndex(), { allowsOutsideLinks: false }))
 const top = { holds: 'files', mode: 0o710, uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 } as const
 
@@ -36,7 +37,7 @@ t.test('zeros in the place of a header do not end an archive that has no checksu
   await t.rejects(read(file('a'), Buffer.alloc(4_096), file('c'), archiveEnd), /goes on after an empty block at byte 512/)
 })
 
-t.test('an archive without files replaces no files', async (t) => {
+t.test('an archive without files is refused unless the destination is empty too', async (t) => {
   const dir = t.testdir({ empty: {} })
   await t.rejects(importArchive(`${dir}/to`, tar(`${dir}/empty`, '.'), { isSent: false, top }), /the archive is empty/)
   await t.resolves(importArchive(`${dir}/to`, tar(`${dir}/empty`, '.'), { isSent: false, top: { ...top, holds: 'nothing' } }))
@@ -54,6 +55,8 @@ t.test('plain archives and exports of uploaded files are both imported into the 
   fs.chmodSync(`${dir}/sent-0.json`, 0o600)
   fs.utimesSync(`${dir}/sent-0.json`, 0, 0)
   const [plain, sent] = [await archiveOf(`${dir}/skein-content`), await archiveOf(dir)]
+  // The paths that an import creates, with `C` for `skein-content` and `b=a` for a hard link. `isSent` says whether the
+  // destination is a volume of sent files.
   const laidOut = async (archive: Buffer, isSent: boolean) => {
     const names: string[] = []
     for await (const change of changesOfTar([archive], new RemoteIndex(), { allowsOutsideLinks: false, destination: { isSent } }))
@@ -68,6 +71,8 @@ t.test('plain archives and exports of uploaded files are both imported into the 
 
 t.test("an archive's ACLs cause a warning, and their mask does not become the group's permissions", async (t) => {
   const binary = ['02000000', '01000600ffffffff', '0200060021000000', '04000400ffffffff', '10000600ffffffff'].join('')
+  // Columns: a pax attribute of a file with mode 660, its value, and the mode after the import. With an ACL, the group bits of a
+  // mode are the ACL's mask, so the group's real permissions come from the ACL.
   for (const [key, value, mode] of [
     ['acl.access', 'user::rw-\nuser:www:rw-\ngroup::---\nmask::rw-\nother::---\n', 0o600],
     ['xattr.system.posix_acl_access', Buffer.from(binary, 'hex').toString('latin1'), 0o640],
@@ -92,6 +97,7 @@ t.test("an archive's ACLs cause a warning, and their mask does not become the gr
 t.test('an import cannot complete an upload that a later import has taken over', async (t) => {
   const dir = t.testdir({ from: { a: '1' } })
   const receiver = new MirrorReceiver([`${dir}/to`])
+  // Each import begins by listing the receiver's files, which makes it the current one.
   const [first, second] = [await RemoteIndex.of(receiver.inventory()), await RemoteIndex.of(receiver.inventory())]
   const feed = (remote: RemoteIndex) =>
     mirrorPass(receiver, changesOfTar([tar(`${dir}/from`, '.')], remote, { allowsOutsideLinks: false }))

@@ -15,6 +15,7 @@ const entry = (type: TarEntry['type'], path: string, link = '') =>
 const file = (path: string, mode = 0o644) =>
   Buffer.concat([headerOf({ type: 'file', path, mode, sizeBytes: 3, modifiedMs: 5_000 }), Buffer.from('new'), paddingOf(3)])
 const archive = (...entries: Buffer[]) => Readable.from([...entries, archiveEnd])
+/** The directory that is copied. `unpackCopy(archive, 'top', target)` extracts it as `target`. */
 const top = entry('directory', 'top')
 
 t.test('no archive writes outside its destination', async (t) => {

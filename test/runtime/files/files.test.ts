@@ -11,6 +11,7 @@ import { readSent, rootName } from '../../../lib/runtime/files/sent-archive.js'
 import { archiveEnd, headerOf, type TarEntry } from '../../../lib/runtime/files/tar.js'
 import { readTar } from '../../../lib/runtime/files/tar-reader.js'
 
+/** `name` is the folder's path in messages. Within an archive, all paths begin with the fixed directory `rootName`. */
 const options = { name: './x', use: 'mount' } as const
 const seeded = { seed: 39, numRuns: 100 }
 
@@ -87,6 +88,10 @@ function listing(text: string): FileListing {
 t.test('a merge leaves what a task has changed, and follows the new version elsewhere', async (t) => {
   // `base` is the last deployed version, `now` the node's copy (`t` is content that a task wrote), and `next` the new version. In
   // `outcome`, `+` is written, `-` removed and `!` kept as it is. `pending` is a path that an interrupted merge was writing.
+  //
+  // Two rules also keep files that no task has changed. A directory to which a task has added files keeps its deployed ones if it
+  // would lose most of them, not counting renames. A database (PostgreSQL's directory, or an SQLite file with its `-wal`) is kept
+  // whole once any part has changed.
   const table: readonly (readonly [base: string, now: string, next: string, outcome: string, pending?: string])[] = [
     ['a=1 b=1', 'a=1 b=1', 'a=2 c=1', '+a +c -b'],
     ['a=1 b=1', 'a=t', 'a=2 b=2', '!a !b'],

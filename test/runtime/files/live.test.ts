@@ -10,6 +10,7 @@ import { tarOf } from '../../../lib/runtime/files/mirror-to-tar.js'
 import { importArchive, readTree } from './trees.js'
 
 const long = 'x'.repeat(3 * mirrorBlockBytes)
+/** Reads the tree lazily, as the changes for an empty receiver: an `entry` (header) for each file, and then its data. */
 const live = (root: string) => sendChanges([root], new RemoteIndex(), { withExtents: true, isLive: true })
 const filesIn = (root: string) =>
   Object.fromEntries(readTree(root).flatMap(({ path, content }) => (path === '0' ? [] : [[path.slice(2), content]])))

@@ -38,7 +38,8 @@ t.test('after any edits, a pass makes the trees equal, and so does an archive', 
       for (let count = 0; count < 15; count++)
         await Promise.resolve()
           .then(edits[below(edits.length)])
-          .catch(() => undefined) // many edits do not fit
+          // a random edit often fails, for example on a missing path
+          .catch(() => undefined)
       if (round === 2) {
         receiver = new MirrorReceiver([`${dir}/to`])
         remote = await RemoteIndex.of(receiver.inventory())
@@ -57,6 +58,7 @@ t.test("a change that keeps the file's size and time is detected, and only its b
   for (const expected of [content.length, mirrorBlockBytes]) {
     fs.writeFileSync(`${dir}/from/f`, content.fill(expected % 251, 5, 6))
     fs.utimesSync(`${dir}/from/f`, 1_000, 1_000)
+    // `mirrorPass` returns the number of changed bytes: first the whole file, then one block.
     t.equal(await mirrorPass(receiver, sendChanges([`${dir}/from`], remote)), expected)
   }
   t.ok(fs.readFileSync(`${dir}/to/f`).equals(content))
@@ -125,6 +127,7 @@ t.test('an entry that escapes its directory is rejected with an error that names
 
 t.test('a volume inside another is read and written as a part of it', async (t) => {
   const dir = t.testdir({ from: { a: '1', data: { hidden: '' } }, inner: { rows: '2' }, to: {}, toInner: { old: '' } })
+  // This map and `grafts` both say that the path `data` is really in another directory, as with a nested mount.
   const receiver = new MirrorReceiver([`${dir}/to`], new Map([['0/data', `${dir}/toInner`]]))
   await mirrorPass(
     new MirrorReceiver([`${dir}/copy`]),
@@ -136,6 +139,8 @@ t.test('a volume inside another is read and written as a part of it', async (t) 
 })
 
 t.test('nobody gains a permission when an ACL is dropped', async (t) => {
+  // Columns: the ACL, the file's mode with it, and its mode without it. A named user or group falls back to the bits for the
+  // group or for others, so those may grant no more than its entry did.
   const table = [
     ['user::rw-,user:33:rw-,group::---,mask::rw-,other::---', 0o660, 0o600],
     ['user::rw-,user:33:rw-,group::r--,mask::rw-,other::r--', 0o664, 0o644],
@@ -151,6 +156,7 @@ t.test('a snapshot fails its checksum after a file is changed, deleted or rename
   const damages = [fs.rmSync, (at: string) => fs.writeFileSync(at, 'rowz'), (at: string) => fs.renameSync(at, `${at}2`)]
   for (const damage of damages) {
     const dir = t.testdir({ 0: { a: 'other' }, 1: { d: { a: 'rows' } }, unsealed: {} })
+    // A seal is a stored checksum of a directory tree. A tree without one passes the check.
     writeSeals([`${dir}/0`, `${dir}/1`])
     checkSeals([`${dir}/1`, `${dir}/unsealed`])
     damage(`${dir}/1/d/a`)

@@ -1,4 +1,8 @@
-/** Helpers for the tests that mirror, export and import directory trees. */
+/**
+ * Helpers for the tests that mirror, export and import directory trees. Mirroring works like rsync: `sendChanges` yields what the
+ * receiver lacks according to a `RemoteIndex`, and `MirrorReceiver` writes it. With a new, empty index, everything is sent. An
+ * entry's path begins with `0`, which stands for the root directory.
+ */
 import * as fs from 'node:fs'
 import { changesIn, framesOf, type ImportDestination, type MirrorChange } from '../../../lib/runtime/files/mirror/changes.js'
 import { MirrorReceiver } from '../../../lib/runtime/files/mirror/receiver.js'
@@ -27,6 +31,7 @@ export async function mirrorPass(
   return changedBytes
 }
 
+/** Exports a directory as a tar archive, in the same way as a volume. */
 export async function archiveOf(root: string): Promise<Buffer> {
   const pieces: Buffer[] = []
   for await (const change of tarOf(sendChanges([root], new RemoteIndex(), { withExtents: true }), new Uint8Array()))
@@ -34,5 +39,6 @@ export async function archiveOf(root: string): Promise<Buffer> {
   return Buffer.concat(pieces)
 }
 
+/** Extracts a tar archive into `root`. `isSent` selects the layout of a volume that holds the files uploaded by a deploy. */
 export const importArchive = (root: string, archive: Buffer, destination: ImportDestination = { isSent: false }) =>
   mirrorPass(new MirrorReceiver([root]), changesOfTar([archive], new RemoteIndex(), { allowsOutsideLinks: true, destination }))

@@ -29,6 +29,7 @@ t.test("Linux and Windows omit the same files, however the path of a secret's fi
     ['linux', 'api/keys/first'],
     ['win32', 'api/Keys/FIRST'],
   ] as const) {
+    // The source files of secrets, which must not be uploaded with the folder.
     const withheld = [first, 'alias/keys/second'].map((path) => join(dir, path))
     const folder = await folderOnDisk(join(dir, 'api'), { name: '.', use: 'code', withheld }, platform)
     t.same(

@@ -6,8 +6,10 @@ import t from 'tap'
 import { BodyCopy } from '../../../lib/runtime/ingress/proxy/http/body-copy.js'
 import { httpLimits } from '../../../lib/runtime/ingress/proxy/http/limits.js'
 
-t.test('a copy is whole or dropped, returns its space, and a small copy always fits', async (t) => {
+t.test('a body is buffered whole or not at all, and dropping it returns its bytes to the budget', async (t) => {
   const { copyBytes, allCopiesBytes } = httpLimits
+  // Columns: the part of the budget already in use, the sizes of the body's chunks, and whether the copy is kept. The first 16
+  // KiB of a copy do not count against the budget.
   for (const [usedBytes, sizes, fits] of [
     [0, [0, 1, 2, 70_000, 3], true],
     [0, [1, copyBytes - 1], true],

@@ -1,6 +1,7 @@
 /**
- * The proxy is a separate process that can outlive its peer. Tests that it then closes dead ports, the published ports with no
- * reachable task, and reopens them when the peer returns. `aloneMs` is the time without the peer.
+ * The proxy is a separate process that can outlive its peer, the node's main skein process. Tests that it then closes dead ports,
+ * the published ports with no reachable task, so that clients try another node. It reopens them when the peer returns. `aloneMs`
+ * is the time without the peer.
  */
 import { once } from 'node:events'
 import { createServer } from 'node:net'
@@ -41,12 +42,14 @@ await t.test('a dead port closes beside a working one, and its failure to reopen
   proxy.setOtherNodes(
     otherNodesOf({ id: 'a', address: '127.0.0.1:1' }, [{ id: 'b', address: '127.0.0.1:2', state: 'alive' }], '127.0.0.1'),
   )
+  // `db` runs on this node, `a`. The only task of `web` is on node `b`, to which the proxy has no connection.
   proxy.setTask('db', { service: 'db', ports: [], ownHost: undefined })
   const [services, tasks] = [
     [serviceOf('web', dead), serviceOf('db', working)],
     [taskOf('web', 'b'), taskOf('db', 'a')],
   ]
   proxy.updateCatalog({ isComplete: true, services, tasks, removed: [] })
+  // `ping` returns the ports that could not be opened, or undefined while one is still being opened.
   await eventually('the ports are open', async () => proxy.ping())
 
   proxy.closeDeadPorts(10_000)

@@ -23,6 +23,8 @@ await t.test('a service that scales on requests or to zero is never direct', asy
 })
 
 await t.test("only a service's only task is direct, and only while it is local and takes traffic", async (t) => {
+  // Returns the id of the direct task, if any. `entries` are the service's tasks in the catalog, and `own` changes the node's own
+  // record of its container. `isHeld` means that the leader has told the proxy to make new connections wait.
   const decide = (entries: readonly Partial<CatalogTask>[], own: Partial<LocalTask> = {}, isHeld = false) => {
     const catalog = new Catalog()
     const tasks = entries.map((each) => ({ id: 'one', service: 'db', node: 'n', address: '', state: 'ready' as const, ...each }))
@@ -45,9 +47,11 @@ await t.test("only a service's only task is direct, and only while it is local a
     t.equal(task, undefined, title)
 })
 
-await t.test('direct ports are those on which the task listens, under the numbers that the proxy gives them', async (t) => {
+await t.test('only ports on which the task listens are direct, mapped as by the proxy, and at most 32', async (t) => {
+  // The last argument lists the ports on which the container listens.
   t.same(directPortsOf(db, local, []), [])
   t.same(directPortsOf(db, local, [5432, 5432]), [{ port: 5432, toPort: 5432 }])
+  // A port without a fixed target, for which the node chose 20001. Clients also reach it as 80 and as its published number.
   const chosen = { protocol: 'tcp', mode: 'ingress', published: 8080 } as const
   const task = { ...local, ports: [{ protocol: 'tcp', at: { host: '10.0.0.2', port: 20_001 }, isProxied: false }] } as const
   t.same(
@@ -64,22 +68,27 @@ await t.test('direct ports are those on which the task listens, under the number
   )
 })
 
-await t.test('direct rules admit only the bridge, come before the redirects, and leave nothing', async (t) => {
-  const bridge = { network: 'n', device: 'br-1', subnet: { first: 10 * 2 ** 24, size: 256 } }
-  const ports = [{ address: '10.0.0.140', port: 80, toAddress: '10.0.0.2', toPort: 81 }]
-  const plain = { owners: new Map(), redirects: [{ match: { protocol: 'tcp' }, toPort: 61_000 }] } as const
-  const install = (clients?: string[]) => installScript(bridge, { ...plain, direct: { ports, clients } }, '')
-  t.match(install(), /-A SKEIN-br-1 -i br-1 -j SKEIN_TO-br-1\n-A SKEIN-br-1 -p tcp -j DNAT/)
-  t.same(install(['10.0.0.3']).match(/.* -j SKEIN_TO.*/g), ['-A SKEIN-br-1 -s 10.0.0.3/32 -i br-1 -j SKEIN_TO-br-1'])
-  const saved = install().replaceAll('-I ', '-A ')
-  t.same([devicesIn(saved), readRules('br-1', saved).ports], [['br-1'], []])
-  for (const script of [installScript(bridge, plain, saved), removeScript('br-1', saved)])
-    t.match(script, /-D POSTROUTING .*\n-X SKEIN_TO-br-1\n-X SKEIN_FROM-br-1\n/)
-  t.notMatch(installScript(bridge, plain, ''), /SKEIN_|conntrack/)
-})
+await t.test(
+  'direct rules apply only to the bridge, precede the redirects to the proxy, and are removed completely',
+  async (t) => {
+    const bridge = { network: 'n', device: 'br-1', subnet: { first: 10 * 2 ** 24, size: 256 } }
+    const ports = [{ address: '10.0.0.140', port: 80, toAddress: '10.0.0.2', toPort: 81 }]
+    const plain = { owners: new Map(), redirects: [{ match: { protocol: 'tcp' }, toPort: 61_000 }] } as const
+    const install = (clients?: string[]) => installScript(bridge, { ...plain, direct: { ports, clients } }, '')
+    t.match(install(), /-A SKEIN-br-1 -i br-1 -j SKEIN_TO-br-1\n-A SKEIN-br-1 -p tcp -j DNAT/)
+    t.same(install(['10.0.0.3']).match(/.* -j SKEIN_TO.*/g), ['-A SKEIN-br-1 -s 10.0.0.3/32 -i br-1 -j SKEIN_TO-br-1'])
+    // What iptables-save would print once the script has run.
+    const saved = install().replaceAll('-I ', '-A ')
+    t.same([devicesIn(saved), readRules('br-1', saved).ports], [['br-1'], []])
+    for (const script of [installScript(bridge, plain, saved), removeScript('br-1', saved)])
+      t.match(script, /-D POSTROUTING .*\n-X SKEIN_TO-br-1\n-X SKEIN_FROM-br-1\n/)
+    t.notMatch(installScript(bridge, plain, ''), /SKEIN_|conntrack/)
+  },
+)
 
 await t.test('a socket table gives listeners and open connections of IPv4, also on IPv6 sockets', async (t) => {
   const [zeros, mapped] = ['0'.repeat(32), '0000000000000000FFFF0000']
+  // Lines of /proc/net/tcp and tcp6. State 0A is LISTEN, 01 ESTABLISHED, 06 TIME_WAIT and 08 CLOSE_WAIT.
   const table = [
     '  sl  local_address rem_address   st tx_queue',
     '   0: 00000000:1538 00000000:0000 0A 00000000:00000000',

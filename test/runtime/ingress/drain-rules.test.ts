@@ -11,6 +11,8 @@ import { notServingReasons } from '../../../lib/runtime/ingress/proxy/serving.js
 import type { StartedProxy } from '../../../lib/runtime/ingress/start-proxy.js'
 
 t.test('whether a drain waits for a connection depends on its kind, its idle time and any outage', async (t) => {
+  // With `drainMs`, a drain waits that long for any connection. Otherwise it waits up to 30 s, and an outage shortens it: TCP
+  // that has been idle (`silentMs`) for 2 s is not awaited, and WebSockets and event streams are closed after 1 s (`closes`).
   for (const [drainMs, isOutage, elapsedMs, carries, silentMs, waits, closes] of [
     [undefined, false, 29_999, 'tcp', 60_000, true, false],
     [undefined, false, 30_000, 'http', 0, false, false],
@@ -57,6 +59,8 @@ t.test(
 t.test('a node serves unless an HTTP port or every port has failed', async (t) => {
   const failed = { state: 'failed', why: 'taken', code: 'EADDRINUSE' } as const
   const open = { owner: 'published', status: { state: 'shared' } } as const
+  // The arguments are the node's public ports, and the reason why it has no HTTP port, if so. With no reasons in the result, a
+  // load balancer may send clients to the node.
   t.same(notServingReasons([], undefined), [])
   t.same(notServingReasons([], 'port 0'), ['port 0'])
   t.same(notServingReasons([open], 'port 0'), [])
@@ -74,6 +78,7 @@ t.test('the watchdog reports an unresponsive proxy, but not after the peer itsel
   response.resolve()
   await response.promise
   response = deferred()
+  // Time passes without timers firing, as when the peer's process is suspended.
   clock.stall(600_000)
   clock.advance(10_000)
   t.equal(hangReports, 0)

@@ -68,6 +68,7 @@ t.test('a client that ignores the limit on streams is dropped', async (t) => {
   const { port, served } = await start(t, { streams: 10 })
   const frame = (type: number, flags: number, id: number, payload = Buffer.alloc(0)) =>
     Buffer.concat([Buffer.of(0, 0, payload.length, type, flags, 0, 0, id >> 8, id & 0xff), payload])
+  // The HPACK encoding of `GET http://a/open`. Frame type 4 is SETTINGS, and type 1 with flags 5 is a complete HEADERS request.
   const head = Buffer.from('\x82\x86\x04\x05/open\x01\x01a', 'latin1')
   const socket = connectTcp(port, '127.0.0.1').on('error', ignoreError)
   socket.write(Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), frame(4, 0, 0)]))

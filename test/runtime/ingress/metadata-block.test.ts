@@ -16,11 +16,14 @@ const bridge = { device: 'br-1', range: '10.208.2.0/23' }
 
 t.test("the nodes follow the namespace's setting, and keep it while a removed service stops", async (t) => {
   const { store, submit } = await openHarness()
+  // Bootstraps a cluster in the store. The setting needs feature level (protocol version) 8.
   await submit(found)
   await submit({ op: 'cluster.level', level: 8 })
   const source = new CatalogSource()
   store.onChange((changes) => void source.apply(store.view(), changes))
   const [next, catalog] = [source.reader(), new Catalog()]
+  // Delivers the catalog's changes to the node, and returns whether it blocks metadata on the namespace's network. `was` is the
+  // bridge's previous state, which decides once the network has no service.
   const blocks = (was?: Parameters<typeof blocksMetadata>[2]) => {
     source.readNamespaces(store.view())
     const update = next()
@@ -41,13 +44,16 @@ t.test("the nodes follow the namespace's setting, and keep it while a removed se
   t.strictSame([blocks({ ...bridge, blocksMetadata: true }), blocks(bridge)], [true, false])
 })
 
-t.test('only a blocking bridge has the rules, before it leaves the chain, and a restarted proxy reads them back', async (t) => {
-  const isolated = [
-    { ...bridge, blocksMetadata: true as const },
-    { device: 'br-10', range: '10.208.6.0/23' },
-  ]
-  const saved = isolationScript('n1', { isolated, others: [], nodes: [], open: [] }, '').replaceAll('-I ', '-A ')
-  t.match(saved, /-d 169.254.0.0\/16 -i br-1 -p tcp -m tcp ! --dport 53 -j DROP\n(?:.* -j DROP\n)*.* -i br-1 -g /)
-  t.notMatch(saved, /-i br-10 -p tcp/)
-  t.strictSame(isolatedBridgesIn('n1', saved), isolated)
-})
+t.test(
+  'only a bridge with blocksMetadata gets DROP rules, ahead of its goto rule, and a restarted proxy reads them back',
+  async (t) => {
+    const isolated = [
+      { ...bridge, blocksMetadata: true as const },
+      { device: 'br-10', range: '10.208.6.0/23' },
+    ]
+    const saved = isolationScript('n1', { isolated, others: [], nodes: [], open: [] }, '').replaceAll('-I ', '-A ')
+    t.match(saved, /-d 169.254.0.0\/16 -i br-1 -p tcp -m tcp ! --dport 53 -j DROP\n(?:.* -j DROP\n)*.* -i br-1 -g /)
+    t.notMatch(saved, /-i br-10 -p tcp/)
+    t.strictSame(isolatedBridgesIn('n1', saved), isolated)
+  },
+)

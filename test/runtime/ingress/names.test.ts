@@ -46,6 +46,8 @@ await t.test('a name resolves only to services on the networks of the querying c
     virtualAddressOf: (owner) => `${owner}@${network}`,
     containerAddressOf: (id) => (id === 'near' ? 'own address' : undefined),
   })
+  // `x@network` stands for the virtual address of x on that network. Only the task `near` runs on this node, so it resolves to
+  // its container's address. Undefined means that the name is unknown to the cluster.
   const cases: [client: string, name: string, addresses: string[] | undefined][] = [
     ['shop_web', 'db', ['shop_db@back']],
     ['shop_web', 'db.blog', ['blog_db@edge']],
@@ -88,16 +90,23 @@ await t.test('a hostname with a slot number resolves to the task in that slot', 
   )
 })
 
-await t.test('a port number never leads to another fixed port', async (t) => {
-  t.strictSame(portByNumber(service('a', [], { ports: [{ ...tcp, target: 3000 }] }), 'tcp', 80), { protocol: 'tcp', target: 80 })
-  const chosen = service('a', [], { ports: [{ ...tcp, name: 'http', published: 8080 }] })
-  t.strictSame(
-    [80, 8080, 81].map((number) => portByNumber(chosen, 'tcp', number).name),
-    ['http', 'http', undefined],
-  )
-})
+await t.test(
+  'port 80 and the published port lead to a port without a fixed target, and other numbers are passed through',
+  async (t) => {
+    t.strictSame(portByNumber(service('a', [], { ports: [{ ...tcp, target: 3000 }] }), 'tcp', 80), {
+      protocol: 'tcp',
+      target: 80,
+    })
+    const chosen = service('a', [], { ports: [{ ...tcp, name: 'http', published: 8080 }] })
+    t.strictSame(
+      [80, 8080, 81].map((number) => portByNumber(chosen, 'tcp', number).name),
+      ['http', 'http', undefined],
+    )
+  },
+)
 
 await t.test('variables have short names within a stack, and are bounded', async (t) => {
+  // The variables that a task of the service `name` gets, as `NAME=service:port`, without the prefix SKEIN_SVC_.
   const of = (name: string, network: string, all = services) =>
     variablesFor(name, refs(network), all).map((each) => `${each.variable.slice(10)}=${each.service}:${each.portName ?? ''}`)
   const full = ['SHOP_WEB=shop_web:', 'SHOP_WEB_ADMIN=shop_web:admin']
@@ -109,6 +118,8 @@ await t.test('variables have short names within a stack, and are bounded', async
 })
 
 await t.test('a task waits for its variables only while its stack gains services with ports', async (t) => {
+  // A deploy creates services one by one, and variables are fixed at a task's start. So a task waits until its stack has not
+  // grown for 300 ms. It starts `laterMs` after the catalog update. A complete catalog (`isComplete`) indicates no deploy.
   const cases = [
     { what: 'a deploy', ports: [tcp], isComplete: false, laterMs: 0, waitMs: 300 },
     { what: 'no ports', ports: [], isComplete: false, laterMs: 0, waitMs: 0 },
@@ -137,9 +148,11 @@ await t.test('addresses are unique, run out, and are read back from the rules', 
   const range = { first: bridge.subnet.first + 8, size: 8 }
   const book = new AddressBook(range)
   const assigned = [...'abcdef'].map((owner) => book.addressOf(owner))
+  // The first two and the last of the eight addresses are reserved, so the sixth owner gets none.
   t.strictSame(assigned.toSorted(), [...[10, 11, 12, 13, 14].map((last) => `10.0.0.${last}`), undefined])
 
   const match = { protocol: 'udp', address: '10.0.0.10', port: 53 } as const
+  // The owners are stored as comments of iptables rules. This is what iptables-save would print.
   const saved = installScript(bridge, { owners: book.owners, redirects: [{ match, toPort: 61_000 }] }, '').replaceAll(
     '-I ',
     '-A ',
@@ -159,6 +172,7 @@ await t.test('addresses are unique, run out, and are read back from the rules', 
 
 await t.test('a new proxy serves an address that the earlier proxy handed out but did not record', async (t) => {
   const bridge = { network: 'back', device: 'br-1', subnet: { first: 10 * 2 ** 24, size: 1_024 } }
+  // An address is derived from a hash of the service's name, so the new proxy arrives at the same one.
   const held = new AddressBook({ first: bridge.subnet.first + 512, size: 512 }).addressOf('shop_db') ?? ''
   const redirects = [{ match: { protocol: 'udp', address: '10.0.2.1', port: 53 }, toPort: 61_000 }] as const
   let owners: BridgeRules['owners'] = new Map()
@@ -185,6 +199,7 @@ await t.test('tasks share their variables, and an address lasts until its last u
   }
   const [first, second] = [await variablesOf('t1'), await variablesOf('t2')]
   t.same([first.length, first.every((variable, index) => variable === second[index])], [2, true])
+  // `hold` registers a user and returns whether an address is new. `release` returns whether one has lost its last user.
   t.equal(addresses.hold('t2', second), false, 'a running task holds its addresses once')
   t.same([addresses.release('t1'), released.length], [false, 0])
   t.same([addresses.release('t2'), released.length, addresses.all()], [true, 2, []])

@@ -20,6 +20,8 @@ import { SocketPort } from '../../../lib/runtime/ingress/socket-port.js'
 const onLinux = { skip: process.platform !== 'linux' && 'proxies are kept only on Linux' }
 
 await t.test('a proxy without a peer exits with its last container, or after a minute if it had none', async (t) => {
+  // `containers` counts those that still run, and `hadContainers` says whether any ran when the peer left. `servesOtherNodes`
+  // means that the proxy forwards clients to tasks on other nodes.
   for (const [containers, hadContainers, servesOtherNodes, aloneMs, stays] of [
     [1, true, false, 1e9, true],
     [0, true, true, 1_000, false],
@@ -39,6 +41,7 @@ await t.test('a task whose peer is down counts as ready only while a tunnel to i
     state: 'draining' as const,
     isAway,
   })
+  // The leader lists a task whose peer is down (`isAway`) as draining. The callback says to which nodes a tunnel is open.
   const tasks = withAwayTasks([task('near', true), task('far', true), task('near', false)], (node) => node === 'near')
   t.same(
     tasks.map(({ state }) => state),
@@ -76,6 +79,7 @@ async function connected(t: Test) {
 
 await t.test('listeners and connections pass over the control socket, between large messages', onLinux, async (t) => {
   const { dir, near, far } = await connected(t)
+  // The listening sockets of the outgoing proxy and of its successor, which inherits them.
   const [old, next] = [new ListeningSockets(), new ListeningSockets()]
   const remote = {
     inherit: (key: string, handle: SocketHandle) => next.inherit(key, handle),

@@ -53,6 +53,7 @@ t.test('headers at the edges of the format', async (t) => {
     [{ sizeBytes: 15 }, { sizeBytes: 16 }, 'absent', 'absent'],
   )
   t.match(v2(`21110014${addresses}2000050100000000`), { isSecure: true, ends: { source: { host: '10.0.0.1', port: 1 } } })
+  // A wrong version, an oversized length, truncated addresses, UDP, and a truncated extension (TLV).
   for (const hex of ['11110000', '2111ffff', '211100040a000001', `2112000c${addresses}`, `2111000f${addresses}200009`])
     t.equal(v2(hex), 'malformed', hex)
   for (const rest of ['TCP4 ::1 ::1 1 2\r\n', 'TCP4 1.1.1.1 1.1.1.1 1 65536\r\n', 'TCP4 1.1.1.1 1.1.1.1 1 2\n', 'x'.repeat(101)])

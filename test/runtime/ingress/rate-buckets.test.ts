@@ -7,6 +7,7 @@ import t from 'tap'
 import { clientOf, RateBuckets } from '../../../lib/runtime/ingress/proxy/http/options/rate-buckets.js'
 
 t.test('a client gets its burst, then its rate, and learns how long to wait', async (t) => {
+  // Columns: requests per second, the burst size, the time of each request in ms, and the wait that each is given.
   for (const [requests, burst, times, waits] of [
     [1, 1, [0, 0, 999, 1_000], [0, 1_000, 1, 0]],
     [3, 3, [0, 0, 0, 0], [0, 0, 0, 333]],
@@ -43,6 +44,7 @@ t.test('each client is treated as by a token bucket of its own', async (t) => {
 
 t.test('a flood of clients does not overfill the table, reset a limited client or lock out a new one', async (t) => {
   const holds = fc.property(fc.array(fc.nat(2), { minLength: 100 }), (crowd) => {
+    // The table holds at most 16 clients.
     const buckets = new RateBuckets({ requests: 1, periodMs: 60_000, burst: 1 }, 16)
     for (const atMs of [0, 0]) buckets.take('refused', atMs)
     const isFair = crowd.every((more, at) => {

@@ -35,6 +35,8 @@ t.test('an older node without route options sends requests for a protected host 
     { host: 'b.test', path: '/', portIndex: 0, compress: true },
   ]
   const wildcard = service('wide', { routes: [{ host: '*', path: '/', portIndex: 0 }] })
+  // An older node would ignore `allow`. So the leader moves the routes of such a host into a field that only current nodes read,
+  // and adds the stand-in service `web-guarded`. `old` routes as an older node would; a current catalog restores the real routes.
   const sent = [...withGuardsHidden(service('web', { routes })), ...withGuardsHidden(wildcard)].filter(
     (each) => each !== undefined,
   )
@@ -105,6 +107,7 @@ t.test('a user list accepts only supported hashes, and its errors never quote a 
 
 t.test('pending password guesses are bounded, and delay another route by only one check', async (t) => {
   const order: string[] = []
+  // Queues a check for the route `owner`. Returns undefined if the client has too many pending checks.
   const check = (owner: string, client: string) =>
     passwordChecks
       .check({ owner, client, password: Buffer.from('x'), hash: `$2y$04$${'a'.repeat(53)}` })

@@ -31,6 +31,7 @@ await t.test(
     catalog.apply({ isComplete: true, services: [web], tasks, removed: [] })
     await waits[0]
     t.strictSame({ calls, resumed }, { calls: 1, resumed: 1 })
+    // The first client has reached the task, so the others may follow.
     sleepers.release('web')
     t.equal((await Promise.all(waits)).length, waitersMax)
   },
@@ -58,6 +59,7 @@ await t.test('the removal of the service ends the wait', async (t) => {
 function awake() {
   const woken: string[] = []
   const { catalog, sleepers } = asleep(async (service) => void woken.push(service))
+  // Updates the catalog, so that `id` is the service's only task.
   const show = (id: string, more = {}): void => {
     const tasks = [{ id, service: 'web', node: 'n', address: '', state: 'ready' as const }]
     catalog.apply({ isComplete: true, services: [{ ...web, wakeTimeoutMs: noTimeout, ...more }], tasks, removed: [] })
@@ -96,6 +98,7 @@ await t.test('a held client gets the old task only if the leader cancels the sle
     const { sleepers, show, dial } = awake()
     sleepers.hold('web', noTimeout)
     const client = dial()
+    // A hold of 0 ms lifts the hold.
     if (task === 'old') sleepers.hold('web', 0)
     else show(task)
     t.equal(await client, task)

@@ -43,6 +43,8 @@ t.test('the range of every node is a reserved /16 with a valid device', async (t
 
 t.test('each namespace gets a limited share of the addresses, and some are reserved for default', async (t) => {
   const shares = new AddressShares([])
+  // `take` returns undefined on success, and otherwise the reason. Of the 4,096 addresses, a namespace may take a quarter, and
+  // the last quarter is reserved for `default`, which is passed as undefined.
   const takeAll = (namespace: string | undefined): number => {
     let count = 0
     while (shares.take(namespace) === undefined) count++
@@ -56,6 +58,8 @@ t.test('each namespace gets a limited share of the addresses, and some are reser
 t.test('a container reaches only the tasks of its own networks', async (t) => {
   t.equal(bridgeOfClient('10.0.2.9', [front, back]), back)
   t.equal(bridgeOfClient('240.1.0.7', [front, back]), undefined, 'the host')
+  // The arguments are the bridge that the connection came from, all bridges of the client's container, and the target service.
+  // The list is undefined for a foreign container, one that skein did not start.
   t.notOk(sharesNetwork(front, [front], db))
   t.ok(sharesNetwork(front, [front, back], db), 'whichever bridge holds its default route')
   t.ok(sharesNetwork(back, undefined, db), 'a foreign container on the network')
@@ -71,6 +75,7 @@ t.test('the firewall admits each bridge with its own subnet only, also through t
   const range = taskRangeOf('n1')
   const script = installScript(range, { owners: new Map(), redirects: [], admitted: [front] }, '')
   t.match(script, /-s 10\.0\.1\.0\/24 -i br-front -j ACCEPT\n.* -i lo -j ACCEPT\n.* -j DROP\n/)
+  // The isolation rules confine a namespace's containers. They must let traffic to the task range pass.
   const isolated = [{ device: 'br-back', range: '10.0.2.128/25' }]
   const isolation = isolationScript('n1', { isolated, others: [], nodes: [], open: [], taskRange: '240.1.0.0/16' }, '')
   t.match(isolation, /_OUT -d 240\.1\.0\.0\/16 -j RETURN\n.*_OUT -m addrtype/)

@@ -67,7 +67,7 @@ function simulate(seed: number, roundTripMs: number, megabits: number) {
   return { random, path, link, open, pass: advance, megabitsOf, queuedMs: () => link.busyUntilMs - events.now }
 }
 
-t.test('a window fills its path without building a long queue', async (t) => {
+t.test('a stream reaches 75% of the possible rate without building a long queue', async (t) => {
   const random = seededRandom(1)
   for (let seed = 1; seed <= 40; seed++) {
     const [roundTripMs, megabits] = [100 ** random(), 20 * 100 ** random()]
@@ -114,7 +114,7 @@ t.test('a thousand stalled readers stay within the budget, and hold up no other 
   }
 })
 
-t.test('the round trip is the fastest recent ping', async (t) => {
+t.test('the round-trip time is that of the fastest of the last four pings', async (t) => {
   const path = new TunnelPath()
   path.pongReceived(1)
   const seen = [30, 5, 40, 41, 42, 43].map((ms) => {

@@ -117,7 +117,7 @@ t.test('only heartbeat ticks without a response count against the other end', as
 })
 
 t.test('a thousand readers that stall after fast transfers stay within the budget', async (t) => {
-  // While time stands still, every transfer counts as fast.
+  // With the clock frozen, every reader seems infinitely fast, so its window grows as far as it may.
   Object.defineProperty(performance, 'now', { value: () => 0, configurable: true })
   try {
     const { near, seen } = pair()

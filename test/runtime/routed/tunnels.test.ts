@@ -9,12 +9,15 @@ import { readDump, silentMs, type WireGuardPeer, WireGuardPeers } from '../../..
 const peer = { node: 'h2', publicKey: 'K', port: 7471, blocks: ['10.1.0.32/27'], isReady: true }
 const keepalive = 'persistent-keepalive off peer K persistent-keepalive 25'
 
+/** The WireGuard device's state. Without `fields`, it lacks the peer. `nat:4000` is an endpoint that WireGuard has learned. */
 function stateOf(fields?: Partial<WireGuardPeer>) {
   const present = { endpoint: 'nat:4000', blocks: peer.blocks, hasHandshake: true, receivedBytes: 100, ...fields }
   return { publicKey: 'own', port: 7471, peers: new Map(fields && [['K', present]]) }
 }
 
 t.test('a tunnel is silent if a ready node sends nothing', async (t) => {
+  // Takes two samples, `silentMs` apart. Returns whether the tunnel is silent, and whether a packet is known to have arrived
+  // after 0 ms and after 1 ms. A higher byte count proves only that one arrived after the previous sample.
   const after = (fields: Partial<WireGuardPeer>, isReady = true) => {
     const tunnels = new WireGuardPeers()
     tunnels.sample([peer], stateOf({}), 0, [])
@@ -26,6 +29,7 @@ t.test('a tunnel is silent if a ready node sends nothing', async (t) => {
   t.same(after({ receivedBytes: 248, hasHandshake: false }), [true, false, false], 'requests arrive, but replies are blocked')
   t.same(after({}, false), [false, false, false])
   const restarted = new WireGuardPeers()
+  // The last argument lists the nodes that were reported as unreachable before skein restarted.
   restarted.sample([peer], stateOf({}), 0, ['h2'])
   t.ok(restarted.isSilent(peer), 'a restart of the peer does not clear the problem')
 })
@@ -40,6 +44,8 @@ t.test('a working session is left alone, and an unresponsive one is restarted', 
   t.equal(update(0), `${added} endpoint h2:7471 ${keepalive}`)
   t.equal(update(2_000, {}), `peer K ${keepalive}`)
   t.equal(update(4_000, { blocks: [] }), `${added} ${keepalive}`)
+  // After each 6 s of silence, the peer is removed and added again to force a handshake. It keeps its learned endpoint if it had
+  // a handshake, and otherwise gets the configured one.
   t.equal(update(8_000, {}), `peer K remove ${added} endpoint nat:4000 ${keepalive}`)
   t.equal(update(14_000, { hasHandshake: false }), `peer K remove ${added} endpoint h2:7471 ${keepalive}`)
   t.equal(update(16_000, {}, []), 'peer K remove')

@@ -11,6 +11,10 @@ import { eventually, startPeer } from '../../cluster/support.js'
 import { page } from '../../documents.js'
 import { type ComparedQueue, type NewJob, openBullMq, openSkein, type Settings } from './queues.js'
 
+/**
+ * Opens a paused queue of either system, with a worker. The handler throws in a job's first `data.failures` attempts, and with
+ * `isFinal` its error rules out retries. A job's `rank` is its priority, where 1 runs first. `freesIds` removes completed jobs.
+ */
 type Open = (settings: Settings) => Promise<ComparedQueue>
 
 const ids = ['a', 'b', 'c', 'd', 'e']
@@ -52,6 +56,7 @@ async function playSeed(open: Open, seed: number): Promise<string> {
     promote: async (id: string) => (await queue.get(id))?.state === 'delayed' && queue.change('promote', id).then(() => true),
     async retry(id: string) {
       const job = await queue.get(id)
+      // BullMQ gives a retried job one more attempt, and skein a full set. Retry only where that makes no difference.
       const needsOneAttempt = job?.state === 'dead' && (job.data.isFinal || job.attempts === job.data.failures)
       return needsOneAttempt && queue.change('retry', id).then(() => true)
     },

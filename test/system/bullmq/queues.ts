@@ -42,6 +42,7 @@ export interface ComparedQueue {
   add(jobs: readonly NewJob[]): Promise<(() => Promise<unknown>)[]>
   get(id: string): Promise<{ state: string; data: Data; attempts: number; outcome: unknown } | undefined>
   change(action: 'retry' | 'promote' | 'remove', id: string): Promise<unknown>
+  /** `busy` counts the waiting and the running jobs. */
   counts(): Promise<{ busy: number; delayed: number }>
   schedule(id: string, data: Data, timing: Timing): Promise<unknown>
   unschedule(id: string): Promise<boolean>

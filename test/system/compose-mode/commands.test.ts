@@ -76,7 +76,11 @@ t.test('run works before the first deploy, and passes bytes and exit codes exact
 
   await out('skein deploy --yes')
   t.equal(await out('skein compose exec app cat /data/seen'), 'secret', 'the service mounts the same volume')
-  t.equal(await out('skein compose run app echo beside'), 'beside\n', 'its port is no obstacle')
+  t.equal(
+    await out('skein compose run app echo beside'),
+    'beside\n',
+    'run does not conflict with the published port of the service',
+  )
   t.equal(
     await out(`echo in | skein compose exec -it -e A=flag -u nobody -w /tmp app sh -c 'echo $(cat) $A $(id -un) $PWD'`),
     'in flag nobody /tmp\n',

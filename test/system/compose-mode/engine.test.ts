@@ -32,46 +32,55 @@ function project(name: string, services: object, { dir = lab.dir(), more = {} } 
   return dir
 }
 
-t.test('data in an uploaded copy blocks the switch to Compose mode until the suggested commands have exported it', { timeout }, async (t) => {
-  const command = ['sh', '-c', 'echo run >>/data/log; echo run >>/file; rm -f /data/journal; exec sleep 999']
-  const dir = project('copy', { db: { ...web, command, volumes: ['./my data:/data', './file:/file'] } })
-  await run(dir, 'mkdir "my data"; echo old | tee "my data/log" "my data/journal" file')
-  t.match((await run(dir, 'skein deploy --yes')).stderr, './my data, ./file: containers get a copy')
-  const rejection = await attempt(dir, 'skein deploy --yes --mode compose')
-  t.match(rejection.text, /newer data is in a copy; nothing was changed/)
-  const { stderr } = await run(dir, 'skein stack rm copy')
-  for (const line of stderr.match(/skein volume export.*/g) ?? []) await run(dir, line)
-  for (const line of rejection.text.match(/skein volume rm[^`]*/g) ?? []) await run(dir, line)
-  await run(dir, 'skein deploy --yes --mode compose')
-  t.equal((await run(dir, 'cat "my data"/* file')).stdout, 'old\nrun\nrun\n'.repeat(2))
+t.test(
+  'data in an uploaded copy blocks the switch to Compose mode until the suggested commands have exported it',
+  { timeout },
+  async (t) => {
+    const command = ['sh', '-c', 'echo run >>/data/log; echo run >>/file; rm -f /data/journal; exec sleep 999']
+    const dir = project('copy', { db: { ...web, command, volumes: ['./my data:/data', './file:/file'] } })
+    await run(dir, 'mkdir "my data"; echo old | tee "my data/log" "my data/journal" file')
+    t.match((await run(dir, 'skein deploy --yes')).stderr, './my data, ./file: containers get a copy')
+    const rejection = await attempt(dir, 'skein deploy --yes --mode compose')
+    t.match(rejection.text, /newer data is in a copy; nothing was changed/)
+    const { stderr } = await run(dir, 'skein stack rm copy')
+    for (const line of stderr.match(/skein volume export.*/g) ?? []) await run(dir, line)
+    for (const line of rejection.text.match(/skein volume rm[^`]*/g) ?? []) await run(dir, line)
+    await run(dir, 'skein deploy --yes --mode compose')
+    t.equal((await run(dir, 'cat "my data"/* file')).stdout, 'old\nrun\nrun\n'.repeat(2))
 
-  await run(dir, 'skein stack rm copy; mv "my data" gone')
-  await run(dir, 'skein deploy --yes --mode compose --detach')
-  await eventually('the task waits for its folder', async () =>
-    (await run(dir, 'skein stack ps copy --format json')).stdout.includes('my data is missing on h1'),
-  )
-  t.notOk(existsSync(join(dir, 'my data')), 'a vanished folder is not created again')
-  await run(dir, 'skein stack rm copy')
-})
+    await run(dir, 'skein stack rm copy; mv "my data" gone')
+    await run(dir, 'skein deploy --yes --mode compose --detach')
+    await eventually('the task waits for its folder', async () =>
+      (await run(dir, 'skein stack ps copy --format json')).stdout.includes('my data is missing on h1'),
+    )
+    t.notOk(existsSync(join(dir, 'my data')), 'a vanished folder is not created again')
+    await run(dir, 'skein stack rm copy')
+  },
+)
 
-t.test("a port moves between the host and the proxy, and a deploy from another machine keeps the node's folders", { timeout }, async (t) => {
-  const app = { ...web, command: 'httpd -f -h /www', ports: ['8080:80'], volumes: ['./www:/www:ro', './data:/data'] }
-  const dir = project('site', { app })
-  const page = async () => await (await fetch(`http://${labAddress}:8080/`, { headers: { connection: 'close' } })).text()
-  await run(dir, 'mkdir www; printf node >www/index.html')
-  t.match((await run(dir, 'skein deploy --yes --mode compose')).stderr, '8080/tcp on the host, which bypasses ufw')
-  t.match((await run(project('site', { app }), `mkdir www data; ${onLaptop} deploy --yes`)).stdout, '= site_app unchanged')
-  await run(project('site', { app: { ...app, deploy: { replicas: 2 } } }, { dir }), 'skein deploy --yes')
-  t.equal(await page(), 'node')
-  await run(dir, 'skein stack rollback site')
-  await run(project('site', { app: { ...app, deploy: { replicas: 1 } } }, { dir }), 'skein deploy --yes')
-  t.equal(await page(), 'node')
-  await run(dir, 'skein deploy --yes --mode swarm')
-  t.equal(await page(), 'node')
-  await run(dir, 'skein deploy --yes --mode compose; printf edited >www/index.html')
-  t.equal(await page(), 'edited')
-  await run(dir, 'skein stack rm site')
-})
+t.test(
+  "a port moves between the host and the proxy, and a deploy from another machine keeps the node's folders",
+  { timeout },
+  async (t) => {
+    const app = { ...web, command: 'httpd -f -h /www', ports: ['8080:80'], volumes: ['./www:/www:ro', './data:/data'] }
+    const dir = project('site', { app })
+    const page = async () => await (await fetch(`http://${labAddress}:8080/`, { headers: { connection: 'close' } })).text()
+    await run(dir, 'mkdir www; printf node >www/index.html')
+    t.match((await run(dir, 'skein deploy --yes --mode compose')).stderr, '8080/tcp on the host, which bypasses ufw')
+    t.match((await run(project('site', { app }), `mkdir www data; ${onLaptop} deploy --yes`)).stdout, '= site_app unchanged')
+    // In Compose mode, a single replica publishes its port on the host. Two replicas need skein's proxy.
+    await run(project('site', { app: { ...app, deploy: { replicas: 2 } } }, { dir }), 'skein deploy --yes')
+    t.equal(await page(), 'node')
+    await run(dir, 'skein stack rollback site')
+    await run(project('site', { app: { ...app, deploy: { replicas: 1 } } }, { dir }), 'skein deploy --yes')
+    t.equal(await page(), 'node')
+    await run(dir, 'skein deploy --yes --mode swarm')
+    t.equal(await page(), 'node')
+    await run(dir, 'skein deploy --yes --mode compose; printf edited >www/index.html')
+    t.equal(await page(), 'edited')
+    await run(dir, 'skein stack rm site')
+  },
+)
 
 t.test('an interactive deploy prompts for the mode, and joins an existing Docker network', { timeout }, async (t) => {
   await engine.docker.createNetwork({ Name: 'proxy' })

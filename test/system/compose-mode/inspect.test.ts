@@ -6,6 +6,7 @@ import t from 'tap'
 import { timeout, twins } from './shop.js'
 
 t.test('ps -q, port, images, stats and config --images', { timeout }, async (t) => {
+  // `twins` has one Docker engine for each tool, and a shared registry. `seen` is the project's name, and `base` is busybox.
   const [project, image] = [twins.projectOf(t, 'seen'), `${twins.registry}/base`]
   const idle = { image, command: 'sleep 9999', stop_grace_period: '0s', deploy: { update_config: { monitor: '100ms' } } }
   const web = { ...idle, ports: ['8091:80', '127.0.0.1:8092:53/udp', '81'] }

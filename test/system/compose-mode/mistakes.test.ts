@@ -37,10 +37,12 @@ for (const mode of ['compose', 'swarm'])
     await up({ db: { ...idle, image: 'postgres:17' } })
     await compose('exec db touch /pg/data/PG_VERSION /first-container')
     for (const image of ['postgres:18', 'busybox']) {
+      // Exit code 3 means that the update was rolled back.
       t.match(await up({ db: { ...idle, image } }), { code: 3, stderr: /has no VOLUME \/pg\/data.* for one deploy/ }, image)
       t.match(await compose('exec db ls /pg/data/PG_VERSION /first-container'), { code: 0 })
     }
     const db = { ...idle, image: 'postgres:18' }
+    // Marking the old path as `skip` for one deploy confirms that its data may be left behind.
     t.match(await up({ db: { ...db, 'x-skein-backup': { volumes: { '/pg/data': 'skip' } } } }), { code: 0 })
     t.match(await up({ db: { ...db, environment: ['NEXT=1'] } }), { code: 0 })
   })

@@ -15,6 +15,7 @@ export const engine = await lab.startEngine()
 await engine.importBusybox()
 const shell = shellOf(engine.socket, `${engine.dir}/h1`)
 
+/** Service settings that shorten the monitoring of an update and the restart delay. */
 export const quick = { deploy: { update_config: { monitor: '100ms' }, restart_policy: { condition: 'any', delay: '100ms' } } }
 
 /** A service that counts its starts in a file inside its container. After a crash, its stale /pid keeps it from starting. */

@@ -14,6 +14,10 @@ const commands = [
   ...['down', 'down -v', 'rm -f', 'rm -sf web', 'exec -T web true', "run --rm web sh -c 'cat /edition >>/data/run.log'"],
 ]
 
+/**
+ * The outages kill skein's process, restart the engine or reboot the host. The other events kill a container's process, edit a
+ * secret and a config, or prune Docker's unused objects.
+ */
 const events = [...Object.values(twins.outages), 'crash db', 'crash site', editSecrets, pruneNetworks, prune]
 
 /** Compose reports success for the start of a service that has no container. skein rightly fails, so that case is left out. */
@@ -27,6 +31,8 @@ export function playRandomSequences(...defaultSeeds: readonly [number, number]):
   for (let seed = firstSeed; seed <= lastSeed; seed++)
     t.test(`random sequence ${seed}`, { timeout }, async (t) => {
       const random = seededRandom(seed)
+      // A project with the services db, web, worker and site. Each of its `changes` pushes a new image, or edits `.env` or the
+      // build context.
       const { project, changes } = await shopWithSite(t, `random${seed}`)
       const next = () => {
         const draw = random()

@@ -17,6 +17,7 @@ t.test('200 restarts and 20 updates add no container and no file', { timeout }, 
     const text = JSON.stringify({ services: { app }, secrets: { password: { external: true } } })
     return peer.stacks.deploy({ name: 'shop', text }, { mode: 'compose', anonymousVolumes: 'keep' })
   }
+  // Counts the engine's containers, volumes and networks, the secret files, the driver's files, and its container records.
   const count = async () => [
     (await engine.leftovers()).length,
     readdirSync('/dev/shm', { recursive: true }).length,

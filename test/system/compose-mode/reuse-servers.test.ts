@@ -86,6 +86,7 @@ t.test('servers keep their data through a reboot, a restart and a crash', { time
     const id = await project.running('app')
     await checkDataSurvivesRestarts(t, project, host)
 
+    // A service from before container reuse gets a new container after repeated failures. The old one is kept, and reported.
     await project.crash('app')
     await eventually('the app recovers from its PID file', async () => (await project.running('app')) !== id)
     await eventually('a problem is listed', async () => /kept failing/.test((await project.attempt('skein status')).text))

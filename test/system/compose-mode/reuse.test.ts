@@ -53,6 +53,7 @@ t.test('a container that cannot start again is kept, and a missing one is report
   t.not(second, first)
 
   await inside('app', 'rm /bin/sh')
+  // Exit code 4 means that the rollout has paused.
   t.match(await attempt('skein compose restart'), { code: 4, text: advice })
   t.strictSame(await ids(), [second])
   await run('skein compose up -d --force-recreate')

@@ -1,9 +1,11 @@
 /**
  * Tests that the same commands give the same exit codes, containers, images and data under `skein compose` and Docker Compose
- * (the twins).
+ * (the twins). `shopOf` creates a project whose services db, web and worker log each start in /data. `project.steps` runs each
+ * step under both tools, and fails at the first difference. A command may fail, if it does so under both.
  *
- * A step is a shell line in which `compose` is either tool, such a line with its expected stdout, an outage, or a change to the
- * project. `changes.db` and `changes.web` push a new image, whose file /edition identifies it.
+ * A step is a shell line in which `compose` is either tool, such a line with its expected stdout, an outage (a restart of skein,
+ * the engine or the host), or a change to the project. `changes.db` and `changes.web` push a new image, whose file /edition
+ * identifies it. The first images are `db1` and `web2`, and a test's first change has the number 5.
  */
 import t from 'tap'
 import { importImage, postgresImage, withoutPostgres } from '../../support/databases.js'
@@ -90,6 +92,7 @@ t.test('a dump of PostgreSQL is restored into new volumes', { timeout, skip: wit
     'compose exec -T db pg_dump -Fc >dump && compose exec -T db pg_dump | gzip >dump.gz',
     'compose down -v',
     'compose up -d --wait db',
+    // The query alone, which must fail alike under both tools, because the table is gone.
     count[0],
     'compose exec -T db pg_restore -d postgres <dump',
     count,

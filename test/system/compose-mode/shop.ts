@@ -16,6 +16,7 @@ const { host, registry, publish, projectOf } = twins
 t.teardown(() => host.peer.end('SIGTERM'))
 t.setTimeout(1_800_000)
 export const timeout = 900_000
+// `publish(name, text)` pushes a busybox image to the test registry, with that text in its file /edition.
 await publish('base', 'base')
 
 /** Each start adds a line to the service's log in a named volume, an anonymous one and the container. So a needless restart shows. */
@@ -30,7 +31,7 @@ function serviceOf(key: string, more: object) {
   }
 }
 
-/** A routed service without volumes. It records only its first start, because `up` restarts it for an edited secret. */
+/** A service with an HTTP route and no volumes. It records only its first start, because `up` restarts it for an edited secret. */
 const site = {
   image: `${registry}/base`,
   command: ['sh', '-c', 'trap exit TERM; [ -f /own-host ] || hostname >/own-host; httpd -f -p 8080 & wait'],

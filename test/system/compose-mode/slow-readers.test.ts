@@ -7,6 +7,7 @@ import t from 'tap'
 import { createPeer, dockerDriver, type JobStreams } from '../../../lib/index.js'
 import { enterLab } from '../../support/engine.js'
 
+/** Runs the rest of the file in a sandbox of Linux namespaces. */
 const lab = await enterLab()
 const timeout = 600_000
 t.setTimeout(timeout)

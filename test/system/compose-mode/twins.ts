@@ -34,6 +34,10 @@ export interface Outage {
 const crash = `pid_of() { docker ps -qf "name=$(basename "$PWD")[-_]$1[-.]1" | xargs -r docker inspect -f '{{.State.Pid}}' | grep -vx 0; }
 crash() { pid=$(pid_of $1) || return 0; kill -KILL $pid; until pid_of $1 | grep -qvx $pid; do sleep 0.5; done; }`
 
+/**
+ * Starts the engines, the registry and the peer (`skein up`) in the lab, a sandbox of Linux namespaces. `ours` is skein's engine,
+ * and `theirs` is Docker Compose's.
+ */
 export async function startTwins(lab: Lab) {
   const machines = [lab.here, lab.addMachine(), lab.addMachine()]
   const [ours, theirs, publisher] = (await Promise.all(machines.map((each) => each.startEngine()))) as [
@@ -138,6 +142,7 @@ export class Project {
         Labels['skein.service.name'] ?? `${Labels['com.docker.compose.project']}_${Labels['com.docker.compose.service']}`
       if (!name.startsWith(`${this.#name}_`)) continue
       const inside = State === 'running' ? await insideOf(engine, Id) : 'stopped'
+      // Container ids differ between the sides, so compare only whether the step kept or recreated the container.
       containers[name] = [...(containers[name] ?? []), { isSame: known.get(name) === Id, inside }]
       ids.set(name, Id)
     }

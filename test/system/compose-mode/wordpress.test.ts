@@ -8,6 +8,7 @@ import { enterLab, eventually } from '../../support/engine.js'
 import { labAddress } from '../../support/lab.js'
 import { upInLab } from '../../support/lab-peer.js'
 
+/** Runs the rest of the file in a sandbox of Linux namespaces, where it starts its own Docker engine and `skein up`. */
 const lab = await enterLab()
 t.setTimeout(900_000)
 const site = `http://${labAddress}:8080`
@@ -72,6 +73,7 @@ t.test('the posts and uploads of every stage survive', { skip: composeBlocker() 
   await run(dir, 'mkdir -p html/uploads')
   for (const [name, content] of Object.entries({ ...files, 'html/up': 'up' })) writeFileSync(join(dir, name), content)
   const up = 'docker-compose up -d --pull never'
+  // The commands that lead to each stage. Each stage adds a post with an upload, and must still serve all earlier ones.
   const stages = {
     compose: up,
     skein: 'skein stack plan --mode compose && docker-compose down && skein deploy --mode compose --yes',

@@ -52,6 +52,7 @@ t.test("BuildKit's syntax builds, also when its frontend cannot be pulled", asyn
 
 t.test('a heredoc is built correctly, or refused by a builder that lacks support', async (t) => {
   const text = 'FROM base:1\nRUN cat >/a <<EOF\nfirst\nEOF\nCOPY <<EOF /b\nsecond\nEOF'
+  // A custom network, here `own`, makes skein use the classic builder.
   await t.rejects(build(text, { network: 'own' }), /heredoc in line 2 needs BuildKit/)
   if (ApiVersion === '1.41') return await t.rejects(build(text), /knows no heredocs; install Docker 23/)
   await build(text)
@@ -145,6 +146,7 @@ t.test('each deploy runs the image of its own build, and a superseded deploy doe
   const text = 'services: { web: { image: shared, build: { context: ., network: host }, deploy: { replicas: 0 } } }'
   const deploy = (name: string, mark: string, o?: DeployOptions) =>
     peer.stacks.deploy({ name, text, files: { Dockerfile: `FROM scratch\nCOPY v /v\nLABEL mark=${mark}`, v: '' } }, o)
+  // The `mark` label of the image to which the stack's service is pinned. It tells which build made the image.
   const markOf = async (stack: string) => {
     const { name = '', stored = '' } = (await peer.services.get(`${stack}_web`)).spec.task.localImage ?? {}
     return (await docker.getImage(engineNameOf({}, { name, stored })).inspect()).Config.Labels.mark
@@ -152,8 +154,10 @@ t.test('each deploy runs the image of its own build, and a superseded deploy doe
   const stacks = ['one', 'two', 'three']
   await Promise.all(stacks.map((name) => deploy(name, name)))
   t.strictSame(await Promise.all(stacks.map(markOf)), stacks)
+  // A newer deploy runs to its end while the older one waits for confirmation.
   await t.rejects(deploy('one', 'older', { confirm: () => deploy('one', 'newer').then(() => true) }), /was overtaken/)
   await deploy('one', '', { build: false })
   t.equal(await markOf('one'), 'newer')
+  // A build's result has a temporary `building-` tag until it gets its name.
   t.notMatch((await docker.listImages()).flatMap(({ RepoTags }) => RepoTags).join(), 'building-')
 })

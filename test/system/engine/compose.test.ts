@@ -94,6 +94,7 @@ t.test('old generations of a secret stay exactly as long as a kept release needs
     writeFileSync(join(dir, 'key'), `value ${number}`)
     await skein(dir, 'deploy many --yes')
   }
+  // Each changed value becomes a new secret, `many_key-N`. A stack keeps its last ten deploys (releases) for rollbacks.
   const needed = Array.from({ length: 10 }, (_, at) => `many_key-${at + 3}`).sort()
   t.strictSame(
     (await peer.secrets.list()).items.map(({ name }) => name),

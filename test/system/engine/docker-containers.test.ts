@@ -284,6 +284,7 @@ t.test('one peer serves names on the default bridge, to its own containers only'
     run(name, { command, stopSignal: 'SIGKILL', container: { hostname: name } }, 'running', node, ports)
   const tasks = await Promise.all([serve('near', b, [{ target: 80, published: 8090, mode: 'host' }]), serve('far', a)])
   const [near, far] = await Promise.all(tasks.map(({ id, name }) => docker.getContainer(`${name}.${id}`).inspect()))
+  // Only one peer of a host can serve DNS on Docker's default bridge. `b` has claimed it, so `a` uses a bridge of its own.
   t.strictSame([near?.HostConfig.NetworkMode, far?.HostConfig.NetworkMode?.split('-')[0]], ['bridge', 'skein_default'])
   t.equal(await inside('near', 'wget -qO- http://far/hostname'), 'far')
   t.equal(await inside('far', 'wget -qO- http://near/hostname'), 'near')

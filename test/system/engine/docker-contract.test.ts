@@ -1,6 +1,9 @@
 /**
- * Runs `testDriver`, the contract suite that every driver must pass, on the Docker driver with a real engine in a sandbox (the
- * lab). The first word of each command is its image.
+ * Runs `testDriver`, the contract suite that every task driver must pass, on the Docker driver with a real engine in a sandbox
+ * (the lab). It checks exit codes, graceful and forced stops, cancelled starts, the environment, and declared abilities such as
+ * exec and mounts. Logs must stay within `logBytesMax`, and with `keepsLogs` survive a restart of the driver.
+ *
+ * `commands` gives the suite a task for each behaviour that it needs. The first word of each command is its image.
  */
 import t from 'tap'
 import { createPeer } from '../../../lib/index.js'
@@ -41,6 +44,7 @@ t.test('under another name, the driver keeps its images and its volumes', { time
   const mounts = [{ type: 'volume', source: 'data', target: '/data' }] as const
   const task = { driver: 'other', image: 'busybox', command: ['sleep', '600'], mounts, stopGraceMs: 0 }
   await peer.services.create({ name: 'db', task, update: { monitorMs: 100 } }, { wait: true, deadlineMs: 120_000 })
+  // The leader has found the image and the volume on the node `one`, through the renamed driver.
   t.match((await peer.services.get('db')).spec.task.localImage, { ids: { one: /^sha256:/ } })
   t.match(await peer.volumes.get('data'), { nodeName: 'one', copies: [{ driver: 'local' }] })
 })

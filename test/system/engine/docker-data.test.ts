@@ -47,6 +47,7 @@ const specOf = (name: string, task: Partial<ServiceSpec['task']>, more: Partial<
 })
 const volume = (source: string): Mount[] => [{ type: 'volume', source, target: '/data' }]
 const tasksOf = async (service: string): Promise<readonly Task[]> => (await tasks.list({ service })).items
+/** Waits for a running task on a connected node. With `after`, it must be a later task than that one. */
 const untilRunning = (service: string, after?: Task): Promise<Task> =>
   eventually(`${service} runs`, async () =>
     (await tasksOf(service)).find(
@@ -62,6 +63,7 @@ const untilWaitingWith = (service: string, reason: RegExp) =>
 const sh = (task: Task, script: string): Promise<number> => tasks.exec(task.id, ['sh', '-c', script])
 const containersOf = (engine: TestEngine, service: string) =>
   engine.docker.listContainers({ all: true, filters: { label: [`skein.service.name=${service}`] } })
+/** The volumes that skein has created for an image's VOLUME paths. Each belongs to a slot, which is one replica. */
 const slotVolumes = async (engine: TestEngine) =>
   (await engine.docker.listVolumes({ filters: { label: ['skein.slot'] } })).Volumes ?? []
 
@@ -133,6 +135,7 @@ t.test('an image’s VOLUME survives crashes and stop-first updates, and is dele
   await managerEngine.docker.getContainer((await containersOf(managerEngine, 'store'))[0]?.Id ?? '').kill()
   task = await untilRunning('store', task)
   t.equal(await sh(task, 'test -e /data/rows'), 0, 'after a crash')
+  // In a start-first update the old task still uses the volume, so the new one gets an empty volume.
   for (const [order, code] of [
     ['stop-first', 0],
     ['start-first', 1],
@@ -172,6 +175,7 @@ t.test('the anonymous volume of a container from an earlier release is passed to
   await services.create(specOf('legacy', { image: 'store:1' }, on('w')))
   const task = await untilRunning('legacy')
   await worker.end('SIGTERM')
+  // Replace the task's container by one as an earlier release made it: the same name and labels, but an anonymous volume.
   const made = workerEngine.docker.getContainer((await containersOf(workerEngine, 'legacy'))[0]?.Id ?? '')
   const { Name, Config } = await made.inspect()
   await made.remove({ force: true })
@@ -188,7 +192,7 @@ t.test('the anonymous volume of a container from an earlier release is passed to
   await eventually('only the named volume is left', async () => (await workerEngine.docker.listVolumes()).Volumes.length === 1)
 })
 
-t.test('a reboot completes no job, uses no attempt, and loses neither logs nor data', async (t) => {
+t.test('after a reboot, an interrupted job runs again despite its restart policy, and keeps its logs and data', async (t) => {
   const once = { ...on('w'), restart: { when: 'none' } } as const
   await services.create({ name: 'job', task: { image: 'store:1', command }, mode: { job: { completions: 1 } }, ...once })
   let [job, shop] = [await untilRunning('job'), await untilRunning('shop')]

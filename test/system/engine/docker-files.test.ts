@@ -1,7 +1,8 @@
 /**
- * Tests relative bind mounts, whose files a deploy uploads (sends) to the nodes. A writable mount gets a copy on its node, and
- * whatever a task changes there counts as data. The manager `m` and the worker `w` each have a real Docker engine, in a sandbox
- * (the lab).
+ * Tests relative bind mounts, whose files a deploy uploads (sends) to the nodes. A writable mount gets a copy on its node, which
+ * is listed as the volume `/skein-files/STACK/PATH@REPLICA`. Whatever a task changes there counts as data: later deploys keep it,
+ * and the replica is then tied to that node. The manager `m` and the worker `w` each have a real Docker engine, in a sandbox (the
+ * lab).
  */
 import { chmodSync, chownSync, mkdirSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -65,6 +66,7 @@ async function sh(service: string, script: string): Promise<readonly string[]> {
   })
   return await Promise.all(outputs)
 }
+/** The Docker volumes, on both engines, in which skein stores uploaded files. */
 const filesVolumes = async () =>
   (await Promise.all(engines.map(({ docker }) => docker.listVolumes({ filters: { label: ['skein.files'] } })))).flatMap(
     ({ Volumes }) => Volumes ?? [],
@@ -102,6 +104,7 @@ t.test("a task's changes in a writable mount are kept, and everything else follo
   })
   for (const path of ['conf', ...files]) chownSync(join(dir, path), 1000, 1000)
   const source = { name: 'rw', file: join(dir, 'compose.yaml') }
+  // Each file as `path:content`. A number is the deployed version, and `task` means that the task wrote it.
   const content = async () => (await sh('rw_app', 'cd /conf; grep -r . * /same | sort')).join()
   t.match(await deploy(source), /\.\/conf is sent, and its tasks may write it/)
   await sh('rw_app', 'cd /conf; echo task > edited; echo task > added; rm deleted')
@@ -155,6 +158,7 @@ t.test('a path that is already mounted from its node is not uploaded until x-ske
   const source = { name: 'own', file: join(dir, 'compose.yaml') }
   await deploy(source)
   write({ 'data/rows': 'r' })
+  // The action `stay` keeps an ordinary bind mount of the node's path, and `send` uploads it.
   t.match(await stacks.plan(source), { hasChanges: false, files: [{ path: './data', action: 'stay' }] })
   await stacks.remove('own')
   t.match(await stacks.plan(source), { files: [{ action: 'stay' }] }, 'also after the stack was removed')
@@ -163,6 +167,7 @@ t.test('a path that is already mounted from its node is not uploaded until x-ske
 })
 
 t.test('a task leaves a lost node, unless it has changed its writable file', async (t) => {
+  // A paused node gets no new tasks, so both stacks start on `w`.
   await nodes.pause('m')
   for (const name of ['plain', 'edited'])
     await deploy({ name, text: composeFileWith(['./conf:/conf']).replace('"1000"', 'root'), files: { conf: 'given' } })

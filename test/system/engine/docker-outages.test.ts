@@ -31,6 +31,7 @@ t.teardown(async () => {
 const task = { image: 'busybox', command: ['sh', '-c', 'trap exit TERM; echo hello; sleep 1000 & wait'], secrets: ['key'] }
 const tasksOf = async (service: string): Promise<readonly Task[]> => (await manager.tasks.list({ service })).items
 const containers = async (): Promise<string[]> => (await engine.docker.listContainers({ all: true })).map(({ Id }) => Id)
+/** Waits until the status text of `w` matches. */
 const nodeReports = (reason: RegExp) =>
   eventually(`the node says ${reason}`, async () => reason.test((await manager.nodes.get('w')).why))
 const runsOn = (node: string, service = 'web'): Promise<Task> =>
@@ -67,10 +68,11 @@ t.test('--keep-tasks leaves containers to the next start, and stops processes', 
 t.test(
   'a restarted peer adopts its containers after a crash, except a self-fencing one, which is removed when the peer dies',
   async (t) => {
+    // A self-fencing task must stop when its node loses contact with the cluster, so it may not outlive its peer.
     await manager.services.create({ name: 'single', task: { ...task, selfFenceAfterMs: 60_000 } })
     await runsOn('w', 'single')
     await worker.end('SIGKILL')
-    await eventually('the guard has removed its container', async () => (await containers()).length === 1)
+    await eventually('the self-fencing container is removed', async () => (await containers()).length === 1)
     await manager.services.remove('single')
     worker = await upInLab(engine, 'w', join)
     t.equal((await runsOn('w')).id, first.id)
@@ -82,12 +84,17 @@ t.test('a peer that returns after its tasks were replaced removes their containe
   await manager.nodes.activate('m')
   await worker.end('SIGKILL')
   const next = await runsOn('m')
-  t.ok(next.createdAt.getTime() - (await manager.nodes.get('w')).updatedAt.getTime() >= 5_000, 'the cluster waited')
+  t.ok(
+    next.createdAt.getTime() - (await manager.nodes.get('w')).updatedAt.getTime() >= 5_000,
+    'the task is replaced only after a grace period',
+  )
   worker = await upInLab(engine, 'w', join)
+  // `leftovers` lists all containers, volumes and user-defined networks.
   await eventually('the engine is empty', async () => (await engine.leftovers()).length === 0)
 })
 
 t.test('a dead engine is reported, its containers move without using an attempt, and it is cleaned on its return', async (t) => {
+  // `web` has the restart policy `none`, so it only runs again if the outage does not count as its own failure.
   await manager.nodes.drain('m')
   const { id } = await runsOn('w')
   await eventually('the old container is gone', async () => (await managerEngine.leftovers()).length === 0)
@@ -111,6 +118,7 @@ t.test('a full disk is reported on the node and on the waiting task, until there
   )
   await t.rejects(manager.services.scale('late', 1, { wait: true }), { code: 'ERR_SKEIN_TASK_REJECTED', message: /is full/ })
   rmSync(ballast)
+  // Generation 1 is the replica's first task: it has waited, and was not replaced.
   t.equal((await runsOn('w', 'late')).generation, 1)
 })
 

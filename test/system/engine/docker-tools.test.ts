@@ -44,7 +44,7 @@ const fetchOnEdge = async (url: string) => (await onEdge('timeout', '20', 'busyb
 const fetchText = async (url: string) => (await fetch(url).catch(() => undefined))?.text()
 
 const [engine, registry] = await Promise.all([lab.startEngine(), lab.startRegistry()])
-// A tenant runs only images that it can pull.
+// A service in a namespace other than `default` may not use the engine's local images, so the image is pushed to a registry.
 const image = `${registry.address}/busybox:latest`
 await engine.importBusybox(image)
 await publish(engine, image)
@@ -68,10 +68,12 @@ function server(name: string, port: string, more: Partial<ServiceSpec>): Service
 
 await peer.namespaces.create({ name: 'shop' })
 const shop = peer.namespace('shop')
-// The subnet has five virtual addresses.
+// This subnet has room for only five virtual addresses, fewer than its seven tasks. A virtual address is a node-local IP address
+// that the node's proxy forwards to a service or task.
 await peer.networks.create({ name: 'tiny', engine: { subnet: '172.29.0.0/28' } })
 const networks = ['tiny']
 const onFar = { constraints: [`node.id == ${(await peer.nodes.get('far')).id}`] }
+// `box` is one container, `proc` is six processes on `far`, and `own` is a container in the namespace `shop`.
 await Promise.all([
   peer.services.create(server('box', '80', { task: { image, networks } }), { wait: true }),
   peer.services.create(server('proc', '$PORT', { task: { networks }, ports: [{}], mode: { replicas: 6 }, placement: onFar }), {
@@ -83,28 +85,36 @@ const allTaskMetrics = ['box1 1', ...[1, 2, 3, 4, 5, 6].map((slot) => `proc${slo
 const socket = await skein(edge, 'docker-socket', host, '--dir', `${dir}/edge`)
 const api = apiAt(t, `${dir}/docker.sock`)
 
+/** Each task's IP address, as the Docker API on `edge` reports it. */
 async function reportedAddresses(): Promise<readonly string[]> {
   const tasks: readonly { NetworksAttachments: { Addresses: string[] }[] }[] = (await api.request('GET /tasks')).body
   return tasks.map(({ NetworksAttachments }) => NetworksAttachments[0]?.Addresses[0]?.replace('/32', '') ?? '')
 }
 
-await t.test('addresses work as soon as they are reported, and outlast the socket and the proxy', async (t) => {
-  const addresses = await reportedAddresses()
-  const responses = () => Promise.all(addresses.map((address) => fetchOnEdge(`http://${address}/metrics`)))
-  t.same(await responses(), allTaskMetrics)
-  const [{ Addr }] = (await api.request('GET /services/box')).body.Endpoint.VirtualIPs
-  t.equal(await fetchOnEdge(`http://${Addr.replace('/32', '')}/metrics`), 'box1 1')
-  socket.kill('SIGKILL')
-  const proxy = Number(spawnSync('pgrep', ['-P', String(edgePeer.pid), '-f', 'proxy'], { encoding: 'utf8' }).stdout)
-  process.kill(proxy || Number.NaN, 'SIGKILL')
-  await eventually('a new proxy serves', async () => (await fetchOnEdge(`http://${addresses[0]}/metrics`)) === allTaskMetrics[0])
-  t.same(await responses(), allTaskMetrics)
-  // With a join string, the command has to find its node by itself.
-  await skein(edge, 'docker-socket', host, '--connect', await peer.invite('manager'))
-  t.same(await reportedAddresses(), addresses)
-})
+await t.test(
+  'task addresses work as soon as they are reported, and survive a crash of docker-socket and of the proxy',
+  async (t) => {
+    const addresses = await reportedAddresses()
+    const responses = () => Promise.all(addresses.map((address) => fetchOnEdge(`http://${address}/metrics`)))
+    t.same(await responses(), allTaskMetrics)
+    const [{ Addr }] = (await api.request('GET /services/box')).body.Endpoint.VirtualIPs
+    t.equal(await fetchOnEdge(`http://${Addr.replace('/32', '')}/metrics`), 'box1 1')
+    socket.kill('SIGKILL')
+    const proxy = Number(spawnSync('pgrep', ['-P', String(edgePeer.pid), '-f', 'proxy'], { encoding: 'utf8' }).stdout)
+    process.kill(proxy || Number.NaN, 'SIGKILL')
+    await eventually(
+      'a new proxy serves',
+      async () => (await fetchOnEdge(`http://${addresses[0]}/metrics`)) === allTaskMetrics[0],
+    )
+    t.same(await responses(), allTaskMetrics)
+    // With a join string, the command has to find its node by itself.
+    await skein(edge, 'docker-socket', host, '--connect', await peer.invite('manager'))
+    t.same(await reportedAddresses(), addresses)
+  },
+)
 
 await t.test('a container reaches the tasks of its networks and no others, and names keep their addresses', async (t) => {
+  // The addresses at which these tasks are reachable from the node `main`.
   const addressesIn = async (cluster: Cluster, ids: readonly string[]) =>
     Object.values((await cluster.tasks.addresses('main', ids)).addresses)
   const [ids = [], ownIds = []] = await Promise.all(

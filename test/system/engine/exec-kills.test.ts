@@ -1,6 +1,9 @@
 /**
- * Tests how skein kills an interrupted exec command or a hung health check, on a real Docker engine. Doing so must not crash
- * PostgreSQL, and must work for a peer that cannot signal the container's processes.
+ * Tests how skein kills an interrupted exec command or a hung health check, on a real Docker engine. Docker has no API for that,
+ * so skein signals the processes from the host or, without permission, from a shell in the container.
+ *
+ * The kill must leave no orphan in a PostgreSQL container. PostgreSQL is PID 1 there, and restarts all its sessions when an
+ * unknown child dies from a signal.
  */
 import { PassThrough } from 'node:stream'
 import t, { type Test } from 'tap'
@@ -23,7 +26,7 @@ async function interruptUpload(t: Test, service: string, script: string, options
   input.write('half')
   const call = { ...options, input, signal: caller.signal, onOutput: () => caller.abort() }
   await t.rejects(peer.tasks.exec(service, ['sh', '-c', script], call))
-  // In a PostgreSQL container the shell stays, in the state T.
+  // In a PostgreSQL container, skein kills only the children, and leaves the shell suspended (state T in `ps`).
   const alive = service === 'db' ? /^[RSD].*(?:uploaded|cat$)/m : /uploaded/
   await eventually('the command is gone', async () => !alive.test(await shellIn(peer, service, 'ps -o stat,args')))
   t.notMatch(await shellIn(peer, service, 'ls /dev/shm'), 'uploaded')

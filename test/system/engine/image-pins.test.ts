@@ -1,7 +1,7 @@
 /**
- * Tests image pinning: which exact image a tag resolves to at a deploy, and that it stays available for rollbacks. It uses real
- * Docker engines in a sandbox (the lab), where a registry on loopback with a private CA stands in for Docker Hub. Each image's
- * file /who identifies it.
+ * Tests image pinning: which exact image a tag resolves to at a deploy, and that it stays available for kept versions, the
+ * earlier specs to which a service can roll back. It uses real Docker engines in a sandbox (the lab), where a registry on
+ * loopback with a private CA stands in for Docker Hub. Each image's file /who identifies it.
  */
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -65,6 +65,7 @@ const wait = { wait: true }
 const importLabelled = (name: string, who: string) => engine.importBusybox(name, { files: { '/who': who } })
 const who = (service: string) => runIn(engine, service, 'cat /who')
 
+/** Pushes an image whose /who holds `version`, removes it from the engine, and returns its digest. */
 async function pushVersion(name: string, version: string): Promise<string> {
   await importLabelled(name, version)
   return await publish(engine, name)
@@ -100,6 +101,7 @@ t.test(
     t.equal(await who('api'), 'mine')
     await images.build({ context: lab.dir(), image: 'shop/web', dockerfileInline: 'FROM shop/api\nENV A=1' })
     requests.length = 0
+    // `images.pin` returns the spec with its image resolved: to a registry digest, or to a `localImage` that the cluster has.
     t.match((await images.pin(specOf('web', 'shop/web'))).task, { image: /^shop\/web$/, localImage: Object })
     t.same(requests, [], 'the Hub is not asked about a build')
 
@@ -135,7 +137,8 @@ t.test(
 )
 
 t.test("a user's image that a kept version needs outlasts a rebuild and `docker image prune`", async (t) => {
-  await eventually('the image is held', async () => (await docker.getImage('shop/api').inspect()).RepoTags.length > 1)
+  // skein protects a needed image from pruning by giving it a second tag.
+  await eventually('skein has added its tag', async () => (await docker.getImage('shop/api').inspect()).RepoTags.length > 1)
   await importLabelled('shop/api', 'rebuilt')
   await services.update('api', () => specOf('api', 'shop/api'), wait)
   t.equal(await who('api'), 'rebuilt')
@@ -143,10 +146,11 @@ t.test("a user's image that a kept version needs outlasts a rebuild and `docker 
   t.match(await skein('service rollback api'), { code: 0 })
   t.equal(await who('api'), 'mine')
   await services.remove('api', wait)
-  await eventually('the hold ends', async () => (await docker.getImage('shop/api').inspect()).RepoTags.length === 1)
+  await eventually('skein has removed its tag', async () => (await docker.getImage('shop/api').inspect()).RepoTags.length === 1)
 })
 
 t.test('a registry outage blocks no deploy or rollback whose image the cluster has', async (t) => {
+  // `A` is an environment variable, which changes the spec without changing the image.
   const deploy = (stack: string, image: string, A: number) => {
     const app = {
       image,
@@ -165,7 +169,7 @@ t.test('a registry outage blocks no deploy or rollback whose image the cluster h
   await deploy('a', 'shop/app:2', 1)
   requests.length = 0
   t.match(await deploy('a', 'shop/app:2', 1), { code: 0, text: /unchanged/ })
-  t.same(requests, ['HEAD /v2/shop/app/manifests/2'], 'no pull of the quota is spent')
+  t.same(requests, ['HEAD /v2/shop/app/manifests/2'], 'only a HEAD request, which does not count against the pull rate limit')
   outage = 429
   t.teardown(() => {
     outage = undefined
@@ -249,7 +253,8 @@ t.test('a wrong password is refused by a registry with a private CA', async (t) 
   const login = (password: string) => peer.registries.login({ registry: 'private.test', username: 'ci', password })
   const certs = '/etc/docker/certs.d/private.test'
   delete process.env.SSL_CERT_FILE
-  await t.rejects(login('wrong'), /rejected the credentials/, 'only the engine knows the authority')
+  await t.rejects(login('wrong'), /rejected the credentials/, 'only the engine trusts the CA')
+  // `unchecked` gives the reason if the credentials were stored without being verified.
   t.notOk((await login('secret')).unchecked)
   mkdirSync(certs, { recursive: true })
   copyFileSync(`${dir}/cert`, `${certs}/ca.crt`)

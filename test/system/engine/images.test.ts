@@ -38,6 +38,10 @@ t.teardown(async () => {
 const { services, volumes, images, nodes } = manager
 const app = `${registry.address}/team/app:latest`
 
+/**
+ * Starts a worker whose driver is spied on. The node is added to `nodesWithPassword` if the password appears in a call to its
+ * image store, or in credentials that the store requests.
+ */
 async function startWorker(name: string, { socket }: TestEngine) {
   const driver = dockerDriver({ socket })
   const store = driver.store as NonNullable<typeof driver.store>
@@ -66,6 +70,7 @@ function skein(line: string, input = ''): Promise<{ code: unknown; text: string 
   })
 }
 
+/** A service whose tasks print the output of `script`, and then sleep. */
 function specOf(name: string, task: ServiceSpec['task'], script = 'cat /version', more: Partial<ServiceSpec> = {}): ServiceSpec {
   const command = ['sh', '-c', `echo "$(${script})"; exec sleep 1000`]
   // A container without a network namespace is the cheapest to start.
@@ -92,6 +97,7 @@ async function printed(service: string, count = 1): Promise<string[]> {
   return await Promise.all((await tasksIn('running', service, count)).map(firstLine))
 }
 
+/** Creates a service that cannot start, and returns why its task was rejected. */
 async function rejection(spec: ServiceSpec): Promise<string | undefined> {
   await services.create(spec)
   const [task] = await tasksIn('rejected', spec.name)
@@ -137,6 +143,7 @@ t.test('replicas keep the digest of the deploy when the tag moves, and only a no
   const v2 = await build(app, 'v2')
   await services.scale('web', 3)
   t.same(await printed('web', 3), ['v1', 'v1', 'v1'])
+  // The table shows only the first 12 of the digest's 64 digits.
   t.match((await skein('service ps web')).text, v1.image.slice(0, -52))
   await services.scale('web', 1)
   await services.update('web', () => specOf('web', { image: app }))
@@ -234,6 +241,7 @@ t.test('bind mounts, tmpfs, anonymous volumes and templates reach the container'
   await services.create(specOf('mounts', { image: 'base:1', mounts, container }, script, { labels: { tier: 'db' } }))
   t.match(await printed('mounts'), [/^db-1-linux bound ro tmpfs .*size=1024k,mode=750/])
   t.ok(existsSync(join(source, 'new/made')))
+  // Each entry is a volume's name, and whether skein ties it to one node. A host directory is listed as `PATH@REPLICA`.
   t.same(
     (await volumes.list()).items.map(({ name, node }) => [name, node !== undefined]),
     [
@@ -244,13 +252,14 @@ t.test('bind mounts, tmpfs, anonymous volumes and templates reach the container'
   await services.remove('mounts', { wait: true })
   await volumes.remove('shared')
   await volumes.remove(`${source}/new`)
-  t.ok(existsSync(join(source, 'new/made')), 'a directory is only forgotten')
+  t.ok(existsSync(join(source, 'new/made')), 'removing a host directory from the volume list keeps its files')
 })
 
-t.test('each slot follows its volume, also one that the engine had before', async (t) => {
+t.test('each replica runs on the node that has its volume, even a volume that existed before', async (t) => {
   await two.docker.createVolume({ Name: 'data-1' })
   await two.docker.createVolume({ Name: 'foreign' })
   const mounts = [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' }] as const
+  // Each start appends an x to a file in the volume, and prints the file.
   const spec = specOf('db', { image: 'base:1', mounts }, 'printf x >>/data/starts; cat /data/starts', { mode: { replicas: 2 } })
   await services.create(spec)
   t.same(await printed('db', 2), ['x', 'x'])

@@ -31,6 +31,10 @@ await peer.services.create(
   { wait: true },
 )
 const sh = (lines: string) => shellIn(peer, 'app', lines)
+/**
+ * The script prints a tar archive of the mount, or of its subdirectory `path`. With `file`, it prints the content of that one
+ * file.
+ */
 const commandMode = (lines: string, more = {}) => ({ mode: 'command', command: ['sh', '-c', lines], ...more }) as const
 const restore = (name: string) => peer.rebuild.restoreVolume(name, target, { force: true })
 
@@ -78,27 +82,32 @@ t.test('a bad command makes the backup incomplete, and leaves no process', async
     await t.rejects(backUp({ '/one': mode }), { message, detail: { reason: 'backup-incomplete' } })
   t.equal((await listBackups({ url: target.url })).filter(({ state }) => state === 'incomplete').length, cases.length)
   await eventually('the commands are gone', async () => !/sleep 777|yes/.test(await sh('ps')))
-  t.notMatch(await sh('ps -o stat'), 'Z', 'no orphan has passed to the first process')
+  t.notMatch(await sh('ps -o stat'), 'Z', 'no zombie is left under PID 1')
 })
 
-t.test('an archive that does not fit its mount fails the backup, and only a named backup restores it', async (t) => {
-  await sh('mkdir /one/pg; echo 17 > /one/pg/PG_VERSION')
-  t.match(await backUp({ '/one': commandMode('tar -cC "$SKEIN_BACKUP_DIR" .', { path: 'pg' }) }), { volumes: ['one'] })
-  await sh('echo 18 > /one/pg/PG_VERSION')
-  await t.rejects(backUp({ '/one': commandMode('tar -cC /one/pg .') }), {
-    message: /restored as \/one\/PG_VERSION.*set path/,
-    detail: { reason: 'backup-incomplete' },
-  })
-  await restore('one')
-  t.equal(await sh('cat /one/pg/PG_VERSION'), '17')
-  const [{ name: run = '' } = {}] = await listBackups({ url: target.url })
-  const warnings: string[] = []
-  await peer.rebuild.restoreVolume('one', { ...target, run }, { force: true, onWarning: (text) => void warnings.push(text) })
-  t.equal(await sh('cat /one/PG_VERSION; rm /one/PG_VERSION'), '18')
-  t.match(warnings.join(), /keeps its database elsewhere/)
-})
+t.test(
+  'an archive that would restore a database to the wrong path fails the backup, which is then restored only by name',
+  async (t) => {
+    await sh('mkdir /one/pg; echo 17 > /one/pg/PG_VERSION')
+    t.match(await backUp({ '/one': commandMode('tar -cC "$SKEIN_BACKUP_DIR" .', { path: 'pg' }) }), { volumes: ['one'] })
+    await sh('echo 18 > /one/pg/PG_VERSION')
+    // Without `path: 'pg'`, the files of /one/pg would be restored into /one.
+    await t.rejects(backUp({ '/one': commandMode('tar -cC /one/pg .') }), {
+      message: /restored as \/one\/PG_VERSION.*set path/,
+      detail: { reason: 'backup-incomplete' },
+    })
+    await restore('one')
+    t.equal(await sh('cat /one/pg/PG_VERSION'), '17')
+    // The name of the newest backup, which is the incomplete one.
+    const [{ name: run = '' } = {}] = await listBackups({ url: target.url })
+    const warnings: string[] = []
+    await peer.rebuild.restoreVolume('one', { ...target, run }, { force: true, onWarning: (text) => void warnings.push(text) })
+    t.equal(await sh('cat /one/PG_VERSION; rm /one/PG_VERSION'), '18')
+    t.match(warnings.join(), /keeps its database elsewhere/)
+  },
+)
 
-t.test('a renamed service is a second writer only if its volume holds database files', async (t) => {
+t.test('a renamed service is refused the volume of its running predecessor only if that holds database files', async (t) => {
   const named = (name: string, seconds: number) => ({
     name: 'shop',
     text: `{services: {${name}: {image: busybox, command: sleep ${seconds}, stop_grace_period: 0s, volumes: ['rows:/srv']}}, volumes: {rows: {}}}`,
@@ -112,7 +121,8 @@ t.test('a renamed service is a second writer only if its volume holds database f
   await peer.volumes.remove('shop_rows')
 })
 
-t.test('a reader that stalls at the end gets all output, and a surviving command is killed first', async (t) => {
+t.test('a stalled reader gets all output, and a command left by an earlier backup is killed first', async (t) => {
+  // `execBackup` marks its processes with SKEIN_BACKUP=KEY-ID, and first kills those with the same key, here `abc`.
   const survivor = peer.tasks.exec('app', ['sleep', '888'], { env: { SKEIN_BACKUP: 'abc-earlier' } })
   await eventually('it runs', async () => (await sh('ps')).includes('sleep 888'))
   const exec: Parameters<typeof execBackup>[0] = (command, options) => peer.tasks.exec('app', command, options)
@@ -121,6 +131,7 @@ t.test('a reader that stalls at the end gets all output, and a surviving command
     signal: new AbortController().signal,
     onOutput(_stream, data) {
       bytes += data.length
+      // The engine closes a command's streams two seconds after it exits, so this stall could lose output.
       stall ??= sh('sleep 3')
       return stall
     },

@@ -35,6 +35,7 @@ t.test('backups work on SeaweedFS', { skip: withoutSeaweedfs, timeout: 600_000 }
   await t.rejects(listBackups({ url: 's3://absent/shop', s3 }), /the bucket does not exist/)
   await peer.stop()
 
+  // Restores the cluster state from the backup into a new data directory.
   await restoreRun({ ...target, dir: `${fresh.dir}/skein` })
   const restored = await start(fresh)
   await restored.rebuild.restoreVolumes(target)

@@ -48,6 +48,7 @@ function service(name: string, script: string, mounts: readonly Mount[], more: P
   return { name, task, update: { monitorMs: 0 }, ...more }
 }
 
+/** Reads a file of the volume `name` from the stored backup. */
 async function fileIn(name: string, file: string): Promise<string> {
   const run = await openRun(openTarget(target, systemClock), target)
   const found = run.manifest.volumes.find((each) => each.name === name)
@@ -99,6 +100,7 @@ t.test('a backup holds every volume that is bound to a node, and those of one se
     t.match(output, /✔ backup .*: the state and 5 volumes/)
   }
   const [rows = 0, wal = 0] = [await fileIn('rows', 'n'), await fileIn('wal', 'n')].map((lines) => lines.split('\n').length)
+  // The task appends to `rows` and then to `wal`, so at any one moment they differ by at most one line.
   t.ok(wal > 1 && (rows === wal || rows === wal + 1), `${rows} rows, and ${wal} in the log`)
   t.match(text, /saved rows: .*; its tasks were paused for [\d.]+ m?s\n/)
   t.match(await peer.volumes.get('rows'), { backedUpAt: Date, restorePoints: [{ kind: 'backup', pausedMs: Number }] })

@@ -23,6 +23,7 @@ t.setTimeout(400_000)
 const engine = await lab.startEngine()
 await engine.importBusybox()
 const { signal } = new AbortController()
+/** One secret, as a driver receives it with a task. */
 const payloads = () => ({ secrets: new Map([['key', Buffer.from('hush')]]), configs: new Map() })
 const update = { monitorMs: 0 }
 const idle = { command: ['sleep', '1000'], stopGraceMs: 0 }
@@ -33,6 +34,7 @@ function logOut(): void {
 }
 
 t.test('the secret files of a process task are recreated after each logout', async (t) => {
+  // `TaskFiles` keeps tasks' secrets in a directory in /dev/shm that is named after its first argument. `a` is a task id.
   const files = new TaskFiles('mark', undefined)
   files.write('a', payloads())
   const file = join(files.dirOf('a', 'secrets'), 'key')
@@ -48,6 +50,7 @@ t.test('the control file of a peer with a passphrase is recreated after a logout
   const dir = lab.dir()
   await using _ = await createPeer({ dir, passphrase: 'correct horse', drivers: [] })
   logOut()
+  // control.json tells the local CLI how to connect. With a passphrase, its content is kept in /dev/shm.
   t.notOk(existsSync(join(dir, 'control.json')))
   await eventually('the file is back', () => existsSync(join(dir, 'control.json')))
 })
@@ -57,6 +60,8 @@ t.test('on macOS, configs are below the home directory', async (t) => {
   t.intercept(process, 'platform', { value: 'darwin' })
   const { HOME } = process.env
   process.env.HOME = home
+  // `PayloadFiles` holds containers' secrets and configs. Its tmpfs is absent here, so `scratch` creates the directory of task
+  // `a` on disk.
   const files = new PayloadFiles('/absent', 'node')
   process.env.HOME = HOME
   t.match(await files.scratch('a'), `${home}/.cache/skein/`)
@@ -74,6 +79,7 @@ t.test('a prepared container starts after a prune and a logout, and its terminal
   const driver = dockerDriver({ socket: engine.socket })
   t.teardown(() => driver.close?.())
   const spec = { ...plainTask, ...idle, driver: 'docker', image: 'busybox', networks: [{ id: 'net', name: 'net' }] }
+  // Creates the container without starting it. The unit is the driver's handle for it.
   const unit = await driver.prepare({ id: 'a.1.1', service: 'a', slot: '1', spec, ...payloads() }, signal)
   logOut()
   t.equal((await engine.docker.pruneContainers()).ContainersDeleted.length, 1)
@@ -81,6 +87,7 @@ t.test('a prepared container starts after a prune and a logout, and its terminal
   await unit.start(signal)
   t.equal(await unit.exec?.(['grep', 'hush', '/run/secrets/key'], { signal }), 0)
   const input = new PassThrough()
+  // These are Docker's default detach keys.
   input.write('\x10\x11\n')
   t.equal(await unit.exec?.(['sh', '-c', 'read line; exit 7'], { signal, input, terminal: { rows: 24, columns: 80 } }), 7)
   await unit.remove()
@@ -118,6 +125,8 @@ t.test('a node that has loaded the layers of an image can run it from its regist
   writeFileSync(join(dir, 'compose.yaml'), 'services: {web: {build: ., deploy: {replicas: 0}}}')
   const { code, text } = await cliOf(peerDir)(`stack deploy -c ${dir}/compose.yaml app --namespace team --detach`)
   t.equal(code, 0, code === 0 ? 'the build succeeds' : text)
+  // With containerd's store, a pull skips layers that are already unpacked, and an image built on them cannot be saved
+  // (moby#53615). skein then downloads them itself, and says so.
   t.equal(text.includes('that the engine has skipped'), await engine.hasContainerdStore())
 })
 
@@ -152,6 +161,7 @@ t.test('no command sees the end of its input when its peer crashes', async (t) =
   await client.services.create({ name: 'process', task: idle, update }, { wait: true })
   const calls = ['task exec -i container', 'task exec -i process', 'service run -i container', 'service run -i process']
   const callers = calls.map((call, at) => {
+    // A command that saw the end of its input would take half an upload for the whole, and create `acted-N`.
     const script = `cat >${dir}/${at}; : >${dir}/acted-${at}`
     const caller = lab.here.spawn(process.execPath, [cliFile, '--dir', peerDir, ...call.split(' '), '--', 'sh', '-c', script])
     caller.stdin?.write('half')

@@ -19,6 +19,7 @@ for (const absence of ['paused', 'stopped'] as const)
       const hostWithoutDocker = () => ({ machine: lab.addMachine(), dir: lab.dir(), socket: `${engine.dir}/no-engine` })
       const first = await upInLab(hostWithoutDocker(), 'm1')
       const second = await upInLab(hostWithoutDocker(), 'm2', ['--join', first.invite?.manager ?? ''])
+      // --keep-tasks normally leaves a peer's containers running when it exits.
       const start = () => upInLab(engine, 'gone', ['--keep-tasks', '--join', first.invite?.[role] ?? ''])
       const gone = await start()
       t.teardown(() => Promise.all([first, second, gone].map((peer) => peer.end('SIGKILL'))))

@@ -1,9 +1,11 @@
 /**
- * Repeats a sample of `test/task-data` on real Docker engines: what a stop, a move, an update or a removal does to each kind of
- * storage. Files named `token` show what survives, and `fateOf` gives the expected outcome.
+ * Tests what a stop, a move, an update or a removal does to each kind of container storage, on two real Docker engines. A file
+ * named `token` is written to each mount, and looked for afterwards. `fateOf` reads skein's table of promised outcomes, in which
+ * only `kept` and `moved` mean that the next task sees the file.
  *
- * A retired volume is a replica's former anonymous or image volume, which skein keeps for a while. A holder is a container that
- * never starts, and protects a stopped service's volume from `docker volume prune`.
+ * skein lists the volume for an image's VOLUME as `/skein-image/PATH@REPLICA`. A retired volume is a replica's former anonymous
+ * or image volume, which skein keeps for a while. A holder is a container that never starts, and protects a stopped service's
+ * volume from `docker volume prune`.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -50,6 +52,7 @@ const taskOf = (service: string, cluster: Pick<typeof manager, 'tasks'> = manage
       ({ observed, desired }) => observed === 'running' && desired === 'running',
     ),
   )
+/** Runs a script in the service's task, and returns its exit code. */
 const sh = async (service: string, script: string) => tasks.exec((await taskOf(service)).id, ['sh', '-c', script])
 const retired = async () => (await volumes.copies({ retired: true })).items
 const tokensOn = (engine: TestEngine): string =>
@@ -68,6 +71,7 @@ t.test('each operation keeps or loses each kind of storage as fateOf predicts', 
     { type: 'volume', target: '/anonymous' },
     { type: 'tmpfs', target: '/scratch' },
   ]
+  // In Compose mode, an anonymous volume survives a stop or a move, but not an update.
   const spec = { ...specOf('all', mounts), labels: { [modeLabels.mode]: 'compose' } }
   const locations = storageLocationsOf(resolveServiceSpec(spec).resolved, imageVolumePaths)
   await createOn('m', spec)
@@ -88,6 +92,7 @@ t.test('each operation keeps or loses each kind of storage as fateOf predicts', 
     }
   }
   await services.remove('all')
+  // They are the anonymous volume and the image's two VOLUMEs.
   const gone = await eventually('three volumes are retired and measured', async () => {
     const all = (await retired()).filter(({ nodeName, sizeBytes }) => nodeName === 'w' && sizeBytes > 0)
     return all.length === 3 && all
@@ -108,6 +113,7 @@ t.test('each operation keeps or loses each kind of storage as fateOf predicts', 
 
 t.test('a database waits for its node, and is not hidden under an empty volume', async (t) => {
   await createOn('m', specOf('db'))
+  // skein recognises a database by files such as PG_VERSION, and then keeps the replica on the node that has them.
   await sh('db', 'mkdir -p /image/18/docker; touch /image/18/docker/PG_VERSION')
   await nodes.drain('m')
   await eventually('it waits', async () => /skein-image\/image@db.1, which is on m/.test((await tasks.why('db.1')).text))
@@ -146,7 +152,7 @@ t.test('retired volumes are deleted when the disk fills up, and an event names t
   t.notOk((await retired()).some((each) => each.id === id))
 })
 
-t.test('a purge erases the volumes of slots, also the retired ones', async (t) => {
+t.test('purging a namespace erases its anonymous and image volumes, including retired ones', async (t) => {
   await manager.namespaces.create({ name: 'shop' })
   const shop = manager.namespace('shop')
   process.env.DOCKER_HOST = `unix://${managerEngine.socket}`

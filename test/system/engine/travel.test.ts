@@ -57,7 +57,7 @@ t.test('a built image runs on other hosts, and a rollback works after the buildi
     return output
   }
   t.match(await deploy('one'), /image shop_web\S*: [\d.]+ MiB sent/)
-  t.match(await deploy('two'), /image shop_web\S*: [\d.]+ KiB sent/, 'only the changed layer travels')
+  t.match(await deploy('two'), /image shop_web\S*: [\d.]+ KiB sent/, 'only the changed layer is uploaded')
   t.match(await deploy('two'), '= shop_web unchanged')
   t.equal(await runIn(b, 'shop_web', 'cat /version'), 'two')
   const releases = (await laptop.stacks.history('shop')).items
@@ -75,7 +75,7 @@ t.test('a built image runs on other hosts, and a rollback works after the buildi
   t.equal(await runIn(c, 'shop_web', 'cat /version'), 'one')
   t.match((await skein('image ls')).text, /shop_web:latest \(earlier\) .* shop_web/)
   await laptop.nodes.activate('b')
-  await eventually('the lost copies are made again', async () => (await laptop.images.list()).items[0]?.copies === 2)
+  await eventually('two nodes store the image again', async () => (await laptop.images.list()).items[0]?.copies === 2)
 })
 
 async function addWrongPlatformImage(): Promise<void> {

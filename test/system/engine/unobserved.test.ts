@@ -23,6 +23,8 @@ const restart = { begin: () => engine.kill(), end: () => engine.start() }
 const freeze = { begin: () => signalEngine('SIGSTOP'), end: () => signalEngine('SIGCONT') }
 const health = { command: ['test', '!', '-e', '/broken'], intervalMs: 1_000, retries: 2 }
 
+// Each row is: the service name, the engine's outage, the script by which the new version fails, and extra task settings.
+// `selfFenceAfterMs` makes a node stop the task when it has lost contact with the cluster for that long.
 for (const [name, outage, fault, more] of [
   ['live-restore', restart, 'touch /broken; sleep 999', { health }],
   ['self-fencing', restart, 'exit 1', { selfFenceAfterMs: 20_000 }],

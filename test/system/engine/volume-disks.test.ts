@@ -52,6 +52,7 @@ const untilWaitingWith = (task: string, reason: RegExp) =>
 let quietContainer: string | undefined
 
 t.test('the volumes of an earlier namespace of the same name are reported, and adopted only on request', async (t) => {
+  // A namespace's Docker volumes are named `skein-ns.NAME.ID.VOLUME`. This one has the id of a former namespace.
   await engine.docker.createVolume({ Name: 'skein-ns.team.earlier00000.quiet' })
   t.same((await peer.namespaces.create({ name: 'team' })).earlier, [{ id: 'earlier00000', volumes: ['quiet'], nodeNames: ['m'] }])
   t.same((await team.volumes.list()).items, [])
@@ -76,7 +77,7 @@ t.test('over the quota only the writer stops, and it returns after a clean-up', 
   const client = new Engine(engine.socket)
   t.ok(
     [...(await sizesByEngine(client, new AbortController().signal)).values()].includes(8 * mebibyte),
-    'as a peer without root measures',
+    'the Docker API, which a peer without root uses, reports the same size',
   )
   client.close()
   await team.services.run('uploads', ['rm', '/data/big'])
@@ -100,15 +101,16 @@ t.test('a task that fills the disk is killed, and its successor waits for space'
 })
 
 t.test('a snapshot gets a metadata volume, and is no longer listed once its own volume is deleted', async (t) => {
+  // A snapshot is the Docker volume `skein-copy-ID`, and its metadata is `skein-copy-ID.note`.
   const { id } = await team.volumes.copy('quiet', { ...wait, to: 'm' })
   t.type((await team.volumes.get('quiet')).copiedAt, Date)
   await eventually('the metrics have its series', async () => {
     const text = await (await fetch(`http://${peer.monitoring?.address}/metrics`)).text()
     return text.match(/^skein_volume_\w+\{namespace="team",volume="quiet"\}/gm)?.length === 4
   })
-  await eventually('the note exists', async () => existsSync(`${disk}/volumes/skein-copy-${id}.note`))
+  await eventually('the metadata volume exists', async () => existsSync(`${disk}/volumes/skein-copy-${id}.note`))
   await eventually(
-    'the mover has ended',
+    'the helper container that wrote the snapshot is gone',
     async () => (await engine.docker.listContainers({ all: true, filters: { volume: [`skein-copy-${id}`] } })).length === 0,
   )
   await engine.docker.getVolume(`skein-copy-${id}`).remove()
@@ -120,6 +122,7 @@ t.test('a peer that cannot write stops, but leaves its ports and containers runn
   await peer.services.create({ ...web, ports: ['8080:80'] }, wait)
   const page = async () => (await fetch('http://127.0.0.1:8080')).text()
   await eventually('the port serves', async () => (await page().catch(() => '')) === 'open\n')
+  // A self-fencing task must stop when its node loses contact with the cluster, so it may not outlive its peer.
   const fenced = service('fenced')
   await peer.services.create({ ...fenced, task: { ...fenced.task, selfFenceAfterMs: 30_000 } }, wait)
   for (let round = 0; peer.live(); round++) {

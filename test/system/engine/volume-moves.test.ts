@@ -36,6 +36,7 @@ const wait = { wait: true }
 
 const pathOf = (engine: TestEngine, volume: string): string => `${engine.dir}/data/volumes/${volume}/_data`
 const sh = (script: string, cwd: string): string => execFileSync('sh', ['-c', script], { cwd, encoding: 'utf8' })
+/** Describes each file's type, mode, owner, links and time, and some contents. Throws if `sparse` is no longer a sparse file. */
 const listing = (cwd: string): string =>
   sh(
     `find . -mindepth 1 ! -name log -printf '%p %y %m %U:%G %n %Ts %l\\n' | sort; cat f; cksum < sparse; test $(du -k sparse | cut -f1) -lt 300`,
@@ -43,6 +44,7 @@ const listing = (cwd: string): string =>
   )
 const linesIn = (path: string): number[] => readFileSync(`${path}/log`, 'utf8').trim().split('\n').map(Number)
 
+/** Appends consecutive numbers to /data/log, and continues from the last one after a restart. */
 const counter = 'trap "exit 0" TERM; n=$(tail -n1 /data/log); while :; do n=$((n+1)); echo $n >> /data/log; sleep 0.1; done'
 const db: ServiceSpec = {
   name: 'db',
@@ -90,6 +92,7 @@ t.test('a volume exported from a running task can be imported, and a bad archive
   t.equal(listing(pathOf(managerEngine, 'again')), expected)
 
   const full = await buffer(volumes.export('again'))
+  /** A stale, longer partial file must not end up in the export. */
   writeFileSync(`${file}.part`, full)
   truncateSync(`${file}.part`, full.length * 3)
   await volumes.exportFile('again', file)
@@ -157,20 +160,23 @@ t.test('a directory that both nodes see is not moved', async (t) => {
 })
 
 // The worker may report its disk as full for a moment afterwards, so no later test moves anything to it.
-t.test('on a small disk an archive that is too large is refused, and a forced import warns that it keeps nothing', async (t) => {
-  const source = lab.dir()
-  const archiveOf = (script: string) => spawn('sh', ['-c', `${script}; tar -c .`], { cwd: source }).stdout
-  await volumes.import('tight', archiveOf('echo first > f'), { to: 'w' })
-  sh('head -c 60M /dev/zero > big', pathOf(workerEngine, 'tight'))
-  await t.rejects(
-    volumes.import('tight', [await buffer(archiveOf('head -c 40M /dev/zero > f'))], { force: true }),
-    /the disk is full/,
-  )
-  t.same([sh('ls; cat f', pathOf(workerEngine, 'tight')), (await volumes.copies()).items], ['big\nf\nfirst\n', []])
-  const { warnings, undo } = await volumes.import('tight', archiveOf('echo second > f'), { force: true })
-  t.match(warnings, [/cannot be undone: w needs .* more disk space/])
-  t.same([sh('ls; cat f', pathOf(workerEngine, 'tight')), undo], ['f\nsecond\n', undefined])
-})
+t.test(
+  'on a small disk an archive that is too large is refused, and a forced import warns that it cannot be undone',
+  async (t) => {
+    const source = lab.dir()
+    const archiveOf = (script: string) => spawn('sh', ['-c', `${script}; tar -c .`], { cwd: source }).stdout
+    await volumes.import('tight', archiveOf('echo first > f'), { to: 'w' })
+    sh('head -c 60M /dev/zero > big', pathOf(workerEngine, 'tight'))
+    await t.rejects(
+      volumes.import('tight', [await buffer(archiveOf('head -c 40M /dev/zero > f'))], { force: true }),
+      /the disk is full/,
+    )
+    t.same([sh('ls; cat f', pathOf(workerEngine, 'tight')), (await volumes.copies()).items], ['big\nf\nfirst\n', []])
+    const { warnings, undo } = await volumes.import('tight', archiveOf('echo second > f'), { force: true })
+    t.match(warnings, [/cannot be undone: w needs .* more disk space/])
+    t.same([sh('ls; cat f', pathOf(workerEngine, 'tight')), undo], ['f\nsecond\n', undefined])
+  },
+)
 
 t.test('after its host is lost, a task suggests the newest snapshot, which is restored only on request', async (t) => {
   const backup = { cron: '* * * * * *', keep: 1, before: ['sh', '-c', 'echo dumped > /data/dump'] }
@@ -183,6 +189,7 @@ t.test('after its host is lost, a task suggests the newest snapshot, which is re
   t.notOk(existsSync(pathOf(managerEngine, 'rows')))
   t.match(await volumes.restore('rows', wait), { phase: 'done', to: 'm' })
   t.equal(readFileSync(`${pathOf(managerEngine, 'rows')}/dump`, 'utf8'), 'dumped\n')
+  // `replaced` is the previous data, which remains on the lost node.
   t.match((await volumes.copies()).items, [{ kind: 'replaced', nodeName: 'w' }, { kind: 'copy' }])
 
   await t.rejects(volumes.restore('rows'), /replace its data with --force/)

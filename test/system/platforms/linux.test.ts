@@ -1,6 +1,10 @@
 /**
- * Tests the npm package on unusual Linux systems: a read-only root as in a distroless image, and arm64 under QEMU. `testQueueApp`
- * runs three instances of the app in docs/start/queue.md, and `testRestart` starts a peer twice on one directory.
+ * Tests the npm package on unusual Linux systems: a read-only root as in a distroless image, and arm64 under QEMU. The processes
+ * run in a sandbox (the lab).
+ *
+ * `testQueueApp` starts three instances of the job queue app in docs/start/queue.md, kills one, and restarts it. At each stage,
+ * every live instance must print new jobs. `testRestart` starts a peer twice on one directory. A counter in its key-value store
+ * must persist, and a second peer on the directory must be refused while the first runs.
  */
 import t from 'tap'
 import { enterLab } from '../../support/engine.js'

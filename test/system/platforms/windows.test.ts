@@ -32,6 +32,7 @@ function utf16(text: string): Uint8Array {
 }
 
 const script = '#!/bin/sh\nexec sleep 900\n'
+/** A project as it is written on Windows: with backslashes, CRLF, UTF-16, and a secret's path in the wrong case. */
 const shop = {
   'compose.yaml': utf16(String.raw`services:
   web:
@@ -58,20 +59,27 @@ secrets: { password: { file: .\API\Secrets\PASSWORD } }
   'api/secrets/password': 'not for the archive',
 }
 
+// Starts three instances of the job queue app, kills one, and restarts it. At each stage, every live instance must print new
+// jobs.
 t.test('the app of queue.md runs', { timeout, skip }, (t) => testQueueApp(t, windows))
 
 t.test('a peer locks its directory and keeps its keys, with and without a drive in the path', { timeout, skip }, async (t) => {
+  // Starts a peer twice on the directory. A stored counter must persist, and a second peer must be refused while the first runs.
   for (const dir of ['C:\\José Ω\\state', '/data/skein']) await testRestart(t, windows, 'win32/x64', dir)
 })
 
-t.test('skein lab writes its page, and its grader passes a correct Raft and fails the starter code', { timeout, skip }, async (t) => {
-  await skein('lab', '--out', 'lab.html')
-  t.match(readFileSync(join(windows.project, 'lab.html'), 'utf8'), /^<!doctype html>/i)
-  await skein('lab', 'new')
-  windows.write({ 'course/right.mjs': utf16(read('test/data/rafts/ticking.mjs')) })
-  t.match(await windows.skein('lab', 'check', 'raft.mjs', '--seeds', '1'), { code: 1, output: /leader/ })
-  t.match(await windows.skein('lab', 'check', 'course\\right.mjs', '--seeds', '1'), { code: 0 })
-})
+t.test(
+  'skein lab writes its page, and its grader passes a correct Raft and fails the starter code',
+  { timeout, skip },
+  async (t) => {
+    await skein('lab', '--out', 'lab.html')
+    t.match(readFileSync(join(windows.project, 'lab.html'), 'utf8'), /^<!doctype html>/i)
+    await skein('lab', 'new')
+    windows.write({ 'course/right.mjs': utf16(read('test/data/rafts/ticking.mjs')) })
+    t.match(await windows.skein('lab', 'check', 'raft.mjs', '--seeds', '1'), { code: 1, output: /leader/ })
+    t.match(await windows.skein('lab', 'check', 'course\\right.mjs', '--seeds', '1'), { code: 0 })
+  },
+)
 
 t.test('commands that do not work on Windows suggest WSL', { timeout, skip }, async (t) => {
   for (const command of ['demo --script', 'server add root@127.0.0.1', 'server install', 'up --docker engine.sock'])
@@ -91,6 +99,7 @@ t.test('a client deploys to a Linux node through a context, and backs it up', { 
   await skein('deploy', '--yes')
   const modesIn = async (task: string, folders: string): Promise<string[]> =>
     (await skein('task', 'exec', task, '--', 'sh', '-c', `stat -c '%a %n' $(find ${folders} | sort)`)).split('\n')
+  // Windows has no execute bits, yet scripts must arrive executable. Ignored files and the secret must not be uploaded.
   t.same(await modesIn('shop_api.1', '..'), ['755 ..', '755 ../bin', '755 ../bin/start.sh', '755 ../secrets'])
   await skein('task', 'exec', 'shop_web.1', '--', 'touch', '/uploads/photo')
   t.same(await modesIn('shop_web.1', '/site /src'), [

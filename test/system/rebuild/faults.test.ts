@@ -46,6 +46,7 @@ await first.end('SIGKILL')
 
 t.beforeEach(async () => {
   for (const engine of [here, far]) await killContainers(engine)
+  // Requesting a shared engine again removes its containers, volumes and networks.
   await Promise.all([lab.sharedEngine(), lab.sharedEngine('far')])
   rmSync(join(here.dir, 'new'), { recursive: true, force: true })
 })
@@ -55,8 +56,9 @@ async function isIntact(service: string, engine = here): Promise<boolean> {
   return (await runIn(engine, service, 'cd /data; md5sum -c whole; ls empty-start 2>/dev/null')) === 'bytes: OK'
 }
 
+/** The moments at which the restore is killed, each with a test of whether it has come. */
 const killPoints: Readonly<Record<string, (output: string) => boolean>> = {
-  'the directory is being founded': () => existsSync(join(here.dir, 'new', 'db')),
+  'the data directory is being created': () => existsSync(join(here.dir, 'new', 'db')),
   'the peer has started': (output) => output.includes('is a manager'),
   'the plan is shown': (output) => output.includes('→'),
   'a volume is half written': () => existsSync(join(volumeDir('big'), 'bytes')),
@@ -83,7 +85,7 @@ t.test('a volume waits for a node that meets its constraints, and existing data 
   t.match(up.output(), /small: old → waits: new already has a volume small/)
   t.strictSame(readdirSync(volumeDir('small')), ['mine'])
   t.strictSame(await containersOf(here, 'small'), [])
-  // The node gets the label of the old node with its name.
+  // A node that joins under the name `old` inherits that node's label disk=fast.
   rmSync(join(far.dir, 'old'), { recursive: true, force: true })
   startUp(t, far, 'old', `--join ${(await up.prints(/a worker: .* --join (\S+)/))[1]}`)
   t.ok(await isIntact('picky', far))
@@ -93,6 +95,7 @@ t.test('a volume waits for a node that meets its constraints, and existing data 
 })
 
 const objects = execFileSync('find', [target, '-type', 'f', '-size', '+4M'], { encoding: 'utf8' }).trim().split('\n').sort()
+/** Two stored chunks of the volume `big` that have the same size. */
 const [one = '', other = ''] = objects.filter((each) => statSync(each).size === statSync(objects[1] ?? '').size).slice(-2)
 const swap = (): void => {
   for (const [from, to] of [
@@ -120,7 +123,7 @@ for (const [fault, toggleDamage] of Object.entries({ swapped: swap, changed: fli
     const skein = skeinAt(here, 'new')
     t.match(await skein('volume bind big new'), { text: /half restored/ })
     t.match(await skein(`volume restore big --from file://${target}`), { code: 0 })
-    t.ok(await isIntact('big'), 'a sound run brings it back')
+    t.ok(await isIntact('big'), 'the repaired backup restores it')
   })
 
 t.test('a missing object is reported before the cluster is bootstrapped', async (t) => {

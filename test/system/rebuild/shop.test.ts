@@ -97,7 +97,7 @@ t.test('one command brings the shop back on fewer hosts with other names', { ski
   t.match(await skeinOnOldCluster(`backup --to ${url}`), { code: 0 })
   isOrdering = false
   await ordering
-  t.ok(acknowledged > ordersBeforeBackup, 'orders arrived during the run')
+  t.ok(acknowledged > ordersBeforeBackup, 'orders arrived during the backup')
 
   await Promise.all(oldPeers.map((peer) => peer.end('SIGKILL')))
   await Promise.all(oldHosts.map((engine) => killContainers(engine).then(() => engine.kill())))
@@ -122,7 +122,7 @@ t.test('one command brings the shop back on fewer hosts with other names', { ski
 
   const count = () =>
     eventually('PostgreSQL answers again', () => sql(newHosts, `select count(*) from orders where id <= ${ordersBeforeBackup}`))
-  t.equal(await count(), String(ordersBeforeBackup), 'every order that was acknowledged before the run is back')
+  t.equal(await count(), String(ordersBeforeBackup), 'every order that was acknowledged before the backup is back')
   const read = async (files: string) => {
     await eventually('the shop runs', async () => (await skein('task exec shop_web -- true')).code === 0)
     return (await skein(`task exec shop_web -- cat ${files}`)).text
@@ -137,7 +137,7 @@ t.test('one command brings the shop back on fewer hosts with other names', { ski
   const lasting = (await cluster.problems()).items.filter(
     ({ kind, namespace }) => ['node', 'volume', 'copies'].includes(kind) && !namespace,
   )
-  t.strictSame(lasting, [], 'nothing of the old cluster is a problem')
+  t.strictSame(lasting, [], 'no alert about the old nodes or their data remains')
   t.comment((await skein('status')).text)
 
   await cluster.tasks.exec('shop_web', ['sh', '-c', 'echo spoiled > /files/a'])

@@ -1,6 +1,11 @@
 /**
- * Kills the database's node at each stage ("moment") of a PostgreSQL volume restore. The database must end up with exactly the
- * snapshot's rows or, if the restore was cancelled, its previous rows.
+ * Tests that a volume restore survives a crash of the target, the worker whose volume is restored. It runs PostgreSQL on a real
+ * Docker engine while a client inserts numbered rows, and another worker stores the snapshot.
+ *
+ * Each case starts a restore, kills the target and its containers at one stage, and restarts it. `moments` lists the stages:
+ * fetching the snapshot, saving an undo snapshot, overwriting the volume, reverting after a cancel, and starting the database.
+ * Unless it was cancelled, the restore must finish with exactly the snapshot's rows, and is then undone. Either way, every
+ * acknowledged row must be back in the end, and no temporary volume may remain.
  */
 import { moments, testKillsDuringRestore } from './play.js'
 

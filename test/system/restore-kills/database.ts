@@ -39,6 +39,7 @@ export class Database {
     this.#marker = `${engine.dir}/data/volumes/rows/_data/0-marker`
   }
 
+  /** Builds the image `postgres:test` from this machine's PostgreSQL programs and their libraries. */
   async importImage(scratchDir: string): Promise<void> {
     const { programs, files, settings } = postgres()
     const input = await packLayer(

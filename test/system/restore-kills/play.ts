@@ -41,6 +41,8 @@ export async function testKillsDuringRestore(cases: readonly (readonly [Victim, 
   await database.query(
     `create table orders (id int primary key, body text); insert into orders select n, md5(n::text) from generate_series(1, ${copiedRows}) n`,
   )
+  // The marker is a file that a restore writes before all others. It reads `copy` in the snapshot and `old!` in the live volume,
+  // so it shows when overwriting has begun.
   database.marker = 'copy'
   await cluster.volumes.copy('rows', { to: 'source', wait: true })
   for (const [victim, moment] of cases)
@@ -67,15 +69,20 @@ async function killDuringRestore(t: Test, site: Site, victim: Victim, moment: Mo
   t.equal(phase, seen.leg === 'revert' || seen.phase === 'cancelled' ? 'cancelled' : 'done')
   if (phase === 'done') {
     t.equal(await database.rows(), copiedRows, "the database has the copy's rows")
+    // Undo the restore, so that both outcomes end with the previous rows.
     await endOf(site.cluster, await volumes.restore('rows', { copy: undo?.id ?? 'none', force: true }))
   }
   const rows = await database.rows()
+  // One insert may have been committed without being acknowledged.
   t.ok(rows === acknowledged || rows === acknowledged + 1, `${rows} old rows are back, and ${acknowledged} were acknowledged`)
   for (const { id, kind } of (await volumes.copies()).items) if (kind === 'undo') await volumes.discard(id)
   await eventually('the target has no other volume', async () => (await site.target.docker.listVolumes()).Volumes.length === 1)
 }
 
-/** On a busy machine a short moment may pass unseen. The kill then comes in the next moment, for which the same must hold. */
+/**
+ * Polls until the restore reaches `moment`, and returns its last state. On a busy machine a short moment may pass unseen. The
+ * kill then comes in the next moment, for which the same must hold.
+ */
 async function advanceTo({ cluster, database }: Site, begun: VolumeTransfer, moment: Moment): Promise<VolumeTransfer> {
   let now = begun
   const isBefore = (goal: Moment): boolean => moments.slice(0, moments.indexOf(goal)).includes(momentOf(now) as Moment)

@@ -40,7 +40,7 @@ const capture = spawn('tcpdump', ['-lnA', '-i', 'lab', 'net 10.192.0.0/12 or udp
 const captured = text(capture.stdout)
 await once(capture.stderr, 'data')
 
-// A tenant may not use the engines' own images.
+// A service in a namespace other than `default` may not use the engines' local images, so the image is pushed to a registry.
 const registry = await lab.startRegistry()
 t.teardown(() => registry.stop())
 const image = `${registry.address}/guest`
@@ -56,6 +56,7 @@ await Promise.all([
   deploy(team, server('guest', ['net'], { image })),
 ])
 
+/** Whether the container of `service` on `from` gets an HTTP response from the container of `target` on `to`. */
 async function reaches(from: Host, to: Host, service = 'web', target = service): Promise<boolean> {
   const response = await from.run(service, whoCommand(await addressOf(to, target)))
   return !response.endsWith('unreachable')
@@ -63,6 +64,7 @@ async function reaches(from: Host, to: Host, service = 'web', target = service):
 const untilReached = (from = h1, to = h2) =>
   eventually(`${from.name} reaches ${to.name}`, () => reaches(from, to).catch(() => false))
 
+/** Each pair of services, as `caller target`, for which a call from h1 to h2 succeeds. */
 async function reachability(): Promise<readonly string[]> {
   const names = ['web', 'vault', 'guest']
   const pairs = names.flatMap((from) => names.map(async (to) => ((await reaches(h1, h2, from, to)) ? `${from} ${to}` : [])))
@@ -143,7 +145,7 @@ t.test('a crashed container gets its address again, on a new bridge', async (t) 
   t.equal(await addressOf(h2, 'web'), address)
 })
 
-t.test('a clone is refused, and takes no traffic', async (t) => {
+t.test('a peer started from a copy of another data directory is refused, and takes no traffic', async (t) => {
   const engine = await lab.addMachine().startEngine()
   t.teardown(() => engine.kill())
   execFileSync('cp', ['-a', `${h2.engine.dir}/h2`, engine.dir])
@@ -174,6 +176,7 @@ t.test('a removed node loses access, although its containers and its device run 
     await text(h2.engine.machine.spawn(process.execPath, [cliMain, 'down', '--dir', `${h2.engine.dir}/h2`]).stdout!),
     'container',
   )
+  // `skeinwg` names skein's WireGuard devices, and `SKEIN_NET` its firewall chains.
   t.notMatch(await routingStateOn(h2), /skeinwg|SKEIN_NET/)
 })
 

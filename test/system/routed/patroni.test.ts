@@ -23,6 +23,7 @@ for (const { engine } of hosts)
 const sql = (host: Host, query: string) =>
   host.run('pg_db', `psql -h /tmp -U postgres -P pager=off -Atc "${query}"`).catch(() => '')
 
+/** Waits for the host whose PostgreSQL streams to this many replicas, at least one of them synchronously. */
 async function primaryWith(replicas: number, among: readonly Host[]): Promise<Host> {
   const query = "select count(*), bool_or(sync_state = 'sync') from pg_stat_replication where state = 'streaming'"
   const find = async () => among[(await Promise.all(among.map((host) => sql(host, query)))).indexOf(`${replicas}|t`)]

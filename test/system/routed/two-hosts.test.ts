@@ -27,6 +27,7 @@ function members(name: string, network: string) {
 t.test('on an ordinary network, replicas reach each other before they are healthy, and WireGuard is not set up', async (t) => {
   await cluster.networks.create({ name: 'plain' })
   await deploy(cluster, members('near', 'plain'))
+  // `routingStateOn` lists the devices, routes and firewall rules that routed networks have created.
   t.same([await routingStateOn(h1), await routingStateOn(h2)], ['', ''])
   await cluster.services.remove('near')
 })

@@ -1,9 +1,10 @@
 /**
  * Tests `skein server upgrade` under HTTP traffic, on three systemd servers that were installed by hand as the 0.5.0 manual
  * describes. `servers.on(n, script)` runs as root on server hN. `useBuild` injects startup code into the build to be installed,
- * and `killUpgradeAt` kills an upgrade once its output matches.
+ * and `killUpgradeAt` kills an upgrade once its output matches and its callback has run.
  *
- * A "hold" keeps the cluster's feature level from rising. An upgrade sets one while it runs.
+ * Each version has a folder in /opt/skein, and an upgrade switches the link `current`. The feature level numbers the set of
+ * features that all managers support. A "hold" keeps it from rising, and an upgrade sets one while it runs.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
@@ -57,6 +58,7 @@ async function installByManual(servers: Servers): Promise<void> {
     await servers.on(n, install, env)
     env ||= `SKEIN_JOIN=${await servers.on(1, 'skein invite manager --dir /var/lib/skein')}\n`
   }
+  // Deploys the website `shop_web` as three containers, and `clock` as a plain process.
   await servers.on(1, deploy)
 }
 
@@ -78,6 +80,7 @@ t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, as
   t.equal(before.join('\n').match(/^\w{64} /gm)?.length, 3)
   for (const n of all)
     await eventually('the route works', () => servers.on(n, 'curl -fsH Host:shop.test 127.0.0.1').catch(() => undefined))
+  // Requests the site from every server until its stdin closes, and then prints the results as JSON.
   const visits = servers.start(['node', '-e', visitor])
   t.teardown(() => void visits.stdin.end())
 
@@ -120,31 +123,37 @@ t.test('an upgrade from 0.5.0', { skip: serversBlocker() ?? withoutRelease }, as
     t.equal(await versions(), '0.5.0,0.5.0,0.5.0')
   })
 
-  await t.test('an upgrade resumes after a kill at each step, and releases the feature level hold of the first attempt', async (t) => {
-    for (const pattern of [/plan:/, /the backup is in/, /every server has/, /level 5 is held/])
-      await killUpgradeAt(servers, pattern)
-    await killUpgradeAt(servers, /switching/, switching)
-    await killUpgradeAt(servers, /runs skein/)
-    await killUpgradeAt(servers, /switching/)
-    await killUpgradeAt(servers, /runs skein.*runs skein/s)
-    t.match(await skein('server upgrade --yes'), { code: 0 })
-    t.equal(await versions(), all.map(() => releaseVersion).join())
-    await eventually('the level rises', async () => (await skein('level show')).text === `level ${releaseLevel}\n`)
-    t.match(await skein('server upgrade'), { code: 0, text: /nothing changes/ })
-  })
+  await t.test(
+    'an upgrade resumes after a kill at each step, and releases the feature level hold of the first attempt',
+    async (t) => {
+      for (const pattern of [/plan:/, /the backup is in/, /every server has/, /level 5 is held/])
+        await killUpgradeAt(servers, pattern)
+      await killUpgradeAt(servers, /switching/, switching)
+      await killUpgradeAt(servers, /runs skein/)
+      await killUpgradeAt(servers, /switching/)
+      await killUpgradeAt(servers, /runs skein.*runs skein/s)
+      t.match(await skein('server upgrade --yes'), { code: 0 })
+      t.equal(await versions(), all.map(() => releaseVersion).join())
+      await eventually('the level rises', async () => (await skein('level show')).text === `level ${releaseLevel}\n`)
+      t.match(await skein('server upgrade'), { code: 0, text: /nothing changes/ })
+    },
+  )
 
-  await t.test("an upgrade keeps the user's own feature level hold, and an old version's folder that is still in use", async (t) => {
-    const old = await servers.on(1, 'readlink /opt/skein/current')
-    await servers.on(1, `systemd-run -u user /opt/skein/${old}/bin/node -e 'setInterval(() => {}, 1e6)'`)
-    await skein('level hold')
-    useBuild(servers, '// the next build')
-    t.match(await skein('server upgrade --yes'), { code: 0, text: /your own hold on the feature level remains/ })
-    t.match(await skein('node inspect h1'), { text: /skein.hold-level/ })
-    await skein('level release')
-    t.match(await skein('server upgrade'), { code: 0, text: `admin@h1: ${old} is still in use` })
-    await eventually('the old proxies have ended', async () => !/h[23]: .*in use/.test((await skein('server upgrade')).text))
-    t.same(await onAll('ls /opt/skein | grep -c ^0'), ['2', '1', '1'])
-  })
+  await t.test(
+    "an upgrade keeps the user's own feature level hold, and an old version's folder that is still in use",
+    async (t) => {
+      const old = await servers.on(1, 'readlink /opt/skein/current')
+      await servers.on(1, `systemd-run -u user /opt/skein/${old}/bin/node -e 'setInterval(() => {}, 1e6)'`)
+      await skein('level hold')
+      useBuild(servers, '// the next build')
+      t.match(await skein('server upgrade --yes'), { code: 0, text: /your own hold on the feature level remains/ })
+      t.match(await skein('node inspect h1'), { text: /skein.hold-level/ })
+      await skein('level release')
+      t.match(await skein('server upgrade'), { code: 0, text: `admin@h1: ${old} is still in use` })
+      await eventually('the old proxies have ended', async () => !/h[23]: .*in use/.test((await skein('server upgrade')).text))
+      t.same(await onAll('ls /opt/skein | grep -c ^0'), ['2', '1', '1'])
+    },
+  )
 
   t.same(await containers(), before, 'no container has restarted')
 

@@ -51,8 +51,10 @@ async function upgrade(t: Test, earlier: EarlierRelease): Promise<void> {
   const before = await containers()
   const visits = servers.start(['node', '-e', visitor])
   t.teardown(() => void visits.stdin.end())
+  /** Replace the laptop's skein with this build, which the upgrade then sends to the servers. */
   install(onLaptop)
   await skein('server upgrade --yes')
+  // The feature level numbers the set of features that all managers support. `releaseLevel` is this build's.
   await eventually('the level rises', async () => JSON.parse(await skein('level show --format json')).level === releaseLevel)
   t.same(await versions(), Array(3).fill(releaseVersion))
 

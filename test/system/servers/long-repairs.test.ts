@@ -37,6 +37,7 @@ t.test('firewalls are repaired, and removals keep services and the quorum', { sk
   t.match(await server('rm h2 -y --force'), { code: 1, stderr: /would lose the quorum/ })
   t.match(await server('rm h3 -y --force'), { code: 0, stderr: /moved: is forgotten/ })
   t.equal((await server('ls -q')).stdout, 'h1\nh2\n')
+  // STRAND marks the warning that a service is left without a server to run on.
   t.match(await server('rm h2 -y --force'), { code: 0, stderr: /STRAND: .*service web/ })
   t.equal(await roles(servers), 'h1 manager ready')
 })

@@ -49,6 +49,7 @@ t.test('servers are added one at a time, and then removed', { skip, timeout }, a
   t.equal(await roles(servers), 'h2 manager ready, h3 manager ready, h4 manager ready', 'a worker has replaced the dead manager')
   t.match(await server('rm h2 h3 -y --purge'), { code: 0 })
   t.equal(await roles(servers), 'h4 manager ready')
+  // Doctor would print this if the uploaded file had been lost with the removed servers.
   t.notMatch((await skein(['doctor'])).stdout, 'no node that is up holds')
   t.equal((await skein(['task', 'exec', 'a_db.1', '--', '/bin/busybox', 'cat', '/sent.txt'])).stdout, 'sent from the laptop\n')
 })

@@ -33,6 +33,7 @@ t.test('wildcards are ordered by dns-01 with an external account', { skip: !hasP
   const record = (name: string) => at(`_acme-challenge.${name}.txt`)
   const [acmePort, httpsPort, hmacKey] = [await freePort(), await freePort(), randomBytes(32).toString('base64url')]
   const texts = (name: string) => (existsSync(at(`${name}.txt`)) ? [readFileSync(at(`${name}.txt`), 'utf8')] : [])
+  // Pebble's DNS server has no addresses here, only the hook's TXT records. The port for http-01 (1) is unused.
   const newPebble = () => startPebble(dir, acmePort, 1, {}, '127.0.0.1', { texts, accounts: { customer: hmacKey } })
   let pebble = await newPebble()
   const withoutHook = {
@@ -84,6 +85,7 @@ t.test('wildcards are ordered by dns-01 with an external account', { skip: !hasP
   t.match(first, { host: '*.shop.test', issuer: /Pebble/, renewsAt: Date })
   t.notMatch(JSON.stringify([first, await peer.ca.show()]), 'PRIVATE KEY')
   const served = () => get('127.0.0.1', `https://any.shop.test:${httpsPort}/..`, { ca: pebble.root, path: '/..' })
+  // The path `/..` is rejected by the proxy itself, so the TLS handshake can be tested without a task.
   t.equal((await eventually('the certificate is served', () => served().catch(() => undefined))).status, 400)
 
   const second = await shop().certificates.renew('*.shop.test', { wait: true })

@@ -11,6 +11,7 @@ import { eventually } from '../../support/engine.js'
 import { hasPebble, startPebble } from '../../support/pebble.js'
 
 t.test('ACME orders each name once for all nodes', { skip: !hasPebble && 'needs pebble' }, async (t) => {
+  // Pebble resolves auto.test to `far`, so the HTTP challenge arrives at the other node than the manager's.
   const pebble = await startPebble(t.testdir(), acmePort, httpPort, { 'auto.test': far })
   t.teardown(pebble.stop)
   // An unusable certificate is replaced in the same way as one that is due.
@@ -21,6 +22,7 @@ t.test('ACME orders each name once for all nodes', { skip: !hasPebble && 'needs 
   await addRoutes(...ordered)
   for (const node of [near, far]) await serves(node, https('auto.test'), { ca: pebble.root })
   t.equal(pebble.orders(), 1)
+  // lost.test has no DNS record, so its challenge fails.
   await addRoutes(...ordered, { host: 'lost.test', tls: 'acme' })
   await eventually('why names the refusal', async () =>
     (await firstBrokenStep(https('lost.test')))?.text.includes('refused the order'),

@@ -56,6 +56,7 @@ t.test(
     const visit = (door: string) => get(door, `http://shop.test:${port}/`).then(({ status }) => status, String)
     for (const door of proxyAddresses) await eventually(`${door} serves`, async () => (await visit(door)) === 200)
     const visits: Promise<{ beganMs: number; endedMs: number; status: unknown }>[] = []
+    // The target is 2 requests a second for each replica, so 21 suit about 10 replicas, and five times as many need all 50.
     let [perSecond, owed, lastMs] = [21, 0, performance.now()]
     const timer = setInterval(() => {
       const beganMs = performance.now()

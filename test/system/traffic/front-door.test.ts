@@ -102,12 +102,14 @@ t.test('behind HAProxy, a task sees the client and its scheme', { skip: noHaprox
   for (const [index, { name, scheme }] of setups.entries()) {
     const url = `${scheme}://${scheme === 'https' ? 'safe' : 'web'}.test:${portOf(index)}/`
     await eventually(`${name} answers`, () => responds(balancer, url))
+    // `seen` holds the headers that the task received. The address that the client has forged must not be among them.
     const { seen } = await get(balancer, url, { ca, localAddress: client, headers: { 'x-forwarded-for': '192.0.2.66' } })
     t.has(seen, { 'x-real-ip': client, 'x-forwarded-proto': scheme }, name)
     t.notMatch(seen['x-forwarded-for'], '192.0.2.66')
   }
   const socket = connect({ host: balancer, port: portOf(setups.length), localAddress: client })
   t.teardown(() => void socket.destroy())
+  // The echo service sends back the PROXY protocol header that it got from skein.
   const [header] = await once(socket, 'data')
   t.match(parseProxyHeader(header), {
     ends: { source: { host: client, port: socket.localPort }, destination: { host: balancer } },

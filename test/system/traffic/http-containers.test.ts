@@ -51,7 +51,9 @@ t.test('a stack with Traefik labels is served on port 80, and skein why diagnose
     'it answers',
     async () => (await get('127.0.0.1', 'http://web.localhost/').catch(() => undefined))?.body === 'hello\n',
   )
+  // A hold makes the proxy delay the service's requests for that time.
   t.match(await skein('service', 'hold', 'shop_web', '--for', '1s'), /^exit 0\nshop_web is held/)
+  // In the container, port 81 is bound only to loopback, and nothing listens on port 82.
   const added = ['--route-add', 'host=shy.localhost,port=81', '--route-add', 'host=deaf.localhost,port=82']
   const update = (flag: string) => skein('service', 'update', 'shop_web', ...added, flag)
   t.match(await update('--update-progress-deadline=10s'), /^exit 3.*accepted no connection.*bound to localhost/s)

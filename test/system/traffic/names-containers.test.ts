@@ -136,7 +136,11 @@ t.test('containers reach the services of their networks on any node and any port
   t.match(await inside(c, 'shop_api', wget('db:5432')), 'bad address')
   const hidden = await inside(c, 'shop_db', lookUp('client'))
   t.match(hidden, /^[\d.]+$/)
-  t.match(await inside(c, 'shop_api', `nc -w 1 ${hidden} 80 </dev/null`), 'timed out', "nor another network's address")
+  t.match(
+    await inside(c, 'shop_api', `nc -w 1 ${hidden} 80 </dev/null`),
+    'timed out',
+    'an address from another network is unreachable too',
+  )
 })
 
 t.test('UDP reaches an undeclared port', long, async (t) => {

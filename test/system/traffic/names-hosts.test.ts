@@ -65,6 +65,7 @@ t.test('deploy, node ls and doctor print the missing firewall rule, and adding i
   const [host, all] = await Promise.all([skein('doctor --host'), skein('doctor --format json')])
   t.match(host, { code: 1, text: command })
   const findings: readonly { check: string; state: string }[] = JSON.parse(all.text).findings
+  // In doctor's findings, `watch` is a warning, and `stop` means that it is unsafe to stop a node.
   t.match(
     findings.find(({ check }) => check === 'firewall'),
     { state: 'watch' },

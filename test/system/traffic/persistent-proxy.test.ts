@@ -31,6 +31,7 @@ const skein = cliOf(dirA)
 
 const proxyPidsIn = (dir: string) => readdirSync(`${dir}/proxy`).map((name) => Number.parseInt(name, 10))
 const rulesOf = ({ machine }: TestEngine) => text(machine.spawn('iptables-save', []).stdout as NodeJS.ReadableStream)
+/** Whether host a has the iptables rule that sends connections for `db` straight to its container. */
 const isDirect = async () => /SKEIN_TO-.* --dport 5432 /.test(await rulesOf(a))
 const echo = (port: number, node: string, more: object = {}) => ({
   image: 'busybox',
@@ -76,6 +77,7 @@ async function visit(until: AbortSignal): Promise<readonly string[]> {
   return failures
 }
 
+/** Echoes through service names: 1 within host a, 2 from a to b, and 3 from b to a. */
 const byName = async () => [
   await runIn(a, 's_app', 'echo 1 | nc db 5432; echo 2 | nc far 81'),
   await runIn(b, 's_far', 'echo 3 | nc db 5432'),
@@ -109,6 +111,7 @@ t.test('restarts, crashes and an upgrade break no connection', long, async (t) =
   t.same(proxyPidsIn(dirA), [first], 'the same build keeps its proxy')
 
   await peerA.end('SIGTERM')
+  /** A fresh installation counts as another build. */
   install(software)
   peerA = await upInLab(a, 'a', ['--keep-tasks'], program)
   t.equal(proxyPidsIn(dirA).length, 2, 'another build starts its own')

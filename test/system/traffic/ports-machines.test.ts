@@ -25,6 +25,7 @@ const worker = far.spawn(process.execPath, ['-e', app], { stdio: ['ignore', 'pip
 t.teardown(() => void worker.kill('SIGKILL'))
 await once(worker.stdout as NodeJS.EventEmitter, 'data')
 
+/** Waits for a response, which identifies the task that served the connection. */
 const responds = (host: string, port: number) =>
   eventually(`${host}:${port} answers`, () => requestTcp(host, port).catch(() => ''))
 
@@ -44,6 +45,7 @@ await t.test('two containers share a port that the cluster chose, also through a
 })
 
 await t.test('a partition breaks only the connections that cross it, and the node catches up afterwards', async (t) => {
+  // By default, `deploy` runs a TCP echo server that first sends its task id. `greet` returns that id with the open socket.
   await deploy(peer, { name: 'web', mode: { replicas: 2 }, ports: [{ published: 8080 }] })
   const farTask = (await peer.tasks.list({ service: 'web' })).items.find(({ nodeName }) => nodeName === 'far')?.id
   const across = await eventually('a connection crosses', async () => {

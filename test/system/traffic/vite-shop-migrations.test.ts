@@ -47,7 +47,9 @@ t.test(
     }
 
     await installShop(yard.dir)
+    // The database and the migration run on m2. Nothing runs on m1, the leader that will be killed.
     const nodes = { data: 'm2', avoided: 'm1' }
+    // Migration N adds the column `begun_N`, runs `sql[N]`, and adds `added_N`, so a partial run would show in the schema.
     const build = (version: number, sql = {}) => buildShop(yard.dir, databasePort, { version, sql, nodes })
     const skein = async (release: Release, ...args: string[]) => {
       const child = spawn(process.execPath, [yard.cli(release), '--dir', yard.peerDir('m3'), ...args])

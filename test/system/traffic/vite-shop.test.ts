@@ -18,6 +18,7 @@ import { buildShop, installShop, noPostgres } from './vite-shop.js'
 const cli = fileURLToPath(new URL('../../../npm/cli.js', import.meta.url))
 const buggyVersion = 4
 
+/** The page sets its title to `vN tea` once its API call has succeeded, and to `error` if it fails. */
 interface PageLoad {
   readonly title: string
   /** Each failed request, with the version that answered it. */
@@ -84,7 +85,10 @@ t.test(
     }
     t.teardown(leave)
 
-    /** The change must finish while WebSockets keep the old tasks draining. */
+    /**
+     * Changes the app from one version to another with the command that `begin` starts. The rollout must complete while open
+     * WebSockets stay connected to the old, draining tasks.
+     */
     const change = async (from: number, to: number, begin: () => Promise<ReturnType<typeof skein>>) => {
       const sockets = Array.from(
         { length: 6 },
@@ -129,6 +133,7 @@ t.test(
       'the leader finishes the release',
       async () => (await stacks.history('shop')).items[0]?.outcome === 'succeeded',
     )
+    // The rollback reruns version 3's migration job, which Knex refuses because the database already has migration 4.
     t.match(
       await change(buggyVersion, 3, async () => skein('rollback', 'shop')),
       { output: /migration directory is corrupt/ },

@@ -54,6 +54,7 @@ async function addNpmToNode(): Promise<void> {
 }
 
 async function startAuthority(): Promise<void> {
+  // Pebble, the ACME test server, listens on port 14000. It validates the shop's domain on port 80 of server h2.
   const { root: issuer, certificate } = await startPebble(
     resolve(),
     14_000,

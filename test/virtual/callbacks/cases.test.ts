@@ -29,6 +29,8 @@ function setUp(t: Test) {
   }
 }
 
+// Each row is: how long the unit's `start` takes, what ends the task meanwhile, and the expected order of events. `ended` is when
+// that call resolves. skein gives up waiting for a very slow start, and calls `stop` again once it finishes.
 for (const [delayMs, ending, order] of [
   [3_000, 'removal', 'started stop ended'],
   [3_000, 'peer.stop', 'started stop ended'],
@@ -50,6 +52,7 @@ for (const [delayMs, ending, order] of [
     t.same([calls.join(' '), running.size], [order, 0])
   })
 
+/** Each row is: a name, the unit's faulty methods, and the task's expected failure reason. */
 const failures: [string, Parameters<typeof toyDriver>[0], RegExp][] = [
   [
     'start launches and then throws',
@@ -133,6 +136,8 @@ t.test('a stop that hangs does not hide why the start failed', async (t) => {
 
 t.test('a restore that forgets to await its reader is waited for', async (t) => {
   const [fixture, files, results] = [setUp(t), new MemoryFiles(), [] as unknown[]]
+  // Two starts of a one-member Raft on the same files. Each applies two commands, so the second start's first result is 3 if the
+  // state was restored.
   for (const machine of [counter(), counter()]) {
     const restore = async (chunks: unknown) => void Reflect.apply(machine.restore, machine, [chunks])
     const raft = await startRaft(fixture, { files, stateMachine: { ...machine, restore } })
@@ -186,6 +191,8 @@ t.test('a restore that reads nothing is reported, and the snapshot survives it',
   const careless = () => ({ ...counter(), async restore() {} })
   await t.test('skein/raft', async (t) => {
     const [fixture, files, results] = [setUp(t), new MemoryFiles(), [] as unknown[]]
+    // Three starts on the same files each apply one command, and try a snapshot. The careless one counts from 0, and must not
+    // overwrite the good snapshot.
     for (const stateMachine of [counter(), careless(), counter()]) {
       const raft = await startRaft(fixture, { files, stateMachine })
       results.push(
@@ -216,6 +223,7 @@ t.test('a restore that reads nothing is reported, and the snapshot survives it',
 
 t.test('a restore that hangs does not hold up the stop of its member', async (t) => {
   const fixture = setUp(t)
+  // Starts a Raft leader, and a follower that catches up through its snapshot.
   const { follower } = await joinBySnapshot(fixture, { ofFollower: { stateMachine: { ...counter(), restore: never } } })
   await eventually('it is reported', async () => fixture.output().includes('restore has not finished'))
   await follower.stop()

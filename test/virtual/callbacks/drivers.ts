@@ -108,6 +108,11 @@ function driverRow(method: string, outcomes: Outcomes): Row {
   }
 }
 
+/**
+ * The sets of outcomes: `whenThrowing` covers throws and rejections, `whenAsync` any returned promise, and `badResult` a missing
+ * or mistyped result. With `awaited`, an exception fails the operation, and a hang (`never`) makes it wait. With `cancelling`, a
+ * throw fails it, but a rejection only warns. `covers` names the public callbacks that a row stands for.
+ */
 export const driverRows: readonly Row[] = [
   unitRow('start', { ...whenThrowing('fails'), never: 'stalls' }),
   unitRow('wait', { ...whenThrowing('fails'), never: 'stalls' }),

@@ -42,6 +42,10 @@ function jobRow(stopped: 'worker' | 'peer' | 'client'): Row {
   }
 }
 
+/**
+ * Two rows for work that runs in one process at a time. The callback stops its own registration in one, and the whole peer in the
+ * other.
+ */
 function dutyRows(name: string, register: (peer: Peer, work: never) => Registration): Row[] {
   return (['registration', 'peer'] as const).map((stopped) => ({
     covers: [name],
@@ -62,6 +66,12 @@ function dutyRows(name: string, register: (peer: Peer, work: never) => Registrat
   }))
 }
 
+/**
+ * The sets of outcomes: `whenThrowing` covers throws and rejections, and `badResult` a missing or mistyped result. With
+ * `awaited`, an exception fails the operation, and a hang (`never`) makes it wait. With `cancelling`, a throw fails it, but a
+ * rejection only warns. `covers` names the public callbacks that a row stands for, and `called` resolves at the callback's first
+ * call.
+ */
 export const handlerRows: readonly Row[] = [
   ...(['worker', 'peer', 'client'] as const).map(jobRow),
   ...dutyRows('Coordination.singleton(work)', (peer, work) => peer.singleton('one', work)),
@@ -171,6 +181,7 @@ export const handlerRows: readonly Row[] = [
       const [keys, lease] = [new EphemeralKeys(logger), new AbortController()]
       keys.onLost(faulty())
       const next = new Promise((resolve) => keys.onLost(resolve))
+      // Tie a key to a lease, and lose the lease. The second listener must still be called.
       keys.willWrite('a', lease.signal)
       lease.abort(new SkeinError('ERR_SKEIN_LEASE_LOST', 'lost', { leaseMs: 1 }))
       await next
@@ -181,6 +192,7 @@ export const handlerRows: readonly Row[] = [
     named: /onGap/,
     outcomes: { ...cancelling, stops: 'works' },
     async run({ faulty }) {
+      // A mailbox buffers the messages of one subscription. A gap means that some may have been missed.
       const mailbox: Mailbox = new Mailbox({ onGap: faulty(undefined, () => mailbox.close()) }, () => {})
       mailbox.open({ term: 1, index: 0 })
       mailbox.markGap()

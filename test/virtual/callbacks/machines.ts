@@ -97,6 +97,7 @@ export async function joinBySnapshot(
   return { leader, follower, state: stateMachine.state }
 }
 
+/** Tests a method with the standalone Raft: applies a command, takes a snapshot, restarts, and expects the count 1. */
 function raftRow(name: string, outcomes: Outcomes): Row {
   const method = name.split('.').at(-1) ?? ''
   return {
@@ -121,6 +122,7 @@ function raftRow(name: string, outcomes: Outcomes): Row {
   }
 }
 
+/** Tests a method with `peer.replicate`: proposes a command, queries, restarts the peer, and expects the count 1. */
 function replicateRow(name: string, outcomes: Outcomes): Row {
   const method = name.split('.').at(-1) ?? ''
   return {
@@ -153,6 +155,12 @@ function transportRow(method: keyof RaftTransport, outcomes: Outcomes): Row {
   }
 }
 
+/**
+ * The sets of outcomes: `whenThrowing` covers throws and rejections, `whenAsync` any returned promise, and `badResult` a missing
+ * or mistyped result. With `synchronous`, an exception or a promise fails the operation. With `awaited`, an exception fails it,
+ * and a hang (`never`) makes it wait. With `cancelling`, a throw fails it, but a rejection only warns. The mistake `stops` awaits
+ * the second argument of `faulty` inside the callback.
+ */
 export const machineRows: readonly Row[] = [
   raftRow('StateMachine.codec.encode', { ...synchronous, ...badResult('fails') }),
   raftRow('StateMachine.codec.decode', synchronous),

@@ -31,6 +31,7 @@ function dirWith({ t }: Cell, files: Record<string, string>): string {
 
 const stackOf = (cell: Cell) => ({ name: 'shop', file: join(dirWith(cell, { 'stack.yml': stackText }), 'stack.yml') })
 
+/** A row that runs `use` on a new peer. `covers` names the public callbacks that it stands for, of which the first is tested. */
 function onPeer(covers: string[], named: RegExp, outcomes: Outcomes, use: (peer: Peer, cell: Cell) => Promise<unknown>): Row {
   return { covers, named, outcomes, run: async (cell) => await use(await cell.startPeer(), cell) }
 }
@@ -71,6 +72,11 @@ function serverRow(option: string, outcomes: Outcomes): Row {
 
 const needsResult = { ...awaited, ...badResult('fails') }
 
+/**
+ * The sets of outcomes: `whenThrowing` covers throws and rejections, and `badResult` a missing (`nothing`) or mistyped result.
+ * With `awaited`, an exception fails the operation, and a hang makes it wait. With `synchronous`, an exception or a promise fails
+ * it. With `cancelling`, a throw fails it, but a rejection only warns.
+ */
 export const operationRows: readonly Row[] = [
   onPeer(['DeployOptions.confirm'], /not confirmed/, needsResult, async (peer, cell) => {
     await peer.stacks.deploy(stackOf(cell), { confirm: cell.faulty(() => true) })

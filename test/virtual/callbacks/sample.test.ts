@@ -1,6 +1,10 @@
 /**
- * A quick subset of the matrix that tests how skein handles bugs in an app's callbacks. It checks that every public callback has
- * a row, and runs two mistakes: rejecting, and awaiting a stop from inside the callback. `all.test.ts` runs all mistakes.
+ * Tests how skein handles bugs in an app's callbacks, with two mistakes: rejecting, and awaiting a stop from inside the callback.
+ * `all.test.ts` runs all mistakes.
+ *
+ * Each of `rows` runs an operation that uses one public callback, in virtual time. The harness observes whether it succeeds,
+ * fails or keeps waiting, and whether a message names the callback. That must match the outcome that the row declares, and
+ * everything must stop afterwards. The first test compares the callbacks that the rows cover with those in the public types.
  */
 import t from 'tap'
 import { exemptions, rows } from './rows.js'

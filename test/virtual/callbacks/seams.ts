@@ -1,7 +1,11 @@
 /**
- * The rows for injected clocks, disks and simulator hooks in the matrix that tests how skein handles bugs in callbacks (see
- * `table.ts`). skein passes their exceptions on, and trusts their results. `faulty` wraps a correct method with the mistake under
- * test, `only` limits the mistakes, and `outcomes` gives the expected result of each.
+ * The rows for injected clocks, disks and simulator hooks in the matrix that tests how skein handles bugs in callbacks. skein
+ * passes their exceptions on, and trusts their results.
+ *
+ * A row runs an operation that uses the callback in `covers`. `faulty` wraps a correct method with the mistake under test, and
+ * `only` limits the mistakes. `named` matches a message that identifies the callback. `outcomes` says what each mistake does to
+ * the operation, which by default works: with `synchronous`, an exception or a promise fails it, and with `cancelling`, a throw
+ * fails it but a rejection only warns.
  */
 import assert from 'node:assert/strict'
 import { simulate } from '../../../lib/lab/sim/index.js'
@@ -49,12 +53,17 @@ function withOptionalMethods(file: WalFile): WalFile {
   })
 }
 
+/** Appends garbage to the newest log file, as a torn write would, so that the next start has to truncate it. */
 async function tearLog(files: MemoryFiles): Promise<void> {
   const file = await files.open(`/memory/log/${(await files.list('/memory/log')).toSorted().at(-1)}`)
   await file.write(Buffer.of(1, 2, 3), await file.size())
   await file.close()
 }
 
+/**
+ * A row for a method of the Raft log's file system (`WalFiles`) or of one open file (`WalFile`). A one-member Raft counts
+ * commands through snapshots and restarts.
+ */
 function diskRow(owner: 'WalFiles' | 'WalFile', method: string): Row {
   return {
     covers: [`${owner}.${method}`],

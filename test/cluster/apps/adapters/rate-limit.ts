@@ -34,6 +34,7 @@ export async function testRateLimit(t: Test, members: Members): Promise<void> {
   const start = async (input: Partial<Options>, own?: RateLimitStoreOptions) => {
     const app = (at: 0 | 1 | 2) => limitedApp(t, writes.on(members[at]), input, own)
     const apps = await Promise.all([app(0), app(1), app(2)])
+    // Sends `each` concurrent requests to every app, and counts those that were not rate-limited.
     const passed = async (each: number) => {
       const statuses = await Promise.all(apps.flatMap(({ status }) => Array.from({ length: each }, () => status())))
       return statuses.filter((status) => status !== 429).length
@@ -41,6 +42,8 @@ export async function testRateLimit(t: Test, members: Members): Promise<void> {
     return { apps, passed }
   }
 
+  // Columns: the case, the limiter's options and the store's options. `limitMax` tells the store the highest limit that a
+  // function returns.
   for (const [name, input, own] of [
     ['a number', { limit: 10 }, {}],
     ['a function', { limit: () => 10 }, { limitMax: 10, prefix: 'by-function/' }],
@@ -61,7 +64,10 @@ export async function testRateLimit(t: Test, members: Members): Promise<void> {
   const logins = await start({ limit: 2, skipSuccessfulRequests: true })
   for (const app of logins.apps) {
     t.equal(await app.status(), 200)
-    await eventually('the request is taken back', async () => (await app.store.get?.('client'))?.totalHits === 0)
+    await eventually(
+      'the successful request is no longer counted',
+      async () => (await app.store.get?.('client'))?.totalHits === 0,
+    )
   }
   t.equal(await logins.apps[0].status('/bad'), 400)
   t.equal(await logins.apps[1].status('/bad'), 400)
@@ -81,6 +87,7 @@ export async function testRateLimit(t: Test, members: Members): Promise<void> {
   t.strictSame([await apps[1].store.get?.('é'), await apps[1].store.get?.('unknown')], [undefined, undefined])
 }
 
+/** Checks how many of six requests pass with a store shared by two limiters, a limit above `limitMax`, and express-slow-down. */
 export async function testOtherUses(t: Test, [peer]: Members): Promise<void> {
   const [store, common] = [rateLimitStore(peer), { windowMs: 600_000, validate: false }]
   const app = express()
@@ -100,6 +107,10 @@ export async function testOtherUses(t: Test, [peer]: Members): Promise<void> {
   t.match(warnings.splice(0).join(), /several limiters use one store.*two stores have the prefix rate-limit\/77-in-600000/)
 }
 
+/**
+ * Checks that a limiter with a long window keeps its count when a short window under the same prefix ends. `expected` lists the
+ * statuses of one request to the short limiter, then of those to the long one.
+ */
 async function testTwoWindows(t: Test, { kv }: Pick<Cluster, 'kv'>): Promise<void> {
   for (const [name, stores, longLimit, expected] of [
     ['a lower limit on one store', 1, 2, [200, 429]],

@@ -126,9 +126,14 @@ export async function testSessions(t: Test, members: Members, start: StartApp, p
   t.equal(await userOf(cookie), 'nobody')
 
   const canUndoLogout = isOldest && start === fastifyApp
-  t.equal(/can undo a logout/.test(warnings.splice(0).join()), canUndoLogout, 'a package that cannot guard a logout is named')
+  t.equal(
+    /can undo a logout/.test(warnings.splice(0).join()),
+    canUndoLogout,
+    'a package version in which a concurrent request can undo a logout causes a warning',
+  )
   if (canUndoLogout) return
 
+  // Columns: the slow request's action, the request that overtakes it, the user expected afterwards, and the rule.
   for (const [path, meanwhile, user, name] of [
     ['', '/destroy', 'nobody', 'a renewal does not bring back a destroyed session'],
     ['/as-eve', '/destroy', 'nobody', 'a change does not bring back a destroyed session'],

@@ -1,4 +1,8 @@
-/** Tests `CallAdmission`, which spreads a burst of API calls over several turns of the event loop, in order of arrival. */
+/**
+ * Tests `CallAdmission`, which spreads a burst of API calls over several turns of the event loop, in order of arrival, so that
+ * Raft's heartbeats stay on time. Each turn starts calls for 25 ms, and releases waiting calls in batches of 16. `enter(waitMs)`
+ * returns undefined if a call may start now, or else a promise that rejects if the call has waited longer than `waitMs`.
+ */
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { CallAdmission } from '../../../../lib/control/manager/api/admission.js'

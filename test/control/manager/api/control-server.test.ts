@@ -223,7 +223,7 @@ t.test('a local watch stays open without a leader but sends no marks', async (t)
   }
   const stop = new AbortController()
   const watch = serverOf(deps).stream('watch', {}, stop.signal)[Symbol.asyncIterator]()
-  t.match(await watch.next(), { value: { type: 'mark' } }, 'where it begins')
+  t.match(await watch.next(), { value: { type: 'mark' } }, 'the first mark gives the starting version')
   let marks = 0
   const next = watch.next().then(() => marks++)
   const pass = async (ms: number): Promise<void> => {

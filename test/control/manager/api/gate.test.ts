@@ -28,7 +28,11 @@ interface Arrival {
   readonly principal: Principal | undefined
 }
 
-/** A gate whose fake destinations return their own name, and the parameters and principal that they received. */
+/**
+ * A gate whose fake destinations return their own name, and the parameters and principal that they received. `own` takes the
+ * calls of this process, `server` is a manager's control server, `leader` executes a call without forwarding it, and `relay`
+ * passes a call from a worker to a manager.
+ */
 function gateOf(role: 'manager' | 'worker' = 'manager'): ApiGate {
   const call =
     (at: string) =>
@@ -69,6 +73,7 @@ t.test('from every origin, every method and stream refuses the roles that it doe
   for (const method of methodNames)
     for (const origin of origins)
       for (const role of roles) {
+        // The roles that the method's declaration allows. They get as far as the validation, which rejects these parameters.
         const scopes: RoleScopes = accessPresets[traitsOf(method).access]
         const code = await sendThrough(gateOf(), origin, method, { no: 'sense' }, { role, node: 'n1' }).catch(
           (error) => error.code,
@@ -81,6 +86,7 @@ t.test('from every origin, every method and stream refuses the roles that it doe
 
 t.test('calls and streams are routed by their origin, and keep their principal', async (t) => {
   const principal: Principal = { role: 'app', name: 'app at 127.0.0.1' }
+  // The expected destination for each of `origins`, in order.
   const routes = { manager: ['own', 'server', 'leader'], worker: ['own', 'relay', 'relay'] }
   for (const role of ['manager', 'worker'] as const)
     for (const method of ['nodes.list', 'watch'] as const)
@@ -93,6 +99,7 @@ t.test('calls and streams are routed by their origin, and keep their principal',
 t.test('a worker acts on its own node only, even in its own process', async (t) => {
   const worker = gateOf('worker').callerAs(() => ({ role: 'worker', node: 'w1' }))
   await t.resolveMatch(worker.call('nodes.leave', { ref: 'w1' }, head), { principal: { role: 'worker', node: 'w1' } })
+  // `by` names the node as which a call asks to act.
   for (const its of [head, { ...head, by: 'w2' }])
     await t.rejects(worker.call('nodes.leave', { ref: 'w2' }, its), { code: 'ERR_SKEIN_FORBIDDEN', message: /another node/ })
 })
@@ -106,6 +113,8 @@ t.test('a manager’s process is an operator, unless it asks to act as its node'
 })
 
 t.test('restrictedTo is set from a restricted caller’s role, and a value that is already set is kept', async (t) => {
+  // The gate adds `restrictedTo` so that a handler can limit what a non-operator may do. A worker that relays a client's call has
+  // already set it to the client's role (`claimed`).
   const restriction = async (role: Principal['role'], claimed?: string) => {
     const params = { after: 0, sinceMs: 0, ...(claimed && { restrictedTo: claimed }) }
     return ((await sendThrough(gateOf(), 'link', 'events.list', params, { role })).params as { restrictedTo?: string })

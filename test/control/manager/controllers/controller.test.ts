@@ -1,7 +1,7 @@
 /**
  * Tests the reconcile loop shared by the leader's controllers. A round is one reconcile pass. `wakeOn` selects the store changes
- * that trigger one, after a delay of `gatherMs`. A round may schedule the next with `againMs` or `restMs`, and may `spawn`
- * background jobs.
+ * that trigger one, after a delay of `gatherMs`. A round may return the longest wait until the next (`againMs`) or a fixed one
+ * (`restMs`), and may `spawn` background jobs. `health.lastingError` is set once failures have lasted 30 s.
  */
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'

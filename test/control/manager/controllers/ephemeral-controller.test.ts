@@ -29,6 +29,7 @@ const worker = (id: string, isEphemeral: boolean): Op[] => [
 
 t.test('a node restored from a backup is kept, so that it gets its labels when it joins', async (t) => {
   const { store, clock, submit } = await openHarness()
+  // A restored record has no certificate, so leave that operation out.
   const [create, , status] = worker('node00000001', true) as [Op, Op, Op]
   await submit(found, create, status)
   const controller = ephemeralController({ store, clock, logger: silentLogger, silence: () => 2 * downListedMs })
@@ -71,13 +72,13 @@ t.test('ephemeral workers are forgotten a day after they went down, whatever fai
   t.equal(names().length, 2, 'the wall clock jumped: this leader heard them a minute ago')
   silenceMs = downListedMs
   await pass(600_000)
-  t.equal(names().length, 2, 'no quorum just then')
+  t.equal(names().length, 2, 'the first attempt to remove it failed')
   await pass(600_000)
   t.same(names(), ['node00000002'])
   await submit(...worker('node00000003', true))
   await controller.stop()
   await pass(2 * downListedMs)
-  t.equal(names().length, 2, 'it no longer leads')
+  t.equal(names().length, 2, 'a stopped controller removes nothing')
 })
 
 t.test('setting the wall clock back by a year does not keep dead workers for a year', async (t) => {

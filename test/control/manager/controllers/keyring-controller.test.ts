@@ -63,7 +63,7 @@ t.test('setting the wall clock back does not postpone a rotation', async (t) => 
   state.dueAtMs = rotationPeriodMs
   controller.start()
   await tick()
-  // From now on the record reports a full period remaining at every check.
+  // From now on the record reports 30 s remaining at every check, as if the wall clock kept being set back.
   Object.defineProperty(state, 'dueAtMs', { get: () => clock.now() + 30_000, set: () => undefined, configurable: true })
   await changed()
   for (let passed = 0; passed < 29_000; passed += 1_000) {

@@ -28,7 +28,7 @@ t.test('the leader raises the level once all managers are upgraded and no hold i
   await submit({ op: 'node.update', id: 'node00000002', labels: { [holdLabel]: '1' } })
   await submit(upgraded('node00000002'))
   await tick()
-  t.equal(levelOf(store.view().cluster), 1, 'held')
+  t.equal(levelOf(store.view().cluster), 1, 'the label keeps the level down')
   await submit({ op: 'node.update', id: 'node00000002', labels: { [holdLabel]: null } })
   await tick()
   t.equal(levelOf(store.view().cluster), releaseLevel)

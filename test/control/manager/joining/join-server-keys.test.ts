@@ -53,7 +53,7 @@ t.test('only members get the datagram keys; strangers, clients and readers of th
   t.equal(
     server.trust('member').keyring?.primary.secret,
     ring.primary.secret,
-    'the same array: what is derived from it is derived once',
+    'the same array is returned, so derived keys can be cached',
   )
   const secrets = [ring.primary, ring.next].map(({ secret }) => Buffer.from(secret))
   const hex = (value: unknown): string =>
@@ -196,7 +196,7 @@ t.test('the labels of a joining node are limited, also on a rename, and operator
   await t.rejects(join('w1', { a: 'x'.repeat(4_096) }), rejected)
   t.equal(harness.store.view().node(id), undefined)
   await join('w1', { a: 'x'.repeat(4_095) })
-  await t.rejects(join('w2', { b: 'x' }), rejected, 'added up')
+  await t.rejects(join('w2', { b: 'x' }), rejected, 'new labels count together with the existing ones')
   await harness.submit({ op: 'node.update', id, labels: { set: 'x'.repeat(4_096) } })
   t.equal((await join('w2', { a: 'y' })).name, 'w2')
 })
@@ -229,6 +229,7 @@ t.test(
     const fourth = await renew(second) // the answer for the third key was lost
     await t.rejects(renew(third), old)
     await harness.submit({ op: 'node.desire', id, role: 'manager' })
+    // `seen` records that the node has used this key.
     await server.seen({ node: id, key: fingerprint(second) })
     await server.seen({ node: id, key: fingerprint(fourth) })
     await t.rejects(renew(second), old, 'the old worker key cannot obtain a manager certificate')

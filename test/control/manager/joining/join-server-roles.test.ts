@@ -1,6 +1,7 @@
 /**
  * Tests how promotion and demotion take effect when a node renews its certificate. `node.desire` requests a role, and
- * `node.become` records that a manager has left Raft. `called` lists the nodes that should be managers.
+ * `node.become` records that a manager has left Raft. Only managers get `dataKey`, which encrypts the cluster state.
+ * `server.trust('member')` is the security data that is sent to all nodes, in which `called` lists those that should be managers.
  */
 import { randomBytes } from 'node:crypto'
 import t from 'tap'

@@ -25,7 +25,7 @@ t.test('a refused demotion reports the remaining, reachable and required voters'
   t.equal(
     rejection(() => checkDemotable(node({ raftId: 3 }), view([1, 2, 3], 1, 2))),
     undefined,
-    'a dead one',
+    'an unreachable voter may be demoted',
   )
   t.match(
     rejection(() => checkDemotable(node({ raftId: 2 }), view([1, 2, 3], 1, 2))),
@@ -57,6 +57,8 @@ t.test('a refused demotion reports the remaining, reachable and required voters'
 
 t.test('a node that is down or outbound-only cannot be promoted', async (t) => {
   const worker = node({ role: 'worker' })
+  // The second argument is the cluster's feature level, which the node's release must support. An outbound-only node has no
+  // address.
   t.equal(
     rejection(() => checkPromotable(worker, 4)),
     undefined,

@@ -19,7 +19,7 @@ t.test('a joining in-memory manager replaces a lost one with the same address or
   ][] = [
     ['at its address', newcomer, old, false, true],
     ['at its address, with another name', { ...newcomer, name: 'm3-2' }, old, false, true],
-    ['it lives', newcomer, old, true, false],
+    ['the old manager is still connected', newcomer, old, true, false],
     ['it is the same node', { ...newcomer, id: 'old' }, old, false, false],
     ['at its address, and it may have a directory', newcomer, { ...old, isEphemeral: undefined }, false, false],
     ['another address, and it may have a directory', moved, { ...old, isEphemeral: undefined }, false, false],
@@ -27,7 +27,7 @@ t.test('a joining in-memory manager replaces a lost one with the same address or
     ['another address and name', { ...moved, name: 'm4' }, old, false, false],
     ['the newcomer is a worker', { ...newcomer, role: 'worker' }, old, false, false],
     ['the newcomer has a directory', { ...newcomer, isEphemeral: false }, old, false, false],
-    ['a worker has no vote', newcomer, { ...old, role: 'worker' }, false, false],
+    ['the old node is a worker', newcomer, { ...old, role: 'worker' }, false, false],
   ]
   for (const [what, next, before, isLinked, isLost] of rows)
     t.strictSame(

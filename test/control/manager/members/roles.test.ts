@@ -50,6 +50,7 @@ t.test('a learner becomes a voter only once it has caught up and is responsive',
 })
 
 t.test('if voters are chosen elsewhere, a new manager only becomes a learner', async (t) => {
+  // `votes: 'chosen'` leaves promotions to other code. With `'all'`, every manager gets a vote.
   const learning = { conf: conf([1], [2]), votes: 'chosen' as const, progress: new Map([[2, replicatedTo(1_000)]]) }
   t.equal(planRoles(view({ ...learning, wanted: wanted(1, 2) })), undefined)
   t.same(planRoles(view({ ...learning, wanted: wanted(1, 2, 3) })), change('l', 3))
@@ -96,7 +97,7 @@ t.test('a demoted leader transfers leadership only to the remaining voter with t
   ])
   t.same(planRoles(view({ ...demoted, progress })), { type: 'hand-over', to: 3 })
   const few = { ...demoted, progress, responsive: new Set([1, 3]) }
-  t.equal(planRoles(view(few)), undefined, 'the quorum could not do without it')
+  t.equal(planRoles(view(few)), undefined, 'the remaining voters would have no quorum')
   const both = { ...demoted, wanted: wanted(2), leaving: wanted(1, 3), progress }
   t.same(planRoles(view(both)), change('r', 3), 'the other one that leaves goes first')
   t.equal(planRoles(view({ conf: conf([1], [2]), wanted: wanted(2), leaving: wanted(1), commitIndex: 5_000 })), undefined)

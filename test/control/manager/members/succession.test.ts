@@ -32,11 +32,11 @@ const view = (input: Partial<SuccessionView>): SuccessionView => ({
 t.test('a departing leader hands over to a remaining voter, promoting a manager first if necessary', (t) => {
   const [two, three] = view({}).staying as [SuccessionView['staying'][0], SuccessionView['staying'][0]]
   const rows: [name: string, input: Partial<SuccessionView>, step: unknown][] = [
-    ['the one with most of the log', {}, { type: 'hand-over', to: 3 }],
+    ['to the voter with the longest log', {}, { type: 'hand-over', to: 3 }],
     ['not to one that stops as well', { staying: [two] }, { type: 'hand-over', to: 2 }],
     ['not to one that is silent', { responsive: new Set([1, 2]) }, { type: 'hand-over', to: 2 }],
     [
-      'a spare manager votes first',
+      'a learner is promoted first',
       { conf: conf([1], [3]), responsive: new Set([1]), staying: [three] },
       { type: 'change', change: { type: 'v', nodeId: 3 } },
     ],

@@ -1,15 +1,19 @@
 /**
  * Tests `planVotes`, with which the leader decides which absent or stopping managers lose their Raft vote, and which are removed.
- * The floor is the number of voters above which absent managers lose their vote.
+ * The floor is the number of voters to keep. The main rules:
+ * - Above the floor, a voter that is stopping or lost is demoted to a learner. A responsive majority must always remain.
+ * - A manager without a data directory cannot return, so it gives up its vote when it stops, even at the floor.
+ * - Only such a manager is ever removed, once it is a lost learner that is replaced, long dead, or silent for a day.
+ * - At the floor, a standby (a spare learner) is promoted first, so that the stopping voter can then be demoted.
  */
 import t from 'tap'
 import { pick, randomBelow, seededRandom } from '../../../../lib/base/random.js'
 import { type ObservedManager, planVotes, type VotesView, voterFloor } from '../../../../lib/control/manager/members/votes.js'
 
 /**
- * The words that describe a manager in the tables below. One that `died` refuses connections, and `long` means unresponsive for
- * long enough to count as lost. `missed` has not acknowledged the latest promotion, `memory` has no data directory, and
- * `replaced` means that another manager has joined since its last message.
+ * The words that describe a manager in the tables below. One that `died` refuses connections. `quiet` means briefly unresponsive,
+ * `long` for long enough to count as lost, and `day` for a day. `missed` has not acknowledged the latest promotion, `memory` has
+ * no data directory, and `replaced` means that another manager has joined since its last message.
  */
 const traits = {
   up: {},
@@ -59,6 +63,8 @@ function planned(view: VotesView): string {
 }
 
 t.test('the floor is the greater of `expect` and three, unless `managers` is set', async (t) => {
+  // The arguments are the options `expect` (the number of managers expected at bootstrap) and `managers` (how many should vote).
+  // Without `expect` there is no floor.
   const floors = [
     voterFloor(1, undefined),
     voterFloor(5, undefined),
@@ -111,6 +117,8 @@ t.test('who loses a vote, and who is removed', async (t) => {
 })
 
 t.test('a stopping leader hands over only if it can then lose its vote', async (t) => {
+  // The leader is the first voter. `isSingle` means a one-manager cluster (`expect: 1`), whose manager may pass its vote to its
+  // only replacement despite the floor.
   const plan = (voters: string, isSingle: boolean) => planVotes({ ...viewOf(voters, '', 3), self: 1, isSingle })
   t.strictSame(plan('stopping behind up up', false), { type: 'hand-over', to: 3 })
   t.strictSame(plan('stopping up', true), { type: 'hand-over', to: 2 })

@@ -1,6 +1,7 @@
 /**
- * Tests `FirstElection`, which makes a starting manager campaign for leadership soon after it has connected to enough voters. The
- * managers take turns in the order of their Raft ids.
+ * Tests `FirstElection`, which makes a starting manager campaign for leadership without waiting for Raft's election timeout. It
+ * waits 2 ticks (200 ms here) once all voters are connected, or 7 ticks with only a majority. To avoid a split vote, it waits
+ * another 40 ms for each connected voter with a lower Raft id.
  */
 import t from 'tap'
 import { FirstElection } from '../../../../lib/control/manager/replica/first-election.js'
@@ -54,15 +55,15 @@ t.test('if one manager is missing, the others campaign after a delay', (t) => {
   late.clock.advance(300)
   late.link(1)
   late.clock.advance(5_000)
-  t.strictSame(late.requests, [540], 'it came')
+  t.strictSame(late.requests, [540], 'the wait is shortened when the missing manager connects')
   t.end()
 })
 
 t.test('a manager does not campaign with a leader, without a majority or a vote, or in a newer term', (t) => {
   const rows: [string, (of: ReturnType<typeof started>) => void][] = [
-    ['a leader is heard', ({ state }) => Object.assign(state, { leader: 2 })],
-    ['another one has asked', ({ state }) => Object.assign(state, { term: 8 })],
-    ['it asks already', ({ state }) => Object.assign(state, { role: 'candidate' })],
+    ['a leader is known', ({ state }) => Object.assign(state, { leader: 2 })],
+    ['another manager has started an election', ({ state }) => Object.assign(state, { term: 8 })],
+    ['it is already a candidate', ({ state }) => Object.assign(state, { role: 'candidate' })],
     ['its links are gone', ({ linked, election }) => [linked.clear(), election.check()]],
     ['it is stopped', ({ election }) => election.stop()],
   ]

@@ -17,6 +17,7 @@ const sealing = { cluster: 'cluster00001', dataKey: makeSealKey() }
 const corrupt = { code: 'ERR_SKEIN_CORRUPT' }
 
 t.test('each entry decrypts to its own command, wherever new leaders truncate the batches', async (t) => {
+  // One batch for each leader: its commands, and how many of their entries stay in the log when the next leader takes over.
   const batches = fc.array(fc.tuple(fc.array(fc.jsonValue().map(encode), { minLength: 1 }), fc.nat(12)))
   const property = fc.property(batches, (all) => {
     const [leader, follower] = [new LogSealing(sealing), new LogSealing(sealing)]

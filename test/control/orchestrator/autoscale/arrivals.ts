@@ -70,6 +70,7 @@ export function replay(arrivals: readonly number[], scaler: Scaler): Outcome {
 /** The leader's real decisions, on a rate that is measured as the nodes do it, and that takes half a second to arrive. */
 export function skeinScaler(): Scaler {
   const autoscale = { ...bounds, requestsPerSecond: target, downAfterMs }
+  // The simplest service: it needs at least one replica, and no task start or rolling update holds scaling back.
   const info = {
     name: 'web',
     autoscale,
@@ -83,6 +84,7 @@ export function skeinScaler(): Scaler {
   return (nowMs, replicas, running, rate) => {
     const measuredAtMs = Math.floor((nowMs - stepMs) / reportMs) * reportMs
     const count = { replicas, atMs: 0, reason: '' }
+    // `isGrowing` holds for `surgeMs` after a scale-up, and lets the service grow again without the usual tolerance.
     const service = {
       ...info,
       count,

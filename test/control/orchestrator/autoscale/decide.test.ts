@@ -1,7 +1,10 @@
 /**
- * Tests the autoscaler's decisions. `ScalingCluster(autoscale, spec, taskQuota)` simulates a cluster with one service. Its
- * `run(seconds, load)` makes one decision a second and returns the final replica count, and `presented` is the service as the API
- * shows it. To "sleep" is to scale to zero.
+ * Tests the autoscaler's decisions. `ScalingCluster(autoscale, spec, taskQuota)` simulates a cluster with one service, whose
+ * tasks reserve 0.1 CPU. Its `run(seconds, load)` makes one decision a second and returns the final replica count. `edit` deploys
+ * a change, clearing `history` simulates a new leader, and `presented` is the service as the API shows it.
+ *
+ * To "sleep" is to scale to zero, and `maySleep` says whether the last decision allowed that. A new version's trial period is the
+ * time for which it must run before it counts as good.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -18,25 +21,30 @@ const reserve = { cpuNanos: 1e9, memoryBytes: 1_000 }
 
 t.test('a target asks for as many replicas as its load needs', async (t) => {
   const autoscale = { min: 1, max: 100, cpu: 50, memory: 50, requestsPerSecond: 10, metric: { name: 'jobs', target: 5 } }
+  // A metric's total over the tasks that report it.
   const sum = (total: number, tasks = 10) => ({ total, tasks })
+  // The recommendation is the total load divided by the target for one replica, rounded up. A difference of up to 10% changes
+  // nothing, unless the service has just grown. Incomplete metrics never scale down. `cpu` and `memory` are percentages of
+  // `reserve`.
+  //
   // Columns: the case, the autoscaling target, the load on 10 replicas, the expected recommendation, and overrides of the input.
   const cases: readonly (readonly [string, string, Partial<ServiceLoad>, number, Partial<ScalingInput>?])[] = [
     ['five times the requests', 'requestsPerSecond', { requestsPerSecond: 500 }, 50],
     ['a tenth above', 'requestsPerSecond', { requestsPerSecond: 110 }, 10],
     ['a tenth below', 'requestsPerSecond', { requestsPerSecond: 90 }, 10],
     ['just beyond the tolerance', 'requestsPerSecond', { requestsPerSecond: 111 }, 12],
-    ['the rest of a surge', 'requestsPerSecond', { requestsPerSecond: 105 }, 11, { isGrowing: true }],
+    ['no tolerance just after a scale-up', 'requestsPerSecond', { requestsPerSecond: 105 }, 11, { isGrowing: true }],
     ['a silent node, and few requests', 'requestsPerSecond', { requestsPerSecond: 5, silentNode: 'n1' }, 10],
     ['a silent node, and many requests', 'requestsPerSecond', { requestsPerSecond: 200, silentNode: 'n1' }, 20],
     ['busy processors', 'cpu', { cpus: sum(7.5) }, 15],
     ['at most twice the running tasks', 'cpu', { cpus: sum(40) }, 20],
     ['starting replicas count as idle', 'cpu', { cpus: sum(5, 5) }, 10, { running: 5 }],
-    ['a task without a figure counts as idle for growth', 'cpu', { cpus: sum(7, 9) }, 14],
-    ['a task without a figure forbids shrinking', 'cpu', { cpus: sum(0.1, 9) }, 10],
-    ['no figure at all', 'cpu', {}, 10],
+    ['a task without a metric counts as idle for growth', 'cpu', { cpus: sum(7, 9) }, 14],
+    ['a task without a metric prevents scaling down', 'cpu', { cpus: sum(0.1, 9) }, 10],
+    ['no metric at all', 'cpu', {}, 10],
     ['no task runs', 'cpu', {}, 10, { running: 0 }],
-    ['a surge shares the processor load', 'cpu', { cpus: sum(5, 20) }, 10, { running: 20 }],
-    ['a surge brings its own memory', 'memory', { memoryBytes: sum(10_000, 20) }, 10, { running: 20 }],
+    ['the extra tasks of a rollout share the CPU load', 'cpu', { cpus: sum(5, 20) }, 10, { running: 20 }],
+    ['the memory of the extra tasks of a rollout is left out', 'memory', { memoryBytes: sum(10_000, 20) }, 10, { running: 20 }],
     ['little memory', 'memory', { memoryBytes: sum(2_000) }, 4],
     ['a gauge', 'metric', { metric: sum(70) }, 14],
     ['a negative gauge', 'metric', { metric: sum(-70) }, 0],
@@ -138,14 +146,14 @@ t.test('only an idle service whose version has passed its trial period may sleep
   const cluster = new ScalingCluster({ ...byRequests, min: 0, metric: { name: 'jobs', target: 5 } })
   const jobs = (total: number) => (tasks: number) => ({ metric: { total, tasks } })
   const after = (seconds: number, total: number) => [cluster.run(seconds, jobs(total)), cluster.maySleep]
-  t.strictSame(after(40, 1), [1, false], 'work waits')
+  t.strictSame(after(40, 1), [1, false], 'the metric shows pending work')
   t.strictSame(after(31, 0), [1, true])
   cluster.sleep()
   t.match(cluster.presented, { asleep: true, desired: 0, running: 0 })
   t.strictSame(after(5, 0), [0, false])
   cluster.apply(...wakeOps(cluster.record, cluster.tables.node('n00000000000')))
   t.strictSame(wakeOps(cluster.record, undefined), [])
-  t.strictSame(after(29, 0), [1, false], 'the time begins anew')
+  t.strictSame(after(29, 0), [1, false], 'waking restarts the idle time')
   t.strictSame(after(5, 0), [1, true])
   cluster.edit({ task: { image: 'next' } })
   t.strictSame(after(2, 0), [1, false], 'a version is on trial')

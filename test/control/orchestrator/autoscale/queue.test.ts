@@ -17,8 +17,8 @@ const where = { queue: 'mail', namespace: 'team' }
 const idle = () => ({})
 
 /**
- * A service without a port in the namespace `team`, and one worker of its queue. `add` enqueues jobs, `take` starts some under
- * the worker's lease, and `end` finishes all that it has taken.
+ * A service without a port in the namespace `team`, which aims for 5 jobs per replica, and one worker of its queue. `add`
+ * enqueues jobs, `take` starts some under the worker's lease (its time-limited claim), and `end` finishes all that it has taken.
  */
 function open() {
   const cluster = new ScalingCluster({ min: 0, max: 8, queue: { name: 'mail', target: 5 }, downAfterMs: 10_000 }, {}, 20)
@@ -26,12 +26,15 @@ function open() {
   const lease = [...cluster.tables.leases.all()][0]!.id
   let serial = 0
   const add = (count: number, { delayMs = 0, bytes = 1 } = {}): void => {
+    // A job is `[id, data, delayMs, priority, group, policy]`. This policy allows one attempt, with no backoff or timeout.
     const jobs = Array.from(
       { length: count },
       (): NewJob => [`j${serial++}`, new Uint8Array(bytes), delayMs, 0, '', [1, 0, 0, 0]],
     )
     cluster.apply({ op: 'queue.add', jobs, ...where })
   }
+  // `queue.exchange` reports finished jobs (`ends`) and takes new ones. `turn` identifies the request, and a taken job's `hold`
+  // records it.
   const take = (count: number) =>
     cluster.apply({ op: 'queue.exchange', lease, turn: `t${serial++}`, ends: [], take: count, ...where })
   const end = (outcome: 'completed' | 'failed' = 'completed'): void => {
@@ -50,6 +53,7 @@ t.test('a service scales with the jobs in its queue, and stays awake while one i
   end()
   take(1)
   t.same([cluster.run(30, idle), cluster.maySleep], [1, false])
+  // Submit a decision to scale to zero.
   cluster.apply(countOp(cluster.record, 0, 'decided before the job came'))
   t.equal(cluster.presented.desired, 1, 'the store skips an outdated decision to sleep')
   end()
@@ -75,6 +79,7 @@ t.test('a job wakes a service when it can start, and not in another namespace', 
   add(30, { delayMs: 5_000 })
   t.equal(cluster.run(6, idle), 0)
   configure(true, { concurrencyMax: 3 })
+  // Moves the delayed jobs, which are now due, to `waiting`.
   cluster.apply({ op: 'queue.tidy', count: 100, ...where })
   t.equal(cluster.run(2, idle), 0, 'paused')
   configure(false)
@@ -131,6 +136,7 @@ t.test('a backup stores an active job as waiting', async (t) => {
 
 t.test('dead jobs are a problem, and so are waiting jobs without a worker', async (t) => {
   const { cluster, add, take, end, configure } = open()
+  // The queue's alerts for this number of workers (undefined if unknown): each title, and how long the condition must last.
   const found = (workers: number | undefined) =>
     [
       ...findQueues({
@@ -157,6 +163,7 @@ t.test('scaling down removes idle workers first, and keeps a worker until its lo
   end()
   cluster.apply({ op: 'lease.open', wallMs: 0, nonce: 'm', node: 'd', epoch: 0, address: '', ttlMs: 1_000, namespace: 'team' })
   const other = [...cluster.tables.leases.all()][1]!.id
+  // The workers in replicas 3 and 4 each take one of the last two jobs. `lease.task` links a worker to its task.
   for (const [each, slot] of [
     [lease, 3],
     [other, 4],

@@ -65,6 +65,7 @@ t.test('an invalid spec is refused with an error that names the field', async (t
     t.doesNotThrow(() => newServiceSpec({ ...web, ...change }))
   t.throws(() => scaledMode(web, 3), { code: 'ERR_SKEIN_PRECONDITION', message: /skein service autoscale web --min N --max N/ })
   t.strictSame(newServiceSpec({ ...web, mode: { replicas: 7 } }), web, 'replicas is dropped')
+  // `autoscale` needs feature level 5, so a cluster with older managers refuses it.
   t.strictSame(newestFieldOf(web), { path: 'autoscale', level: 5 })
 })
 
@@ -112,6 +113,7 @@ t.test('a decision about an earlier spec or count is skipped', async (t) => {
 })
 
 t.test('a new version wakes one replica, and a label does not', async (t) => {
+  // Each row has a write to a sleeping service, and the expected replica count.
   const writes: readonly (readonly [(cluster: ScalingCluster) => void, number])[] = [
     [(cluster) => cluster.edit({ labels: { a: 'b' } }), 0],
     [(cluster) => cluster.edit({ task: { image: 'next' } }), 1],

@@ -1,9 +1,11 @@
 /**
- * Tests canary deploys: their share of the traffic, how errors are judged, and promotion, abort and rollback.
+ * Tests canary deploys, in which a few tasks of a new version get a share of the requests until they are promoted or aborted.
+ * `promote` is a time in ms (the state is then `watching`) or, by default, manual (`waiting`).
  *
- * `RolloutSimulation` runs one service with the command `v1`. `deploy(command)` updates it, `run(ms)` advances time, and
- * `serving` lists the running tasks' commands. `crashes` fails after 3 s, `hangs` never gets healthy, `unready` never gets ready,
- * and `wavers` is ready for 1 s only.
+ * `RolloutSimulation` runs one service with the command `v1`, at the feature `level` that selects a release's behaviour.
+ * `deploy(command)` updates it, `run(ms)` advances time (ten minutes by default), and `serving` lists the running tasks'
+ * commands. `crashes` fails after 3 s, `hangs` never gets healthy, `unready` never gets ready, and `wavers` is ready for 1 s
+ * only.
  */
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -35,6 +37,7 @@ interface Options {
 const versions = ({ serving }: RolloutSimulation): string => serving.toSorted().join(' ')
 const stateOf = ({ tables, web }: RolloutSimulation) => presentService(tables, web).rollout?.canary?.state
 
+/** The routes and tasks that the leader would now send to every proxy. */
 function catalogOf({ tables }: RolloutSimulation): Catalog {
   const [source, catalog] = [new CatalogSource(), new Catalog()]
   source.begin(tables)
@@ -54,7 +57,10 @@ function sharesOf(sim: RolloutSimulation, balance?: 'source' | 'round-robin'): R
   return shares
 }
 
-/** Plans once with these request counts for the canary, and 5 errors in 500 requests for the old version. */
+/**
+ * Plans once with these request counts for the canary, and 5 errors in 500 requests for the old version. `requestedAtMs` is when
+ * the leader fetched the counts, and `period` marks them as belonging to the current deploy.
+ */
 function planWithTraffic(sim: RolloutSimulation, requests: number, errors: number, requestedAtMs = sim.nowMs): RolloutSimulation {
   const traffic = { period: periodOf(sim.web), requestedAtMs, canary: { requests, errors }, old: { requests: 500, errors: 5 } }
   const { ops } = runPlanner((view, nowMs) => planServices(view, nowMs, undefined, () => traffic), sim.tables, sim.nowMs)
@@ -63,6 +69,8 @@ function planWithTraffic(sim: RolloutSimulation, requests: number, errors: numbe
 }
 
 t.test('a canary fails on errors that are unlikely by chance, or on its rate from 50 requests on', async (t) => {
+  // Columns: the canary's requests and errors, the old version's errors in 100 requests, the decision, and the error limit. A
+  // canary fails only if it is worse than both the limit and the old version. It `waits` if the counts are inconclusive.
   for (const [requests, errors, oldErrors, decision, maxErrorRate = 0.05] of [
     [0, 0, 0, 'passes'],
     [10, 1, 0, 'passes'],
@@ -116,6 +124,7 @@ t.test(
 )
 
 t.test('a manual canary keeps its share of the traffic indefinitely, and its promotion completes the rollout', async (t) => {
+  // Columns: the update order, the mode, and the versions that run during the canary.
   for (const [order, mode, during] of [
     ['start-first', { replicas: 3 }, 'v1 v1 v1 v2'],
     ['stop-first', { replicas: 3 }, 'v1 v1 v2'],
@@ -163,6 +172,7 @@ t.test('an aborted canary gets no requests if further deploys come before its ta
   const wanted = aborted(8).deploy('v2', { update: {} })
   t.ok(sharesOf(wanted).v2, 'without a canary, it is an ordinary task')
   t.equal(versions(wanted.run()), 'v2 v2 v2')
+  // From feature level 8, `formerCanaries` lists the versions of unpromoted canaries that still had tasks.
   t.equal(wanted.deploy('v3').rollout.formerCanaries, undefined)
   t.equal(aborted(7).deploy('v3').rollout.formerCanaries, undefined, 'earlier levels replay as before')
 })
@@ -273,6 +283,8 @@ t.test('a request that fails without a 5xx status is an error too', async (t) =>
   const sim = simWith({}).deploy('v2').run()
   const catalog = catalogOf(sim)
   const task = catalog.ready(sim.id).find(({ canary }) => canary)?.id ?? ''
+  // Each row has a response and the counts that it leaves. gRPC status 13 is INTERNAL, and 5 is NOT_FOUND. Status 499 means that
+  // the client gave up, which counts as an error from 5 s on.
   for (const [outcome, counted] of [
     [
       { status: 200, isBrokenOff: true },

@@ -44,6 +44,7 @@ t.test('a held task moves when capacity appears, and stays if the drain is cance
 t.test('a successor that fails elsewhere is retried slowly while the task keeps serving', async (t) => {
   const sim = new RolloutSimulation(served, { nodes: 2, first: 'missing n2' }).drain('n1').run(30_000)
   t.equal(runningOn(sim, 'n1'), 1)
+  // The replica is on its seventh task, so six replacements were tried in 30 s.
   t.equal(sim.tables.lastGeneration(sim.id, 1), 7)
 })
 

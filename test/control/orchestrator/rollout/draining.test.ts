@@ -22,7 +22,7 @@ t.test('open streams delay neither the next replica nor the replacement of a cra
   t.equal(sim.run(10_000).serving.length, 3)
 })
 
-t.test('with stop-first or a host port, a draining task keeps its slot', async (t) => {
+t.test('with stop-first or a host port, the update waits for a draining task to stop', async (t) => {
   for (const more of [
     { update: { order: 'stop-first' } },
     { update: { order: 'start-first' }, ports: [{ published: 8080, mode: 'host' }] },

@@ -11,6 +11,10 @@ import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import type { ServicePlan } from '../../../../lib/model/tasks/service-plan.js'
 import { RolloutSimulation, served } from './simulation.js'
 
+/**
+ * Returns one plan for each spec. `missing` says whether a secret or network that does not exist is an error, or assumed to
+ * exist.
+ */
 function plans({ tables, nowMs }: RolloutSimulation, specs: readonly ServiceSpec[], missing: 'refuse' | 'assume' = 'refuse') {
   const work = dryRun(tables.rows(), specs, { version: tables.version, nowMs, missing })
   for (let next = work.next(); ; next = work.next()) if (next.done) return next.value
@@ -18,6 +22,7 @@ function plans({ tables, nowMs }: RolloutSimulation, specs: readonly ServiceSpec
 
 const plan = (sim: RolloutSimulation, ...change: Parameters<RolloutSimulation['specFor']>) =>
   plans(sim, [sim.specFor(...change)])[0] as ServicePlan
+/** One line for each step: its wave (steps of one wave run together), action, task, old node, new node and update order. */
 const lines = ({ steps }: ServicePlan) =>
   steps.map(({ wave, action, task, from, to, order }) => [wave, action, task, from, to, order].filter(Boolean).join(' '))
 
@@ -77,6 +82,7 @@ t.test('a plan shows stops and interruptions', async (t) => {
 t.test('a plan reports the tasks that cannot be placed, and suggests one change that lets them fit', async (t) => {
   const sim = new RolloutSimulation({ replicas: 2 }).drain('n3').run()
   const cpus = (cpus: number) => ({ task: { resources: { reserve: { cpus } } } })
+  // Columns: the change to the spec, the number of tasks that fit nowhere, and the suggested remedy.
   for (const [shape, count, remedy] of [
     [
       { placement: { constraints: ['node.role == worker', 'node.labels.a == b'] } },

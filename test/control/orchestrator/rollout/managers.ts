@@ -1,4 +1,8 @@
-/** Three managers with the real raft core, command codec and store. The leader can be lost at any point of a command. */
+/**
+ * A harness of three managers with the real Raft core, command codec and store tables, for tests in which the leader is lost in
+ * the middle of a command. `group(3)` connects three Raft nodes in memory: `settle` delivers their messages, `isolate` cuts one
+ * off, `lost` selects messages to drop, and `heal` restores the network.
+ */
 import assert from 'node:assert/strict'
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { applyCommand, decodeCommand, encodeCommand, Tables } from '../../../../lib/protocol/store/index.js'
@@ -27,7 +31,10 @@ export class Managers {
     return this.replicas[this.#leader - 1] as Tables
   }
 
-  /** Returns whether the command was applied. */
+  /**
+   * Proposes the operations as one command, changes the leader if `loss` says so, and applies what was committed to all three
+   * replicas. Returns whether the command was applied.
+   */
   submit(ops: readonly Op[], atMs: number, loss: Loss): boolean {
     const [cluster, old, requestId] = [this.#group, this.#leader, `m${++this.#requests}`]
     const next = (old % 3) + 1
@@ -55,6 +62,7 @@ export class Managers {
   }
 }
 
+/** Copies the tables through the snapshot encoding, without the records of past requests. */
 function restored(from: Tables): Tables {
   const tables = new Tables()
   tables.version = from.version

@@ -1,9 +1,10 @@
 /**
- * Tests that a new version of a service with a route counts as good only once its port accepts a connection.
+ * Tests that a new version of a service with a route counts as good only once its port accepts a connection. Until then, and for
+ * a monitor period afterwards, it is on "trial". The check exists from feature level 6. A slot is one replica.
  *
  * `RolloutSimulation` runs one service with the command `first` (default `v1`). `deploy(command)` updates it, `run(ms)` advances
- * time, and `serving` lists the running tasks' commands. `deaf` never listens, `late` listens after 30 s, `hangs` never gets
- * healthy, and `crashes` fails after 3 s.
+ * time (ten minutes by default), and `serving` lists the running tasks' commands. `deaf` never listens, `late` listens after 30
+ * s, `hangs` never gets healthy, and `crashes` fails after 3 s.
  */
 import t from 'tap'
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
@@ -13,7 +14,10 @@ import { RolloutSimulation, restoreOps, stopOps } from './simulation.js'
 
 const routes = [{ host: 'web.test' }]
 const simWith = (shape = {}, options = {}) => new RolloutSimulation({ replicas: 3, routes, ...shape }, { level: 6, ...options })
-/** How each earlier version was judged, oldest first. */
+/**
+ * How each earlier version was judged, oldest first: `good` (a rollback may return to it), `failed`, or `unproven` if it was
+ * replaced during its trial.
+ */
 const verdicts = ({ web }: RolloutSimulation) => web.kept?.map(({ verdict }) => verdict)
 
 t.test('a version that never listens is rolled back, and takes at most one slot', async (t) => {
@@ -108,6 +112,7 @@ t.test('the good version serves again after a restart or a restore during a tria
       id,
       nodeIds: [node = ''],
     } = sim
+    // Shut the only node down, or leave the service without tasks as restoring a backup does.
     sim.apply(...(event === 'restart' ? stopOps(tables, node) : restoreOps(tables, id)))
     if (event === 'restore') tables.write({ kind: 'cluster', key: '', record: { ...tables.cluster!, createdAtMs: sim.nowMs } })
     sim.run(1_000).nodeState(node, 'ready')

@@ -13,11 +13,15 @@ import { instantReports } from '../../../../lib/model/tasks/reports.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
 import { RolloutSimulation, restoreOps, served, stopOps } from './simulation.js'
 
+/**
+ * The cluster's feature level, which selects the behaviour of a release. From level 5, a version must have run to count as good.
+ */
 const level = 5
 /** How each earlier version was judged, oldest first. */
 const verdicts = ({ web }: RolloutSimulation) => web.kept?.map(({ verdict }) => verdict)
 const phaseOf = ({ tables, web }: RolloutSimulation) => presentService(tables, web).rollout?.phase
 
+/** Ways to lose a node's tasks: a graceful shutdown, a crash, and restoring the cluster from a backup. */
 const losses: Readonly<Record<string, (sim: RolloutSimulation, node: string) => void>> = {
   'a restart': (sim, node) => sim.apply(...stopOps(sim.tables, node)),
   'a death': (sim, node) => sim.nodeState(node, 'down'),
@@ -61,6 +65,7 @@ t.test('a rollout without replicas is pending, and the first tasks decide it', a
 })
 
 t.test('a first version is good only if it has run', async (t) => {
+  // Columns: the spec, the first version's command, and its verdict once it is replaced.
   for (const [shape, first, verdict] of [
     [{}, 'v1', 'good'],
     [{}, 'exits', 'good'],
@@ -87,6 +92,7 @@ t.test('a version that is replaced during its trial does not displace the last g
 })
 
 t.test('a paused version is good only once an unresponsive node can no longer hide its crash', async (t) => {
+  // Columns: the feature level, how long the rollout of v2 stays paused before v3 replaces it, and the verdict on v2.
   for (const [level, pausedMs, verdict] of [
     [8, 6_000, 'unproven'],
     [8, 40_000, 'good'],
@@ -142,6 +148,7 @@ function stall(sim: RolloutSimulation, nodes = sim.nodeIds): RolloutSimulation {
 }
 
 t.test('a monitor period without a report completes no slot, stops no old task and promotes no canary', async (t) => {
+  // Columns: the spec, and the commands that run while no node reports.
   for (const [shape, serving] of [
     [{ replicas: 1 }, ['v2']],
     [{ replicas: 2 }, ['v2', 'v1']],

@@ -13,6 +13,7 @@ function settled() {
   const cluster = new BenchCluster({ level: 9 })
   const [node, id] = [cluster.node('n1'), cluster.service('web', { replicas: 2 })]
   cluster.settleWithin()
+  // `reports` says up to what time each node has reported on its tasks. With `instantReports`, all are up to date.
   const rests = (reports = instantReports) => isResting(cluster.tables, cluster.tables.service(id)!, cluster.nowMs, reports)
   return { cluster, node, id, rests }
 }
@@ -37,6 +38,7 @@ t.test('a new replica rests only after its node has reported on the monitor peri
   const { cluster, id, rests } = settled()
   cluster.update(id, { replicas: 3 })
   cluster.settle()
+  // The monitor period is the time for which a new task must run before it counts as successful.
   const startedMs = cluster.nowMs
   t.notOk(rests())
   cluster.nowMs += 60_000

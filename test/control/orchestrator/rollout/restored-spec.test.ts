@@ -1,7 +1,11 @@
 /**
- * Tests which spec a rollback restores. It reverts what was written together with the abandoned version, but keeps settings that
- * were changed separately. A "guard" is an access rule on a route, such as `allow`. `RolloutSimulation` simulates a cluster with
- * the one service `sim.web`.
+ * Tests which spec a rollback restores. A write that needs new tasks, such as a new command, creates a version; other writes only
+ * change settings. A rollback reverts what was written together with the abandoned version, but keeps settings that were changed
+ * separately. After a failure or an abort it also keeps that version's "guards": access rules on a route, such as `allow`. An
+ * "open" route has none.
+ *
+ * `RolloutSimulation` simulates a cluster with the one service `sim.web`. The command `crashes` fails, which causes an automatic
+ * rollback.
  */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
@@ -46,6 +50,7 @@ const twoHosts = (options = {}) => ({
     { host: 'b.test', ...options },
   ],
 })
+/** Two routes of one host: `/` and `/admin`, with these options. */
 const paths = (root: object, below: object) => ({
   routes: [
     { host, ...root },
@@ -176,6 +181,7 @@ t.test('below feature level 6 no extra state is stored, and access rules and the
 t.test('the record of separately changed settings stays small, and survives a snapshot', async (t) => {
   const sim = play(start({}), v2)
   for (let count = 0; count < 50; count++) play(sim, { labels: { [`n${count}`]: '' } })
+  // `lasting` lists the separately changed settings, which survive a rollback.
   t.strictSame(sim.web.lasting, [{ path: ['labels', 'n49'], specVersion: 2 }])
   for (const row of sim.tables.rows())
     if (row.kind === 'service') t.strictSame(unpackRow(decode(encode(packRow(row)), 1 << 20), 'row'), row)
@@ -190,6 +196,7 @@ t.test('a warning names each access rule that no longer covers its requests', as
 })
 
 t.test('a rollback restores the version, plus every later write that created no version', async () => {
+  // The model writes a spec as a list of numbers: the version, followed by seven settings, in which 0 means unset.
   const fieldsOf = ([version, a, b, deny, bytes, drainMs = 0, port, second]: readonly number[]) => ({
     ...withCommand(`v${version}`),
     labels: { always: '', ...(a && { a: `${a}` }), ...(b && { b: `${b}` }) },
@@ -200,10 +207,13 @@ t.test('a rollback restores the version, plus every later write that created no 
     ports: [{ name: 'http', ...(port && { published: 8000 + port }) }],
     drainMs,
   })
+  // A step is an action, the index of a setting, and its value. `set` changes only the setting, and `deploy` also creates a
+  // version.
   const step = fc.tuple(fc.constantFrom('set', 'set', 'deploy', 'back'), fc.integer({ min: 1, max: 7 }), fc.nat(2))
   const property = fc.property(fc.array(step, { maxLength: 20, size: 'max' }), (steps) => {
     let now = [1, 0, 0, 0, 0, 0, 0, 0]
     const sim = start(fieldsOf(now))
+    // What a rollback to each earlier version should restore. A `set` changes all of them.
     const earlier: number[][] = []
     for (const [action, index, drawn] of steps) {
       const value = index === 7 ? drawn % 2 : drawn

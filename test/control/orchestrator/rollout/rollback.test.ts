@@ -29,6 +29,7 @@ t.test('any of the last five versions can be restored', async (t) => {
   t.strictSame(rollBack(sim).serving, ['v8'], 'a second rollback undoes the first')
   t.throws(() => rollBack(sim.deploy('crashes').run()), { message: /rolled back to version 10 already.*--to/ })
   t.strictSame(rollBack(sim.deploy('v8')).serving, ['v3'], 'after another deploy, failed and equal versions are skipped')
+  // Removing the service must also remove its tasks and all of its stored specs.
   sim.apply({ op: 'service.retire', id: sim.id })
   t.strictSame([brokenInvariants(sim.tables), sim.run().tables.taskCount(), specRows(sim)], [[], 0, []])
 })
@@ -64,6 +65,7 @@ t.test('a failed restart of all tasks leaves the other tasks alone', async (t) =
   const sim = new RolloutSimulation({ replicas: 3 })
   sim.apply({ op: 'service.restart', id: sim.id, tasks: 'all' })
   sim.observe(sim.run(1_000).running(sim.id)[0] as Task, 'failed')
+  // `generation` counts a replica's tasks. Only the first replica was replaced: once by the restart, and once by the rollback.
   t.strictSame([sim.run().rollout.phase, sim.running(sim.id).map(({ generation }) => generation)], ['rolled-back', [3, 1, 1]])
 })
 

@@ -16,6 +16,7 @@ import { RolloutSimulation, running, served, stopOps } from './simulation.js'
 
 const all = (word: string, count = 5) => Array.from({ length: count }, () => word)
 const five = { replicas: 5 }
+/** `served` adds a port, which makes start-first the default. */
 const orders = { 'start-first': { ...five, ...served }, 'stop-first': five }
 
 t.test('by default one slot is updated first, then as many at once as have passed their trial', async (t) => {
@@ -54,6 +55,7 @@ t.test('parallelism and delay pace a rollout as in Swarm', async (t) => {
 
 for (const [order, shape] of Object.entries(orders)) {
   t.test(`${order}: a bad version takes the whole service back, and the untouched tasks stay`, async (t) => {
+    // Columns: the command, the expected failure, and how many replicas a stop-first update interrupts.
     for (const [command, reason, interrupted] of [
       ['hangs', /web\.1 on n1 did not get healthy within 60 s \(update\.progressDeadlineMs\)/, 1],
       ['crashes', /web\.1 on n1 failed/, 1],
@@ -143,6 +145,7 @@ t.test('a paused rollout restarts and scales on the old version, and resumes', a
 })
 
 t.test('a stop and a start during a pause return each slot to the version that it served', async (t) => {
+  // Stops and starts the service, and returns the spec version that each slot then runs.
   const restarted = (sim: RolloutSimulation) => {
     sim.apply({ op: 'service.stop', id: sim.id, by: 'operator' })
     sim.run(60_000).apply({ op: 'service.start', id: sim.id, isChanged: false })
@@ -177,7 +180,7 @@ t.test('failures up to the ratio are tolerated, and each slot counts once', asyn
   })
   const sim = new RolloutSimulation(shape).deploy('hangs 1 2').run()
   t.match(sim.rollout, { phase: 'paused', failed: [1, 2] })
-  t.equal(sim.deploy('hangs 1 2').rollout.phase, 'updating', 'the same deploy is a new try')
+  t.equal(sim.deploy('hangs 1 2').rollout.phase, 'updating', 'repeating the deploy retries the rollout')
 })
 
 t.test('with onFailure: continue every slot is tried, but a rollout that leaves two versions never completes', async (t) => {
@@ -320,6 +323,7 @@ t.test('a container that outlives its peer stays during the first trial, and dur
 t.test(
   'a slot that loses its node while the first slot still pulls tries the new version only if the old one fails',
   async (t) => {
+    // Columns: the old version's command, and the command that slot 2 runs after it has moved from n2 to n3.
     for (const [first, second] of [
       ['v1', 'v1'],
       ['missing n3', 'pulls'],
@@ -366,6 +370,7 @@ t.test('an update that waits for the capacity of a slowly stopping task is never
 })
 
 t.test('one outage of an engine fails no version, even if it ends two attempts', async (t) => {
+  // Columns: how two consecutive attempts end (`rejected` means before the task started), and the rollout's final phase.
   for (const [ends, phase] of [
     [['failed', 'rejected'], 'completed'],
     [['rejected', 'rejected'], 'completed'],

@@ -96,7 +96,11 @@ t.test('the host does not wait for a task that cannot move, which serves to the 
     const before = sim.runningNodes
     t.strictSame([sim.drainMs(), sim.run().runningNodes, sim.powerOff().boot().runningNodes], [0, before, before], name)
   }
-  t.equal(new ShutdownSimulation({ update: { order: 'stop-first' }, availability: { minRunning: 1 } }).drainMs(), 0, 'a budget')
+  t.equal(
+    new ShutdownSimulation({ update: { order: 'stop-first' }, availability: { minRunning: 1 } }).drainMs(),
+    0,
+    'minRunning forbids the move',
+  )
 })
 
 t.test('the host gives up on a task whose successors keep failing', async (t) => {
@@ -122,10 +126,12 @@ t.test('a rollout goes on, and a move does not wait for an unproven version', as
 t.test("a task with an image's VOLUME waits for the boot, unless the node is drained", async (t) => {
   const off = (availability: Availability): ShutdownSimulation => {
     const sim = new ShutdownSimulation({}).setTo(availability)
+    // Records that the image declares a VOLUME, so the task has data on its node.
     sim.apply({ op: 'service.imageVolumes', id: sim.id, specVersion: 1 })
     t.strictSame([sim.drainMs(), sim.run().runningNodes, sim.powerOff().runningNodes], [0, ['n1'], []])
     return sim
   }
+  // The explanation shown for a task that waits for the node with its data.
   const reasonFor = (sim: ShutdownSimulation) => parkedText(sim.tables, sim.tasks(sim.id).at(-1) as Task)
   t.match(reasonFor(off('active')), /^waits for n1 to boot.*drain that node/)
   t.strictSame(off('active').boot().runningNodes, ['n1'])

@@ -1,9 +1,11 @@
 /**
- * Property tests of rollouts: random policies, deploys, drains and failures run on three simulated managers with real Raft, and
- * invariants are checked after every plan. `SKEIN_RUNS` sets the number of scenarios.
+ * Property tests of rolling updates (rollouts): random policies, deploys, drains and failures run on three simulated managers
+ * with real Raft. The `#check` methods assert the invariants after every plan. `SKEIN_RUNS` sets the number of scenarios.
  *
- * A task's command decides how it behaves, through `nextReport`: `v1` to `v3` are healthy. The budget is
- * `availability.minRunning`, and the surge is the number of tasks beyond one for each slot (replica).
+ * `nextReport` simulates the workers from a task's command: `v1` to `v3` are healthy, `hangs` never gets healthy, `crashes` fails
+ * after 3 s, `missing` cannot start, `unready` never gets ready, and `wavers` is ready for 1 s only. A second word limits that to
+ * one slot (replica) or node. The budget is `availability.minRunning`, and the surge is the number of tasks beyond one for each
+ * slot.
  */
 
 import assert from 'node:assert/strict'
@@ -39,6 +41,10 @@ import { runPlanner } from '../run-planner.js'
 import { type Loss, Managers } from './managers.js'
 import { nextReport, RolloutSimulation, restoreOps, stopOps } from './simulation.js'
 
+/**
+ * In an event, `which` selects a node or task, and `afterMs` passes afterwards. `stop` shuts a node down gracefully, `restore`
+ * restores a backup, and `zero` scales to zero. `level` is the feature level, which selects the behaviour of a release.
+ */
 const scenarioFields = {
   replicas: fc.integer({ min: 2, max: 7 }),
   spare: fc.integer({ min: 1, max: 7 }),
@@ -250,6 +256,7 @@ class Simulation {
     }
   }
 
+  /** A rollout may complete, and an earlier version be kept as a `good` rollback target, only if its command has really run. */
   #checkVerdicts(was: Service): void {
     const { rollout, specVersion, kept = [] } = this.service
     if (rollout?.phase === 'completed' && was.rollout?.phase !== 'completed')
@@ -295,6 +302,7 @@ class Simulation {
 
   /** If the command is lost, the next leader plans from its own tables. */
   #planAndSubmit(planner: Planner): ReturnType<typeof runPlanner> {
+    // The planner normally takes a shortcut through stored counts. Reading every slot (`fullLayoutOf`) must give the same plan.
     if (planner === planServices)
       assert.deepEqual(this.#servicePlan(), this.#servicePlan(fullLayoutOf), 'counting slots equals reading them')
     const [was, tasks] = [this.service, this.#tasks]
@@ -318,6 +326,7 @@ class Simulation {
     )
   }
 
+  /** Fake request counts from the proxies. `faulty` has errors once all its canary tasks run, which is the stage `watching`. */
   get #traffic(): CanaryTraffic {
     const isFaulty = this.#commandOf(this.service.specVersion) === 'faulty' && openCanaryOf(this.service)?.stage === 'watching'
     const [canary, old] = [
@@ -327,6 +336,7 @@ class Simulation {
     return { period: periodOf(this.service), requestedAtMs: this.#nowMs, canary, old }
   }
 
+  /** Applies while a canary awaits promotion (`openCanaryOf`). Tasks from the spec version `fromVersion` on are canaries. */
   #checkCanary(was: Service, before: readonly Task[]): void {
     const { tables } = this.managers
     const canary = openCanaryOf(was)
@@ -346,12 +356,10 @@ class Simulation {
       this.#tasks.filter((task) => isServing(task) && task.specVersion < canary.fromVersion).map(({ slot }) => slot),
     )
     for (const task of before.filter((each) => isServing(each) && each.specVersion < canary.fromVersion))
-      assert(
-        serving.has(task.slot) || tables.task(task.handle)?.desired === 'remove',
-        'no old task gives way to a canary beside it',
-      )
+      assert(serving.has(task.slot) || tables.task(task.handle)?.desired === 'remove', 'a start-first canary stops no old task')
   }
 
+  /** If the plan took a slot out of service, at least `minRunning` slots must still serve. */
   #checkBudget(before: readonly Task[]): void {
     const { tables } = this.managers
     const serving = new Set(this.#tasks.filter(isServing).map(({ slot }) => slot))
@@ -367,6 +375,7 @@ class Simulation {
       assert(serving.size >= this.#minRunning, 'never fewer running than the budget allows')
   }
 
+  /** A plan must not raise the surge above the parallelism or, with stop-first, at all. */
   #checkSurge(before: readonly Task[]): void {
     const { order, parallelism = Math.max(1, this.service.rollout?.done ?? 0) } = this.#scenario.update
     const surgeOf = (tasks: readonly Task[]): number => {
@@ -383,6 +392,7 @@ class Simulation {
     assert(surgeOf(counted(this.#tasks)) <= most, 'never more tasks than the surge allows')
   }
 
+  /** Checks the rollout's phase changes, and that planning again repeats no operation. */
   #checkRecord(was: Service, ops: readonly Op[]): void {
     const { rollout, specVersion } = this.service
     if (was.rollout?.rollback !== undefined) assert.equal(specVersion, was.specVersion, 'a rollback never rolls back')
@@ -436,6 +446,7 @@ t.test('leader changes at any moment neither reset nor repeat a step', { timeout
     managers.replicas.map((tables) => [...tables.services(), ...tables.tasks()].map((record) => ({ ...record, version: 0 })))
   const property = fc.property(fc.oneof(scenarios, canaryScenarios), (scenario) => {
     const random = seededRandom(scenario.seed)
+    // The leader is lost during one command in six: before it sends the command, or before the command commits.
     const loss = (): Loss => (['unsent', 'uncommitted'] as const)[Math.floor(random() * 12)] ?? 'never'
     assert.deepEqual(outcomeOf(new Simulation(scenario, loss).play()), outcomeOf(new Simulation(scenario, () => 'never').play()))
   })

@@ -173,6 +173,8 @@ export class RolloutSimulation extends BenchCluster {
 
   /** Simulates one round of the leader's checks that new tasks accept connections. Returns when to plan and probe again. */
   #probe(): number {
+    // `probe` lists the tasks whose port the leader would check for a new version. `moved` lists the replacements of tasks that
+    // are changing nodes, which must listen before the old tasks stop.
     const { tables, web, nowMs } = this
     const probe = web && portWaitOf(tables, web) && portProbeOf(tables, web, nowMs, 0)
     const moved = web ? arrivalsOf(tables, web).map(({ task }) => task) : []

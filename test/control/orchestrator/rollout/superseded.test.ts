@@ -10,6 +10,10 @@ import { resolveServiceOps } from '../../../../lib/protocol/store/resources/serv
 import { specOf } from '../bench-cluster.js'
 import { RolloutSimulation, running } from './simulation.js'
 
+/**
+ * Deploys `command` to the service, and 900 ms later v3, which depends on `api`. A canary of `api` awaits manual promotion, so v3
+ * cannot start.
+ */
 function superseding(command: string): RolloutSimulation {
   const sim = new RolloutSimulation({ replicas: 1, update: { order: 'stop-first' } }, { level: 9 })
   for (const [op, version] of [
@@ -34,6 +38,7 @@ t.test('the deploy waits without a deadline while the unproven version works', a
 
 t.test('the deploy waits without a deadline while the node cannot observe the task', async (t) => {
   const sim = superseding('v2')
+  // Make the node report that it has been unable to see the task since now.
   const gaps = new Map([[taskId(sim.running(sim.id)[0] as Task), { sinceMs: sim.nowMs, why: 'the engine is away' }]])
   sim.silence = Object.assign(() => 0, { reports: { ...instantReports, gapsOn: () => gaps } })
   t.match(sim.run().rollout, waits)

@@ -1,8 +1,10 @@
 /**
- * Tests the trial of a new version, in which the first slots (replicas) run it before it counts as good.
+ * Tests the trial of a new version, in which the first slots (replicas) run it before it counts as good. From feature level 9,
+ * which a cluster reaches once all its managers support it, the rollout's record lists them in `trialSlots`.
  *
- * In `RolloutSimulation`, `deploy(command)` updates the service and `run(ms)` advances time. `serving` lists the running tasks'
- * commands, and `leastServing` is the fewest replicas seen. `hangs` never gets healthy, and `crashes` fails after 3 s.
+ * `RolloutSimulation` starts a service with the command `v1`. `deploy(command)` updates it and `run(ms)` advances time. `serving`
+ * lists the running tasks' commands, and `leastServing` is the fewest replicas seen. `hangs` never gets healthy, and `crashes`
+ * fails after 3 s.
  */
 import t from 'tap'
 import { runsGoodProgram } from '../../../../lib/control/orchestrator/program.js'
@@ -32,6 +34,7 @@ t.test('a version runs a good program if its command and environment match those
     .deploy('v1', { task: { env: { A: '1' } } })
     .deploy('v1')
     .deploy('v2')
+  // Only version 1 has run. Version 2 changes the environment, 3 equals 1 again, and 4 changes the command.
   t.strictSame(
     [1, 2, 3, 4].map((version) => runsGoodProgram(sim.tables, sim.web, version)),
     [true, false, true, false],

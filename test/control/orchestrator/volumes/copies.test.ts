@@ -1,9 +1,11 @@
 /**
- * Tests scheduled volume snapshots ("copies", or "spares" in operations): their schedules and retention, even while no task runs,
- * and how the store's list is reconciled with the volumes in the Docker engines. A snapshot's "note" is metadata in the label of
- * a second volume, from which a lost record can be rebuilt.
+ * Tests scheduled volume snapshots ("copies", or "spares" in operations): their schedules and retention (`keep`), even while no
+ * task runs, and how the store's list is reconciled with the volumes in the Docker engines. A "transfer" takes a snapshot. Its
+ * "note" is metadata in the label of a second volume, from which a lost record can be rebuilt. A pinned snapshot is exempt from
+ * retention.
  *
- * `BenchCluster` is a simulated cluster, and `mounting(replicas, sources)` is a spec that mounts these volumes.
+ * `BenchCluster` is a simulated cluster, whose feature `level` selects the behaviour of a release. `mounting(replicas, sources)`
+ * is a spec that mounts these volumes.
  */
 import t from 'tap'
 import { planCopies } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
@@ -76,6 +78,7 @@ t.test('a snapshot that is due lets a waiting backup go first, and begins if tha
   cluster.service('db', scheduled(1, ['rows', 'wal'], 3))
   minutes(1)
   cluster.nowMs += 60_000
+  // `claim` announces that an off-site backup waits for these volumes. A claim expires unless it is repeated.
   const waiting = new WaitingBackups({ now: () => cluster.nowMs })
   const steps = () => [...planCopies(tables, { nowMs: cluster.nowMs, wallMs: cluster.nowMs }, waiting.has)]
   waiting.claim(['other'])
@@ -144,40 +147,46 @@ t.test('a volume that has missed its schedule is overdue until its next snapshot
   t.equal(overdueCopies(tables, cluster.nowMs).size, 0)
 })
 
-t.test('a snapshot is rediscovered from its metadata, and is missing only if a listing newer than its record lacks it', async (t) => {
-  const { cluster, tables, home, far, minutes } = site()
-  cluster.service('db', scheduled(1, ['rows'], 2))
-  minutes(1)
-  const before = [...tables.dataCopies()]
-  const { id = '', atMs } = before[0] ?? {}
-  const data = { name: copyVolumeOf(id), labels: {} }
-  const metadata = missingMetadata(tables, { node: far, before, volumes: [data] })[0]?.note ?? ''
-  const metadataVolume = (change = {}) => ({
-    name: metadataVolumeOf(id),
-    labels: { [metadataLabel]: JSON.stringify({ ...JSON.parse(metadata), ...change }) },
-  })
-  t.same(missingCopies(tables, { node: far, before, volumes: [] }), before)
-  t.same(missingCopies(tables, { node: far, before: [], volumes: [] }), [])
-  t.same(missingCopies(tables, { node: home, before, volumes: [] }), [])
+t.test(
+  'a snapshot is rediscovered from its metadata, and is missing only if a listing newer than its record lacks it',
+  async (t) => {
+    const { cluster, tables, home, far, minutes } = site()
+    cluster.service('db', scheduled(1, ['rows'], 2))
+    minutes(1)
+    const before = [...tables.dataCopies()]
+    const { id = '', atMs } = before[0] ?? {}
+    const data = { name: copyVolumeOf(id), labels: {} }
+    // The functions below take one node's inventory: the `volumes` that its engine has listed, and the snapshot records from
+    // `before` that listing. `missingMetadata` returns the notes to write, `missingCopies` the records without data, and `foundOps`
+    // the operations that recreate lost records.
+    const metadata = missingMetadata(tables, { node: far, before, volumes: [data] })[0]?.note ?? ''
+    const metadataVolume = (change = {}) => ({
+      name: metadataVolumeOf(id),
+      labels: { [metadataLabel]: JSON.stringify({ ...JSON.parse(metadata), ...change }) },
+    })
+    t.same(missingCopies(tables, { node: far, before, volumes: [] }), before)
+    t.same(missingCopies(tables, { node: far, before: [], volumes: [] }), [])
+    t.same(missingCopies(tables, { node: home, before, volumes: [] }), [])
 
-  cluster.apply({ op: 'spare.forget', id })
-  const ignored = {
-    'an incomplete copy': [data],
-    'a note alone': [metadataVolume()],
-    'a damaged note': [data, { ...metadataVolume(), labels: { [metadataLabel]: '{' } }],
-    "another cluster's copy": [data, metadataVolume({ clusters: ['other'] })],
-    'a source without a name': [data, metadataVolume({ sources: ['/srv'] })],
-    'a path that nothing has bound': [data, metadataVolume({ names: ['/srv@db.1'], sources: ['/srv'] })],
-    'two namespaces': [data, metadataVolume({ names: ['rows', 'skein-ns.a.b.rows'] })],
-  }
-  for (const [what, volumes] of Object.entries(ignored)) t.same(foundOps(tables, { node: far, before: [], volumes }), [], what)
-  t.same(orphanedMetadata(tables, { node: far, before: [], volumes: [metadataVolume()] }), [metadataVolumeOf(id)])
-  const full = { node: far, before: [], volumes: [data, metadataVolume()] }
-  t.same(foundOps(tables, { ...full, before }), [], 'a copy that was deleted since the question')
-  cluster.apply(...foundOps(tables, full))
-  t.match(copiesOf(tables, 'rows'), [{ id, atMs, keep: 2, nodeName: 'far' }])
-  t.same([foundOps(tables, full), orphanedMetadata(tables, full)], [[], []])
-})
+    cluster.apply({ op: 'spare.forget', id })
+    const ignored = {
+      'an incomplete copy': [data],
+      'a note alone': [metadataVolume()],
+      'a damaged note': [data, { ...metadataVolume(), labels: { [metadataLabel]: '{' } }],
+      "another cluster's copy": [data, metadataVolume({ clusters: ['other'] })],
+      'a source without a name': [data, metadataVolume({ sources: ['/srv'] })],
+      'a path that nothing has bound': [data, metadataVolume({ names: ['/srv@db.1'], sources: ['/srv'] })],
+      'two namespaces': [data, metadataVolume({ names: ['rows', 'skein-ns.a.b.rows'] })],
+    }
+    for (const [what, volumes] of Object.entries(ignored)) t.same(foundOps(tables, { node: far, before: [], volumes }), [], what)
+    t.same(orphanedMetadata(tables, { node: far, before: [], volumes: [metadataVolume()] }), [metadataVolumeOf(id)])
+    const full = { node: far, before: [], volumes: [data, metadataVolume()] }
+    t.same(foundOps(tables, { ...full, before }), [], 'a snapshot that was deleted during the listing is not rediscovered')
+    cluster.apply(...foundOps(tables, full))
+    t.match(copiesOf(tables, 'rows'), [{ id, atMs, keep: 2, nodeName: 'far' }])
+    t.same([foundOps(tables, full), orphanedMetadata(tables, full)], [[], []])
+  },
+)
 
 t.test('only the first attempt after a successful snapshot postpones the overdue alert', async (t) => {
   for (const [afterMs, overdue] of [
@@ -196,6 +205,7 @@ t.test('only the first attempt after a successful snapshot postpones the overdue
 t.test('an engine that starts once without its disk loses neither an undo snapshot nor replaced data', async (t) => {
   const { cluster, tables, far } = site()
   const common = { names: ['rows'], sources: ['rows'], node: far, nodeName: 'far', sizeBytes: 1, atMs: 1 }
+  // An undo snapshot holds what a restore has overwritten. `replaced` data is what a restore has left behind on a node.
   const undo: DataCopy = { ...common, id: 'r-undo', kind: 'copy', isUndo: true, expiresAtMs: 9 }
   const replaced: DataCopy = { ...common, id: 'r', kind: 'replaced' }
   for (const record of [undo, replaced]) tables.write({ kind: 'spare', key: record.id, record })
@@ -213,6 +223,7 @@ t.test('an engine that starts once without its disk loses neither an undo snapsh
 })
 
 t.test('the only engine keeps its own scheduled snapshots from level 8, unless a second one is merely away', async (t) => {
+  // The node that gets the first snapshot, or why there is none. The second node has these properties, and is drained.
   const firstAttempt = (level: number, other: object) => {
     const cluster = new BenchCluster({ level })
     cluster.node('home', { ...engine, supports: level })
@@ -253,6 +264,7 @@ t.test('a pinned snapshot survives the schedule, a full disk and the loss of its
   cluster.nowMs += 60_000
   cluster.apply(...plan())
   const transfer = [...tables.transfers()].find(isActive) as Transfer
+  // `planSpace` chooses snapshots to delete when the last argument's bytes are lacking. The newest and the pinned one must stay.
   t.match(planSpace(tables, transfer, 'incomplete', 10).deleted, [{ id: copiesOf(tables, 'rows')[1]?.id }])
   t.same(planSpace(tables, transfer, 'incomplete', 20), { deleted: [], lackingBytes: 20 })
 })

@@ -1,7 +1,11 @@
 /**
- * Tests moving volumes between nodes under seeded faults. A move copies the data in passes, the last one after the tasks have
- * stopped, and then switches the volume to the new node. The tables, the planners and the scheduler are real; the disks and the
- * leader's controller are simulated.
+ * Tests moving volumes between nodes under seeded faults. A move (a "transfer") goes through the phases `preparing`, `copying`
+ * (in passes, while the tasks run), `stopping`, `syncing` (the last pass) and `starting` (the volume's owner has switched to the
+ * new node). `dataCopies` records what it leaves behind: the `source`, or `partial` data after a failure. `isDropped` marks that
+ * for deletion.
+ *
+ * The tables, the planners and the scheduler are real; the disks and the leader's controller are simulated.
+ * `mounting(replicas, sources)` is a spec that mounts these volumes, and `clusterOfThree` takes a feature level.
  */
 import assert from 'node:assert/strict'
 import t from 'tap'
@@ -35,6 +39,7 @@ function play(seed: number): readonly string[] {
   const seen: string[] = []
   /** Work that a leader, possibly a deposed one, has begun and not yet reported. */
   const inFlight: (() => void)[] = []
+  // Applies the operations. The store may refuse them, for example because they are out of date.
   const attempt = (...ops: readonly Op[]): void => {
     try {
       if (ops.length > 0) cluster.apply(...ops)
@@ -45,6 +50,7 @@ function play(seed: number): readonly string[] {
   const isUp = (node: string): boolean => tables.node(node)?.state === 'ready'
   const runs = (task: Task): boolean => task.observed === 'running'
 
+  /** Every running task writes once to each of its volumes, which must be owned by its node and have all earlier writes. */
   function write(): void {
     for (const task of [...tables.tasks()].filter(runs)) {
       for (const name of boundVolumesOfTask(tables, task)) {
@@ -57,6 +63,7 @@ function play(seed: number): readonly string[] {
     }
   }
 
+  /** Begins the controller's next piece of work. The copy and its report are queued separately, so either can be late or lost. */
   function work(transfer: Transfer): void {
     const { id, from, to, parts } = transfer
     const kind = workOf(tables, transfer)
@@ -85,6 +92,7 @@ function play(seed: number): readonly string[] {
     })
   }
 
+  /** Deletes dropped data from the nodes that are up. */
   function discard(): void {
     for (const { id, kind, node, sources } of [...tables.dataCopies()].filter((copy) => copy.isDropped && isUp(copy.node))) {
       for (const source of sources) disks.delete(`${node} ${source}`)
@@ -94,6 +102,7 @@ function play(seed: number): readonly string[] {
   }
 
   let serial = 0
+  // Begins to move `aa`, and the volumes that must move with it, to a random node.
   const move = (): void => {
     const [from, to] = [tables.node(volumeOwnerOf(tables, 'aa')?.node ?? ''), tables.node(pick(nodes))]
     if (from === undefined || to === undefined || from === to) return
@@ -101,6 +110,7 @@ function play(seed: number): readonly string[] {
     const parts = sourcesWithData(tables, names).map((source) => ({ source }))
     attempt({ op: 'transfer.begin', id: `m${serial++}`, kind: 'move', names, parts, from: refOf(from), to: refOf(to) })
   }
+  // Runs the transfer planner, which must not drop a source before a task has used the data on the new node.
   const plan = (): void => {
     const retained = [...tables.dataCopies()].filter(({ kind, isDropped }) => kind === 'source' && !isDropped)
     attempt(...runPlanner(planTransfers, tables, cluster.nowMs).ops)
@@ -148,6 +158,7 @@ function play(seed: number): readonly string[] {
   }
   write()
   for (let step = 0; step < 200; step++) runStep(step < 2 ? move : pick(random() < 0.08 ? disruptions : progress))
+  // End the faults, and check that every move finishes and cleans up.
   for (const id of nodes)
     attempt({ op: 'node.status', id, state: 'ready', message: '' }, { op: 'node.update', id, availability: 'active' })
   cluster.update(db, mounting(1, ['aa', 'bb']))
@@ -184,6 +195,7 @@ t.test('a move deletes the source volumes, but keeps bind-mounted directories', 
     const { tables } = cluster
     cluster.service('db', mounting(1, sources))
     cluster.settle()
+    // A bind-mounted directory is recorded as `path@service.replica`.
     const from = tables.node(volumeOwnerOf(tables, '/srv/bb@db.1')?.node ?? '')
     const names = groupOf(tables, ['/srv/bb@db.1'], from?.id ?? '')
     const [to, other] = targetsFor(tables, names, from?.id)
@@ -200,6 +212,7 @@ t.test('a move deletes the source volumes, but keeps bind-mounted directories', 
       cluster.nowMs += 5_000
     }
     const left = Array.from(tables.dataCopies(), ({ kind, sources, isDropped }) => `${isDropped ? 'dropped' : kind} ${sources}`)
+    // `replaced` data stays until an operator discards it.
     t.same(left.sort(), [...(sources.length > 1 ? ['dropped aa'] : []), 'replaced /srv/bb'])
   }
 })

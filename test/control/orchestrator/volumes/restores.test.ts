@@ -1,7 +1,9 @@
 /**
  * Tests restoring a volume snapshot (a "copy") over existing data. A restore has up to four steps ("legs"): `fetch` stages the
  * snapshot on the node, `save` takes an undo copy of the present data, `write` overwrites the volume, and `revert` puts the undo
- * copy back after a failure or a cancellation.
+ * copy back after a failure or a cancellation. The staged copy (`r-new`) and the undo copy (`r-undo`) are its "safeguards", and
+ * `isDropped` marks one for deletion. Its phases are `preparing`, `copying` (the tasks still run), `stopping`, `syncing` (the
+ * last pass) and `starting`.
  *
  * The tables, the planners and the scheduler are real; the Docker engines and the leader's controller are simulated.
  */
@@ -88,11 +90,13 @@ function setUp({ level = 6, freeMiB = 1_000 } = {}) {
 
   const begin = async (name: string) => cluster.apply({ op: 'transfer.begin', ...(await plan(name)) })
   const cancel = () => cluster.apply({ op: 'transfer.abandon', id: 'r', as: 'cancelled', reason: '' })
+  // Fails the current work, after too many errors in a row. `isFinal` means that a retry would fail in the same way.
   const fail = (isFinal: boolean, why = 'broken') =>
     cluster.apply(...opsAfterTransferFailure(now(), { why, isFinal, errorsInARow: 9 }))
   return { deps, cluster, tables, owner, sourceNode, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
 }
 
+/** Fake Docker engines, in which every volume takes 100 MiB and the disk has `freeMiB` free. */
 function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
   const disk = { sizeBytes: 1, freeBytes: freeMiB * mebibyte }
   return {
@@ -176,6 +180,7 @@ t.test('a blocked revert can be cancelled, and its undo copy then does not expir
   cancel()
   cluster.nowMs += 2 * undoRetentionMs
   settle()
+  // `awaits` marks the half-written volume as needing a restore.
   t.same(
     [tables.volume('aa')?.awaits, tables.dataCopy('r-undo')?.isUndo, tables.dataCopy('r-undo')?.isDropped],
     ['restore', true, undefined],
@@ -183,6 +188,7 @@ t.test('a blocked revert can be cancelled, and its undo copy then does not expir
 })
 
 t.test('without an undo copy a restore warns before it stops a task, and then goes on to its end', async (t) => {
+  // With 150 MiB there is no space for an undo copy from the start. With 1,000 MiB the disk fills while it is made.
   for (const freeMiB of [150, 1_000]) {
     const { cluster, data, now, begin, playTo, cancel, fail } = setUp({ freeMiB })
     await begin('aa')
@@ -226,6 +232,7 @@ t.test("a restore that reads from the copy's node puts the old data back when th
 
 t.test('an archive is refused if the tasks that mount the uploaded folder would see none of it', async (t) => {
   const { deps, cluster, owner, data, plan } = setUp()
+  // A folder that a deploy has uploaded. Tasks see only its subfolder `skein-content`, so an imported archive must contain that.
   const name = '/skein-files/shop/uploads@app.1'
   cluster.apply({ op: 'spare.upload', id: 'u', name, to: refOf(owner) })
   const ofUpload = { ...(await plan('aa')), names: [name], spare: 'u' }
@@ -239,6 +246,7 @@ t.test('a disk that fills after the first space check fails the restore before a
   const { deps, data, now, runs, begin, playTo, fail } = setUp()
   await begin('aa')
   playTo('copying save')
+  // Describes the space that the restore would lack even without an undo copy. Undefined if it fits.
   const lackWith = (freeMiB: number) =>
     lackWithoutUndo(
       { ...deps, engines: enginesOver(data, freeMiB) } as unknown as TransferDeps,
@@ -263,6 +271,8 @@ t.test('a restore is done when its task waits only for other data', async (t) =>
 })
 
 t.test('as space shrinks, a restore keeps each safeguard that still fits', async (t) => {
+  // Which safeguards fit: both (`everything`), only the staged copy (`no-undo`), only the undo copy (`unstaged`) or neither
+  // (`in-place`). With `nothing`, even the new data does not fit. Only a snapshot on another node (`isRemote`) is staged.
   const fits = (
     freeMiB: number,
     oldMiB: number,

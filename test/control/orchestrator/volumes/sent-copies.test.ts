@@ -1,6 +1,7 @@
 /**
- * Tests writable mounts of files that a deploy has uploaded ("sent"). Each slot (replica) gets its own copy, and is bound to the
- * node that has it. The slot may leave that node only if the last check found the copy unchanged.
+ * Tests writable mounts of files that a deploy has uploaded ("sent"). Each slot (replica) gets its own copy, and a "binding" ties
+ * the slot to the node that has it. A changed copy counts as data. The binding may be released (`volume.release`), so that the
+ * slot can leave, only if the last check found the copy unchanged. In the simulated cluster, `settle` plans and starts tasks.
  */
 import t from 'tap'
 import { dryRunDrain } from '../../../../lib/control/orchestrator/index.js'
@@ -15,6 +16,7 @@ import { type FileState, isMeantForData } from '../../../../lib/runtime/files/me
 import { clusterOfThree } from '../../../scheduler/data-cluster.js'
 
 const copy = 'shop/nginx.conf'
+/** The name of the binding of the first replica's copy. */
 const name = `/skein-files/${copy}@web.1`
 const sent: Mount = { type: 'files', source: './nginx.conf', copy, target: '/conf' }
 
@@ -64,6 +66,7 @@ t.test("a drain's plan finds another node for a slot whose copy is unchanged", a
 })
 
 t.test('a change that is reported late keeps or restores the binding, or records an event if the slot has moved', async (t) => {
+  // The report arrives after the release was planned, after it was applied, or after the slot was placed on another node.
   for (const when of ['planned', 'released', 'placed']) {
     const { cluster, tables, task, node, check, plan, loseNode } = running()
     check(false)
@@ -88,6 +91,7 @@ t.test('a backup does not mark a copy as unchanged', async (t) => {
 })
 
 t.test('a database, and a path without content, count as data from the start', async (t) => {
+  // Columns: the mount's source, the size of each file in it ('' is the source itself), and whether it counts as data.
   const cases: readonly [string, Record<string, number>, boolean][] = [
     ['./nginx.conf', { '': 9 }, false],
     ['./conf', { '/a': 9, '/b': 0 }, false],

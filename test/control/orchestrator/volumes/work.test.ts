@@ -1,6 +1,6 @@
 /**
- * Tests when a volume move has copied enough to stop the tasks. It first copies in passes while they still run; `isCaughtUpAfter`
- * decides from the number of passes and the bytes changed in the last one.
+ * Tests when a volume move has copied enough to stop the tasks. It first copies in "early" passes while they still run.
+ * `isCaughtUpAfter` is true once a pass has sent at most 64 MiB, after four passes, or if no task uses the volume.
  */
 import t from 'tap'
 import { isCaughtUpAfter } from '../../../../lib/control/orchestrator/volumes/work.js'
@@ -8,6 +8,7 @@ import type { Transfer } from '../../../../lib/model/data/transfer.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 
 t.test('a large pass is followed by another early one only if a task may have written meanwhile', async (t) => {
+  // A simulated cluster at feature level 5, with one running task that mounts the volume `used`.
   const { cluster } = clusterOfThree(5)
   cluster.service('db', mounting(1, ['used']))
   cluster.settle()

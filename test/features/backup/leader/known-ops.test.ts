@@ -13,5 +13,6 @@ t.test('a backup is forgotten only if its own target shows it as deleted or dama
   target.objects.set(`runs/${damaged}/damaged`, Buffer.alloc(0))
   const entry = (run: string, target = 'here') => ({ run, target, atMs: 0, saved: [] })
   const known = [entry(intact), entry(damaged), entry('deleted'), entry('unlisted', 'elsewhere')]
+  // `here` names the target that was listed, so the backup stored `elsewhere` cannot count as lost.
   t.same(lostBackups(known, 'here', await listRuns(target)), [damaged, 'deleted'])
 })

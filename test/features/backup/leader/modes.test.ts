@@ -1,7 +1,9 @@
 /**
- * Tests the per-mount backup modes (pause, live, command and skip): how a stack file sets them, and how the leader plans a backup
- * with them. `clusterOfThree(level)` is a simulated cluster at that feature level. `mounting(replicas, sources)` describes a
- * service that mounts the sources at /0, /1 and so on.
+ * Tests how a stack file sets a mount's backup mode, and how the leader plans a backup with it. The modes are `pause` (the
+ * default: pause the writers for a snapshot), `live` (read it in use), `command` (store a command's output) and `skip`.
+ *
+ * `clusterOfThree(level)` is a simulated cluster at that feature level (the features that all managers support).
+ * `mounting(replicas, sources)` describes a service that mounts the sources at /0, /1 and so on.
  */
 import t from 'tap'
 import { backupModesOf } from '../../../../lib/control/orchestrator/volumes/backup-modes.js'
@@ -16,6 +18,7 @@ import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 const modesOf = (modes: readonly BackupMode[]) =>
   modes.map((mode, at): MountBackup => ({ target: `/${at}`, mode, ...(mode === 'command' && { command: ['dump'] }) }))
 
+/** Creates the services s0, s1 and so on, each from its mounts' sources and their modes. */
 function clusterWith(...services: (readonly [sources: readonly string[], modes: readonly BackupMode[]])[]) {
   const { cluster } = clusterOfThree(7)
   for (const [at, [sources, modes]] of services.entries()) {
@@ -39,6 +42,7 @@ t.test('a stack file names a mount by its volume or its path, and needs no cron'
     { target: '/up', mode: 'live' },
   ])
   t.equal(spec?.backup, undefined)
+  // `newestFieldOf` gives the field that needs the highest feature level. A mode for an unnamed volume needs level 8.
   for (const path of ['/own', '/anonymous'])
     t.match(read(`{volumes: {${path}: live}}`).services.map(newestFieldOf), [{ level: 8 }], `a mode binds ${path}`)
   t.same(spec && newestFieldOf(spec), { path: 'backupModes', level: 7 })
@@ -77,6 +81,7 @@ t.test('only the paused volumes are read together, and skipped data is reported'
     [['ff'], ['live', 'skip']],
   )
   const names = savedBindings(tables)
+  // For each saved volume, the volumes that are captured at the same moment.
   t.same(
     names.map((name) => readingOf(tables, name, names).names.join()),
     ['aa', 'bb', 'dd,ee', 'dd,ee', 'ff'],
@@ -90,6 +95,8 @@ t.test('only the paused volumes are read together, and skipped data is reported'
 })
 
 t.test('shared and nested data gets the safer mode, with a warning', async (t) => {
+  // Returns the effective mode of each volume, followed by the number of warnings. The order of safety is command, pause, live,
+  // skip. Nested directories share one archive, and fall back to `pause` if their modes differ.
   const outcome = (...services: Parameters<typeof clusterWith>) => {
     const { tables } = clusterWith(...services)
     const names = Array.from(tables.volumes(), ({ name }) => name)
@@ -130,6 +137,8 @@ for (const how of ['stopped', 'scaled to 0'])
           : { op: 'service.update', id, spec: { ...spec, mode: { replicas: 0 } } },
       )
     cluster.settle()
+    // Undefined means that the files are read. The second service skips a volume, whose data its command may dump, so it still
+    // needs the command.
     t.same(
       ['aa', 'bb'].map((name) => readingOf(cluster.tables, name, [name]).choice?.setting.mode),
       [undefined, 'command'],

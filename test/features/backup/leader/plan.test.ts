@@ -11,6 +11,7 @@ import type { Mount } from '../../../../lib/model/data/mount.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 
 t.test('every writable mount is backed up, or else reported with the reason', async (t) => {
+  // Each row has a mount, and the reason with which it must be reported as left out, if any.
   const cases: readonly (readonly [mount: object, reason?: RegExp])[] = [
     [{ type: 'volume', source: 'rows' }],
     [{ type: 'bind', source: '/srv/made', createSource: true }],
@@ -27,6 +28,7 @@ t.test('every writable mount is backed up, or else reported with the reason', as
   const mounts = cases.map(([mount], at) => ({ ...mount, target: `/${at}` }) as Mount)
   cluster.service('app', { replicas: 1, task: { image: 'app', mounts } })
   cluster.settle()
+  // The callback gives the VOLUME paths of the image.
   const leftOut = omissionsOf(cluster.tables, () => ['/0', '/0/inner', '/own'])
   const expected = cases.flatMap(([, why], at) => (why === undefined ? [] : { mount: `/${at}`, why }))
   t.match(leftOut, [...expected, { mount: '/own', why: /image's own VOLUME/ }])
@@ -42,6 +44,7 @@ t.test('each slot has its own data, an outer directory holds an inner one, and o
   cluster.service('reader', mounting(1, ['db-1'], { readOnly: true }))
   cluster.settle()
   const names = savedBindings(cluster.tables)
+  // A directory is named `PATH@SERVICE.REPLICA`. `heldBy` is the outer directory whose archive includes it.
   t.same(
     describeBindings(cluster.tables, names).map(({ name, services, heldBy }) => [name, services.join(), heldBy]),
     [
@@ -67,12 +70,14 @@ t.test("a backup's temporary snapshot is kept after an export's has expired", as
     from: { node, nodeName },
     to: { node, nodeName },
   } as const
+  // Record two finished snapshots, which differ only in their ids.
   for (const id of ['export', 'backup-1'])
     cluster.apply(
       { op: 'transfer.begin', id, ...plan },
       { op: 'transfer.step', id, from: 'preparing', to: 'syncing' },
       { op: 'transfer.finish', id, pass: 1, marks: {} },
     )
+  // A day later, the cleanup deletes (`spare.drop`) only the export's snapshot.
   t.same(
     [...planCopyCleanup(cluster.tables, cluster.nowMs + 86_400_000)].flatMap(({ ops }) => ops),
     [{ op: 'spare.drop', id: 'export', kind: 'copy' }],

@@ -83,6 +83,8 @@ t.test('the backup plan warns of a script that ignores failures', async (t) => {
 
 t.test('a pipeline needs a shell with pipefail', async (t) => {
   const dir = t.testdir()
+  // Runs the probe that `pipefailCheck` builds, which exits with 3 if the script would run without pipefail. `shells` gives the
+  // exit code of each fake shell, where 0 means that it supports the option.
   const codeOf = (command: readonly string[], shells: Readonly<Record<string, number>>) => {
     for (const [name, code] of Object.entries(shells)) writeFileSync(join(dir, name), `#!/bin/sh\nexit ${code}`, { mode: 0o755 })
     const [program = '', ...args] = pipefailCheck(command) ?? []

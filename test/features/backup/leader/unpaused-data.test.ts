@@ -10,7 +10,10 @@ import { UnpausedData } from '../../../../lib/features/backup/leader/unpaused-da
 import type { Op } from '../../../../lib/protocol/store/command.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 
-/** @param checkCode The exit code of the check for pipefail. */
+/**
+ * Backs up the volume of a service `db` with this script, in a simulated cluster, and returns the warnings.
+ * @param checkCode The exit code of the check for pipefail.
+ */
 async function omissionsOf(script: string, checkCode: number, { cluster } = clusterOfThree(7)) {
   const backupModes = [{ target: '/0', mode: 'command', command: ['/bin/sh', '-c', script], file: 'dump' } as const]
   if (!cluster.tables.serviceByName('db')) cluster.service('db', { ...mounting(1, ['rows']), backupModes })
@@ -28,6 +31,7 @@ async function omissionsOf(script: string, checkCode: number, { cluster } = clus
       within: (_ms: number, action: (overdue: AbortSignal) => unknown) => action(signal),
     },
     async *callTask(_node: string, _task: string, { backupKey }: { readonly backupKey?: string }) {
+      // Only the backup command has a `backupKey`. The other call is the check for pipefail.
       if (backupKey !== undefined) yield { type: 'output', stream: 'stdout', data: Buffer.from('rows') }
       yield { type: 'exit', code: backupKey === undefined ? checkCode : 0 }
     },

@@ -1,6 +1,9 @@
 /**
  * Tests the retention and the scheduling of off-site backups. A "run" is one backup: a set of objects in the storage target,
- * which is finished once it has a manifest.
+ * which is finished once it has a manifest. An incomplete one lacks a volume.
+ *
+ * Retention keeps the `last` newest backups, and the newest of each of `daily` days and `weekly` weeks. Only a complete backup
+ * can displace a complete one. Incomplete backups are kept only if they are newer than every complete one.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -51,7 +54,7 @@ t.test('each retention rule keeps the right backups', async (t) => {
   t.same(retainedRuns(twiceADay, { daily: 3 }, 'America/New_York'), [0, 1, 3], 'days are local')
   t.same(retainedRuns(twiceADay, { weekly: 3 }), [0, 6, 20], 'a week ends on Sunday')
   t.same(retainedRuns([[300 * day], [400 * day], [500 * day]], { daily: 2 }), [0, 1], 'days without a run do not count')
-  t.same(retainedRuns([[-400 * day], [0], [day]]), [0, 1], 'a run from the future takes no place')
+  t.same(retainedRuns([[-400 * day], [0], [day]]), [0, 1], 'a backup dated in the future does not count as the newest')
   t.same(retainedRuns([[0, 'damaged'], [day], [2 * day, 'damaged'], [3 * day]]), [0, 1])
   t.same(retainedRuns([[0, 'incomplete'], [hour, 'incomplete'], [day], [2 * day, 'incomplete']]), [0, 2])
 })
@@ -71,7 +74,7 @@ t.test('a backup without a manifest is deleted only after an hour without writes
     [0, 1],
     'the target’s clock lags',
   )
-  t.same(retainedRuns([[2 * day, 'unfinished']]), [], 'nothing newer could be written')
+  t.same(retainedRuns([[2 * day, 'unfinished']]), [], 'it is deleted even if no later object shows the time of the target')
 })
 
 const states = fc.constantFrom(...(Object.keys(objectsOf) as ListedBackup['state'][]))
@@ -128,6 +131,7 @@ t.test('when a backup is due, and when it is overdue', async (t) => {
   const times = { sinceMs: wallMs, updatedAtMs: wallMs, cron: '0 3 * * *', timezone: 'UTC', isPaused: false }
   const [schedule, dueMs] = [times as ScheduleRecord, wallMs + 15 * hour]
   const failed = (failures: number) => ({ ended: { atMs: dueMs, failure: 'full', failures } })
+  // A result of 0 means at once. In the history, `running` names a backup that began and has not ended.
   const nextRunMs = (record: ScheduleRecord, history: object) => nextRunAt(record, history, dueMs)
   t.equal(nextRunMs(schedule, {}), dueMs)
   t.equal(
@@ -136,12 +140,15 @@ t.test('when a backup is due, and when it is overdue', async (t) => {
     'after the clock was set back',
   )
   t.equal(nextRunMs(schedule, { running: 'cut' }), 0)
+  // Three retries back off. After that, the next attempt waits for the schedule.
   t.same(
     [1, 2, 3, 4].map((count) => nextRunMs(schedule, failed(count)) - dueMs),
     [minute, 5 * minute, 25 * minute, day],
   )
+  // A schedule that was changed after the failure is retried at once.
   t.equal(nextRunMs({ ...schedule, updatedAtMs: dueMs + 1 }, failed(4)), 0)
   t.equal(nextRunMs({ ...schedule, isPaused: true }, { running: 'cut', ...failed(1) }), Number.POSITIVE_INFINITY)
+  // A backup is overdue just over an hour after its time, or after the next scheduled time if it is still running.
   const overdueAt = (history: object) => [hour, 2 * hour, 25 * hour].map((ms) => isOverdue(schedule, history, dueMs + ms))
   t.same(overdueAt({}), [false, true, true])
   t.same(overdueAt({ running: 'long' }), [false, false, true])

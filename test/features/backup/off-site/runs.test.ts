@@ -198,6 +198,7 @@ t.test('a slow target applies backpressure to the reader', async (t) => {
 t.test('if clusters share a prefix, the key or the chain of restores selects the backup, or else the caller must', async (t) => {
   const target = memoryTarget()
   const [a, b, c] = ['a', 'b', 'c'].map((letter) => letter.repeat(12)) as [string, string, string]
+  // `origin` is the cluster from whose backup this one was restored.
   await write(target, { cluster: a })
   const restored = (await write(target, { cluster: b, origin: a })).manifest.run
   await write(target, { cluster: c, key: { ...key, key: Buffer.alloc(32, 3) } })
@@ -233,6 +234,6 @@ t.test('a backup that is removed during verification is not marked as damaged', 
       return target.get(name)
     }
     await t.rejects(verifyRun({ ...target, get }, { key }), { code: 'ERR_SKEIN_NOT_FOUND' })
-    t.same(await statesOf(target), [], 'no mark is left')
+    t.same(await statesOf(target), [], 'no damage marker is left in the target')
   }
 })

@@ -50,9 +50,12 @@ interface Scenario extends Partial<Pick<BackupRunDeps, 'key' | 'signal' | 'clock
   readonly volumes?: Readonly<Record<string, Uint8Array | (() => Iterable<GroupItem> | AsyncIterable<GroupItem>)>>
   /** The volumes of the first plan, if they differ. */
   readonly before?: readonly string[]
+  /** The volumes that are backed up by running a command. */
   readonly awaitingCommands?: readonly string[]
+  /** The cluster's feature level. Volumes are compressed from level 7. */
   readonly level?: number
   readonly cluster?: string
+  /** The cluster from whose backup this one was restored. */
   readonly origin?: string
 }
 

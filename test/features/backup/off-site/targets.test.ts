@@ -53,13 +53,16 @@ t.test('an invalid target is rejected without echoing it in the error', async (t
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 500 }))
 })
 
-t.test("a bucket is in the host name only on Amazon's servers, and only if their certificate covers it", async (t) => {
-  t.equal(bucketUrl('shop', 'eu-west-1', undefined), 'https://shop.s3.eu-west-1.amazonaws.com')
-  t.equal(bucketUrl('shop.example', 'cn-north-1', undefined), 'https://s3.cn-north-1.amazonaws.com.cn/shop.example')
-  t.equal(bucketUrl('shop', 'auto', 'https://oss-cn-hongkong.aliyuncs.com/'), 'https://shop.oss-cn-hongkong.aliyuncs.com')
-  t.equal(bucketUrl('shop-1', 'auto', 'https://cos.ap-tokyo.myqcloud.com'), 'https://shop-1.cos.ap-tokyo.myqcloud.com')
-  t.equal(bucketUrl('shop', 'auto', 'http://127.0.0.1:9000/s3/'), 'http://127.0.0.1:9000/s3/shop')
-})
+t.test(
+  'a bucket is in the host name on Amazon, Alibaba and Tencent, but in the path on other servers or if it has a dot on Amazon',
+  async (t) => {
+    t.equal(bucketUrl('shop', 'eu-west-1', undefined), 'https://shop.s3.eu-west-1.amazonaws.com')
+    t.equal(bucketUrl('shop.example', 'cn-north-1', undefined), 'https://s3.cn-north-1.amazonaws.com.cn/shop.example')
+    t.equal(bucketUrl('shop', 'auto', 'https://oss-cn-hongkong.aliyuncs.com/'), 'https://shop.oss-cn-hongkong.aliyuncs.com')
+    t.equal(bucketUrl('shop-1', 'auto', 'https://cos.ap-tokyo.myqcloud.com'), 'https://shop-1.cos.ap-tokyo.myqcloud.com')
+    t.equal(bucketUrl('shop', 'auto', 'http://127.0.0.1:9000/s3/'), 'http://127.0.0.1:9000/s3/shop')
+  },
+)
 
 t.test('a page of an S3 listing is parsed completely or not at all', async (t) => {
   const entry =

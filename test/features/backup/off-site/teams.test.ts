@@ -65,6 +65,7 @@ t.test('a target that fails in one lane fails the backup, and no object stays', 
   t.equal(target.objects.size, 0)
 })
 
+// Misplaced means that the command's archive would be restored to the wrong directory of the volume.
 t.test('a misplaced archive is stored separately, and the backup is incomplete', async (t) => {
   const target = memoryTarget()
   function* misfit(): Generator<GroupItem> {
@@ -79,6 +80,7 @@ t.test('a misplaced archive is stored separately, and the backup is incomplete',
   t.same(await Promise.all((manifest.misplaced ?? []).map((each) => buffer(volume(each)))), [rows])
 })
 
+// A rebuild (disaster recovery) uses the newest complete backup, which here is the first.
 t.test('a rebuild names each volume that has newer data in an incomplete backup', async (t) => {
   const target = memoryTarget()
   const volumes = { 'blog/db': rows, 'shop/db': rows, 'wiki/db': rows }

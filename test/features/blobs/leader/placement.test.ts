@@ -58,6 +58,7 @@ t.test('garbage collection keeps needed blobs, blobs being uploaded, and the lay
     {},
     { x: image('loose1'), loose1: {}, loose2: { reservedUntilMs: 9, ...image('loose3') }, loose3: {}, loose4: {} },
   )
+  // The second argument is the current time. An upload has reserved `loose2` until 9.
   t.match(planBlobs(tables, 5), { ops: [{ op: 'blobs.collect' }], dueAtMs: 9 })
   blobOps['blobs.collect'].apply(new StoreDraft(tables, 1, { atMs: 5, by: 'leader' }), {})
   t.strictSame(
@@ -69,6 +70,8 @@ t.test('garbage collection keeps needed blobs, blobs being uploaded, and the lay
 
 t.test('a blob store is corrected, but nothing is collected while a restore lacks a needed blob', async (t) => {
   const blobs = { gone: { holders: ['a'] }, late: { holders: ['a'] }, found: {}, loose: { file: undefined, uploadAt: 'a' } }
+  // The files of node a: `listed` are on its disk, `before` were on record before it was asked, and `busy` are still being
+  // written.
   const blobStore = {
     listed: new Set(['found', 'loose.part', 'finishing', 'stray']),
     before: new Set(['gone']),

@@ -11,7 +11,7 @@ const read = (text: string, env: Readonly<Record<string, string>> = {}) =>
   parseStack(text, { stack: 'shop', dir: '/srv/shop', env })
 const stackLabels = { [namespaceLabel]: 'shop' }
 
-t.test('a service’s configs are those of the top level, by their names in the cluster and under Docker’s targets', async (t) => {
+t.test('the configs of a service resolve to their cluster names, with the default targets of Docker', async (t) => {
   const { services, configs, findings } = read(
     `
 services:

@@ -5,6 +5,7 @@ import { loadStack, parseStack } from '../../../../lib/features/stacks/compose/i
 import { inStartOrder } from '../../../../lib/features/stacks/compose/service/relations.js'
 import { outlineStack } from './outline-stack.js'
 
+/** Parses the text of a Compose file into service specs, for the stack `s` in the directory /srv. */
 const read = (text: string) => parseStack(text, { stack: 's', dir: '/srv', env: { HOME: '/home/me' } })
 /**
  * Parses a Compose file whose container service `web` has these keys, separated by "; ". In the result, `findings.problems` are
@@ -164,6 +165,7 @@ t.test('links become host names, a service that must complete becomes a job, and
 })
 
 t.test('a file of release 0.2.0 keeps its processes and replicas', async (t) => {
+  // Here a service with `build` and `command` runs as a plain process, unless another service of the file has an image.
   const old =
     'web: {build: ., command: x, ports: [80:80], volumes: [none:/a], restart: "no", depends_on: [db], deploy: {replicas: 3}}'
   const { services, findings } = read(`services: {${old}}`)

@@ -6,6 +6,10 @@ import t from 'tap'
 import { isSkeinError } from '../../../../lib/base/errors.js'
 import { loadStack } from '../../../../lib/features/stacks/compose/index.js'
 
+/**
+ * A Compose file that sets the variable V to this text. These tests cover the further files that `loadStack` reads for a stack:
+ * overrides, `.env`, `env_file`, `extends` and `include`.
+ */
 const stackOf = (variable: string): string => `services: {web: {command: x, environment: {V: "${variable}"}}}`
 
 t.test('several Compose files merge into one stack, with paths relative to the first', async (t) => {
@@ -20,6 +24,7 @@ t.test('several Compose files merge into one stack, with paths relative to the f
     { name: 'shop_api', task: { workingDir: join(dir, 'app'), env: { MODE: 'base', LOG: 'json' } } },
     { name: 'shop_queue' },
   ])
+  // `notHonoured` lists keys that are accepted but have no effect. A note names its file unless that is the first one.
   t.strictSame(
     stack.notHonoured.map(({ path, line, file }) => [path, line, file]),
     [
@@ -85,7 +90,7 @@ t.test('.env is not read unless a variable needs it', async (t) => {
   t.equal(stack.services[0]?.task.env?.V, 'shell')
   t.strictSame(requests, ['/s/stack.yaml'])
   const withDirectory = await loadStack(join(dir, 'stack.yaml'), { stack: 's' })
-  t.match(withDirectory.warnings, [{ why: /V is not set/ }], 'a directory of that name is a Python environment')
+  t.match(withDirectory.warnings, [{ why: /V is not set/ }], 'a directory named .env, such as a Python environment, is ignored')
 })
 
 t.test('env_file accepts single, multiple, optional and raw files; later files win, and environment overrides all', async (t) => {

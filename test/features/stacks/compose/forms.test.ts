@@ -2,6 +2,10 @@
 import t from 'tap'
 import { parseStack } from '../../../../lib/features/stacks/compose/index.js'
 
+/**
+ * Parses the text of a Compose file into service specs. A service without `image` or `build` runs as a plain process.
+ * `findings.problems` are errors, and `findings.notHonoured` lists keys that are accepted but have no effect.
+ */
 const read = (text: string, env: Readonly<Record<string, string>> = {}) =>
   parseStack(text, { stack: 'shop', dir: '/srv/shop', env })
 const taskOf = (service: string, rest = '', env: Readonly<Record<string, string>> = {}) => {
@@ -10,6 +14,7 @@ const taskOf = (service: string, rest = '', env: Readonly<Record<string, string>
 }
 
 t.test('short, long and legacy forms of a Compose key mean the same', (t) => {
+  // Each row has a title, the service's YAML, further top-level YAML, and the expected fields of its task.
   const cases: readonly (readonly [name: string, service: string, rest: string, task: object])[] = [
     ['command as a text', '{command: "a \'b c\' $$d"}', '', { command: ['a', 'b c', '$d'] }],
     [

@@ -51,9 +51,16 @@ t.test('a file that cannot be used is refused by name', async (t) => {
   }
 })
 
-t.test('reading an endless file stops at the size limit', { skip: process.platform === 'win32' && 'no such device' }, async (t) => {
-  await t.rejects(loadStack('/dev/zero', { stack: 'shop' }), { code: 'ERR_SKEIN_INVALID_STACK', message: /larger than 1048576/ })
-})
+t.test(
+  'reading an endless file stops at the size limit',
+  { skip: process.platform === 'win32' && 'no such device' },
+  async (t) => {
+    await t.rejects(loadStack('/dev/zero', { stack: 'shop' }), {
+      code: 'ERR_SKEIN_INVALID_STACK',
+      message: /larger than 1048576/,
+    })
+  },
+)
 
 t.test('a stack file, its .env and its configs may each be a pipe', { skip: noPipes }, async (t) => {
   const dir = t.testdir()

@@ -24,6 +24,7 @@ function load(file: string): Promise<Stack> {
   return loadStack(join(publicDir, file), { stack: 'st', env, read })
 }
 
+/** Converts skein's spec to the body of Docker's request to create a service. */
 function serviceBody(spec: ServiceSpec): object {
   const { task, mode, update, restart } = spec
   const { reserve, limit, configs } = resolveServiceSpec(spec).resolved.task
@@ -95,6 +96,10 @@ function fieldsOf(value: unknown, path: string): string[] {
   return Object.entries(value).flatMap(([key, inner]) => fieldsOf(inner, `${path}.${key}`))
 }
 
+/**
+ * The fields of the requests that Docker sent for this file, from a recording. The files are third-party examples, each named
+ * with a leading number.
+ */
 function posted(file: string): string[] {
   const lines = readFileSync(join(publicDir, 'oracle', `${file}.creates.jsonl`), 'utf8')
     .trim()

@@ -1,4 +1,4 @@
-/** Loads a stack for tests that check its merged text or have no secret files. */
+/** Loads a Compose stack into service specs, for tests that check its merged text or have no secret files. */
 import { type LoadStackOptions, outlineProject, stackInputsOf } from '../../../../lib/features/stacks/compose/load.js'
 import { printStack } from '../../../../lib/features/stacks/compose/print-stack.js'
 import type { SourceMap } from '../../../../lib/features/stacks/compose/source/source-tree.js'

@@ -3,6 +3,10 @@ import fc from 'fast-check'
 import t from 'tap'
 import { type Note, parseStack } from '../../../../lib/features/stacks/compose/index.js'
 
+/**
+ * Parses the text of a Compose file into service specs. Most services here have a command and no image, and so run as plain
+ * processes, on which keys for containers have no effect.
+ */
 const read = (text: string, env: Readonly<Record<string, string>> = {}) =>
   parseStack(text, { stack: 'shop', dir: '/srv/shop', env })
 /**
@@ -369,6 +373,7 @@ colour: red
   t.end()
 })
 
+// A self-fencing task stops by itself once its node has been out of contact with the cluster for this long.
 t.test('the self-fencing time needs a unit and must be within its range', (t) => {
   t.match(problemsOf('services: {a: {command: x, x-skein-self-fence-after: 20}}'), [
     { path: 'services.a.x-skein-self-fence-after', why: /a duration with a unit/ },

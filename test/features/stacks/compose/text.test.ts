@@ -183,6 +183,7 @@ t.test('a stack is rejected if an env file, or a variable that such a file uses,
 
 t.test('a bind mount uploads the supplied files, and never anything else', async (t) => {
   const files = { 'conf/nginx.conf': 'a' }
+  // What would be uploaded for a bind mount of this source: a folder's files, one file's bytes, or null for nothing.
   const filesOf = async (source: string, dir?: string) =>
     (await load(web(`volumes: ["${source}:/a"]`), { files, dir })).paths?.[0]?.files
   t.same(await filesOf('./conf'), { 'nginx.conf': Buffer.from('a') })

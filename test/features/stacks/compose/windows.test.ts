@@ -16,6 +16,7 @@ function load(files: Readonly<Record<string, string>>) {
 }
 
 t.test('on Windows, bind mounts get POSIX paths, and only relative ones are uploaded by default', async (t) => {
+  // Each row has the entry in `volumes`, the mount's source on the node, and the name under which it is uploaded, if it is.
   for (const [volume, source, sentAs] of [
     ['./site:/x:ro', '/mnt/c/shop/site', 'site'],
     ['..\\conf\\a.ini:/x', '/mnt/c/conf/a.ini', '../conf/a.ini'],
@@ -56,5 +57,6 @@ secrets: { key: { file: .\job\key } }`,
     shop_web: { workingDir: '/app' },
   })
   t.equal(stack.builds[0]?.context, 'C:\\shop\\web')
+  // The stack file and the files of secrets are left out of uploads.
   t.same(stack.withheld, ['C:\\shop\\compose.yaml', 'C:\\shop\\job\\key'])
 })

@@ -7,6 +7,8 @@ import { LivenessReports } from '../../../../lib/frontends/cli/demo/liveness-rep
 
 t.test('each change of a member is announced once, however many peers report it', async (t) => {
   const reports = new LivenessReports()
+  // Each row has the reporting peer, its view of w1, the expected event line, and the merged state, which is the worst current
+  // view.
   for (const [observer, state, line, combined] of [
     ['m1', 'alive', undefined, 'alive'],
     ['m1', 'suspect', 'gossip: m1 suspects w1', 'suspect'],

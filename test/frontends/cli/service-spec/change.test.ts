@@ -33,7 +33,7 @@ const web: ServiceSpec = {
   restart: { delayMs: 500, attemptsMax: 3 },
 }
 
-/** Each case has the flags, the expected spec of `web`, and the expected output. */
+/** Each case has the flags, a function from `web` to the expected spec, and the expected diff lines. */
 const cases: readonly (readonly [
   flags: readonly string[],
   after: (spec: ServiceSpec) => unknown,
@@ -175,6 +175,7 @@ t.test('every key of a spec appears in the differences when it is dropped', (t) 
         ? leaves(item, `${path}${key}.`)
         : [`${path}${key}`],
     )
+  // The paths of the settings that `full` has and `bare` lacks. Each must appear in the diff under its own flag.
   const set = leaves(full, '').filter((path) => path !== 'name' && path !== 'task.command')
   const named = new Set(settingDifferences(full, bare).map(({ flag }) => flag))
   t.equal(named.size, set.length, `${[...named].join(', ')} for ${set.join(', ')}`)
@@ -189,7 +190,7 @@ t.test('update has every flag of create, and adds only --args and the -add and -
   t.strictSame(
     [...create].filter((flag) => !update.has(flag)),
     [],
-    'the form with --name takes every flag of create',
+    'update --name, which replaces the whole spec, accepts every flag of create',
   )
   const own = [...update].filter((flag) => !create.has(flag) && !/-(?:add|rm)$/.test(flag))
   t.strictSame(own, ['--args'])

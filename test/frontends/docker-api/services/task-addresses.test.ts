@@ -13,6 +13,11 @@ const [a, b] = [
   { id: 'b', observed: 'running' },
 ] as const
 
+/**
+ * Creates a lookup on `node` with a stub cluster, which replies with `seen.response`. A response's `obstacle` says why addresses
+ * are missing. `book` is the lookup, whose `of(tasks)` resolves to a function from task to address. `list` returns the addresses
+ * of `a` and `b`, and `renew` advances the clock to the next renewal.
+ */
 function setUp(node: string | undefined) {
   const clock = new ManualClock()
   const seen = { requests: [] as string[], warnings: [] as string[], response: { addresses: {} } as AddressesResponse | Error }

@@ -95,13 +95,14 @@ t.test('a one-way cut blocks one direction, and leaves the other open', async (t
   sim.run(30_000)
   t.ok(
     deaf.some(({ what, from }) => what === 'receive' && from === 0),
-    'and after it all is as before',
+    'packets arrive again after healing',
   )
 })
 
 t.test(
   'resets: a process that is killed ends its links, and its machine refuses; one that loses power is only silent',
   async (t) => {
+    // Columns: the fault, the evidence that the others report (`silent` is a timeout), and whether they notice within 50 ms.
     for (const [how, saw, isAtOnce] of [
       ['kill', 'refused', true],
       ['powerOff', 'silent', false],
@@ -132,7 +133,7 @@ t.test('a TCP reset does not cross a partition, so the other side only sees time
 t.test('a firewall refuses a connection at once, and a cut gives no response', async (t) => {
   const network = networkWith({})
   network.reject(0, 1)
-  t.ok((network.connection(0, 1, 500) ?? 1e9) < 5, 'an answer, if not a good one')
+  t.ok((network.connection(0, 1, 500) ?? 1e9) < 5, 'the refusal arrives at once')
   t.ok(network.isRejecting(0, 1))
   t.notOk(network.isRejecting(1, 0))
   network.heal()
@@ -151,7 +152,7 @@ t.test('a pause: nothing runs, packets wait, and then timers run before they are
   sim.pause(2, 5_000)
   t.ok(sim.isPaused(2))
   sim.run(4_990)
-  t.strictSame(calls, [], 'it stands still')
+  t.strictSame(calls, [], 'the paused member handles no tick or packet')
   sim.run(20)
   const first = calls.filter(({ atMs }) => atMs === startMs + 5_000)
   const reads = first.filter(({ what }) => what === 'receive').length
@@ -164,7 +165,7 @@ t.test('slow processing: one packet at a time, and timers wait while it is read'
   const sim = new OverlaySim({ members: 8, seed: 8 })
   sim.run(2_000)
   const calls = callsOf(sim, 2)
-  /** Milliseconds between the packets of one moment, as member 2 reads them. */
+  /** Makes five members contact member 2 at once. Returns the milliseconds between its reads of their packets. */
   const burst = (): number[] => {
     calls.length = 0
     for (const index of [0, 1, 3, 4, 5]) sim.command(index, (core, nowMs) => core.join(nowMs, [sim.idOf(2)]))

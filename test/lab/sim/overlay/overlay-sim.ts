@@ -64,6 +64,7 @@ interface SimMember {
   /** The members linked to this member. */
   readonly links: Set<number>
   wakeAt: number
+  /** The members to which its core wants to keep links open. */
   neighbours: readonly NodeId[]
   hasLocalFault: boolean
   isDeafToDatagrams: boolean

@@ -1,7 +1,9 @@
 /**
- * Tests two optimisations of the check for conflicting addresses (routes and ports) when a service is written. `writer.js` prints
- * the outcomes of seeded random writes. `mutantArguments` gives Node flags that patch `relatedAddresses` to return the addresses
- * of all other services, which serves as the reference.
+ * Tests two optimisations of the check for conflicting addresses (routes and ports) when a service is written. Each service's
+ * addresses are cached, and only related ones are compared: all ports, and the routes that match one of the service's hosts.
+ *
+ * `writer.js` prints the outcomes of seeded random writes. `mutantArguments` gives Node flags that patch `relatedAddresses` to
+ * return the addresses of all other services, which serves as the reference.
  */
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -21,6 +23,8 @@ t.test('comparing only related addresses gives the same results as comparing all
   const related = runWriter([])
   const first = all.findIndex((line, at) => line !== related[at])
   t.equal(related[first], all[first])
+  // A service waits for an address that another still serves. An address is held if its service has dropped it but still serves
+  // it, and yielded if a successor has taken it. An interim certificate is used until ACME has issued the new one.
   const situations = {
     'a taken route': /route \S+ is taken/,
     'a taken port': /port \S+ is taken/,

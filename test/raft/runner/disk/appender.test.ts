@@ -26,8 +26,8 @@ function entry(index: number, term = 1): Entry {
 }
 
 /**
- * Builds a write request whose response carries `name` as its index. The default response is a vote, because append
- * acknowledgements would supersede one another.
+ * Builds a write request whose response carries `name` as its index. Term 0 leaves the stored term and vote unchanged. The
+ * default response is a vote, because append acknowledgements would supersede one another.
  */
 function write(name: number, term: number, fields: MessageFields = {}, type: Message['type'] = 'MsgVoteResp'): Message {
   const response = makeMessage(type, 1, 2, 1, { index: name })
@@ -38,6 +38,7 @@ async function setUp(t: Test) {
   const files = new FaultyDisk()
   const { disk } = await open(files)
   const storage = new MemoryStorage()
+  // Returned as `log`: the names of the writes whose responses were released, and the restores, marks and failures, in order.
   const events: string[] = []
   const cycle = { next: deferred() }
   const restoring = { gate: { promise: Promise.resolve() } }
@@ -56,6 +57,7 @@ async function setUp(t: Test) {
     },
   })
   t.teardown(() => appender.stop().catch(() => undefined)) // a failed disk was the point of the test
+  // Waits until the appender next wakes its runner, as it does after a batch or a failure.
   const done = async () => {
     await cycle.next.promise
     cycle.next = deferred()

@@ -42,6 +42,7 @@ t.test('an idle group sends a third of the frames, and a write waits for no time
   const { net, pass, time, leader } = group
   net.frames = 0
   await pass(30_000)
+  // One round every 300 ms instead of every 100 ms, each with two heartbeats and two responses.
   t.equal(net.frames, 400)
   const beganMs = time.nowMs
   await time.run(leader.propose(Uint8Array.of(1)))
@@ -78,6 +79,8 @@ t.test('restsWhenIdle does not slow the replacement of a disconnected leader', a
 })
 
 t.test('after a recent stall of the leader, followers tolerate a longer one, up to a limit', async (t) => {
+  // The leader first stalls for 650 ms. Columns: how long it then runs normally, the length of its second stall, and whether it
+  // is replaced.
   for (const [punctualMs, stallMs, isReplaced] of [
     [1_000, 2_500, false],
     [1_000, 6_000, true],

@@ -34,6 +34,11 @@ function applyMessage(entries: readonly Entry[]): Message {
   return makeMessage('MsgStorageApply', 1, APPLY_THREAD, 0, { entries, responses: [response] })
 }
 
+/**
+ * Builds an applier that has applied the log up to index 10. `machineIndex` is the index that the state machine has persisted
+ * itself. `seen` records the indexes passed to the machine's `applied` hook (`notified`) and acknowledged to the core
+ * (`responded`), each command as [index, result], and the indexes of empty entries and membership changes (`confs`).
+ */
 function setUp(machineIndex = 0) {
   const machine = new ListMachine()
   machine.appliedIndex = machineIndex
@@ -93,7 +98,7 @@ t.test('a slice ends when its time is up, and the next one goes on where it stop
   t.strictSame(seen.responded, [110])
 })
 
-t.test('what the machine found on its own disk is not applied again, but changes of members are', async (t) => {
+t.test('commands that the state machine has persisted are not applied again, but membership changes are', async (t) => {
   const { machine, applier, seen } = setUp(12)
   t.equal(applier.canSnapshot, false, 'its state is ahead of the index')
   const conf: Entry = { type: 'EntryConfChangeV2', term: 2, index: 12, data: Buffer.from('v2') }
@@ -107,7 +112,7 @@ t.test('what the machine found on its own disk is not applied again, but changes
   t.strictSame(seen.notified, [12, 13])
 })
 
-t.test('from the moment a snapshot comes in, nothing queued before it reaches machine or configuration', async (t) => {
+t.test('once a snapshot is being restored, the entries queued before it are not applied', async (t) => {
   const { machine, applier, seen } = setUp()
   const conf: Entry = { type: 'EntryConfChangeV2', term: 2, index: 12, data: Buffer.from('v2') }
   applier.push(applyMessage([textEntry(11), conf]))
@@ -115,10 +120,11 @@ t.test('from the moment a snapshot comes in, nothing queued before it reaches ma
   t.equal(applier.run(1000), false)
   t.strictSame([machine.texts, seen.confs, seen.responded], [[], [], []], 'it waits for the snapshot')
   t.equal(applier.canSnapshot, false)
+  // The snapshot has index 50 and term 4.
   applier.restored(50, 4, voters(1, 2, 3))
   applier.run(1000)
   t.strictSame([machine.texts, seen.confs], [[], []])
-  t.strictSame(seen.responded, [12], 'the core still hears that it is over')
+  t.strictSame(seen.responded, [12], 'the skipped entries are still acknowledged to the core')
   applier.push(applyMessage([textEntry(51)]))
   applier.run(1000)
   t.strictSame(machine.texts, ['text 51'])

@@ -54,7 +54,7 @@ function leader({ maxPendingProposals = 1000, maxUncommittedBytes = 1 << 20 } = 
   drain()
   node.step({ ...(node.raft.messages[0] ?? voteGranted(node)) })
   drain()
-  // The follower has the first entry, so that the rest streams.
+  // Once the follower has acknowledged an entry, the leader sends further appends without waiting for responses.
   node.step({ ...voteGranted(node), type: 'MsgAppResp', index: node.lastIndex() })
   drain()
   return { node, proposals, proposer: new Proposer(node, options, proposals), drain }
@@ -102,6 +102,7 @@ t.test('commands queued before a flush form one append message, in order, each w
 t.test('large batches are split, and a membership change follows all earlier commands', async (t) => {
   const { node, proposer, drain } = leader()
   const before = node.lastIndex()
+  // A batch holds at most 48 KiB, which is two of these commands. `put` flushes them before it proposes the new learner.
   const all = Array.from({ length: 5 }, () => proposer.command(command(20_000), {}))
   const change = proposer.put(() => node.proposeConfChange({ changes: [{ type: 'l', nodeId: 3 }] }), {})
   t.equal(node.lastIndex(), before + 6)
@@ -115,7 +116,7 @@ t.test('large batches are split, and a membership change follows all earlier com
 t.test('commands that fit are proposed, and the others are refused with a reason', async (t) => {
   const { node, proposer } = leader({ maxUncommittedBytes: 2500 })
   const before = node.lastIndex()
-  // With nothing under way, anything fits.
+  // The core accepts any size while nothing is uncommitted, so first leave 500 bytes uncommitted.
   void proposer.command(command(500), {})
   proposer.flush()
   const outcomes = [900, 1500, 600].map((size) => proposer.command(command(size), {}))

@@ -1,6 +1,9 @@
 /**
  * Tests the deadlines of linearizable reads. `ReadCoordinator` holds a read until the Raft core reports that a round of
  * heartbeats has confirmed it with a quorum.
+ *
+ * The default deadline is three election timeouts. A read expires only when enough ticks have also fired: half of its deadline or
+ * of an election timeout, whichever is less. A stalled process fires no ticks, so the stall alone fails no read.
  */
 import t from 'tap'
 import { seededRandom } from '../../../../lib/base/random.js'
@@ -31,6 +34,7 @@ t.test('a read outlives a stall of its own process, and is confirmed after it', 
   await t.resolves(read)
 })
 
+// `stallMs` is the time until the first tick, and `ticks` is the number of ticks after which the read must fail.
 for (const [name, deadlineMs, stallMs, ticks] of [
   ['at its default deadline', undefined, 10, 30],
   ['at a short deadline', 20, 10, 2],

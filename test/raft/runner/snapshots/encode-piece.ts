@@ -1,4 +1,7 @@
-/** Builds the request that carries one piece of a Raft snapshot, as the sender does. */
+/**
+ * Builds the request that carries one piece of a Raft snapshot file, as the sender does. `digest` identifies the file, and
+ * `offset` is the piece's position in it. `sealPiece` writes them and a checksum into the request's header.
+ */
 import { allocatePiece, pieceOf, sealPiece } from '../../../../lib/raft/runner/snapshots/piece-codec.js'
 import type { SnapshotDigest } from '../../../../lib/raft/wal/snapshot-reader.js'
 

@@ -9,6 +9,7 @@ import { decodeRequest, decodeResponse, encodeOffer, encodeResponse } from '../.
 import { PieceReceiver, type PieceResponse, PieceSender } from '../../../../lib/raft/runner/snapshots/piece-protocol.js'
 import { encodePiece } from './encode-piece.js'
 
+/** Identifies the snapshot file that is transferred. */
 const digest = { index: 9, term: 3, sizeBytes: 1000, crc: 0xdeadbeef }
 
 /** A receiver with a file that a crash shortens to what was durable. */
@@ -35,6 +36,7 @@ class FakeReceiver {
     if (!this.isStored) this.file.length = Math.min(this.file.length, retainedBytes)
   }
 
+  /** `whole` means that the receiver has all bytes of the file. */
   #settle(next: 'whole' | PieceResponse): PieceResponse {
     if (next !== 'whole') return next
     this.isStored = true
@@ -58,6 +60,7 @@ t.test('after any link faults the file arrives intact, once the link works', (t)
   fc.assert(
     fc.property(linkFaults, fc.integer({ min: 1, max: 300 }), fc.integer({ min: 1, max: 4 }), (plan, pieceBytes, window) => {
       const content = Uint8Array.from({ length: digest.sizeBytes }, (_, i) => (i * 7) % 251)
+      // `window` is the number of pieces that may be in flight. `sender.broken(round)` reports a lost message.
       const sender = new PieceSender({ sizeBytes: digest.sizeBytes, pieceBytes, window })
       const receiver = new FakeReceiver()
       const inFlight: { readonly round: number; readonly request: Uint8Array }[] = []
@@ -82,6 +85,7 @@ t.test('after any link faults the file arrives intact, once the link works', (t)
         }
         if (mishap === 'restart') receiver.restart(Math.floor(receiver.file.length / 2))
         const sent = Buffer.from(request)
+        // Byte 1 of a request is 0 for an offer and 1 for a piece.
         const isPiece = request[1] === 1
         if (mishap === 'corrupt' && isPiece) sent[sent.length - 1] = (sent[sent.length - 1] as number) ^ 1
         const response = decodeResponse(encodeResponse(receiver.take(sent)))
@@ -109,7 +113,11 @@ t.test('a sender resumes at the receiver’s offset, and skips what the receiver
   t.strictSame(sender.next(), { type: 'offer', round: 2 })
   sender.onResponse(1, { type: 'want', offset: 900 })
   sender.onResponse(2, { type: 'want', offset: 800 })
-  t.strictSame(sender.next(), { type: 'piece', round: 2, offset: 800, sizeBytes: 100 }, 'answers of a broken round count nothing')
+  t.strictSame(
+    sender.next(),
+    { type: 'piece', round: 2, offset: 800, sizeBytes: 100 },
+    'responses from an earlier round are ignored',
+  )
   t.end()
 })
 
@@ -194,6 +202,7 @@ t.test('random bytes either decode as a request or response, or are refused with
   }
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 80 }), fc.boolean(), (bytes, isPlausible) => {
+      // Byte 0 is the format version. With the right one, decoding gets past the version check.
       if (isPlausible) bytes[0] = 1
       read(() => decodeRequest(bytes))
       read(() => decodeResponse(bytes))

@@ -28,7 +28,10 @@ async function clusterFor(t: Test, diskOf?: (id: number) => WalFiles): Promise<C
   return cluster
 }
 
-/** A leader with a snapshot of the given size and a compacted log, and a voter that missed all of it. */
+/**
+ * Creates a leader with a snapshot of `stateBytes` and a compacted log. `behind` is the id of a killed voter that missed all of
+ * it, and `isBack` tells whether that voter has caught up. `pace` limits the transfer, in bytes per second.
+ */
 async function withOneBehind(
   t: Test,
   stateBytes: number,
@@ -46,6 +49,7 @@ async function withOneBehind(
   return { cluster, options, leader, behind, isBack: hasCaughtUp }
 }
 
+/** The files of the snapshots that a peer has received only in part. */
 function partials(cluster: Cluster, id: number): Promise<readonly string[]> {
   return readdir(join(cluster.dir(id), 'snapshots')).then((names) => names.filter((name) => name.endsWith('.part')))
 }
@@ -68,7 +72,7 @@ t.test('a snapshot of 32 MiB is transferred during writes, without an election',
   t.ok(writes > 20, `${writes} writes meanwhile`)
   await cluster.until(() => back.machine.texts.length === leader.machine.texts.length)
   t.strictSame(back.machine.texts, leader.machine.texts)
-  t.equal(back.machine.restores, 1, 'the log held on to what came after the snapshot')
+  t.equal(back.machine.restores, 1, 'one snapshot suffices, because the leader kept the later entries')
   for (const { runner } of cluster.peers) t.equal(runner.status().term, term)
   t.equal(leader.runner.metrics().leaderChanges, 1)
   t.ok(cluster.piecesCarried >= 64, `${cluster.piecesCarried} pieces`)
@@ -108,7 +112,7 @@ t.test('commands are applied while a large state is written, chunk by chunk', as
   t.ok(applied > 5, `${applied} commands between the first chunk and the last`)
 })
 
-t.test('a broken link costs the pieces that were on it, and a changed piece is asked for again', async (t) => {
+t.test('lost and corrupted pieces are resent without restarting the transfer', async (t) => {
   const { cluster, options, behind, isBack } = await withOneBehind(t, 8 * MiB)
   let seen = 0
   const offsets = new Set<number>()
@@ -140,7 +144,7 @@ t.test('a receiver that was killed resumes from its partial file', async (t) => 
   await half.promise
   await cluster.kill(behind)
   const [partial] = await partials(cluster, behind)
-  t.ok(partial, 'what came is there')
+  t.ok(partial, 'the partial file remains')
   const { size } = await stat(join(cluster.dir(behind), 'snapshots', partial as string))
   // The end of it never reached the disk.
   await truncate(join(cluster.dir(behind), 'snapshots', partial as string), size - 1000)
@@ -243,6 +247,7 @@ t.test('startup removes unfinished snapshots unless they can be resumed', async 
   await cluster.kill(1)
   const dir = join(cluster.dir(1), 'snapshots')
   await mkdir(dir, { recursive: true })
+  // Names a partly received snapshot at index `at`. Only the newest of those ahead of the peer's own snapshot is kept.
   const name = (at: number) => `${String(at).padStart(16, '0')}-1.5000.77.part`
   for (const left of [`${String(9).padStart(16, '0')}-1.snapshot.1.tmp`, name(index), name(50), name(60)]) {
     await writeFile(join(dir, left), 'part of something')
@@ -260,6 +265,7 @@ t.test('a receiver takes one snapshot at a time: the newest offer counts, a depo
   const peer = await cluster.start(2)
   const request = async (from: number, request: Uint8Array): Promise<PieceResponse> =>
     decodeResponse(await peer.runner.receiveSnapshotPiece(from, request))
+  // The Raft message within an offer: the leader `from`, in `term`, announces its snapshot at `index`.
   const frame = (from: number, term: number, index: number) => {
     const snapshot = { index, term: 3, confState: voters(1, 2, 3), data: new Uint8Array(0) }
     return encodeFrame(frameHead(clusterId), [makeMessage('MsgSnap', from, 2, term, { snapshot })])
@@ -283,11 +289,19 @@ t.test('a receiver takes one snapshot at a time: the newest offer counts, a depo
   t.strictSame(peer.machine.texts, ['a', 'b'])
   await cluster.until(() => peer.runner.status().appliedIndex === 9)
   t.match(peer.runner.status(), { commitIndex: 9, term: 4, leader: 1, conf: { voters: [1, 2, 3] } })
-  t.match(await request(1, encodeOffer(digest, frame(1, 4, 9))), { type: 'done' }, 'what is known already is not sent')
-  t.match(await request(3, encodeOffer({ ...digest, index: 99 }, frame(3, 3, 99))), { type: 'refused' }, 'of a term that is over')
+  t.match(
+    await request(1, encodeOffer(digest, frame(1, 4, 9))),
+    { type: 'done' },
+    'an installed snapshot is not transferred again',
+  )
+  t.match(
+    await request(3, encodeOffer({ ...digest, index: 99 }, frame(3, 3, 99))),
+    { type: 'refused' },
+    'an offer from an earlier term',
+  )
 })
 
-t.test('a file that is not what was announced is dropped and asked for anew', async (t) => {
+t.test('a file that does not match the offered checksum is discarded and requested again', async (t) => {
   const cluster = await clusterFor(t)
   const peer = await cluster.start(2)
   const { digest, file } = await fileOf(9)

@@ -1,6 +1,10 @@
 /**
  * Tests when `Snapshotter` takes a snapshot of a Raft state machine, and how it handles failures. After saving a file, it calls
- * `mark` to record the snapshot in the log. The log responds through `marked`, with `counts` or `stale`.
+ * `mark` to record the snapshot in the log. The log responds through `marked`, with `counts` (accepted) or `stale` (superseded).
+ *
+ * A snapshot is due every `everyEntries` entries, less up to 25% of jitter. To shorten the replay at the next start, one is taken
+ * after only `earlyEntries` if 2 s have passed since the last. Such early snapshots may use at most 2% of the time, unless writes
+ * have paused for 10 s.
  */
 import t from 'tap'
 import { type Random, seededRandom } from '../../../../lib/base/random.js'
@@ -72,6 +76,7 @@ async function snapshotsOf(
 }
 
 t.test('a slowly growing log is snapshotted early, and a fast one only at the regular interval', async (t) => {
+  // A random value of 1 turns the jitter off.
   const o = { everyEntries: 100, earlyEntries: 10, random: () => 1 }
   t.same(await snapshotsOf(35, { ...o, entryMs: 1_000 }), [10, 20, 30])
   t.same(await snapshotsOf(100, { ...o, entryMs: 1_000, saveMs: 1_000 }), [10, 59], 'less often on a slow machine')
@@ -164,7 +169,7 @@ t.test('a failing snapshot does not stop the peer', async (t) => {
   await t.rejects(pending, { message: 'Invalid string length' })
   t.equal(snapshotter.failures, 1)
   snapshotter.startIfDue()
-  t.equal(snapshotter.failures, 1, 'it is tried again in its time')
+  t.equal(snapshotter.failures, 1, 'it is not retried at once')
 })
 
 t.test('a snapshot requested during an install waits until the log has the installed one', async (t) => {

@@ -15,6 +15,7 @@ function entries(from: number, count: number, term = 1): readonly Entry[] {
   }))
 }
 
+/** An append from peer 1 with `count` entries after `index`. `logTerm` is the term of the entry at `index`. */
 function append(index: number, count: number, commit: number, { logTerm = 1, term = 1, to = 2 } = {}): Message {
   return makeMessage('MsgApp', 1, to, term, { index, logTerm, entries: entries(index + 1, count, term), commit })
 }
@@ -48,7 +49,7 @@ t.test('appends are kept apart by a gap, an overlap, a term, a falling commit in
   t.strictSame(coalesce([first, beat, append(5, 1, 3)]).length, 3)
 })
 
-t.test('a merged append stays within its bound, and one message alone is passed on as it is', async (t) => {
+t.test('a merged append holds at most 56 KiB, and a single message is passed on unchanged', async (t) => {
   const large = (index: number): Message => ({
     ...append(index, 1, 0),
     entries: [{ type: 'EntryNormal', term: 1, index: index + 1, data: Buffer.alloc(20 * 1024) }],
@@ -68,20 +69,23 @@ t.test('only the last acknowledgement is sent, but rejections and lower acknowle
   t.strictSame(coalesce([ack(3), ack(4, { term: 2 })]).length, 2)
 })
 
-t.test('of the responses to one write, only the newest acknowledgement per peer and term is kept, and the rest stay in order', async (t) => {
-  const vote = makeMessage('MsgVoteResp', 2, 1, 1)
-  const written = makeMessage('MsgStorageAppendResp', APPEND_THREAD, 2, 1, { index: 4 })
-  const result = latestAcknowledgements([
-    ack(3),
-    written,
-    vote,
-    ack(4, { to: 3 }),
-    ack(5),
-    ack(2, { reject: true }),
-    ack(6, { term: 2 }),
-  ])
-  t.strictSame(result, [written, vote, ack(4, { to: 3 }), ack(5), ack(2, { reject: true }), ack(6, { term: 2 })])
-})
+t.test(
+  'of the responses to one write, only the newest acknowledgement per peer and term is kept, and the rest stay in order',
+  async (t) => {
+    const vote = makeMessage('MsgVoteResp', 2, 1, 1)
+    const written = makeMessage('MsgStorageAppendResp', APPEND_THREAD, 2, 1, { index: 4 })
+    const result = latestAcknowledgements([
+      ack(3),
+      written,
+      vote,
+      ack(4, { to: 3 }),
+      ack(5),
+      ack(2, { reject: true }),
+      ack(6, { term: 2 }),
+    ])
+    t.strictSame(result, [written, vote, ack(4, { to: 3 }), ack(5), ack(2, { reject: true }), ack(6, { term: 2 })])
+  },
+)
 
 /** A follower that takes messages, writes at once, and remembers what it acknowledged last. */
 function follower() {

@@ -54,6 +54,7 @@ function leaderOf(count: number) {
 t.test('a follower that the quorum does not need gets several entries in one frame', async (t) => {
   const { leader, clock, write, exchange } = leaderOf(3)
   write()
+  // Peer 2 responds first and completes the quorum, which makes peer 3 a straggler.
   t.same([exchange(2), exchange(3)], [[1], [1]])
   for (let count = 0; count < 4; count++) {
     write()
@@ -100,6 +101,7 @@ t.test('a heartbeat or a stop releases what is held, and leaves no timer', async
   write()
   leader.tick()
   runCycle()
+  // The frame without entries is the heartbeat.
   t.same(exchange(3), [0, 1])
   write()
   exchange(2)
@@ -112,6 +114,7 @@ t.test('there are no stragglers during a leadership transfer or after stepping d
   const { leader, write, exchange } = leaderOf(3)
   write()
   exchange(2)
+  // `behindCommit` lists the followers that may be treated as stragglers.
   t.same(leader.node.behindCommit(), [3])
   leader.node.transferLeader(3)
   t.same(leader.node.behindCommit(), [])

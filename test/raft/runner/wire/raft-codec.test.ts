@@ -109,13 +109,15 @@ function checkForm(m: Message): void {
 }
 
 t.test('frames that contradict themselves are refused', async (t) => {
-  // Encodes a frame with one valid append, after replacing the fields at the given positions.
+  // Encodes a frame with one valid append, after replacing the fields at the given positions: 0 type, 1 to, 2 from, 3 term, 4
+  // logTerm, 5 index, 6 commit, 7 vote, 8 rejectHint, 9 reject, 10 entries, 11 snapshot, 12 context. An entry is [type, term,
+  // index, data]. `index` and `logTerm` describe the entry that precedes the appended ones.
   const row = (changes: Readonly<Record<number, unknown>>) => {
     const fields: unknown[] = [1, 2, 1, 5, 4, 10, 0, 0, 0, false, [[0, 5, 11, null]], null, null]
     for (const [at, value] of Object.entries(changes)) fields[Number(at)] = value
     return Buffer.concat([head, encode([fields])])
   }
-  t.equal(decodeFrame(head, row({})).length, 1, 'the row itself is good')
+  t.equal(decodeFrame(head, row({})).length, 1, 'the unchanged frame is valid')
   const bad: [string, Readonly<Record<number, unknown>>][] = [
     ['an unknown type', { 0: 99 }],
     ['a raft id of zero', { 2: 0 }],
@@ -138,7 +140,7 @@ t.test('frames that contradict themselves are refused', async (t) => {
   t.throws(() => decodeFrame(head, new Uint8Array(0)), SkeinError)
 })
 
-t.test('a frame of another cluster is refused by its name, whatever it says', async (t) => {
+t.test('a frame with another cluster id is refused, even if the ids nearly match', async (t) => {
   const message = makeMessage('MsgHeartbeat', 1, 2, 3)
   for (const theirs of ['other', 'c1u2s3t4e5r', 'c1u2s3t4e5r66', 'c1u2s3t4e5r7']) {
     t.throws(() => decodeFrame(head, encodeFrame(frameHead(theirs), [message])), {
@@ -146,9 +148,9 @@ t.test('a frame of another cluster is refused by its name, whatever it says', as
       detail: { ours: 'c1u2s3t4e5r6', theirs },
     })
   }
-  t.throws(() => decodeFrame(head, head.subarray(0, 5)), { code: 'ERR_SKEIN_BAD_MESSAGE' }, 'a name cut short')
+  t.throws(() => decodeFrame(head, head.subarray(0, 5)), { code: 'ERR_SKEIN_BAD_MESSAGE' }, 'a truncated cluster id')
 })
 
-t.test('messages to the own storage threads never become frames', async (t) => {
+t.test('a message for the local storage cannot be encoded for the network', async (t) => {
   t.throws(() => encodeFrame(head, [makeMessage('MsgStorageAppend', 1, 2, 3)]), { code: 'ERR_SKEIN_BAD_MESSAGE' })
 })

@@ -6,7 +6,12 @@ import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { execBackup } from '../../../../lib/runtime/drivers/docker/backup-exec.js'
 
-/** @param lostBytes The engine drops this much of the output's end. */
+/**
+ * Runs a fake dump whose output arrives in chunks, and returns what `execBackup` passes on. The end marker is byte 1 followed by
+ * the value of SKEIN_BACKUP.
+ * @param lostBytes The engine drops this much of the output's end.
+ * @param killCode The exit code of the call that kills leftover processes.
+ */
 async function outputOf(chunkBytes: number, lostBytes = 0, killCode = 0): Promise<string> {
   const chunks: Uint8Array[] = []
   const exec: Parameters<typeof execBackup>[0] = async (_command, { env, onOutput }) => {

@@ -17,6 +17,7 @@ t.test('a burst of lines is read whole, wherever its chunks were cut', async (t)
 t.test('beyond its size the log drops the oldest lines, and a page shows how many', async (t) => {
   const log = new BuildLog()
   for (let at = 0; at < 5_000; at++) log.add(`${at} `.padEnd(2_000, 'x'))
+  // `next` is the number of the line after this page, so `next - lines.length` lines were dropped.
   const { lines, next } = log.page(0)
   t.ok(next > lines.length)
   t.equal(Number.parseInt(lines[0] ?? '', 10), next - lines.length)

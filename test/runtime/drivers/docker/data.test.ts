@@ -30,27 +30,30 @@ t.test('a container ended with its engine only if it began under an earlier one 
     t.equal(endedBeforeEngineStart({ StartedAt: at(started), FinishedAt: at(finished), ExitCode }, 100_000), expected, name)
 })
 
-t.test('a clean exit on the signal of a stopping engine completes nothing and uses no attempt', async (t) => {
+t.test('exit code 0 during an engine shutdown fails the task, but does not count towards its restart limit', async (t) => {
   const {
     state = 'new',
     reason = { code: 'finished' } as const,
     exitCode,
   } = stateAfterStep('running', { type: 'ended', code: 0, reason: parseTaskText('its Docker engine stopped or restarted') }) ?? {}
+  // `endedWithNode` means that the end is blamed on the node, not on the task.
   t.same([state, exitCode, endedWithNode({ observed: state, ...taskStatus(reason) })], ['failed', 0, true])
 })
 
-t.test('a volume is known by its labels, and without skein’s id also by its time or its directory', async (t) => {
+t.test('a volume’s mark is a hash of its labels, plus its creation time or inode if it lacks skein’s id label', async (t) => {
   const plain = { Labels: {}, CreatedAt: '1970-01-01T02:00:05+02:00' }
   const ours = (id: string): string => markOf({ ...plain, Labels: { 'skein.volume.id': id } }, { Version: '28.5.2' }, 'inode:1')
   t.not(ours('a'), ours('b'))
   t.match(ours('a'), /^labels:\w+$/)
   t.match(markOf(plain, { Version: '28.5.2' }, 'inode:1'), /^labels:\w+ created:5$/)
+  // Docker 20 to 23 report the last write as `CreatedAt`, so the inode of the volume's directory is used instead.
   t.match(markOf(plain, { Version: '20.10.24+dfsg1' }, 'inode:1'), /^labels:\w+ inode:1$/)
   t.match(markOf(plain, { Version: '20.10.24+dfsg1' }, undefined), /^labels:\w+$/)
 })
 
 t.test('only a mount at exactly the path replaces an image’s VOLUME', async (t) => {
   const declared = { '/db/data/': {}, '/named': {}, '/anonymous': {}, '/memory': {} }
+  // Returns the image's VOLUME paths that still need a volume of the slot. An anonymous mount does not replace one.
   const paths = imagePathsOf(Object.keys(declared), [
     { type: 'volume', source: 'parent', target: '/db' },
     { type: 'volume', source: 'named', target: '/named/' },
@@ -65,13 +68,15 @@ t.test('a slot’s next container inherits its volume, unless it starts while th
   const holder = {
     Mounts: [{ Name: 'old', Type: 'volume', Source: '', Destination: '/data', Mode: '', RW: true, Propagation: '' }],
   }
+  // Whether the new task gets the volume `old`. `isHeld` means that it waits for its predecessor to stop, and `running` lists the
+  // containers that still run.
   const isPassedOn = (isHeld: boolean, running: readonly (typeof holder)[]): boolean =>
     chooseVolumes({ id: 's.1.2', isHeld }, { cluster: 'c', node: 'n', slot: 's.1' }, ['/data'], ofSlot, running)[0]?.source ===
     'old'
   t.same([isPassedOn(false, []), isPassedOn(true, [holder]), isPassedOn(false, [holder])], [true, true, false])
 })
 
-t.test('a path that has data is never created again, and a tmpfs keeps its options', async (t) => {
+t.test('a bind source that is known to have data is not created if missing, and a tmpfs keeps its options', async (t) => {
   const mounts = engineMounts(
     [
       { type: 'bind', source: '/used', target: '/a', createSource: true },
@@ -80,6 +85,7 @@ t.test('a path that has data is never created again, and a tmpfs keeps its optio
     ],
     { cluster: 'c', volumeId: 'v', existing: ['/used'] },
   )
+  // Docker creates a missing source for an entry of `Binds`, but fails for one of `Mounts`.
   t.same(mounts, {
     Mounts: [{ Type: 'bind', Source: '/used', Target: '/a', ReadOnly: false }],
     Binds: ['/new:/b:rw'],

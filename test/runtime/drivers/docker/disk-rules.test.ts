@@ -24,6 +24,9 @@ t.test('only containers that are filling a nearly full disk are stopped', async 
     totalBytes: 100_000 * mebibyte,
     sizes: new Map(Object.entries(sizes).map(([name, size]) => [name, size * mebibyte])),
   })
+  // Writers are blamed only if their growth explains a third of the lost space. One is stopped if the free space expected in 2 s
+  // is below both 512 MiB and its own recent growth.
+  //
   // Columns: name, free MiB before and after, elapsed ms, the sources' new sizes in MiB, and the expected fillers.
   const cases: readonly [what: string, from: number, to: number, ms: number, Record<string, number>, readonly string[]][] = [
     ['a writer beside a large database', 600, 500, 60_000, { a: 95, b: 9_005 }, ['a']],
@@ -43,6 +46,7 @@ t.test('only containers that are filling a nearly full disk are stopped', async 
       what,
     )
 
+  // `a` takes 1,500 MiB at once and is stopped. `b` then grows slowly, and is stopped only once it has taken more than is left.
   const stops: string[] = []
   let [last, blame] = [sample(0, 2_000, { a: 0, b: 0 }), blameAmong(writers, sample(0, 0, {}), sample(0, 0, {}), taken)]
   for (const [at, b] of [0, 60, 120, 180, 240, 300].entries()) {
@@ -62,6 +66,8 @@ t.test('a container that only mounts a growing volume is spared, if another expl
     sources: ['files'],
     writtenBytes: () => bytes && bytes * mebibyte,
   })
+  // Reports the shared volume's size and each container's total writes, in MiB. Returns the containers that are cleared of the
+  // growth: they wrote under a tenth of it, and another explains it. An earlier or ended writer explains one further change.
   const spared = (size: number, written: Readonly<Record<string, number | undefined>>) => {
     const all = Object.entries(written).map(([name, bytes]) => sharer(name, bytes))
     bystanders.update(new Map([['files', size * mebibyte]]), all)

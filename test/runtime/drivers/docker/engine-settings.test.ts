@@ -60,6 +60,7 @@ t.test('a reload that enables live-restore is noticed', async (t) => {
   await watch.check()
   t.strictSame([watch.status.trouble, watch.hasLiveRestore], [undefined, false])
   info.LiveRestoreEnabled = true
+  // The watch does not read `/info` at every check.
   for (let count = 0; count < 12; count++) await watch.check()
   await eventually('the setting is read again', () => watch.hasLiveRestore)
 })

@@ -92,6 +92,8 @@ t.test("an app's own driver named docker runs tasks without an image", async (t)
 })
 
 t.test('a probe has reached its container only if containerd has tried its command', async (t) => {
+  // `Pid` is what the engine reports for the exec; 0 means that no process started. Without `output`, the probe times out. For a
+  // probe that did not reach its container, the last call of `onDelay` gives a reason.
   const cases = [
     { Pid: 0, isReached: false },
     { Pid: 7, isReached: true },

@@ -22,6 +22,8 @@ const ruleset = [
 ].join('')
 
 t.test("only chains that can override skein's rules are reported, each with a command that fixes it", async (t) => {
+  // `ip filter INPUT` is no suspect, because skein's own rules come first in it. Another table can still drop the accepted
+  // packet.
   const suspects = findSuspects(ruleset, 'input')
   t.same(suspects.chains, ['inet host in', 'inet firewalld filter_INPUT'])
   t.match(inputRemedy(suspects), /^nft insert rule inet host in ct status dnat th dport 61000-65499 accept; firewall-cmd /)
@@ -49,10 +51,13 @@ t.test('containers get the DNS servers behind systemd-resolved, and the node for
 })
 
 t.test('ndots is taken out of the options, wherever it comes from', async (t) => {
+  // With `ndots`, Docker's resolver does not forward names without a dot, such as service names. `plan` returns the container's
+  // DNS options without it, or undefined if they need no change.
   const plan = (own: string[], system: string, daemon = '') => planOptions(own, readHostDns(daemon, system, ''))
   t.equal(plan([], 'options edns0'), undefined)
   t.equal(plan(['rotate'], 'options ndots:5'), undefined)
   t.same(plan([], 'options edns0 ndots:0\noptions rotate'), ['edns0', 'rotate'])
+  // An empty list would make Docker use the host's options, so the resolver's default stands in.
   t.same(plan(['ndots:1'], ''), ['attempts:2'])
   t.same(plan([], '', '{"dns-opts":["ndots:2 timeout:1"]}'), ['timeout:1'])
 })
@@ -60,6 +65,7 @@ t.test('ndots is taken out of the options, wherever it comes from', async (t) =>
 t.test('hosts with the same problem share a warning', async (t) => {
   const problems = [{ check: 'firewall', text: 'closed', remedy: 'open' }] as const
   const reports = ['a', 'b', 'c'].map((node) => ({ node, nodeName: node, problems: node === 'b' ? [] : problems }))
+  // `findHosts` returns one finding for each kind of check. The state `watch` is a warning.
   t.match(findHosts(reports), [{ state: 'fine' }, { state: 'watch', text: 'on a, c, closed', remedy: 'open' }, { state: 'fine' }])
   t.same(findHosts([]), [])
 })

@@ -25,6 +25,7 @@ function splitIntoChunks(bytes: Buffer, size: number): Buffer[] {
 }
 
 t.test('a log keeps its text and time however the engine and the network cut it', async (t) => {
+  // A frame of Docker's log stream: an 8-byte header with the stream (2 is stderr) and the length, then a timestamp and the text.
   const framed = (piece: Buffer): Buffer => {
     const frame = Buffer.concat([Buffer.of(2, 0, 0, 0, 0, 0, 0, 0), Buffer.from('2030-01-02T03:04:05.678912345Z '), piece])
     frame.writeUInt32BE(frame.length - 8, 4)
@@ -46,6 +47,7 @@ t.test('the default pools hold all networks of a cluster, and avoid the routes o
   const taken: Subnet[] = []
   for (let at = 0; at < networksOfClusterMax; at++) taken.push(freeSubnet(pools, taken, `net${at}`, subnetSize) as Subnet)
   t.equal(new Set(taken.map(formatSubnet)).size, networksOfClusterMax)
+  // Lines of /proc/net/route: a default route, and 10.0.0.0/8 through tun0.
   const routes = routedSubnets(
     'eth0\t00000000\t0100A8C0\t0003\t0\t0\t0\t00000000\ntun0\t0000000A\t00000000\t0001\t0\t0\t0\t000000FF',
   )

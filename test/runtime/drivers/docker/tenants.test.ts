@@ -17,6 +17,9 @@ import { engineMounts } from '../../../../lib/runtime/drivers/docker/volume-moun
 import { isolatedBridgesIn, isolationScript } from '../../../../lib/runtime/ingress/proxy/names/isolation-rules.js'
 
 const shop = { namespace: 'shop', namespaceId: 'aaaaaaaaaaaa' }
+/**
+ * `{}` is the default namespace. `scopedData` and `scopedImage` give the name that an owner's volume or image has in the engine.
+ */
 const owners = [{}, shop, { ...shop, namespaceId: 'bbbbbbbbbbbb' }, { namespace: 'shop-a', namespaceId: 'cccccccccccc' }]
 
 t.test('no two namespaces, even with the same name, share the name of a volume, a path or an image', async (t) => {
@@ -35,6 +38,7 @@ t.test('only an external volume keeps its name, and a template cannot leave the 
   const resolve = (...mounts: object[]) =>
     resolveServiceSpec({ name: 'db', labels: { v: 'x' }, task: { image: 'a', mounts } }, () => shop.namespaceId, 'shop').resolved
   const volume = (source: string, more = {}) => ({ type: 'volume', source, target: `/${source.length}`, ...more })
+  // `dataOf` lists the volumes of replica 1 of the service with the id `s`.
   t.strictSame(
     dataOf(resolve(volume('{{.Service.Labels.v}}'), volume('old', { external: true })), 's', 1).map(({ name }) => name),
     ['skein-ns.shop.aaaaaaaaaaaa.x', 'old'],
@@ -50,6 +54,7 @@ t.test('only an external volume keeps its name, and a template cannot leave the 
 
 t.test("deleting an image removes a namespace's tag, but keeps a user's own tag", async (t) => {
   const [Id, lent] = ['sha256:1', scopedImage(shop, 'a')]
+  // `c` and `other` are cluster ids. A cluster deletes only the tags that it has marked.
   const marker = markerTagOf('c', 'lent', Id, lent)
   t.strictSame(namesToDelete('c', { Id, RepoTags: ['mine:1', lent, marker] }), [lent, marker])
   const mark = markOf('c', Id, 'a:1')
@@ -58,20 +63,23 @@ t.test("deleting an image removes a namespace's tag, but keeps a user's own tag"
 })
 
 t.test("a removed namespace's tags are deleted without deleting an image that others need", async (t) => {
+  // `pin` is an image in the cluster's own image store, and `engineNameOf` gives its tag for a namespace.
   const [Id, pin] = ['sha256:1', { name: 'a', stored: `sha256:${'0'.repeat(64)}` }]
   const withMarkers = (...tags: string[]) => [...tags, ...tags.map((tag) => markerTagOf('c', 'lent', Id, tag))]
   const ofShop = withMarkers(scopedImage(shop, 'a'), engineNameOf(shop, pin))
   const image = { Id, RepoTags: [...ofShop, ...withMarkers(engineNameOf({}, pin))] }
+  // The set holds the namespaces that still exist.
   t.strictSame(namesOfRemoved('c', image, new Set()), ofShop)
   t.strictSame(namesOfRemoved('c', image, new Set(['shop'])), [])
   t.strictSame(namesOfRemoved('other', image, new Set()), [])
   t.strictSame(
     namesOfRemoved('c', { Id, RepoTags: ofShop }, new Set()),
     ofShop.slice(0, 2),
-    'the last name would take the image along',
+    'the markers stay, because deleting the last tag would delete the image',
   )
 })
 
+/** Rewrites a Dockerfile for the namespace `shop`. Returns the new `text`, and the images that it builds on (`bases`). */
 const confine = (text: string, more = {}) => confineDockerfile(text, { image: 'x', ...more }, shop)
 
 t.test("a tenant's Dockerfile names only its own tags and stages", async (t) => {
@@ -103,6 +111,7 @@ t.test("a tenant's Dockerfile names only its own tags and stages", async (t) => 
     t.throws(() => confine(`FROM a\n${line}`), { message }, line)
   t.throws(() => confine('FROM a', { target: 'none' }), { message: /no stage none/ })
   t.throws(() => confine('FROM a', { platform: 'x b' }), { message: /platform/ })
+  // ONBUILD instructions of a base image. A plain one cannot fetch another image or a URL.
   const triggers = ['RUN npm i --omit=dev', 'COPY --chown=a:b . .', 'COPY --from=b / /', 'ADD $U /', 'RUN a\nFROM b', 'COPY \\']
   t.strictSame(triggers.map(isPlainTrigger), [true, true, false, false, false, false])
 })
@@ -131,8 +140,10 @@ t.test('a restarted proxy reads its isolation rules back, and the chains are del
   const isolated = [{ device: 'br-1', range: '10.208.2.0/23' }]
   const open = Array.from({ length: 16 }, (_, at) => ({ protocol: 'tcp' as const, port: at + 1 }))
   const plan = { isolated, others: ['docker0'], nodes: ['10.0.0.2'], open }
+  // The iptables script of node `n1`, converted to what iptables-save would print. The last argument is the existing rules.
   const saved = isolationScript('n1', plan, '').replaceAll('-I ', '-A ')
   t.strictSame([isolatedBridgesIn('n1', saved), isolatedBridgesIn('n2', saved)], [isolated, []])
+  // One iptables rule holds at most 15 ports.
   t.equal(saved.match(/--dports/g)?.length, 2)
   const removal = isolationScript('n1', { ...plan, isolated: [] }, saved)
   t.strictSame([removal.match(/^-D/gm)?.length, removal.match(/^-X/gm)?.length, removal.match(/^-[AI]/gm)], [2, 5, null])

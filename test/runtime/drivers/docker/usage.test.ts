@@ -21,7 +21,7 @@ t.test('a container is read from its own cgroup, of either version', async (t) =
   }
   const usageOf = (pid: number) => cgroupReader(id, pid, (path) => files[path])?.()
   for (const pid of [1, 2]) t.strictSame(usageOf(pid), { cpuSeconds: 1.5, memoryBytes: 70 })
-  for (const pid of [3, 4, 5]) t.equal(usageOf(pid), undefined, 'another process has that number here')
+  for (const pid of [3, 4, 5]) t.equal(usageOf(pid), undefined, 'a pid without a readable cgroup of the container gives no usage')
   delete files[`${root}${scope}/memory.current`]
   t.strictSame(usageOf(2), { cpuSeconds: 1.5 }, 'without the memory controller')
 })
@@ -50,6 +50,7 @@ t.test("a task's usage covers its session and its descendants, and other process
       return `1 (a) b) S ${parent} 0 ${session} 0 0 0 0 0 0 0 40 30 20 10 0 0 1 0 5 0 1`
     },
   })
+  // Process 10 is the task. 11 shares its session, 12 is its child, and 20 is unrelated.
   trees.add(10)
   t.strictSame(await Promise.resolve(trees.usage(10)), { cpuSeconds: 3, memoryBytes: 3 * 16_384 })
   table.set(13, [12, 13]).set(12, [1, 12]).delete(11)

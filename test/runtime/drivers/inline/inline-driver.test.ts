@@ -34,6 +34,7 @@ const functions: Record<string, InlineFunction> = {
   },
 }
 
+/** The tasks with which the suite checks starting, stopping, exit codes, logs and the environment. */
 const commands: DriverCommands = {
   sleep: ['sleep'],
   ignoreStop: ['ignoreStop'],

@@ -168,6 +168,7 @@ t.test('one watch serves all pods, and a new list finds what the watch has misse
   const [removed, exited] = [await start(), await start()]
   t.equal(api.count('WATCH pods'), 1)
   const [first, second] = [...api.pods.values()] as [LivePod, LivePod]
+  // Change the pods without watch events, then expire the watch with 410 Gone.
   api.pods.delete(first.metadata.name)
   api.pods.set(second.metadata.name, { ...second, status: statusWith({ terminated: { exitCode: 3 } }) })
   api.pods.set('orphan', { metadata: { ...first.metadata, name: 'orphan' } })
@@ -238,6 +239,7 @@ t.test('without permission for disruption budgets, pods still run, and the node 
   const { api, driver, start } = await setUp(t)
   for (const verb of ['PATCH', 'LIST'])
     api.reject(`${verb} poddisruptionbudgets`, 403, forbidden('patch', 'poddisruptionbudgets'))
+  // Asks for a PodDisruptionBudget that keeps one pod of `web` running.
   driver.setBudgets?.(new Map([['web', 1]]))
   await start()
   t.match(await eventually('the node warns', () => driver.status?.().warning), /minRunning: .* on poddisruptionbudgets/)
@@ -255,6 +257,7 @@ t.test("a drain's eviction is not the task's failure, but the kubelet's may be",
       ...[...api.pods.values()].at(-1),
       status: statusWith({ terminated: { exitCode: 0 } }, { conditions }),
     })
+    // The prefix `evicted: ` marks an end that is not counted as the task's failure.
     t.equal((await unit.wait()).why?.startsWith('evicted: '), reason !== 'TerminationByKubelet')
   }
 })

@@ -65,6 +65,7 @@ export class FakeApi {
       return response.flushHeaders()
     }
     if (call === 'LIST pods') return respond(200, { metadata: { resourceVersion: '1' }, items: [...this.pods.values()] })
+    // The pod in which the driver itself runs.
     if (call === 'GET pods' && name === 'peer') return respond(200, { metadata: { uid: 'owner' } })
     if (call === 'POST pods') {
       if (pod !== undefined) return respond(409, { message: `pods "${pod.metadata.name}" already exists` })

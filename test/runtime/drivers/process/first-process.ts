@@ -32,6 +32,7 @@ const leavesChildren = await start(
   'echo "$SKEIN_TASK in $PWD"; echo to the path > /dev/stdout; sleep 1000 & setsid sleep 1000 & exit 3',
 )
 ends.push(await leavesChildren.wait())
+// Signal 34 is a real-time signal, for which Node has no name.
 ends.push(await (await start('sh', '-c', 'kill -34 $$')).wait())
 const obeysSigterm = await start('sh', '-c', 'echo ready; exec sleep 1000')
 await ready(obeysSigterm)

@@ -53,7 +53,7 @@ t.test(
     process.kill(guardian, 'SIGTERM')
     process.kill(guardian, 'SIGINT')
     process.kill(guardian, 'SIGHUP')
-    t.ok(isRunning(guardian), 'and the guardian does not follow an order to end')
+    t.ok(isRunning(guardian), 'the guardian ignores termination signals')
     process.kill(-groupOf(peer.pid), 'SIGINT')
     await peer.ended
     await allGone(t, [...peer.pids, guardian])
@@ -80,7 +80,7 @@ for (const moved of ['left where it was', 'moved', 'copied'] as const) {
       const peer = await startHost(t, { dir, commands: [spawnsChild, spawnsDetachedChild] })
       // Stopped, so that the peer cannot start another guardian first.
       process.kill(peer.pid, 'SIGSTOP')
-      // Remove the liveness socket, so that no other peer cleans up the leftovers.
+      // Other peers detect a dead peer by this Unix socket. Remove it, so that none of them cleans up the leftovers.
       rmSync(join(secretsOf(dir), '.alive'), { force: true })
       process.kill(requirePid(guardianOf(peer.pid)), 'SIGKILL')
       process.kill(peer.pid, 'SIGKILL')
@@ -110,7 +110,8 @@ t.test(
       const copy = `${dir}-copied ${where}`
       cpSync(dir, copy, { recursive: true })
       const guard = join(copy, 'guard')
-      // A pid from another namespace is unused here, or belongs to another process.
+      // The file's last line identifies the peer's process. Replace it with one from another pid namespace, whose pid is unused
+      // here or belongs to another process.
       if (where !== 'here') writeFileSync(guard, readFileSync(guard, 'utf8').replace(/.*$/, '7 0 pid:[1]'))
       const driver = processDriver({ dir: copy })
       await driver.recover?.([])
@@ -157,6 +158,7 @@ t.test('a group that was forgotten is not killed', async (t) => {
   const ends = killed.map((child) => once(child, 'exit'))
   for (const child of [killed[0], retained, killed[1]]) guardian.watch(requirePid(child?.pid))
   guardian.forget(requirePid(retained.pid))
+  // Closing the guardian has the same effect as the peer's death: it kills the groups that it still watches.
   await guardian.close()
   await Promise.all(ends)
   t.ok(isRunning(requirePid(retained.pid)))

@@ -176,6 +176,7 @@ t.test('the oldest logs of ended tasks are deleted when over the size limit, als
     await driver.close?.()
   }
   const next = processDriver({ dir, endedLogsBytesMax: 25_000 })
+  // Loads the logs that the previous driver left on disk.
   await next.kept?.()
   while (existsSync(join(dir, 'task-web.1.2'))) await new Promise((resolve) => setImmediate(resolve))
   t.ok(existsSync(join(dir, 'task-web.1.3')), 'the newest stays')
@@ -264,7 +265,7 @@ t.test('other users cannot read task logs, even in an existing world-readable di
     await unit.wait()
     t.same(await logTexts(unit), ['private'])
     t.equal(modeOf(name), name === 'new' ? 0o700 : 0o755, 'an existing directory may be shared')
-    t.equal(modeOf(name, 'task-web.3.1'), 0o700, 'by itself')
+    t.equal(modeOf(name, 'task-web.3.1'), 0o700, 'the directory of the task is private either way')
   }
 })
 
@@ -390,6 +391,7 @@ t.test('a real-time signal that ends a task is reported like any other signal', 
 })
 
 t.test('an empty process group is not alive', async (t) => {
+  // This id is above Linux's highest possible pid.
   t.equal(await new GroupWatch(2 ** 22 + 1).isAlive(), false)
 })
 

@@ -218,6 +218,7 @@ t.test(
   { skip: isLinux && isTmpfs(sharedMemory) ? false : 'for files that outlive their machine’s processes in memory' },
   async (t) => {
     const dead = await startHost(t)
+    // This file records the peer's pid namespace. Another value makes it look like a peer of another container.
     const processes = join(rootOf(dead.dir), '.processes')
     const own = readFileSync(processes)
     writeFileSync(processes, 'pid:[1]')
@@ -240,6 +241,7 @@ t.test('the files of a dead peer in another container are removed after a day', 
   const { root } = new TaskFiles(mark, undefined)
   mkdirSync(join(root, 'web.1.1'), { recursive: true, mode: 0o700 })
   t.teardown(() => rmSync(root, { recursive: true, force: true }))
+  // With `tasks`, only the tasks' files are removed at first. The time of the file `.found` records the first such call.
   await removeSharedFiles(mark, 'tasks')
   await removeSharedFiles(mark, 'tasks')
   t.same(readdirSync(root), ['.found'])
@@ -279,6 +281,7 @@ t.test(
 t.test('without tmpfs the files are in the directory of the driver, where the next start finds them', async (t) => {
   const dir = t.testdir()
   const mark = 'b9b8a7c6-0000-4000-8000-000000000003'
+  // The last argument is where to look for a tmpfs.
   const files = new TaskFiles(mark, dir, join(dir, 'no-such-directory'))
   t.equal(dirname(files.root), dir)
   files.write('web.1.1', { secrets: secret(), configs: none })
@@ -298,10 +301,12 @@ t.test('without tmpfs any peer finds the files of a dead peer that had no direct
   t.teardown(() => files.close())
   files.write('web.1.1', { secrets: secret(), configs: none })
   const found = async () => (await findDeadPeers(nowhere)).filter((each) => each.mark === mark)
-  t.same(await found(), [], 'while it lives nobody does')
+  t.same(await found(), [], 'a running peer is not reported as dead')
+  // Listen on the liveness socket and close it, which leaves it as a dead peer would.
   const dead = new LivenessSocket()
   dead.show(files.root)
   dead.hide()
+  // `isSeenHere` means that the peer ran in this pid namespace.
   t.same(await found(), [{ mark, isSeenHere: true }])
 })
 

@@ -16,6 +16,7 @@ const line = (slot: number, atMs: number, text: string): NodeLine => ({
   at: new Date(atMs),
   text,
 })
+/** A marker that starts a node's response and carries the node's current time. */
 const begin: NodeLine = { mark: 'begin', stream: 'stderr', at: new Date(100), text: '' }
 
 /**
@@ -38,6 +39,7 @@ async function read(request: Partial<LogRequest>): Promise<string[]> {
         }
       },
     },
+    // With `kept`, a request asks for all of the service's logs that the node has retained. Without it, it reads one task.
     async *agentLogs(node: string, _id: string, { kept, sinceMs }: LogRequest): AsyncGenerator<NodeLine> {
       if (kept === undefined) return yield line(0, 200, `task on ${node} since ${sinceMs}`)
       if (node === 'older') throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'unknown key', { option: 'kept' })

@@ -90,6 +90,7 @@ t.test(
       const { code, out, err } = await skein(cwd, project, `stack config ${flags} --format json`)
       return code === 0 ? (JSON.parse(out) as Stack) : err
     }
+    // Loads the fully resolved output of `compose config` with skein, so that both sides can be compared as service specs.
     const readFlat = (dir: string, text: string) => {
       const model = JSON.parse(text)
       // Compose prints the default network name, which skein would treat as an explicit setting.

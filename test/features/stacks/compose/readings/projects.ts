@@ -22,6 +22,7 @@ class ProjectGenerator {
     const main = this.#oneOf('compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml')
     const override = `${this.#oneOf('compose', 'docker-compose')}.override.${this.#oneOf('yml', 'yaml')}`
     const listed = [main, ...this.#subsetOf([override, 'ops/prod.yaml'], 0.7)]
+    // How the Compose files are chosen: by their default names, by `-f`, or by COMPOSE_FILE in the shell or in `.env`.
     const source = this.#oneOf('found', 'found', 'flag', 'shell', 'dotenv')
     const includes = this.#withChance(0.3)
     const settings = [
@@ -114,6 +115,7 @@ class ProjectGenerator {
     )
   }
 
+  /** A service with the lines `own` and random further keys. `hasTags` allows the YAML tags `!reset` and `!override`. */
   #service(name: string, own: readonly string[], hasTags = false): string {
     const list = (items: readonly string[]) => `[${shuffle(this.#random, this.#subsetOf(items, 0.5)).join(', ')}]`
     const keys: Readonly<Record<string, string>> = {

@@ -1,7 +1,10 @@
 /**
- * Tests how small Compose projects load under Swarm's rules and under Docker Compose's, and tests `skein compose config`. Each
- * imported case has a `probe` that extracts one value, and the value expected in each mode. Neither a cluster nor Compose is
- * needed.
+ * Tests how small Compose projects load under Swarm's rules and under Docker Compose's, and tests `skein compose config`. `skein`
+ * runs the CLI in this process, so neither a cluster nor Compose is needed.
+ *
+ * Each imported case has its files, a `probe` that extracts one value, and the value expected in each mode. The `differing` cases
+ * depend on the mode (such as the precedence of env files), and warn in Swarm mode. The `deliberate` ones differ from Compose and
+ * warn in both modes. The `accepted` ones load the same in both, without a warning.
  */
 import { join } from 'node:path'
 import t from 'tap'
@@ -20,6 +23,7 @@ t.test('Compose mode follows Docker Compose, and Swarm mode warns of each differ
       const web = services.find((spec) => spec.name.endsWith('_web'))
       t.strictSame(web && each.probe(web, builds[0]?.context), each[mode] ?? each.swarm)
       t.match(err, (mode === 'swarm' || each.compose === undefined ? each.warning : undefined) ?? /^$/)
+      // One case has this value in an invalid line of `.env`. The warning must not print it.
       t.notMatch(err, 'hidden')
     }
   }

@@ -1,7 +1,7 @@
 /**
- * Tests whether a Compose service with `build` and `command` but no `image` runs as a container or as a plain process. That
- * depends on its Dockerfile, its volumes, the nodes' drivers and what already runs. Each case ends with the expected driver of
- * each service.
+ * Tests whether a Compose service with `build` and `command` but no `image` runs as a container or as a plain process. A new one
+ * becomes a container if it has a Dockerfile, a node has Docker, and it or another such service mounts a volume. A running
+ * service keeps its driver, and `x-skein-driver` sets one explicitly. Each case ends with the expected driver of each service.
  */
 import t from 'tap'
 import { loadStack, loadStackText } from '../../../../../lib/features/stacks/compose/index.js'
@@ -59,6 +59,8 @@ t.test('`stack config` shows the container, and only a named driver turns it int
   const cwd = t.testdir({ Dockerfile: 'FROM a', whole: JSON.stringify(full), short: JSON.stringify(short) })
   const read = async (load: typeof loadStack | typeof outlineStack, file: string) =>
     (await load(file, { stack: 's', cwd })).services[0] as ServiceSpec
+  // Without a cluster, `outlineStack` assumes a Docker engine, as `stack config` does, and `loadStack` does not. The file `short`
+  // does not declare its volume.
   const [container, plain] = [await read(outlineStack, 'whole'), await read(loadStack, 'whole')]
   t.equal(driverOf(container.task), 'docker')
   t.strictSame(await read(outlineStack, 'short'), plain, 'a file that only a process accepts stays valid')

@@ -1,7 +1,8 @@
 /**
  * Tests the options of HTTP routes (authentication, rate limits, headers and so on) as written in `x-skein-routes`, in CLI flags
- * (`parseRouteFlag`) and in Traefik labels. If a Traefik access rule cannot be translated in full, no route is made, so that nothing is
- * exposed by accident. `newestFieldOf` gives the feature level that a spec needs.
+ * (`parseRouteFlag`) and in Traefik labels. If a Traefik access rule cannot be translated in full, no route is made, so that
+ * nothing is exposed by accident. `keysOf` converts a route to its Compose keys. `newestFieldOf` gives the feature level (the
+ * version of the cluster's feature set) that a spec needs.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -48,6 +49,7 @@ t.test('specs, stack files and flags give the same route, and changing an option
   t.strictSame(parseRouteFlag(flag.join()), routeWithAllOptions)
   t.notMatch(routeText(routeWithAllOptions), 'a=b, c', 'a plan shows no value of a request header')
   const short = read({ 'x-skein-routes': [{ sticky: true, allow: '::1', basic_auth: 'users', forward_auth: 'http://auth' }] })
+  // `withGenerations` points a spec to the new name that a secret gets when its data changes.
   t.same(withGenerations(short.spec, 'secret', new Map([['users', 'users-2']])).routes, [
     { sticky: true, allow: ['::1'], basicAuth: { secret: 'users-2' }, forwardAuth: { url: 'http://auth' } },
   ])
@@ -241,6 +243,7 @@ t.test('an unrestricted router never exposes requests that a restricted router w
   const middlewares = ['m.ipallowlist.sourcerange=::1', 'm2.ipallowlist.sourcerange=::2', 'm3.stripprefix.prefixes=/a']
   const [allow, host] = [['::1'], 'a.test']
   const below = (path: string) => `r2.rule=Host("a.test") && PathPrefix("${path}")`
+  // Each row has further labels, and the expected routes or undefined for none. The router `r` matches the whole host.
   for (const [labels, routes] of [
     [
       [below('/admin'), 'r2.middlewares=m'],

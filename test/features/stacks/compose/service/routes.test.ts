@@ -22,6 +22,7 @@ t.test('x-skein-routes has a short and a long form, and its TLS secret follows a
   const { spec } = read({
     'x-skein-routes': ['a.test/api', { host: 'b.test', port: 81, max_body: '1k', tls: { secret: 'pem' } }],
   })
+  // `withGenerations` points a spec to the new name that a secret gets when its data changes.
   t.same(withGenerations(spec, 'secret', new Map([['pem', 'pem-2']])).routes, [
     { host: 'a.test', path: '/api' },
     { host: 'b.test', port: 81, bodyBytesMax: 1024, tls: { secret: 'pem-2' } },
@@ -54,6 +55,7 @@ const second = `${router}2`
 
 t.test('only public entry points without TLS options give routes', async (t) => {
   const a = [{ host: 'a.test' }]
+  // Each row here and in the next test has labels to add to a router for a.test, and the expected routes or undefined for none.
   for (const [labels, routes] of [
     [[`${router}.entrypoints=web, WebSecure,http,https`], a],
     [[`${router}.entryPoints=vpn`], undefined],
@@ -120,6 +122,7 @@ t.test('StripPrefix is applied, or the router gives no route', async (t) => {
 })
 
 t.test('a deploy that would drop a live route is rejected, and suggests the x-skein-routes that keep it', async (t) => {
+  // Deploys to a fake cluster with one more label and an optional service key, and returns the CLI's exit code.
   const deploy = (deps: FakeDeps, more: string, key = '') => {
     const labels = JSON.stringify([`${router}.rule=Host("a.test")`, `${router}.tls.certresolver=le`, more])
     writeFileSync(join(deps.cwd, 'stack.yml'), `services:\n  web:\n    command: x\n    deploy: {labels: ${labels}}\n    ${key}\n`)
@@ -136,7 +139,7 @@ t.test('a deploy that would drop a live route is rejected, and suggests the x-sk
   t.same(routes(), [{ host: 'a.test', tls: 'acme' }])
   t.equal(await deploy(deps, vpn, 'x-skein-routes: []'), 0)
   t.equal(routes(), undefined)
-  t.equal(await deploy(deps, vpn), 0, 'a route that does not serve is not missed')
+  t.equal(await deploy(deps, vpn), 0, 'the same labels are accepted once no live route would be lost')
 })
 
 t.test('x-skein-drain sets the drain time', async (t) => {

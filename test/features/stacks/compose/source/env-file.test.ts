@@ -4,7 +4,10 @@ import t from 'tap'
 import { decodeText } from '../../../../../lib/base/text/decode-text.js'
 import { parseEnvFile, readEnvText } from '../../../../../lib/features/stacks/compose/source/env-file.js'
 
-/** Each case has a file and the expected value of V. The environment holds SHELL=s and BOTH=shell. */
+/**
+ * Cases for `parseEnvFile`, the parser of `.env` and `env_file` files. Each has a file and the expected value of V. The
+ * environment holds SHELL=s and BOTH=shell.
+ */
 const values: readonly (readonly [text: string, value: string | undefined])[] = [
   ['V=one two', 'one two'],
   ['V = spaced  ', 'spaced'],

@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { interpolate } from '../../../../../lib/features/stacks/compose/source/interpolate.js'
 
+/** The variables that `interpolate` substitutes into the values of a Compose file. Any other name, such as NONE, is unset. */
 const env = { A: 'a', B: 'b', EMPTY: '' }
 
 t.test('every form of variable interpolation follows the Compose specification', (t) => {

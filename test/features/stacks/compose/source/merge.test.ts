@@ -33,8 +33,8 @@ t.test('a later file adds to a service and wins', (t) => {
   const cases: readonly (readonly [name: string, files: readonly string[], merged: unknown])[] = [
     ['another key', ['{working_dir: /a}', '{stop_signal: INT}'], { working_dir: '/a', stop_signal: 'INT' }],
     ['the same key', ['{working_dir: /a}', '{working_dir: /b}'], { working_dir: '/b' }],
-    ['nothing', ['{working_dir: /a}', '{working_dir: }', '{}'], { working_dir: '/a' }],
-    ['a command is one value', ['{command: [a, b]}', '{command: c d}', '{command: [e]}'], { command: ['e'] }],
+    ['an empty value changes nothing', ['{working_dir: /a}', '{working_dir: }', '{}'], { working_dir: '/a' }],
+    ['a command is replaced as a whole', ['{command: [a, b]}', '{command: c d}', '{command: [e]}'], { command: ['e'] }],
     [
       'variables, however they are written',
       ['{environment: [A=1, B=1]}', '{environment: {B: 2, C: 2}}', '{environment: [C=3, D=]}'],
@@ -53,7 +53,7 @@ t.test('a later file adds to a service and wins', (t) => {
       { deploy: { replicas: 0, labels: { a: '1', b: 2 } } },
     ],
     [
-      'of a secret the later target',
+      'the later target of a secret wins',
       ['{secrets: [a, {source: b, target: x}]}', '{secrets: [{source: b, target: y}, c]}'],
       { secrets: ['a', { source: 'b', target: 'y' }, 'c'] },
     ],

@@ -4,6 +4,11 @@ import { formatSubnet } from '../../../../../lib/model/traffic/subnet.js'
 import { virtualRangeOf } from '../../../../../lib/runtime/drivers/container-names.js'
 import { usableBridge } from '../../../../../lib/runtime/drivers/docker/network/default-bridge.js'
 
+/**
+ * The range of virtual addresses for a bridge with these settings, or undefined if skein cannot use it. Docker assigns the lowest
+ * addresses to at most 1,024 containers, so the top of an IPv4 subnet of /21 or larger stays free. The bridge must be `docker0`,
+ * and allow traffic between containers (`icc`).
+ */
 function rangeOf(config: object, name = 'docker0', icc = 'true'): string | undefined {
   const bridge = usableBridge({
     IPAM: { Driver: 'default', Config: [{ Subnet: '172.17.0.0/16', ...config }] },

@@ -1,7 +1,10 @@
 /**
  * Tests container reuse in Compose mode, with real record files and an in-memory Docker engine. The next task with the same slot
- * and key (a hash of the container's settings) starts its predecessor's container again. The leader sends lists of what to
- * retain. A container that is set aside keeps its files, but is never started.
+ * (replica) and key (a hash of the container's settings) starts its predecessor's container again. That is a handover.
+ *
+ * `retain` applies the leader's list of the containers to keep. `sweep` stops those that no task uses, and removes the unwanted
+ * ones. `ledger` holds the node's container records, and `listOthers` returns the containers without one. A container that is set
+ * aside keeps its files, but is never started.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -53,7 +56,12 @@ function createFakeHost(t: Test) {
     const at = new Date(found.runs.length).toISOString()
     return { Id, Config: found, Mounts: [], State: { ...found, StartedAt: at, FinishedAt: at } }
   }
-  /** @param step Comes before and after each request. A peer is killed by a step that never resolves. */
+  /**
+   * Starts a peer on this host. Its `start(n)` starts task n, `run(n)` first lists it as the only wanted task, and `exit(n)` ends
+   * it.
+   * @param recovered The tasks that may have run before the peer restarted.
+   * @param step Comes before and after each request. A peer is killed by a step that never resolves.
+   */
   const startPeer = async (recovered: readonly number[] = [], step = async (): Promise<void> => {}) => {
     const request = <T>(work: () => T): Promise<T> => step().then(work).finally(step)
     const call = (method: string, path: string) => request(() => respond(method, path))
@@ -167,6 +175,7 @@ t.test('a container that a restored manager does not know is stopped and reporte
   const host = createFakeHost(t)
   await (await host.startPeer()).run(1)
   const { retained } = await host.startPeer()
+  // A session's first list lacks the container's key, and is older than its task, as after a restore from a backup.
   retained.retain(retentionList([], { keys: ['older'] }), 'complete')
   retained.retain(retentionList([], { keys: ['newer'], changedAtMs: 99 }), 'incremental')
   await retained.sweep()
@@ -189,6 +198,8 @@ t.test('a container that is set aside stays when its volume is to be deleted', a
 t.test('an older service that always fails sets only its first container aside', async (t) => {
   const host = createFakeHost(t)
   const { retained, run, exit } = await host.startPeer()
+  // Only services created before container reuse existed have `failuresMax`: they get a new container after that many failed runs
+  // in a row. Later containers that never worked are deleted, so that they do not fill the disk.
   for (let n = 1; n <= 10; n++) await run(n, { failuresMax: 3 }).then(() => exit(n, 1))
   t.strictSame(host.runs(), [[1, 2, 3], [10]])
   retained.retain({ set: [], drop: [service] }, 'incremental')

@@ -18,6 +18,7 @@ import {
 } from '../../../../../lib/runtime/drivers/docker/reuse/rules.js'
 
 const service = 'aaaaaaaaaaaa'
+/** A container on the node `here`. Its last task was the fifth (generation 5) of slot 1, and was created at 100 ms. */
 const record: ContainerRecord = { name: 'db', service, slot: 1, key: 'k', task: `${service}.1.5`, taskAtMs: 100 }
 
 t.test('the key changes only with what a container cannot change', async (t) => {
@@ -33,9 +34,11 @@ t.test('the key changes only with what a container cannot change', async (t) => 
   t.equal(keyOf({ env: { B: '2', A: '1' }, secrets: [{ secret: 'pw-2', target: 'pw' }] }), key)
   t.equal(keyOf({}, { mode: { replicas: 3 }, restart: { when: 'none' }, labels: { ...labels, a: 'b' } }), key)
   t.equal(keyOf({}, { mode: { job: { completions: 1 } } }), key)
+  // The node updates a writable upload (`copy`) before each start, so its contents are not part of the key.
   t.equal(keyOf(upload('1', { copy: 'shop/a' })), keyOf(upload('2', { copy: 'shop/a' })))
   t.not(keyOf(upload('1', { readOnly: true })), keyOf(upload('2', { readOnly: true })))
   for (const task of [{ image: 'valkey' }, { env: {} }, { secrets: ['other'] }]) t.not(keyOf(task), key)
+  // Without a key, each task gets a new container.
   for (const task of [{ env: { ID: '{{.Task.ID}}' } }, { selfFenceAfterMs: 30_000 }]) t.equal(keyOf(task), undefined)
   for (const more of [
     { labels: {} },
@@ -54,9 +57,11 @@ t.test('changing any field of the key replaces the tasks, so the key of a runnin
 
 t.test('a container is removed only on evidence that the leader no longer wants it', async (t) => {
   const listed: ContainerRetention = { service, keys: ['k'], slots: [{ slot: 1, tasks: [] }], changedAtMs: 50 }
+  // A list in which the slot last ran on `node`, as the task of this generation.
   const ran = (node: string, generation: number) => ({ slots: [{ slot: 1, tasks: [], lastRun: { node, generation } }] })
-  // `change` alters the leader's retention list, and `isFirst` marks a session's first list. `unknown` means that the leader may
-  // never have known the container.
+  // `change` alters the leader's list of containers to retain. A session's first list (`isFirst`) may come from a manager
+  // restored from a backup. A missing key or slot then counts only if the service changed after the task was created. Otherwise
+  // the decision is `unknown`: the leader may never have known the container.
   for (const [name, change, isFirst, decision] of [
     ['listed', {}, true, 'keep'],
     ['updated', { keys: ['new'] }, false, 'remove'],
@@ -76,11 +81,14 @@ t.test('a container is removed only on evidence that the leader no longer wants 
     )
   const aside = { ...record, setAside: { reason: 'failing', atMs: 0 } } as const
   t.equal(decideRemoval(aside, { retention: { ...listed, keys: [] }, isDropped: false, isFirst: false }, 'here'), 'keep')
+  // `isDropped` means that the service was removed.
   t.equal(decideRemoval(aside, { retention: undefined, isDropped: true, isFirst: true }, 'here'), 'remove')
 })
 
 t.test('only short runs that end by themselves count as failures', async (t) => {
   const exit = (exitCode: number, lastedMs = 100): ContainerRun => ({ ending: 'exited', exitCode, lastedMs })
+  // Columns: name, a container's runs, and the resulting number of consecutive failures. The exit codes 137 and 143 are kills
+  // from outside. After a crash, a quick exit with 0 is a failure too, because Apache exits so when it finds its old PID file.
   const table: readonly [string, ContainerRun[], number][] = [
     ['a stale PID file', [exit(137), exit(1), exit(1)], 2],
     ['the same, with exit code 0', [exit(137), exit(0), exit(0)], 2],
@@ -97,6 +105,9 @@ t.test('only short runs that end by themselves count as failures', async (t) => 
 t.test('a container that may hold data is never discarded at a start', async (t) => {
   const info = { volumes: ['a'], wantedVolumes: ['a'], wantedIds: undefined, failuresMax: undefined, hasSetAside: false }
   const failed = (failures: number, hasWorked: boolean) => ({ history: { ...noRuns, failures, hasWorked } })
+  // Columns: changes to the container's record, changes to `info`, and the decision. `missing` means that the engine no longer
+  // has the container. `changed` (other volumes or GPUs) and `failing` set it aside. `discard` deletes it, which happens only if
+  // it has never worked and the slot has already set a failing container aside.
   for (const [own, input, start] of [
     [{}, {}, 'reuse'],
     [{}, { volumes: undefined }, 'missing'],
