@@ -7,7 +7,7 @@ const form = /^(?:\[([0-9a-fA-F:.]+(?:%[\w.-]+)?)\]|([^\s:/@[\],]+)):(\d{1,5})$/
 
 /** Parses `host:port` or `[ipv6]:port`. Returns undefined for other text. Port 0 is accepted, so callers must check for it. */
 export function parseHostPort(text: string): HostPort | undefined {
-  const [, six, host = six, digits] = form.exec(text) ?? []
+  const [, ipv6, host = ipv6, digits] = form.exec(text) ?? []
   const port = Number(digits)
   return host === undefined || port > 65_535 ? undefined : { host, port }
 }

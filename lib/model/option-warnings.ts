@@ -54,18 +54,18 @@ export class OptionWarnings {
 
   /** For a call that has no `onProgress` to take the warning. Each such call warns. */
   ofResult(message: string, code: WarningCode, o?: WarningOptions): void {
-    if (!delivered(o, code, message)) this.#logger.warn({}, message)
+    if (!tryDeliver(o, code, message)) this.#logger.warn({}, message)
   }
 
   /** Logs a warning of a write once, because an app may call `ensure` in a loop. */
   ofWrite(message: string, o?: WarningOptions): void {
-    if (delivered(o, 'service', message)) return
+    if (tryDeliver(o, 'service', message)) return
     if (!this.#reported.has(message)) this.#logger.warn({}, message)
     this.#reported.add(message)
   }
 
   #warn(call: string, option: string, message: string, o?: WarningOptions): void {
-    if (delivered(o, 'option', message)) return
+    if (tryDeliver(o, 'option', message)) return
     const key = `${call} ${option}`
     if (this.#reported.has(key)) return
     this.#reported.add(key)
@@ -74,7 +74,7 @@ export class OptionWarnings {
 }
 
 /** Passes the warning to the call's `onWarning`. Returns false if there is none, so that the caller logs the warning instead. */
-function delivered(o: WarningOptions | undefined, code: WarningCode, message: string): boolean {
+function tryDeliver(o: WarningOptions | undefined, code: WarningCode, message: string): boolean {
   if (typeof o?.onWarning !== 'function') return false
   notifySafely('onWarning', o.onWarning, message, { code })
   return true

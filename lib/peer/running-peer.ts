@@ -508,7 +508,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     const untilMs = this.#state.clock.now() + timeoutMs
     this.#stopTimes = { beganMs: this.#state.clock.now(), untilMs }
     // The platform may kill this process before its jobs finish, so a manager resigns as a voter first.
-    const resigned = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
+    const sessionAtResignation = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
     this.#holders.finishWork(timeoutMs, cronRunsMs)
     await this.#reactivator?.stop()
     const { signal: quorumGone } = this.#quorumGone
@@ -533,8 +533,8 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     if (failure === undefined) await this.#state.usableManager?.offers.machineHub.close(quorumGone)
     this.#state.agent?.announceStop()
     // Transfer leadership before the tasks stop, so that the app's `onLeader` work can resume elsewhere.
-    if (failure === undefined && (this.#holders.hasLeaderWork || resigned !== undefined))
-      await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, quorumGone, resigned)
+    if (failure === undefined && (this.#holders.hasLeaderWork || sessionAtResignation !== undefined))
+      await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, quorumGone, sessionAtResignation)
     if (this.#isUnableToWrite) await this.#state.gossip?.reportDiskError(messageOf(failure))
     this.#state.stopping.abort()
     if (this.#onAbort !== undefined) this.#state.options.signal?.removeEventListener('abort', this.#onAbort)

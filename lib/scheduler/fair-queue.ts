@@ -20,7 +20,7 @@ import type { PlacementStep } from './step.js'
 type PlaceGroup = (group: TaskGroup) => Iterable<PlacementStep>
 
 /** The queue of one namespace at one priority: its pending groups, oldest first. */
-interface Line {
+interface NamespaceQueue {
   readonly namespace: string
   readonly groups: TaskGroup[]
   /** The position in `groups`, and in that group's tasks. */
@@ -61,10 +61,10 @@ export class FairQueue {
 
   /** @param groups Oldest first. */
   *serve(groups: readonly TaskGroup[]): Generator<PlacementStep, void> {
-    const levels = new Map<number, Map<string, Line>>()
+    const levels = new Map<number, Map<string, NamespaceQueue>>()
     for (const group of groups) {
       const [priority, namespace] = [priorityOf(this.#view, group), namespaceOf(group.spec.task)]
-      const lines = levels.get(priority) ?? new Map<string, Line>()
+      const lines = levels.get(priority) ?? new Map<string, NamespaceQueue>()
       const line = lines.get(namespace) ?? { namespace, groups: [], group: 0, task: 0, tried: 0, share: 0 }
       line.groups.push(group)
       levels.set(priority, lines.set(namespace, line))
@@ -73,7 +73,7 @@ export class FairQueue {
     yield* this.#explain(groups.filter((group) => this.#unplaced.has(group)))
   }
 
-  *#servePriority(lines: Line[]): Generator<PlacementStep, void> {
+  *#servePriority(lines: NamespaceQueue[]): Generator<PlacementStep, void> {
     for (const line of lines) line.share = this.#weightedShare(line.namespace)
     // The sort is stable, so the older queue wins a tie.
     lines.sort((a, b) => a.share - b.share)
@@ -89,7 +89,7 @@ export class FairQueue {
   }
 
   /** Places as many tasks of the queue's first group as keep its share at or below that of the next queue, and at least one. */
-  *#takeTurn(line: Line, nextShare: number): Generator<PlacementStep, void> {
+  *#takeTurn(line: NamespaceQueue, nextShare: number): Generator<PlacementStep, void> {
     const group = line.groups[line.group] as TaskGroup
     // How much one task adds to the namespace's weighted share.
     const step = this.#dominantShare(group.spec.task.reserve) / this.#weightOf(line.namespace)

@@ -105,7 +105,7 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
   const counts = new Map<string, Int32Array>()
   const isFair = view.namespaceCount() > 0 || newGroups.some((group) => priorityOf(view, group) !== 0)
   let last: { readonly service: string; readonly mayReturn: boolean } | undefined
-  const placeGroup = (group: TaskGroup, mayReturn: boolean): Iterable<PlacementStep> => {
+  const placeGroup = (group: TaskGroup, mayBePlacedAgain: boolean): Iterable<PlacementStep> => {
     const { service } = group
     if (service !== last?.service) {
       if (last?.mayReturn) counts.set(last.service, table.ofService.slice())
@@ -115,7 +115,7 @@ export function* placementSteps(view: StoreView, nowMs: number): Generator<Place
         discountReplacedTasks(table, view, group)
       } else table.ofService.set(counted)
     }
-    last = { service, mayReturn }
+    last = { service, mayReturn: mayBePlacedAgain }
     return placer.place(group)
   }
   for (const group of [...releasedGroups, ...replacementGroups]) yield* placeGroup(group, true)

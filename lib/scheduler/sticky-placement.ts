@@ -94,7 +94,7 @@ export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView
   // from their data once it is back.
   const failures = [...view.taskCounts(service.id).failures].filter((task) => !endedWithNode(task))
   fillPenalty(table, group, failures, nowMs)
-  const freesCapacity = (giver: Task, row: number): boolean =>
+  const willFreeCapacity = (giver: Task, row: number): boolean =>
     !isTerminal(giver.observed) &&
     table.status[row] === nodeStatusCodes.open &&
     hasCapacityToReplace(view, service, group.spec, giver, () => true)
@@ -116,7 +116,7 @@ export function placeStaying(table: NodeTable, group: TaskGroup, view: StoreView
       tasks.push(handle)
       nodes.push(node)
     } else if (
-      giver === undefined ? !awaitsNode(view, task as Task, node) : !(freesCapacity(giver, row) || isUnresponsive(view, node))
+      giver === undefined ? !awaitsNode(view, task as Task, node) : !(willFreeCapacity(giver, row) || isUnresponsive(view, node))
     )
       others.push(handle)
   }

@@ -21,12 +21,12 @@ export class SharedIntervals {
 
   /** Calls `callback` with its due time every period, starting within one period. Returns a cancel function. */
   add(callback: (dueMs: number) => void): () => void {
-    const round = [...this.#timers].find(({ callbacks }) => callbacks.size < callbacksPerTimerMax) ?? this.#begin()
-    round.callbacks.add(callback)
+    const timer = [...this.#timers].find(({ callbacks }) => callbacks.size < callbacksPerTimerMax) ?? this.#begin()
+    timer.callbacks.add(callback)
     return () => {
-      if (!round.callbacks.delete(callback) || round.callbacks.size > 0) return
-      round.cancel()
-      this.#timers.delete(round)
+      if (!timer.callbacks.delete(callback) || timer.callbacks.size > 0) return
+      timer.cancel()
+      this.#timers.delete(timer)
     }
   }
 
@@ -39,9 +39,9 @@ export class SharedIntervals {
       for (const callback of [...callbacks]) if (callbacks.has(callback)) callback(wasDueMs)
       dueMs = this.#clock.now() + this.#periodMs
     })
-    const round: SharedTimer = { callbacks, cancel }
-    this.#timers.add(round)
-    return round
+    const timer: SharedTimer = { callbacks, cancel }
+    this.#timers.add(timer)
+    return timer
   }
 }
 
@@ -50,7 +50,7 @@ const oneSecondIntervals = new WeakMap<Clock, SharedIntervals>()
 /** Like `clock.every`, but all checks with a period of one second share a timer. Their first call may come early. */
 export function everyShared(clock: Clock, periodMs: number, callback: () => void): () => void {
   if (periodMs !== 1_000) return clock.every(periodMs, callback)
-  const rounds = oneSecondIntervals.get(clock) ?? new SharedIntervals(clock, periodMs)
-  oneSecondIntervals.set(clock, rounds)
-  return rounds.add(callback)
+  const intervals = oneSecondIntervals.get(clock) ?? new SharedIntervals(clock, periodMs)
+  oneSecondIntervals.set(clock, intervals)
+  return intervals.add(callback)
 }

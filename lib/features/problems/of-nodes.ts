@@ -80,14 +80,15 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
       isOnlyCause: isRetired(node),
     }
   const { voters, reachable } = context.quorum
-  const isLast = isManager && context.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters
+  const isQuorumAtRisk =
+    isManager && context.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters
   const hasRecord = state !== 'ready' && !isUnreported
   const isShutDown = state === 'down' && node.shutdownAtMs !== undefined
   const diskError = context.diskError?.(id)
   const bringBack = isShutDown ? `wait for ${name} to boot and start its peer, or power it on` : `start the peer on ${name} again`
   return {
     ...common,
-    ...(isLast && { severity: 'critical' }),
+    ...(isQuorumAtRisk && { severity: 'critical' }),
     title: `${subject} ${state === 'down' ? 'is down' : 'is unresponsive'}`,
     detail: joinNonEmpty(
       isShutDown
@@ -96,7 +97,7 @@ function nodeProblem(context: ProblemContext, node: Node): FoundProblem | undefi
           ? describeDiskError(diskError)
           : hasRecord && nodeText(node),
       !hasRecord && context.leaderlessSinceMs !== undefined && 'it may still respond to the other managers',
-      isLast && 'the loss of one more manager stops all changes',
+      isQuorumAtRisk && 'the loss of one more manager stops all changes',
     ),
     remedy:
       state === 'down'

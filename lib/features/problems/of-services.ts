@@ -93,12 +93,12 @@ function rolloutProblem(
   const [common, subject, { rollout }] = [commonFields(service, 'rollout'), qualifiedName(service, name), service]
   const logsHint = (task: string | undefined): string =>
     task === undefined ? `see skein service ps ${name}` : `read the output with skein task logs ${task}`
-  const isOut = running === 0 && service.spec.mode?.job === undefined
-  if (gate !== undefined && (gate.state !== 'waiting' || isOut)) {
+  const hasNoRunningTask = running === 0 && service.spec.mode?.job === undefined
+  if (gate !== undefined && (gate.state !== 'waiting' || hasNoRunningTask)) {
     const isWaiting = gate.state === 'waiting'
     return {
       ...common,
-      ...(isOut && !isWaiting && { severity: 'critical' }),
+      ...(hasNoRunningTask && !isWaiting && { severity: 'critical' }),
       title: `${running === 0 ? subject : `The new version of ${subject}`} ${isWaiting ? 'waits to start' : 'cannot start'}`,
       detail: why,
       ...crashOf(view.taskById(gate.failedTask ?? '')),
@@ -106,7 +106,7 @@ function rolloutProblem(
         ? 'skein service ls shows what it is waiting for'
         : `${logsHint(gate.failedTask)}; fix the cause, and deploy again`,
       // A restored service is older than its cluster.
-      sinceMs: isOut ? Math.max(service.updatedAtMs, view.cluster?.createdAtMs ?? 0) : undefined,
+      sinceMs: hasNoRunningTask ? Math.max(service.updatedAtMs, view.cluster?.createdAtMs ?? 0) : undefined,
       graceMs: gate.state === 'failed' ? 0 : startGateMs,
       causes: blockersOf(view, service).flatMap((id) => [tasksProblemId(id), `job/${id}`, `rollout/${id}`]),
     }

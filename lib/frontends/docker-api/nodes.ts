@@ -16,7 +16,7 @@ const availabilityCalls = { active: 'activate', pause: 'pause', drain: 'drain' }
 
 export function nodeRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   const { cluster, reads } = deps
-  const readTrust = trustOf(deps)
+  const readTlsInfo = trustOf(deps)
   const updates = new UpdateQueue()
   const all = async (): Promise<readonly Node[]> => (await reads.get('nodes', () => cluster.nodes.list())).items
 
@@ -37,7 +37,7 @@ export function nodeRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
     const filters = query.filters(['id', 'name', 'label', 'node.label', 'role', 'membership'])
     for (const role of filters.values('role')) oneOf('role filter', role, ['manager', 'worker'])
     for (const membership of filters.values('membership')) oneOf('membership filter', membership, ['accepted', 'pending'])
-    const [nodes, trust] = await Promise.all([all(), readTrust()])
+    const [nodes, trust] = await Promise.all([all(), readTlsInfo()])
     const found = nodes.filter(
       ({ id, name, role, labels }) =>
         filters.prefix('id', id) &&
@@ -86,7 +86,7 @@ export function nodeRoutes(deps: DockerApiDeps): readonly ApiRoute[] {
   return [
     route('GET /nodes', list),
     route('GET /nodes/{id}', async ({ ref, call }) => {
-      const [node, trust] = await Promise.all([find(ref, call), readTrust()])
+      const [node, trust] = await Promise.all([find(ref, call), readTlsInfo()])
       return json(dockerNodeOf(node, trust.ofNode(node)))
     }),
     route('POST /nodes/{id}/update', update),

@@ -24,8 +24,9 @@ export function addJob(parts: ExportParts, app: ExportedService): { kind: KubeKi
   if (mode.job === undefined) draft.note(app, 'restart', 'the service is never restarted and has no port, so it becomes a Job')
   if (app.spec.update !== undefined) draft.note(app, 'update', 'a Job has no rollout')
   const retries = restart.when === 'none' ? 0 : restart.attemptsMax * Math.max(1, mode.replicas) || defaultBackoffLimit
-  const isEarly = schedule === undefined && (app.spec.dependsOn ?? []).length > 0 && retries < defaultBackoffLimit
-  if (isEarly)
+  const mayStartBeforeDependencies =
+    schedule === undefined && (app.spec.dependsOn ?? []).length > 0 && retries < defaultBackoffLimit
+  if (mayStartBeforeDependencies)
     draft.note(app, 'dependsOn', `the Job may start before its dependencies, so it is retried ${defaultBackoffLimit} times`)
   const unlessOne = (count: number) => (mode.isGlobal || count === 1 ? undefined : count)
   const isIndexed = !mode.isGlobal && mode.replicas > 1
@@ -35,7 +36,7 @@ export function addJob(parts: ExportParts, app: ExportedService): { kind: KubeKi
     completions: unlessOne(mode.replicas),
     completionMode: isIndexed ? 'Indexed' : undefined,
     parallelism: unlessOne(mode.job?.parallel ?? mode.replicas),
-    backoffLimit: isEarly ? defaultBackoffLimit : retries,
+    backoffLimit: mayStartBeforeDependencies ? defaultBackoffLimit : retries,
     activeDeadlineSeconds: deadlineMs && toKubernetesSeconds(deadlineMs),
     template: podTemplateOf(parts, app, 'Never').template,
   }

@@ -28,13 +28,13 @@ export class ServiceExporter {
   readonly #draft: ExportDraft
   /** By host name, how the stack's variables, commands and files refer to it, as in `db:5432`. */
   readonly #mentioned: ReadonlyMap<string, HostMention>
-  readonly #awaited: ReadonlySet<string>
+  readonly #dependedOn: ReadonlySet<string>
   readonly #aliases = new Map<ExportedService, readonly string[]>()
   readonly #headless = new Map<ExportedService, string>()
 
   constructor(draft: ExportDraft, apps: readonly ExportedService[]) {
     this.#draft = draft
-    this.#awaited = new Set(apps.flatMap(({ spec }) => spec.dependsOn?.map((each) => resolveDependency(each).service) ?? []))
+    this.#dependedOn = new Set(apps.flatMap(({ spec }) => spec.dependsOn?.map((each) => resolveDependency(each).service) ?? []))
     this.#mentioned = mentionsIn(draft, apps)
     for (const app of apps) this.#aliases.set(app, app.resolved.mode.job ? [] : this.#takeAliases(app))
   }
@@ -134,7 +134,7 @@ export class ServiceExporter {
   /** A service with HTTP routes that nothing depends on or mentions is reached only through the proxy, so its ports are known. */
   #isHeadless(app: ExportedService): boolean {
     if (this.#innerPorts(app).length > 0) return false
-    return app.resolved.routes === undefined || this.#awaited.has(app.spec.name) || this.#mentionsOf(app).length > 0
+    return app.resolved.routes === undefined || this.#dependedOn.has(app.spec.name) || this.#mentionsOf(app).length > 0
   }
 
   /** The ports that clients inside the stack use, from `expose` and from mentioned addresses. Empty if they are not known. */

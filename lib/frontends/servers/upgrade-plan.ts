@@ -41,14 +41,14 @@ export function restartBlockers({ next, nodes, status: { quorum, stale }, findin
   const isPauseAgreed = quorum.voters < 3 && quorum.reachable === quorum.voters && !stale
   const isBystander = (name: string) => name !== next.name && nodes.some((node) => node.name === name && node.role === 'worker')
   // Whether a `doctor` finding blocks the restart. The state `stop` means unsafe, and `unknown` that the check was incomplete.
-  const counts = ({ check, state, unknown, reasons }: Finding): boolean => {
+  const blocksRestart = ({ check, state, unknown, reasons }: Finding): boolean => {
     // A slow log endangers only an election between several voters.
     if (!restartChecks.includes(check) || (check === 'log' && (!isVoter(next) || quorum.voters === 1))) return false
     if (state === 'stop') return !(check === 'quorum' && isPauseAgreed)
     if (!unknown || check === 'quorum' || check === 'addresses') return false
     return !reasons?.every((reason) => 'nodes' in reason && reason.nodes.every(isBystander))
   }
-  const found = findings.filter(counts).map(({ check, text, remedy }) => `${check}: ${text}: ${remedy}`)
+  const found = findings.filter(blocksRestart).map(({ check, text, remedy }) => `${check}: ${text}: ${remedy}`)
   if (!isVoter(next) || quorum.voters < 3) return found
   const nameOf = (id: string) => nodes.find((node) => node.id === id)?.name
   const staying = nodes

@@ -91,7 +91,7 @@ const upgradeGateMs = 150_000
  */
 const rejoinTimeoutMs = 45_000
 /** A peer that crashes within this time of rejoining counts as broken. */
-const trialMs = 5_000
+const stableAfterMs = 5_000
 /** A version with its Node takes about 130 MiB, and its archives are unpacked on that disk. */
 const versionBytes = 300 * 2 ** 20
 
@@ -313,7 +313,7 @@ async function awaitReturn(client: Client, job: Job, o: UpgradeOptions): Promise
     if (state !== 'ready' || description?.pid !== pid) return ['its new peer has not registered']
     return isVoter(job.node) && !isVoter({ raft }) ? ['it does not vote'] : []
   })
-  if (!(await hasEnded())) await pause(systemClock, trialMs, o.signal)
+  if (!(await hasEnded())) await pause(systemClock, stableAfterMs, o.signal)
   if (await hasEnded())
     throw serverError(job.info.target, 'return', `its peer has exited after its start; see journalctl -u ${job.info.unit?.name}`)
 }

@@ -75,11 +75,11 @@ export class CommitChecker {
       const message = `S${id} sends the leaderCommit ${leaderCommit}, although it has applied index ${least}`
       this.#violations.brokeRule('commit-index', message, 'Take leaderCommit only if it is above commitIndex')
     }
-    this.#declared(id, term, leaderCommit)
+    this.#recordCommit(id, term, leaderCommit)
   }
 
   /** Server `id` treats `index` as committed in the log of the leader of `term`. */
-  #declared(id: number, term: number, index: number): void {
+  #recordCommit(id: number, term: number, index: number): void {
     const checker = this.#checker
     const leadership = checker.leaders.of(term)
     const own = leadership?.id === id ? leadership : undefined
@@ -101,7 +101,7 @@ export class CommitChecker {
         advice,
       )
     if (index <= last) fail(last === 0 ? 'but the first index is 1' : `but its state machine is already at index ${last}`)
-    this.#declared(id, leaderTerm, index)
+    this.#recordCommit(id, leaderTerm, index)
     for (let skipped = last + 1; skipped < index; skipped++) {
       const advice = restarts > 0 && last === 0 ? 'A restart empties the state machine' : undefined
       if (leaders.commandAt(leaderTerm, skipped)) fail(`but has not applied index ${skipped}`, advice)

@@ -196,7 +196,8 @@ function explain(stage: GraderStage, { sim, scenario, actions }: Run): StageResu
   const endsAt = violation === sim.violations.mistake ? 'mistake' : 'damage'
   const cause = endsAt === 'damage' ? sim.violations.mistake : undefined
   // These failures are shrunk as the scenario's actions, which include whole liveness tests. Others are shrunk step by step.
-  const isTrial = violation.property === 'liveness' || violation.property === 'election-timeout' || violation.property === 'flood'
+  const needsWholeActions =
+    violation.property === 'liveness' || violation.property === 'election-timeout' || violation.property === 'flood'
   let cost = 0
   const replay = (schedule: readonly GraderAction[], more?: Partial<SimulationOptions>) => {
     const again = new GraderSimulation({ ...sim.options, endsAt, ...more })
@@ -214,7 +215,7 @@ function explain(stage: GraderStage, { sim, scenario, actions }: Run): StageResu
       : undefined
   }
   const schedule = shrinkSchedule(
-    isTrial ? actions : sim.steps,
+    needsWholeActions ? actions : sim.steps,
     (candidate) => replay(candidate)?.used,
     () => cost < shrinkCostMax,
   )

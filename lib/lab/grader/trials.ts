@@ -197,15 +197,16 @@ function pester(sim: GraderSimulation, name: MessageName, take: (step: GraderSte
   if (rpc.kind !== 'requestVote' && (rpc.kind === 'other' || rpc.term >= sim.checker.of(to).term)) return
   const { timeoutMs } = sim.options
   const gapMs = Math.ceil(timeoutMs / 10)
-  let isHeldBack = true
+  let isElectionDelayed = true
   abridged(sim, 3, () => {
-    for (let elapsedMs = 0; isHeldBack && elapsedMs < pesterTimeouts * timeoutMs; elapsedMs += gapMs) {
+    for (let elapsedMs = 0; isElectionDelayed && elapsedMs < pesterTimeouts * timeoutMs; elapsedMs += gapMs) {
       const before = sim.messages.length
       const isDelivered = take({ kind: 'deliver', message: name, atMs: sim.instance(to).nowMs + gapMs })
-      isHeldBack = isDelivered && sim.messages.slice(before).every((sent) => sent.replyTo !== undefined && !sent.isAccepting)
+      isElectionDelayed =
+        isDelivered && sim.messages.slice(before).every((sent) => sent.replyTo !== undefined && !sent.isAccepting)
     }
   })
-  if (!isHeldBack) return
+  if (!isElectionDelayed) return
   const what = replyTo === undefined ? `${rpc.kind} that it refuses` : 'refusal'
   const text = `S${to} receives the same ${what} every ${gapMs} ms, and starts no election in ${pesterTimeouts * timeoutMs} ms`
   const advice = 'Reset the election timer only for the current leader, for a vote that you grant, and for your own election'

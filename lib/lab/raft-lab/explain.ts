@@ -28,7 +28,7 @@ export interface CoreDecision {
   readonly off: readonly RaftRule[]
 }
 
-const key: ExplanationFlags = { isKey: true }
+const keyMoment: ExplanationFlags = { isKey: true }
 
 export function* explainDecision(decision: CoreDecision): Generator<Explanation> {
   yield* explainRole(decision)
@@ -47,19 +47,19 @@ function* explainRole({ was, now, received, reply }: CoreDecision): Generator<Ex
   if (reply?.type === 'MsgPreVoteResp' && reply.to === now.id)
     yield [`${who} times out and asks whether it could win, without raising its term.`, 'thesis §9.6']
   if (now.role === 'pre-candidate' || (now.role === was.role && now.term === was.term)) return
-  if (now.role === 'leader') yield [`${who} leads term ${now.term}: ${majorityOf(now)} voted for it.`, '§5.2', key]
+  if (now.role === 'leader') yield [`${who} leads term ${now.term}: ${majorityOf(now)} voted for it.`, '§5.2', keyMoment]
   else if (now.role === 'candidate') {
     const campaigns = `starts term ${now.term}, votes for itself and asks for votes.`
     if (received?.type === 'MsgTimeoutNow') yield [`At the leader's request, ${who} ${campaigns}`, 'thesis §3.10']
     else if (was.role === 'pre-candidate') yield [`${who} wins the pre-vote, ${campaigns}`, 'thesis §9.6']
-    else yield [`${who} times out, ${campaigns}`, '§5.2', key]
+    else yield [`${who} times out, ${campaigns}`, '§5.2', keyMoment]
   } else if (now.term > was.term) {
     if (was.role === 'leader' || was.role === 'candidate')
-      yield [`${who} sees the newer term ${now.term} and steps down.`, '§5.1', key]
+      yield [`${who} sees the newer term ${now.term} and steps down.`, '§5.1', keyMoment]
     else if (received?.type !== 'MsgVote') yield [`${who} adopts the newer term ${now.term}.`, '§5.1']
   } else if (was.role === 'leader') {
     if (now.role === 'joining') yield [`${who} steps down: its own removal is committed.`, 'thesis §4.2.2']
-    else yield [`${who} steps down: no majority replied within an election timeout.`, 'thesis §6.2', key]
+    else yield [`${who} steps down: no majority replied within an election timeout.`, 'thesis §6.2', keyMoment]
   } else if (was.role.endsWith('candidate') && received !== undefined) {
     if (received.type.endsWith('Resp'))
       yield [`${who} ends its campaign: it can no longer win.`, '§5.2', { departure: 'givingUp' }]
@@ -88,7 +88,7 @@ function explainVote({ was, now, reply, off }: CoreDecision, { type, from, term,
   const ahead = howLogIsAhead(now, index, logTerm)
   if (reply.reject) {
     const rejects = `${who} refuses S${from} its ${vote}`
-    if (ahead !== undefined && !off.includes('up-to-date')) return [`${rejects}: ${ahead}.`, '§5.4.1', key]
+    if (ahead !== undefined && !off.includes('up-to-date')) return [`${rejects}: ${ahead}.`, '§5.4.1', keyMoment]
     if (now.vote === 0)
       return [`${rejects}: it already follows a leader in term ${now.term}.`, '§5.2', { departure: 'knownLeader' }]
     return [`${rejects}: it already voted for S${now.vote} in term ${now.term}.`, '§5.2']
@@ -111,12 +111,12 @@ function* explainLog({ was, now, received }: CoreDecision): Generator<Explanatio
   if (now.log === was.log) return
   const who = `S${now.id}`
   if (received?.type === 'MsgSnap') {
-    yield [`${who} installs a snapshot up to entry ${now.log.length}: the leader has discarded those entries.`, '§7', key]
+    yield [`${who} installs a snapshot up to entry ${now.log.length}: the leader has discarded those entries.`, '§7', keyMoment]
     return
   }
   const retained = commonLength(was.log, now.log)
   if (retained < was.log.length)
-    yield [`${who} deletes ${span(retained, was.log.length)}: the leader's log differs there.`, '§5.3', key]
+    yield [`${who} deletes ${span(retained, was.log.length)}: the leader's log differs there.`, '§5.3', keyMoment]
   const appends = `${who} appends ${span(retained, now.log.length)} (${now.log.at(-1)?.text})`
   if (now.role !== 'leader') yield [`${appends}: its log matches the leader's up to there.`, '§5.3']
   else if (was.role === 'leader') yield [`${appends} and starts to replicate it.`, '§5.3']
@@ -131,10 +131,14 @@ function* explainCommit(decision: CoreDecision): Generator<Explanation> {
     if (was.role === 'leader' && now.term === was.term) yield explainLeadersCommit(decision)
     else yield [`${who} learns of the commit and may apply ${span(was.commit, now.commit)}.`, '§5.3', marks]
   } else if (now.majorityIndex > Math.max(was.majorityIndex, now.commit)) {
-    yield [`${who} may not commit entry ${now.majorityIndex}: a majority has it, but it is from an older term.`, '§5.4.2', key]
+    yield [
+      `${who} may not commit entry ${now.majorityIndex}: a majority has it, but it is from an older term.`,
+      '§5.4.2',
+      keyMoment,
+    ]
   }
   if (now.conf !== was.conf && now.role === 'leader')
-    yield [`${who} now needs ${majorityOf(now)} among ${namesOf(now.conf.voters)}.`, 'thesis §4.1', key]
+    yield [`${who} now needs ${majorityOf(now)} among ${namesOf(now.conf.voters)}.`, 'thesis §4.1', keyMoment]
 }
 
 function explainLeadersCommit({ was, now, off }: CoreDecision): Explanation {
@@ -145,7 +149,7 @@ function explainLeadersCommit({ was, now, off }: CoreDecision): Explanation {
   if (term < now.term)
     return [`${commits} by counting copies, although it is from the older term ${term}.`, '§5.4.2', { breach: 'current-term' }]
   const changesVoters = now.log.slice(was.commit, now.commit).some(({ text }) => /^(voter|remove)/.test(text))
-  const marks: ExplanationFlags = changesVoters ? { ...key, departure: 'members' } : key
+  const marks: ExplanationFlags = changesVoters ? { ...keyMoment, departure: 'members' } : keyMoment
   return [`${commits}: ${majorityOf(was)} has entry ${now.commit} on disk.`, '§5.3', marks]
 }
 

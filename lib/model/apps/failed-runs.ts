@@ -7,9 +7,9 @@ import type { DutyRecord } from './lease.js'
  * (`settledMs`) and has not failed counts as a success. `runs` is newest first.
  */
 export function failedRuns({ kind, runs }: Pick<DutyRecord, 'kind' | 'runs'>, wallMs: number): number {
-  const worked = runs.findIndex(
+  const lastSuccessIndex = runs.findIndex(
     ({ outcome, startedMs, endedMs = wallMs }) =>
       outcome === 'ok' || (kind !== 'schedule' && outcome !== 'failed' && endedMs - startedMs >= settledMs),
   )
-  return runs.slice(0, worked < 0 ? undefined : worked).filter(({ outcome }) => outcome === 'failed').length
+  return runs.slice(0, lastSuccessIndex < 0 ? undefined : lastSuccessIndex).filter(({ outcome }) => outcome === 'failed').length
 }

@@ -70,10 +70,10 @@ export function imageWarning(
     return paths.length === 0 ? undefined : `the image's VOLUME ${paths.slice(0, 5).join(', ')} ${fate}; ${advice}`
   }
   // `image` is a VOLUME at which nothing is mounted. `inner` is such a VOLUME inside another mount's path.
-  const loose = isHeld
+  const failoverWarning = isHeld
     ? undefined
     : warningFor('image', 'does not follow the task through a failover, unless it holds a single database')
-  return loose ?? warningFor('inner', 'is no part of the mount around it, and is retired with the service')
+  return failoverWarning ?? warningFor('inner', 'is no part of the mount around it, and is retired with the service')
 }
 
 /**

@@ -51,10 +51,10 @@ export function checkMode({ mode }: ServiceSpec): void {
   }
   if (mode.schedule === undefined) return
   const { cron, timezone = defaultTimezone } = mode.schedule
-  const inCron = cronFault(cron)
-  if (inCron !== undefined) throw invalidSpecError('mode.schedule.cron', inCron, cron)
-  const inTimezone = timezoneFault(timezone)
-  if (inTimezone !== undefined) throw invalidSpecError('mode.schedule.timezone', inTimezone, timezone)
+  const cronError = cronFault(cron)
+  if (cronError !== undefined) throw invalidSpecError('mode.schedule.cron', cronError, cron)
+  const timezoneError = timezoneFault(timezone)
+  if (timezoneError !== undefined) throw invalidSpecError('mode.schedule.timezone', timezoneError, timezone)
 }
 
 /** A slot means something different in each mode, so a service keeps its mode, as in Swarm. */

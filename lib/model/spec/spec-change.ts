@@ -27,9 +27,9 @@ function comparisonOfSpecs(changes: readonly TaskChange[]): (a: ResolvedServiceS
 
 /** Compares only the fields that have one of these changes. The planners call the result often, so it is built once. */
 export function comparisonOf(row: FieldMetadata, changes: readonly TaskChange[]): Comparison {
-  const counts = ({ change, fields = {} }: FieldMetadata): boolean =>
-    changes.includes(change) && Object.values(fields).every(counts)
-  if (counts(row)) return isDeepStrictEqual
+  const isFullyCompared = ({ change, fields = {} }: FieldMetadata): boolean =>
+    changes.includes(change) && Object.values(fields).every(isFullyCompared)
+  if (isFullyCompared(row)) return isDeepStrictEqual
   const parts = Object.entries(row.fields ?? {})
     .filter(([, { change }]) => changes.includes(change))
     .map(([name, inner]) => ({ name, isSame: comparisonOf(inner, changes) }))

@@ -427,15 +427,15 @@ export class GossipScope {
     /** Rows that are pushed for the first time. */
     const firsts: Delta[] = []
     let bytes = 0
-    for (const [owner, hot] of own === undefined ? relayed : [[this.#self, own] as const, ...relayed]) {
+    for (const [owner, progress] of own === undefined ? relayed : [[this.#self, own] as const, ...relayed]) {
       if (bytes >= relayBytes) break
-      if (hot.restsLeft-- > 0) continue
+      if (progress.restsLeft-- > 0) continue
       this.#pendingPushes.delete(owner)
       const keyspace = this.#ownerTable.get(owner)
       // A copy that is still catching up must not be passed on.
       if (keyspace?.isComplete !== true) continue
       const { epoch, max } = keyspace.summary
-      const { from, pushed } = hot.epoch === epoch ? hot : { from: 0, pushed: 0 }
+      const { from, pushed } = progress.epoch === epoch ? progress : { from: 0, pushed: 0 }
       if (max <= from) continue
       const delta = keyspace.deltaSince(from, chunkBytes)
       deltas.push(delta)

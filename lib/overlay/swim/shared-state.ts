@@ -118,8 +118,8 @@ export class SwimState {
     const { epoch, incarnation } = this.self
     const packet = { to, from: this.id, epoch, incarnation, message, records }
     // Do not waste rumour transmissions on a member that may be gone. An ack is safe, because its recipient has just pinged us.
-    const isInVain = records.length > 0 && member !== undefined && member.state !== 'alive' && message.type !== 'ack'
-    const carries = this.rumours.size > 0 && !isInVain && piggybackTypes.has(message.type)
+    const isRecipientInDoubt = records.length > 0 && member !== undefined && member.state !== 'alive' && message.type !== 'ack'
+    const carries = this.rumours.size > 0 && !isRecipientInDoubt && piggybackTypes.has(message.type)
     if (best === 'datagram' || carries) {
       let availableBytes = this.options.packetBytesMax - packetBytes(packet)
       if (best === 'datagram' && availableBytes < 0) {

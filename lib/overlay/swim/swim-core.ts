@@ -365,12 +365,12 @@ export class SwimCore {
 
   #view(record: MemberRecord): MemberView {
     const { id, epoch, incarnation, state, profile, accusations } = record
-    const isShaky = isDegraded(record) || (state === 'alive' && this.#updater.damper.isDamped(id, this.#local.nowMs))
+    const isDegradedOrFlapping = isDegraded(record) || (state === 'alive' && this.#updater.damper.isDamped(id, this.#local.nowMs))
     return {
       id,
       epoch,
       incarnation,
-      state: isShaky ? 'degraded' : state,
+      state: isDegradedOrFlapping ? 'degraded' : state,
       address: profile?.address,
       lanes: profile?.lanes,
       meta: profile?.meta ?? new Uint8Array(),

@@ -123,11 +123,11 @@ export class PeerEndpoints implements Endpoints {
     })
     // A canary that has no share of the traffic is withheld until it is promoted. Only the catalog reports those changes.
     const unobserveCatalog = this.catalog?.observe(({ tasks }) => {
-      const isOutdated = ({ node, id, isWithheld = false }: CatalogTask): boolean => {
+      const hasEligibilityChanged = ({ node, id, isWithheld = false }: CatalogTask): boolean => {
         const was = reported.get(endpointKey(node, id))
         return was?.state === 'ready' && !was.failing && was.eligible === isWithheld
       }
-      if (!tasks.some(isOutdated)) return
+      if (!tasks.some(hasEligibilityChanged)) return
       changed = 'all'
       wake()
     })

@@ -145,9 +145,9 @@ export class CertificateRenewer {
       await adopt(keys, response)
       this.#fulfilled = requestCount
       this.#jitter = random()
-      const isOld = renewalDelayMs(validity, this.#jitter, clock.wallMs(), 0) === 0
+      const isAlreadyDue = renewalDelayMs(validity, this.#jitter, clock.wallMs(), 0) === 0
       // If the new certificate is already due, the clocks differ by days. Back off: the next would be due too.
-      this.#failures = isOld ? this.#failures + 1 : 0
+      this.#failures = isAlreadyDue ? this.#failures + 1 : 0
     } catch (error) {
       this.#failures += 1
       logger.warn({ error: messageOf(error), failures: this.#failures }, 'the certificate could not be renewed; trying again')

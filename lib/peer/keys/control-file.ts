@@ -92,8 +92,8 @@ export class ControlFile {
     const newest = newestRoot()
     if (newest !== undefined && (root === undefined || Buffer.compare(root, newest) !== 0)) return true
     const nowMs = clock.wallMs()
-    const isOld = nowMs >= (validity.notBeforeMs + validity.notAfterMs) / 2
-    return isOld || (!isInTime(validity, nowMs) && clock.now() >= atMs + clockSkewRetryMs)
+    const isPastHalfLife = nowMs >= (validity.notBeforeMs + validity.notAfterMs) / 2
+    return isPastHalfLife || (!isInTime(validity, nowMs) && clock.now() >= atMs + clockSkewRetryMs)
   }
 
   async #writeOrWarn(): Promise<void> {

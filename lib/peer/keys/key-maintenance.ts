@@ -209,14 +209,14 @@ export class KeyMaintenance {
     }
     if (isInTime(presented, nowMs)) return false
     // Last until the stored certificate ends, so that other peers accept the temporary one even if the local clock is behind.
-    const stopgap = manager()?.desk.stopgap(self().node, own.keys.publicKey, validity.notAfterMs)
-    if (stopgap === undefined) return false
+    const temporaryCertificate = manager()?.desk.stopgap(self().node, own.keys.publicKey, validity.notAfterMs)
+    if (temporaryCertificate === undefined) return false
     const [begins, ends, now] = [validity.notBeforeMs, validity.notAfterMs, nowMs].map((atMs) => new Date(atMs).toISOString())
     logger.warn(
       { begins, ends, now },
       'this manager’s certificate is not valid by its clock; using a self-issued one until it is renewed',
     )
-    own.show(stopgap)
+    own.show(temporaryCertificate)
     return true
   }
 

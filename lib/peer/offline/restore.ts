@@ -154,7 +154,7 @@ export async function bootstrapFromBackup(
     // `found` queues the blob parts that are decrypted but not yet written. `copies` names all blob files seen so far.
     const [tables, found, copies] = [new RestoredTables(head, founder), [] as CopyPart[], new Set<string>()]
     const reader = new BackupReader(await keyOf(Buffer.from(head.salt, 'base64')), line, file, (part) => found.push(part))
-    let full: Tables | undefined
+    let finishedTables: Tables | undefined
     // Decrypts one chunk into table rows and blob parts. Undefined means the end of the input, which verifies the backup and
     // completes the tables.
     const take = (chunk: Uint8Array | undefined): void => {
@@ -163,16 +163,16 @@ export async function bootstrapFromBackup(
       if (chunk !== undefined) return
       reader.finish()
       if (skipCompletedJobs) tables.skipCompletedJobs()
-      full = tables.finish(file, copies, run)
+      finishedTables = tables.finish(file, copies, run)
     }
     take(start.subarray(headBytes))
     // A backup without blobs is verified before anything is written.
-    while (full === undefined && found.length === 0) take((await source.next()).value)
+    while (finishedTables === undefined && found.length === 0) take((await source.next()).value)
     async function* parts(): AsyncGenerator<CopyPart> {
-      for (yield* found.splice(0); full === undefined; yield* found.splice(0)) take((await source.next()).value)
+      for (yield* found.splice(0); finishedTables === undefined; yield* found.splice(0)) take((await source.next()).value)
     }
-    await writeFounder(dir, founder, () => full as Tables, parts())
-    const restored = full as Tables
+    await writeFounder(dir, founder, () => finishedTables as Tables, parts())
+    const restored = finishedTables as Tables
     const missing = missingBlobWarnings(restored)
     const { cluster, created, release } = head
     const warnings = restoreWarnings(restored, created, founder.nowMs)

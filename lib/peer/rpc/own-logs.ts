@@ -166,6 +166,6 @@ function scopeOf({ agent, self }: OwnLogsDeps, request: LogRequest, namespace: s
       ? canSee(visibility, { ...spec, node: self().id })
       : (service === ref || serviceName === ref) && canSee(visibility, spec),
   )
-  const kept = attempt ? { slot: attempt.slot, generation: attempt.generation } : slot ? { slot: Number(slot) } : {}
-  return found && { service: found.service, kept, tasks: () => [] }
+  const taskFilter = attempt ? { slot: attempt.slot, generation: attempt.generation } : slot ? { slot: Number(slot) } : {}
+  return found && { service: found.service, kept: taskFilter, tasks: () => [] }
 }

@@ -19,17 +19,17 @@ export function watchHangs({ clock, hangMs, ping, ticks, changed }: HangDeps): v
   const everyMs = Math.min(hangMs / 10, 1_000)
   // Count timer intervals instead of elapsed time, so that a pause of the whole process is not taken for a hang.
   const ticksMax = Math.ceil(hangMs / everyMs)
-  let [unanswered, seen] = [0, ticks()]
+  let [intervalsSincePing, seen] = [0, ticks()]
   clock.every(everyMs, () => {
     const count = ticks()
     // The app's event loop has run, so restart the count. Once a hang has been reported, only the ping's response ends it.
-    if (count !== seen && unanswered <= ticksMax) unanswered = Math.min(unanswered, 1)
+    if (count !== seen && intervalsSincePing <= ticksMax) intervalsSincePing = Math.min(intervalsSincePing, 1)
     seen = count
-    if (unanswered > 0 && unanswered % ticksMax === 0) changed('hangs')
-    if (unanswered++ > 0) return
+    if (intervalsSincePing > 0 && intervalsSincePing % ticksMax === 0) changed('hangs')
+    if (intervalsSincePing++ > 0) return
     void ping().then(() => {
-      if (unanswered > ticksMax) changed('runs')
-      unanswered = 0
+      if (intervalsSincePing > ticksMax) changed('runs')
+      intervalsSincePing = 0
     })
   })
 }

@@ -64,7 +64,7 @@ export function identifyPeer(
   theirSide: LinkSide,
   nowMs: number,
   isOnRecord: KeyRecords = noRecords,
-  desk?: AccessKeyLookup,
+  accessKeys?: AccessKeyLookup,
 ): Identity {
   if (certificate === undefined) {
     if (theirSide === 'acceptor' || trust.type === 'pin') throw badCertificate('missing', 'it showed none')
@@ -74,8 +74,8 @@ export function identifyPeer(
   const { cluster, name } = leaf.subject
   // An access key's certificate is self-signed, so none of its fields is trusted. The manager admits the link by the key's
   // record.
-  if (leaf.subject.unit === 'key' && desk !== undefined && theirSide === 'dialler' && trust.type === 'roots') {
-    const namespace = desk.namespaceOf(leaf.fingerprint)
+  if (leaf.subject.unit === 'key' && accessKeys !== undefined && theirSide === 'dialler' && trust.type === 'roots') {
+    const namespace = accessKeys.namespaceOf(leaf.fingerprint)
     return { node: '', role: 'key', cluster: trust.cluster, key: leaf.fingerprint, ...(namespace !== undefined && { namespace }) }
   }
   const anchor = findAnchor(trust, leaf, chain)

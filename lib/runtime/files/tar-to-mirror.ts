@@ -43,7 +43,7 @@ export async function* changesOfTar(
   remote: Pick<RemoteIndex, 'key' | 'enter' | 'block'> & { end(totalBytes: number): Iterable<MirrorChange> },
   { allowsOutsideLinks, destination = { isSent: false }, onWarning }: ImportRules,
 ): AsyncGenerator<MirrorChange> {
-  const seenPath = seenPathOf(destination)
+  const mountedPath = seenPathOf(destination)
   const directories = new Set<string>()
   const links = new Map<string, string>()
   function* parents(path: string, of: Entry): Generator<MirrorChange> {
@@ -54,7 +54,7 @@ export async function* changesOfTar(
       )
     yield* parents(parentOf(path), of)
     directories.add(path)
-    const { mode, uid, gid } = (isAtOrBelow(path, seenPath) && destination.top) || impliedDirectory
+    const { mode, uid, gid } = (isAtOrBelow(path, mountedPath) && destination.top) || impliedDirectory
     yield* remote.enter({ ...of, path, type: 'directory', mode, uid, gid, sizeBytes: 0, link: '', isSparse: false })
   }
   const withAttributes: string[] = []
@@ -63,7 +63,7 @@ export async function* changesOfTar(
     const { path, type, link } = entry
     // An entry with a `mask` has an ACL or extended attributes, which are not imported. The warning names the first few.
     if (read.mask !== undefined && attributed++ < namedMax) withAttributes.push(path)
-    hasFiles ||= isAtOrBelow(path, seenPath) && (path !== seenPath || type === 'file')
+    hasFiles ||= isAtOrBelow(path, mountedPath) && (path !== mountedPath || type === 'file')
     yield* parents(parentOf(path), entry)
     if (type !== 'directory' && ((path === '0' && !destination.mayBeFile) || directories.has(path)))
       throw new PermanentMirrorError(`${displayPath(path)} is both a directory and a ${type}`)
@@ -81,7 +81,7 @@ export async function* changesOfTar(
   // volumes.
   const wouldEmpty = !hasFiles && (destination.top?.holds ?? 'nothing') !== 'nothing'
   if ((directories.size === 0 && !hasFiles) || wouldEmpty) throw new PermanentMirrorError('the archive is empty')
-  const [outside] = allowsOutsideLinks ? [] : [...links].filter(([path]) => leadsOutside(path, links, seenPath))
+  const [outside] = allowsOutsideLinks ? [] : [...links].filter(([path]) => leadsOutside(path, links, mountedPath))
   if (outside !== undefined) {
     const [path, link] = [displayPath(outside[0]), displayPath(outside[1])]
     throw new PermanentMirrorError(

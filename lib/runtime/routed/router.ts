@@ -140,14 +140,14 @@ export class RouteReconciler {
   /** Never rejects. */
   async #round(): Promise<void> {
     const { logger } = this.#deps
-    const [plan, isCurrent] = [this.#plan, this.#isPlanFromLeader]
+    const [plan, isFromLeader] = [this.#plan, this.#isPlanFromLeader]
     // Retry once with a full repair, so that a device that has just vanished is created again before a failure is reported.
-    const blocker = await this.#apply(plan, isCurrent)
-      .catch(() => this.#apply(plan, isCurrent, { repairs: true }))
+    const blocker = await this.#apply(plan, isFromLeader)
+      .catch(() => this.#apply(plan, isFromLeader, { repairs: true }))
       .then(() => '', messageOf)
     if (blocker !== '' && blocker !== this.#blocker) logger.warn({ why: blocker }, 'this node cannot use routed networks')
     this.#blocker = blocker
-    if (!isCurrent) return
+    if (!isFromLeader) return
     // A slow engine or a missing leader must not delay the keepalives.
     this.#reporting ??= this.#report(plan, blocker)
       .catch((error: unknown) => logger.debug({ why: messageOf(error) }, 'could not report on the routed networks'))
@@ -156,7 +156,7 @@ export class RouteReconciler {
       })
   }
 
-  async #apply(plan: RoutedPlan, isCurrent: boolean, { repairs = this.#blocker !== '' } = {}): Promise<void> {
+  async #apply(plan: RoutedPlan, isFromLeader: boolean, { repairs = this.#blocker !== '' } = {}): Promise<void> {
     const { clock } = this.#deps
     const isRepairDue = repairs || clock.now() >= this.#repairAtMs
     const isKeepaliveDue = isRepairDue || clock.now() >= this.#keepaliveAtMs
@@ -171,7 +171,7 @@ export class RouteReconciler {
       throw error
     }
     // A cloned VM boots with its original's key and plan, but without containers. It must not take the original's sessions.
-    if (!isCurrent && !(await this.#device.isUsed())) return
+    if (!isFromLeader && !(await this.#device.isUsed())) return
     const state = await this.#device.read()
     this.#port = state.port
     this.#tunnels.sample(plan.peers, state, clock.now(), plan.recorded?.unreachable ?? [])

@@ -203,7 +203,7 @@ export class ClientLinks implements ReachableManagers {
     // A worker relays only the calls that its own key permits. Use a worker only if no manager responds.
     const workers: Link[] = []
     let mayRespondYet = addresses.length === 0
-    let absent: unknown
+    let lastDisconnect: unknown
     // The loop also visits addresses that are appended while it runs.
     for (const address of this.#known) {
       this.#cursor++
@@ -222,7 +222,7 @@ export class ClientLinks implements ReachableManagers {
           throw error
         }
         if (!isSkeinError(last, 'ERR_SKEIN_BAD_ACCESS_KEY')) last = error
-        if (isDisconnect(error)) absent = error
+        if (isDisconnect(error)) lastDisconnect = error
         // The peer was too slow, or it changed its role and certificate during the request.
         mayRespondYet ||= evidenceOf(error) === 'silent' || isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
       }
@@ -240,7 +240,7 @@ export class ClientLinks implements ReachableManagers {
     if (worker !== undefined) return worker
     // A demoted manager knows no access keys. That says nothing about a manager that is restarting at another address.
     const isInconclusive = this.#target.credentials.role === 'key' && isSkeinError(last, 'ERR_SKEIN_OTHER_CLUSTER')
-    throw isInconclusive ? (absent ?? last) : last
+    throw isInconclusive ? (lastDisconnect ?? last) : last
   }
 
   /** True for a client with a manager's credential (role `operator`) or an access key (role `key`). */

@@ -112,10 +112,10 @@ export class ManagerSelector {
    */
   #hasFailed(detour: Link): Promise<boolean> {
     const check = async (): Promise<boolean> => {
-      const isWell = await knowsLeader(detour)
+      const isHealthy = await knowsLeader(detour)
       if (!this.#detours.has(detour)) return false // it was chosen again
       this.#detours.set(detour, undefined)
-      if (isWell || this.chosen === undefined) return false
+      if (isHealthy || this.chosen === undefined) return false
       this.#announce({ from: detour, reason: 'failure' })
       return true
     }

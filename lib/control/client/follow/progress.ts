@@ -34,7 +34,7 @@ export interface ProgressCheck {
 export function progressOfService(service: Service, tasks: readonly Task[]): ProgressCheck {
   const newest = newestBySlot(tasks)
   const running = newest.filter((task) => isDone(task) || awaitsNextRun(service, task, tasks))
-  const rests = remainingTasksOf(tasks.filter((task) => !shouldRun(task)))
+  const remaining = remainingTasksOf(tasks.filter((task) => !shouldRun(task)))
   const isOutdated = tasks.some((task) => task.desired !== 'remove' && task.observed === 'running' && !isDone(task))
   const failed = new Map(tasks.flatMap((task) => (task.observed === 'failed' ? [[`${task.slot}.${task.generation}`, task]] : [])))
   const progress: Progress = {
@@ -49,7 +49,7 @@ export function progressOfService(service: Service, tasks: readonly Task[]): Pro
       ...(task.reason && { reason: task.reason }),
       ...failureBefore(task, failed),
     })),
-    ...rests,
+    ...remaining,
   }
   // With start-first updates, an old task keeps running alongside its replacement until the replacement has proved stable.
   const isDoubled = tasks.some((task) => !task.current && !task.away && shouldRun(task) && task.observed === 'running')
@@ -58,7 +58,7 @@ export function progressOfService(service: Service, tasks: readonly Task[]): Pro
   return {
     progress,
     isReached:
-      running.length === service.desired && newest.length === service.desired && rests.ending === undefined && !isDoubled,
+      running.length === service.desired && newest.length === service.desired && remaining.ending === undefined && !isDoubled,
     onTrial: running.filter(({ observed }) => observed === 'running'),
     exhausted: isPlanned ? tasks.find((task) => hasGivenUp(service, task)) : undefined,
   }
@@ -66,9 +66,9 @@ export function progressOfService(service: Service, tasks: readonly Task[]): Pro
 
 /** The goal is that all these tasks end, as after removing a service or draining a node. */
 export function progressOfShutdown(tasks: readonly Task[]): ProgressCheck {
-  const rests = remainingTasksOf(tasks)
-  const progress: Progress = { desired: 0, running: rests.ending?.length ?? 0, phase: 'rolling', slots: [], ...rests }
-  return { progress, isReached: rests.ending === undefined, onTrial: [], exhausted: undefined }
+  const remaining = remainingTasksOf(tasks)
+  const progress: Progress = { desired: 0, running: remaining.ending?.length ?? 0, phase: 'rolling', slots: [], ...remaining }
+  return { progress, isReached: remaining.ending === undefined, onTrial: [], exhausted: undefined }
 }
 
 /**

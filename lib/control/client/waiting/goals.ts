@@ -88,10 +88,10 @@ export async function followAll(
 
 export function throwMostSevere(flow: Workflow, outcomes: readonly GoalOutcome[]): void {
   const errors = outcomes.flatMap(({ error }) => error ?? []).sort((a, b) => rankOf(a) - rankOf(b))
-  const [gravest] = errors
-  if (gravest === undefined) return
+  const [mostSevere] = errors
+  if (mostSevere === undefined) return
   flow.emit({ type: 'unmet', outcomes, errors })
-  throw gravest
+  throw mostSevere
 }
 
 function rankOf(error: Error): number {

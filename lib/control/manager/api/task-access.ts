@@ -20,8 +20,8 @@ export async function* accessTask(
   { signal = new AbortController().signal, ...visibility }: StreamContext,
 ): AsyncGenerator<TaskResponse> {
   const view = store.view()
-  const isNewer = !['exec', 'input', 'stats'].includes(request.type)
-  if (isNewer && levelOf(view.cluster) < 8) {
+  const isCopyOrAttach = !['exec', 'input', 'stats'].includes(request.type)
+  if (isCopyOrAttach && levelOf(view.cluster) < 8) {
     const message = 'copying files needs feature level 8; see skein level show'
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
@@ -42,7 +42,7 @@ export async function* accessTask(
       `the release on its node ${node.name} has no env, workingDir and user for a command; upgrade that node`,
       'driver',
     )
-  if (isNewer && nodeLevelOf(node) < 8)
+  if (isCopyOrAttach && nodeLevelOf(node) < 8)
     throw rejection(`the release on its node ${node.name} cannot copy files or attach; upgrade that node`, 'driver')
   yield* callTask(node.id, taskId(task), request, signal)
 }

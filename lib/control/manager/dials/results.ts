@@ -141,8 +141,8 @@ export class DialResults {
   maySkipHubs(node: string, nowMs: number): boolean {
     const round = this.#rounds.get(node)
     if (this.isHub(node) || round?.stamp !== this.#stampOf(node)) return false
-    const isWell = this.#resultsOf(node).every((dial) => dial !== undefined && dial.fault === undefined)
-    return isWell && nowMs + this.#restMs(node) < round.hubsAtMs + hubDialsLastMs
+    const allSucceeded = this.#resultsOf(node).every((dial) => dial !== undefined && dial.fault === undefined)
+    return allSucceeded && nowMs + this.#restMs(node) < round.hubsAtMs + hubDialsLastMs
   }
 
   /** Returns the function that ends the round. */

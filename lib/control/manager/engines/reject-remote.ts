@@ -15,9 +15,9 @@ import type { StoreView } from '../../../protocol/store/view.js'
 export function rejectUnsupportedOnRemote(view: StoreView, namespace: string, spec: ServiceSpec): void {
   const driver = driverOf(spec.task)
   // Only a driver that is not built in (`isAssumed`) can be remote. The nodes that have it report what it supports.
-  const can = abilitiesOf(driver).isAssumed ? remoteAbilitiesIn(view.nodes(), driver) : undefined
-  if (can === undefined) return
+  const abilities = abilitiesOf(driver).isAssumed ? remoteAbilitiesIn(view.nodes(), driver) : undefined
+  if (abilities === undefined) return
   const others = Array.from(view.servicesIn(namespace), (service) => service.spec)
-  const [first] = remoteDriverViolations(spec, can, others, inNamespace(namespace))
+  const [first] = remoteDriverViolations(spec, abilities, others, inNamespace(namespace))
   if (first !== undefined) throw invalidSpecError(first.path, first.why, undefined)
 }

@@ -52,7 +52,7 @@ interface Departure extends Pick<SuccessionView, 'self' | 'conf' | 'staying'> {
 /** Whether a manager that is about to exit can expect the leader to take its vote. */
 export function awaitsDemotion({ self, conf, staying, linked, floor, isSingle }: Departure): boolean {
   const { size } = new Set([...conf.voters, ...staying.map(({ raftId }) => raftId)])
-  const isStandby =
+  const isDispensable =
     size > floor || (isSingleHandOver(isSingle, conf.voters.length) && staying.some(({ isStopping }) => !isStopping))
-  return conf.voters.includes(self) && isStandby && staying.length > 0 && linked * 2 > conf.voters.length
+  return conf.voters.includes(self) && isDispensable && staying.length > 0 && linked * 2 > conf.voters.length
 }

@@ -54,20 +54,20 @@ export function trialOf(
   const node = view.node(owner?.node ?? '')
   if (node?.state !== 'ready')
     return { state: 'open', why: legacyTransferText({ code: 'blocked', why: `${owner?.nodeName} is ${node?.state ?? 'gone'}` }) }
-  const unwell = wanted.find((task) => !isServing(task) || isFailing(task) || !ran.includes(task))
-  if (unwell === undefined) {
+  const unhealthy = wanted.find((task) => !isServing(task) || isFailing(task) || !ran.includes(task))
+  if (unhealthy === undefined) {
     const wakeAtMs = Math.max(...wanted.map((task) => task.observedAtMs + watchMs(view, task)))
     // Elapsed time is not enough: each task's node must also confirm that the task ran throughout.
     const unreported = wanted.filter((task) => awaitsReport(reports, task, task.observedAtMs, watchMs(view, task)))
     if (wakeAtMs > nowMs) return { state: 'open', why: '', wakeAtMs }
     return unreported.length > 0 ? { state: 'open', why: '' } : { state: 'healthy' }
   }
-  const lacking = otherDataLackedBy(view, unwell, names, node.id)
+  const lacking = otherDataLackedBy(view, unhealthy, names, node.id)
   if (lacking !== undefined) {
-    const why = legacyTransferText({ code: 'task-lacks-data', task: nameOfTask(view, unwell), data: describeData(lacking) })
+    const why = legacyTransferText({ code: 'task-lacks-data', task: nameOfTask(view, unhealthy), data: describeData(lacking) })
     return { state: 'open', why, lacksOtherData: true }
   }
-  const failed = ran.findLast((task) => task.service === unwell.service && task.slot === unwell.slot && hasFailed(task))
+  const failed = ran.findLast((task) => task.service === unhealthy.service && task.slot === unhealthy.slot && hasFailed(task))
   if (failed !== undefined)
     return {
       state: 'open',
@@ -79,13 +79,13 @@ export function trialOf(
       }),
       failed,
     }
-  if (unwell.observed === 'preparing' && waitsForData(unwell))
+  if (unhealthy.observed === 'preparing' && waitsForData(unhealthy))
     return {
       state: 'open',
-      why: legacyTransferText({ code: 'task-blocked', task: nameOfTask(view, unwell), why: taskText(unwell) }),
+      why: legacyTransferText({ code: 'task-blocked', task: nameOfTask(view, unhealthy), why: taskText(unhealthy) }),
     }
-  const state = isTerminal(unwell.observed) ? 'about to start' : unwell.observed
-  return { state: 'open', why: legacyTransferText({ code: 'task-starting', task: nameOfTask(view, unwell), state }) }
+  const state = isTerminal(unhealthy.observed) ? 'about to start' : unhealthy.observed
+  return { state: 'open', why: legacyTransferText({ code: 'task-starting', task: nameOfTask(view, unhealthy), state }) }
 }
 
 /** Another volume or directory, besides `names`, that keeps the task from starting on the node. */

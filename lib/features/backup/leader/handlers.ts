@@ -91,8 +91,8 @@ export function offSiteHandlers(
 
 /** Lists what a backup would save, pause and leave out now. A binding is the record of which node has a volume or directory. */
 async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise<RunPlan> {
-  const hasSome = ({ imageVolumesVersion }: Service): boolean => imageVolumesVersion !== undefined
-  const targets = [...store.view().services()].some(hasSome) ? engines.nodes() : []
+  const mayUseImageVolumes = ({ imageVolumesVersion }: Service): boolean => imageVolumesVersion !== undefined
+  const targets = [...store.view().services()].some(mayUseImageVolumes) ? engines.nodes() : []
   const responses = await engines.callAll(targets, 'listSlotVolumes', {}, listWithinMs)
   const deleted = await deletedBindings({ store, engines })
   const view = store.view()
@@ -104,7 +104,9 @@ async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise
       response.flatMap((each) => (each.service === service.id && each.path) || []),
     )
     const isUnasked = ({ node }: Task) => node !== undefined && !responses.some((each) => each.node.id === node)
-    return paths.length === 0 && hasSome(service) && [...view.tasksOfService(service.id)].some(isUnasked) ? 'unknown' : paths
+    return paths.length === 0 && mayUseImageVolumes(service) && [...view.tasksOfService(service.id)].some(isUnasked)
+      ? 'unknown'
+      : paths
   }
   const names = savedBindings(view).filter((name) => !deleted.includes(name))
   const skipped = skippedData(view)

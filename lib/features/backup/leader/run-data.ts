@@ -56,7 +56,7 @@ export class BackupRunData {
 
   /** Discards the copies without a reader. The readers of an earlier leader's copies have all ended. */
   readonly controller = (): ControllerLoop => {
-    const isLeft = (each: Transfer | DataCopy): boolean => isBackupCopy(each) && !this.#held.has(each.id)
+    const isAbandoned = (each: Transfer | DataCopy): boolean => isBackupCopy(each) && !this.#held.has(each.id)
     const end = (each: Transfer): Op =>
       isActive(each)
         ? { op: 'transfer.abandon', id: each.id, as: 'cancelled', reason: 'its backup has ended' }
@@ -65,9 +65,9 @@ export class BackupRunData {
       name: 'backup copies',
       subscribe: (wake) => [this.#deps.store.onWrite(['transfer', 'spare'], wake)],
       round({ view, submit }) {
-        const copies = [...view.dataCopies()].filter((each) => isLeft(each) && !each.isDropped)
+        const copies = [...view.dataCopies()].filter((each) => isAbandoned(each) && !each.isDropped)
         const drops = copies.map(({ id, kind }): Op => ({ op: 'spare.drop', id, kind }))
-        return submit([...[...view.transfers()].filter(isLeft).map(end), ...drops])
+        return submit([...[...view.transfers()].filter(isAbandoned).map(end), ...drops])
       },
     })
     return this.#loop

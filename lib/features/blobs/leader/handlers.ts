@@ -63,13 +63,13 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: CommandWriter): 
       const receivers = isTooEarly
         ? new Map(missing.map(({ digest }) => [digest, deps.node]))
         : await receiversOf(deps, missing, context)
-      const isFresh = ({ digest }: (typeof blobs)[number]): boolean =>
+      const isRecentlyReserved = ({ digest }: (typeof blobs)[number]): boolean =>
         !receivers.has(digest) &&
         (found(digest)?.reservedUntilMs ?? 0) > store.time.now() + 0.9 * blobReservedMs &&
         missing.length === 0
       // Existing blobs are reserved first. Otherwise the new blobs of the same image could evict them.
       const inOrder = blobs.toSorted((a, b) => Number(!found(a.digest)) - Number(!found(b.digest)))
-      const ops = inOrder.filter((each) => !isFresh(each)).map((each) => opOf(each, receivers.get(each.digest)))
+      const ops = inOrder.filter((each) => !isRecentlyReserved(each)).map((each) => opOf(each, receivers.get(each.digest)))
       // The writes of a deploy that a later one has overtaken are rejected ("fenced"). Merely renewing reservations is exempt.
       if (ops.length > 0) await submit(ops, missing.length > 0 ? context : withoutDeployFence(context))
       for (const blob of blobs.flatMap(({ digest }) => found(digest) ?? [])) deps.blobController().forgive(blob)

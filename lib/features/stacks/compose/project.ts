@@ -92,16 +92,16 @@ export class ComposeProject {
     if (parsed === undefined || outline === undefined) throw reading === 'swarm' && compose.outline ? withAdvice(error) : error
     const isRenamed = first.name !== files.compose.name
     // Warn if Swarm's reading is used, or was until now. Only a stack deployed with Compose's reading records a `project`.
-    const isRetained = reading === 'swarm' || (found !== undefined && found.project === undefined)
+    const shouldWarnOfDifferences = reading === 'swarm' || (found !== undefined && found.project === undefined)
     const notes = [
-      ...(isRetained && swarm.parsed && compose.parsed
+      ...(shouldWarnOfDifferences && swarm.parsed && compose.parsed
         ? differenceWarnings(differences, { swarm: swarm.parsed, compose: compose.parsed, shown: parsed })
         : []),
       ...(reading === 'swarm' && compose.error ? [noteOf(`Compose's reading fails: ${firstProblemOf(compose.error)}`)] : []),
     ]
     const warnings = [
       ...outline.warnings,
-      ...(isRetained && isRenamed
+      ...(shouldWarnOfDifferences && isRenamed
         ? [noteOf(`Compose calls this project ${files.compose.name}; the stack is ${first.name}`)]
         : []),
       ...notes,

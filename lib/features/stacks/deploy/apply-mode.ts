@@ -78,12 +78,12 @@ export async function applyMode(
   // A first deploy, without a requested mode, of a file with no `deploy` or `x-skein-*` keys. The user is told how Swarm's
   // defaults differ from Compose's.
   const isUndecided = running.length === 0 && o.mode === undefined && inputStack.written?.isPlain === true
-  const needsSite =
+  const needsNodeSurvey =
     mode === 'compose' ||
     isUndecided ||
     running.some((spec) => modeOfService(spec) !== mode) ||
     inputStack.paths?.some(({ path, target }) => target !== undefined && (namespace !== undefined || isTemporary(path)))
-  const found = needsSite ? await readModeContext(flow, inputStack, running) : { hosts: [], running, volumes: [] }
+  const found = needsNodeSurvey ? await readModeContext(flow, inputStack, running) : { hosts: [], running, volumes: [] }
   const context = { ...found, isDown: running.length === removed.length }
   const { stack, retained, sent, isOnNode } = translates
     ? translateToComposeMode(inputStack, context)

@@ -62,15 +62,15 @@ export class ReleaseFollower {
     for (let reading = await this.#read(); ; ) {
       // `run` has the planned steps, and one result for each finished step. It is absent until the release is submitted.
       const { run } = reading
-      if (run === undefined && reading.outcome !== 'under-way') return this.#withServices(reading)
+      if (run === undefined && reading.outcome !== 'under-way') return this.#recordServices(reading)
       if (run !== undefined) {
         // Find the first proof that the leader has reached, and that this client has not reported. Report the steps before it,
         // and then show its progress until it has finished.
         const at = run.steps.findIndex((step, index) => isProof(step) && index >= report.count && index <= run.results.length)
         const next = nextStep(run)
-        if (at >= 0 || next === undefined) this.#withServices(reading)
+        if (at >= 0 || next === undefined) this.#recordServices(reading)
         report.catchUp(run, at < 0 ? undefined : at)
-        if (!wait && !run.failure && (next?.type === 'prove' || next?.type === 'wait')) return this.#withServices(reading)
+        if (!wait && !run.failure && (next?.type === 'prove' || next?.type === 'wait')) return this.#recordServices(reading)
         if (at >= 0) {
           if (showsProofs && !hasPassed(run, at)) await this.#showProof(run, at)
           reading = await this.#readPast(at)
@@ -105,7 +105,7 @@ export class ReleaseFollower {
       if (isAborted) await releasesOver(calls).cancel(this.#ref, { deadlineMs })
       do this.#last = await this.#readOnce({ deadlineMs })
       while (stopsServices && this.#last.run && isOpen() && !this.#last.stale)
-      const { run } = this.#withServices(this.#last)
+      const { run } = this.#recordServices(this.#last)
       const next = nextStep(run)
       if (isMigrationStep(next) && !stopsServices) {
         const message = `the release goes on, and updates ${next.migration.held.join(', ')} when the migration has succeeded`
@@ -122,7 +122,7 @@ export class ReleaseFollower {
   }
 
   /** Adds the reading's services to the deploy's record, unless they are there with the same version. Returns the reading. */
-  #withServices(reading: ReleaseReading): ReleaseReading {
+  #recordServices(reading: ReleaseReading): ReleaseReading {
     const versions = reading.run && awaitedVersions(reading.run.intent, reading.run)
     for (const service of reading.services) {
       const version = versions?.get(service.name)?.specVersion

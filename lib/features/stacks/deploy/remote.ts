@@ -24,10 +24,10 @@ export async function rejectUnsupportedOnRemote(flow: Workflow, stack: Stack, ow
   // The caller's access key may lack the right to list nodes. The leader checks each write in any case.
   const { items: nodes } = await flow.cluster.nodes.list(flow.call).catch(() => ({ items: [] }))
   const problems = candidates.flatMap((spec) => {
-    const can = remoteAbilitiesIn(nodes, driverOf(spec.task))
-    if (can === undefined) return []
-    const violations = remoteDriverViolations(spec, can, stack.services, owner)
-    if (isBuiltForSkein(stack, spec)) violations.push(ownImageViolation(spec))
+    const remoteAbilities = remoteAbilitiesIn(nodes, driverOf(spec.task))
+    if (remoteAbilities === undefined) return []
+    const violations = remoteDriverViolations(spec, remoteAbilities, stack.services, owner)
+    if (isBuiltWithoutRegistry(stack, spec)) violations.push(ownImageViolation(spec))
     if (violations.length === 0) warnOfDependencies(flow, spec)
     return violations.map((violation) => ({ ...violation, kind: 'service' as const, name: spec.name }))
   })
@@ -46,7 +46,7 @@ export async function rejectUnsupportedOnRemote(flow: Workflow, stack: Stack, ow
  * Whether the deploy builds the image without pushing it to a registry, as it does for a name without a slash. The leader detects
  * other images that exist only in the cluster.
  */
-function isBuiltForSkein({ builds, services }: Stack, { task: { image } }: ServiceSpec): boolean {
+function isBuiltWithoutRegistry({ builds, services }: Stack, { task: { image } }: ServiceSpec): boolean {
   if (image === undefined || image.includes('/')) return false
   const builders = services.filter(({ task }) => task.image === image)
   // If the file also names an `image` (`hasImage`) and the build context is missing, the image is pulled instead of built.

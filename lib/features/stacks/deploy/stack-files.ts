@@ -123,7 +123,7 @@ class FilesPlan {
     const groups = all.length > 0 && (await isBelowLevel(this.#flow, filesLevel)) ? all.filter(({ send }) => send === true) : all
     const around = { specs, running: this.#running, bound: await this.#boundPaths(groups) }
     for (const group of groups) {
-      const sent = await this.#sentOf(group, around)
+      const sent = await this.#uploadedSourceOf(group, around)
       this.#warnOfLeftData(group, sent, around)
       if (sent === undefined) {
         await this.#keepPathOnNodes(group, around)
@@ -172,7 +172,7 @@ class FilesPlan {
   }
 
   /** Returns undefined if the path is not uploaded. */
-  async #sentOf(group: PathGroup, around: UploadContext): Promise<UploadedSource | undefined> {
+  async #uploadedSourceOf(group: PathGroup, around: UploadContext): Promise<UploadedSource | undefined> {
     const { path, source, send } = group
     const route = decideUpload(group, around)
     if (route.type === 'send') return await this.#packed(group, around)

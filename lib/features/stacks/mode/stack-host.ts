@@ -52,14 +52,14 @@ export function chooseStackHost(stack: Stack, context: ModeContext, dir: string 
   const labels = findComposeModeService(stack, context.running)?.labels
   // The services without a placement of their own, which will run on the stack's node.
   const followers = stack.services.filter(followsStack)
-  const anchors = followers.flatMap((spec) => dataLocationsOf(spec, context))
-  const bound = context.isDown || context.running.length === 0 ? anchors.filter(({ isBound }) => isBound) : []
+  const dataLocations = followers.flatMap((spec) => dataLocationsOf(spec, context))
+  const bound = context.isDown || context.running.length === 0 ? dataLocations.filter(({ isBound }) => isBound) : []
   // A node's scores, compared in order; higher wins. The fifth counts the stack's external networks and mount sources that exist
   // on the node, and the services that last ran there.
   const merits = (host: SurveyedHost): readonly number[] => [
     Number(bound.every(({ hosts }) => hosts.includes(host))),
     Number(host.isCaller),
-    anchors.filter(({ hosts }) => hosts.includes(host)).length,
+    dataLocations.filter(({ hosts }) => hosts.includes(host)).length,
     Number(host.state === 'ready' && host.availability === 'active'),
     host.networks.length + host.present.length + host.ran.length,
     -host.tasks,
@@ -78,7 +78,7 @@ export function chooseStackHost(stack: Stack, context: ModeContext, dir: string 
     const message = `Compose mode needs one node that can run all services of ${stack.name}, and none has their drivers (skein node ls); nothing was changed`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'mode', reason: 'node-unavailable' })
   }
-  const away = anchors.filter(({ hosts }) => hosts.length > 0 && !hosts.includes(host))
+  const away = dataLocations.filter(({ hosts }) => hosts.length > 0 && !hosts.includes(host))
   rejectHiddenData(
     `Compose mode would run ${stack.name} on ${host.name}, away from its data`,
     away.map((each) => `${each.what} is on ${each.hosts.map(({ name }) => name).join(', ')}; ${each.hint(host.name)}`),

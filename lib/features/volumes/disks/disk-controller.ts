@@ -83,16 +83,16 @@ export class DiskController {
     for (const node of this.#deps.engines.nodes()) {
       const { id, stateAtMs } = node
       const names = bindings.get(id) ?? []
-      this.#visit(`copies ${id}`, `${stateAtMs} ${copies.get(id)}`, slowRoundMs, () => this.#compareCopies(node))
+      this.#runIfDue(`copies ${id}`, `${stateAtMs} ${copies.get(id)}`, slowRoundMs, () => this.#compareCopies(node))
       const everyMs = names.length > 0 || view.disk(id) !== undefined ? roundMs : slowRoundMs
       if (supportsMeasuring(node))
-        this.#visit(`sizes ${id}`, `${stateAtMs} ${names.length} ${view.disk(id)?.holds.length ?? 0}`, everyMs, () =>
+        this.#runIfDue(`sizes ${id}`, `${stateAtMs} ${names.length} ${view.disk(id)?.holds.length ?? 0}`, everyMs, () =>
           this.#measure(id, names),
         )
     }
     for (const { node } of view.disks())
       if (view.node(node) === undefined)
-        this.#visit(`sizes ${node}`, '', roundMs, () => {
+        this.#runIfDue(`sizes ${node}`, '', roundMs, () => {
           const gone = view.disk(node)?.sizes.map(({ name }) => name) ?? []
           return this.loop.submit([{ op: 'disk.measured', node, changed: [], gone, holds: [] }])
         })
@@ -101,7 +101,7 @@ export class DiskController {
   }
 
   /** Begins the chore if it is due or `state` has changed. A slow node holds up no other. */
-  #visit(key: string, state: string, everyMs: number, chore: () => Promise<void>): void {
+  #runIfDue(key: string, state: string, everyMs: number, chore: () => Promise<void>): void {
     const { clock, logger } = this.#deps
     const last = this.#visits.get(key)
     if (last?.state === state && clock.now() - last.atMs < everyMs) return

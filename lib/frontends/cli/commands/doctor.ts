@@ -84,9 +84,9 @@ async function examineHosts(session: CliSession, ref: string | undefined): Promi
   const { call, output, options } = session
   const cluster = await session.cluster().catch((error: unknown) => {
     // With no local peer to connect to, this machine is checked instead, unless the user named a node or a data directory.
-    const isAlone =
+    const hasNoLocalPeer =
       isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT'
-    if (!isAlone || ref !== undefined || options.dir !== undefined) throw error
+    if (!hasNoLocalPeer || ref !== undefined || options.dir !== undefined) throw error
     return undefined
   })
   const { findings } = await (cluster?.doctor({ ...call, node: ref, only: 'hosts' }) ?? checkThisHost(session))

@@ -76,8 +76,10 @@ async function writeStarter({ deps, output }: CliSession, file: string): Promise
 function check(session: CliSession, subject: string): Promise<ExitCode> {
   const flags: CheckFlags = session.options
   const isLink = flags.challenge !== undefined || /^(?:(?:https?|file):\/\/|#)|#\w+=/.test(subject)
-  const foreign = isLink ? (['stage', 'seed', 'seeds', 'trace'] as const).find((flag) => flags[flag] !== undefined) : undefined
-  if (foreign !== undefined) reject(foreign, subject, 'applies to a file, and not to a link')
+  const fileOnlyFlag = isLink
+    ? (['stage', 'seed', 'seeds', 'trace'] as const).find((flag) => flags[flag] !== undefined)
+    : undefined
+  if (fileOnlyFlag !== undefined) reject(fileOnlyFlag, subject, 'applies to a file, and not to a link')
   return isLink ? checkChallenge(session, subject, flags) : checkFile(session, subject, flags)
 }
 

@@ -177,10 +177,10 @@ async function update(session: CliSession, name: string, flags: Flags): Promise<
   const unlabelled = Object.fromEntries(((flags.labelRm ?? []) as readonly string[]).map((key) => [key, null]))
   const labels = { ...unlabelled, ...(flags.labelAdd as Readonly<Record<string, string>>) }
   // A list is replaced as a whole, so make the update conditional. It could otherwise overwrite another admin's change.
-  const guard = changed.length > 0 && { version: was.version }
+  const versionCondition = changed.length > 0 && { version: was.version }
   const now = await namespaces.update(
     name,
-    { labels, ...Object.fromEntries(changed), ...amountsOf(flags), ...guard },
+    { labels, ...Object.fromEntries(changed), ...amountsOf(flags), ...versionCondition },
     session.call,
   )
   session.output.value(now, `updated namespace ${name}`, name)

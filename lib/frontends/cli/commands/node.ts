@@ -140,8 +140,8 @@ async function drain(
   const { volumes } = (await session.cluster()).namespace(session.namespace ?? allNamespaces)
   // The drain itself reports why it cannot be planned.
   const plans = await nodes.planDrain(ref, session.call).catch(() => [])
-  const ofData = await dataLinesOf(volumes, moveVolumes ? 'move' : 'drain', { ...session.call, node: ref })
-  for (const line of [...strandedLines(plans, ref, { moveVolumes }), ...ofData]) session.output.warn(line)
+  const dataWarnings = await dataLinesOf(volumes, moveVolumes ? 'move' : 'drain', { ...session.call, node: ref })
+  for (const line of [...strandedLines(plans, ref, { moveVolumes }), ...dataWarnings]) session.output.warn(line)
   let node = await begin()
   if (moveVolumes) {
     const { items } = await volumes.copies(session.call)

@@ -73,8 +73,9 @@ async function dump(session: CliSession, dir: string, range: DumpOptions): Promi
   const lines = await dumpRaftDir(resolve(session.deps.cwd, dir), { ...range, passphrase: passphraseIn(session.deps) })
   if (session.output.options.format === 'json') session.output.value(lines, '', '')
   else for (const line of lines) session.output.line(line, dumpText(line))
-  const sealed = lines.filter(({ type }) => type === 'sealed')
-  if (sealed.length > 0) session.output.print(`${sealed.length} commands are encrypted; to decrypt them, ${sealed[0]?.remedy}`)
+  const encrypted = lines.filter(({ type }) => type === 'sealed')
+  if (encrypted.length > 0)
+    session.output.print(`${encrypted.length} commands are encrypted; to decrypt them, ${encrypted[0]?.remedy}`)
   return exitCodes.done
 }
 

@@ -272,8 +272,8 @@ async function restoreOf(session: CliSession, flags: RestoreFlags) {
 function withRestoreContext(session: CliSession, targets: readonly string[], flags: InstallFlags): InstallFlags {
   const { contexts, current } = readContexts(session.deps)
   const newContext = flags.newContext ?? session.options.context ?? contextFor(contexts, targets)
-  const model = contexts.find(({ name }) => name === newContext) ?? contexts.find(({ name }) => name === current)
-  const sshConfig = flags.sshConfig ?? model?.ssh?.config
+  const templateContext = contexts.find(({ name }) => name === newContext) ?? contexts.find(({ name }) => name === current)
+  const sshConfig = flags.sshConfig ?? templateContext?.ssh?.config
   return { ...flags, newContext, ...(sshConfig !== undefined && { sshConfig }) }
 }
 

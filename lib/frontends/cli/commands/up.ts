@@ -314,9 +314,9 @@ async function printReady(
   const showsJoinStrings = isRequested || (format === 'text' && deps.stdout.isTTY)
   // Commands with `--dir` connect through a control file that holds a credential. A peer with a passphrase writes one only if a
   // memory file system is available.
-  const leavesKey = passphraseIn(deps) === undefined || (await deps.hasMemory())
-  const later = leavesKey ? `skein invite manager --dir ${dir}` : 'start it again with --invite'
-  const invite = isManager && showsJoinStrings ? await joinStrings(deps, peer, later) : undefined
+  const hasControlFile = passphraseIn(deps) === undefined || (await deps.hasMemory())
+  const inviteHint = hasControlFile ? `skein invite manager --dir ${dir}` : 'start it again with --invite'
+  const invite = isManager && showsJoinStrings ? await joinStrings(deps, peer, inviteHint) : undefined
   if (format === 'json') {
     const ready = {
       event: 'ready',
@@ -340,11 +340,13 @@ async function printReady(
     lines.push(`  a worker:         skein up --dir DIR --join ${invite.worker}`)
     lines.push(`  another manager:  skein up --dir DIR --join ${invite.manager}`)
   } else if (isManager && !showsJoinStrings) {
-    lines.push(`  join string:      ${later}${leavesKey ? '   (or worker; or start it with --invite)' : ''}`)
+    lines.push(`  join string:      ${inviteHint}${hasControlFile ? '   (or worker; or start it with --invite)' : ''}`)
   }
   if (peer.monitoring)
     lines.push(`  monitor it:       http://${peer.monitoring.address}/metrics (also /livez, /readyz, /servingz)`)
-  lines.push(`  check it:         skein status ${leavesKey ? `--dir ${dir}` : `--connect ${invite?.manager ?? 'JOIN-STRING'}`}`)
+  lines.push(
+    `  check it:         skein status ${hasControlFile ? `--dir ${dir}` : `--connect ${invite?.manager ?? 'JOIN-STRING'}`}`,
+  )
   deps.stdout.write(`${lines.map(escapeControls).join('\n')}\n`)
 }
 

@@ -45,14 +45,14 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, end)
   const fleet = await DemoFleet.open(keep)
   const interactive = out.isTTY === true && keyboard.isTTY === true
-  const stage = createLiveDemo(out, fleet, ending, interactive)
-  const { print, draw, scene } = stage
+  const demo = createLiveDemo(out, fleet, ending, interactive)
+  const { print, draw, scene } = demo
   fleet.onGossip = print
   const redraw = setInterval(draw, refreshMs)
   try {
     if (interactive) {
       out.write('\u001b[2J')
-      listenToKeys(keyboard, stage)
+      listenToKeys(keyboard, demo)
     }
     print('starting five processes')
     const bootstrapped = await beforeAbort(bootstrapDemoCluster(fleet, print), ending.signal)
@@ -62,7 +62,7 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
     await deployWeb(bootstrapped.cluster, scene.traffic)
     print(`web created, 5 replicas, on ${scene.traffic.url}`)
     scene.traffic.start().catch((error: unknown) => print(messageOf(error)))
-    await watchUntilEnded(bootstrapped.cluster, stage)
+    await watchUntilEnded(bootstrapped.cluster, demo)
     return 0
   } catch (error) {
     print(`the demo failed: ${messageOf(error)}`)

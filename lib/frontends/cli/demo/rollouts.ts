@@ -28,13 +28,17 @@ export async function rollOutGood(cluster: Cluster): Promise<string | undefined>
 export async function rollOutBad(cluster: Cluster): Promise<{ readonly reason: string; readonly lines: readonly string[] }> {
   const command = [process.execPath, '-e', `console.error('${crashMessage}'); process.exit(1)`]
   // Monitor for longer, because on a busy host the task may take a while to crash.
-  const patient = { ...update, monitorMs: 30_000 }
+  const longMonitoredUpdate = { ...update, monitorMs: 30_000 }
   try {
-    await cluster.services.update(service, (spec) => ({ ...spec, update: patient, task: { ...spec.task, command } }), {
-      wait: true,
-      // The demo reports the crash itself, and a line on stderr would garble its live view.
-      onWarning: () => undefined,
-    })
+    await cluster.services.update(
+      service,
+      (spec) => ({ ...spec, update: longMonitoredUpdate, task: { ...spec.task, command } }),
+      {
+        wait: true,
+        // The demo reports the crash itself, and a line on stderr would garble its live view.
+        onWarning: () => undefined,
+      },
+    )
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_ROLLED_BACK')) return error.detail
     throw error

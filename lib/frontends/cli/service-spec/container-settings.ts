@@ -116,7 +116,7 @@ export const containerSettings: readonly SpecSetting[] = [
   ),
   map('sysctl <key=value>', `${containerPath}.sysctls`, 'kernel parameter'),
   map('ulimit <name=soft[:hard]>', `${containerPath}.ulimits`, 'resource limit, such as nofile=1024:4096', {
-    parse: ulimitIn,
+    parse: parseUlimit,
     show: ulimitText,
   }),
   list('host <name:address>', `${containerPath}.hosts`, 'additional /etc/hosts entry', {
@@ -156,7 +156,7 @@ export const containerSettings: readonly SpecSetting[] = [
 
 type Ulimit = readonly [name: string, limits: { readonly soft: number; readonly hard: number }]
 
-function ulimitIn(text: string): Ulimit {
+function parseUlimit(text: string): Ulimit {
   const [name, limits] = pairOf(text)
   const [soft = '', hard = soft, excess] = limits.split(':')
   if (excess !== undefined) throw new InvalidArgumentError('Expected NAME=SOFT[:HARD].')

@@ -19,19 +19,20 @@ export function withMountsPreserved(
   { isEcho, warn, reject }: FieldReporter & { readonly isEcho: boolean },
 ): ServiceSpec {
   const [old = [], sent = []] = [was.task.mounts, spec.task.mounts]
-  const hides = (before: Mount, mount: Mount): never =>
+  const rejectHiddenData = (before: Mount, mount: Mount): never =>
     reject(
       `${mount.target} would show ${describeMountSource(mount)}, and hide what tasks have written to ${describeMountSource(before)}; make this change with \`skein stack deploy\` or \`skein service update\``,
     )
-  const unnamed = old.filter((before) => sent.every((mount) => mount.type === 'files' || !hasSameTarget(mount, before)))
+  const omittedMounts = old.filter((before) => sent.every((mount) => mount.type === 'files' || !hasSameTarget(mount, before)))
   const next = sent.map((mount) => {
     if (mount.type === 'files') return mount
     const before = old.find((each) => hasSameTarget(each, mount))
     if (before !== undefined && !isEcho && mayBeSameComposeMount(before, mount))
       return withValue(before, 'readOnly', mount.readOnly || undefined)
-    if (before !== undefined && (isCopy(before) || (!isEcho && isOtherCheckout(before, mount)))) return hides(before, mount)
-    const moved = isEcho || before ? undefined : unnamed.find((each) => isCopy(each) && mayBeSameComposeMount(each, mount))
-    return moved === undefined ? mount : hides(moved, mount)
+    if (before !== undefined && (isCopy(before) || (!isEcho && isOtherCheckout(before, mount))))
+      return rejectHiddenData(before, mount)
+    const moved = isEcho || before ? undefined : omittedMounts.find((each) => isCopy(each) && mayBeSameComposeMount(each, mount))
+    return moved === undefined ? mount : rejectHiddenData(moved, mount)
   })
   for (const mount of isEcho ? [] : next)
     if (mount.type === 'files')

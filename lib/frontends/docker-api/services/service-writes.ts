@@ -65,25 +65,25 @@ export async function updateService(deps: DockerApiDeps, request: ApiRequest): P
   const [mode = 'Replicated'] = Object.keys(sent.Mode ?? {})
   if (mode !== dockerModes[modeName(was.spec.mode)]) throw rpcError('Unimplemented', 'service mode change is not allowed')
   const { spec, warnings } = await prepare(deps, request, sent, translation, was.spec)
-  const ofPromises = isEcho ? [] : promiseWarnings(was.spec, spec)
+  const mountAndRouteWarnings = isEcho ? [] : promiseWarnings(was.spec, spec)
   // `docker service update --force` raises this counter. The service's note has the value that was last sent.
   const isForced = sent.TaskTemplate?.ForceUpdate !== (noteOf(was.spec).sent.TaskTemplate?.ForceUpdate ?? 0)
   // For an image in skein's built-in registry, an echo keeps the pinned build. The tag may point at another build, such as one
   // that was rolled back.
   const changesTask = !(isDeepStrictEqual(spec.task, was.spec.task) || (isEcho && spec.task.localImage?.stored))
-  const readsTag = isForced || changesTask || (!isEcho && needsNewTasks(was))
+  const resolvesTagAgain = isForced || changesTask || (!isEcho && needsNewTasks(was))
   // Swarm takes any new image, and lets the update fail by its `FailureAction`.
   const options = {
     ...(isEcho ? request.call : asDeploy(request, spec)),
     acceptMissingImage: spec.task.image !== was.spec.task.image,
   }
   const now = await services
-    .replace(was.id, readsTag ? withImageAsSent(spec, sent) : spec, was.version, options)
+    .replace(was.id, resolvesTagAgain ? withImageAsSent(spec, sent) : spec, was.version, options)
     .catch((error: unknown) => throwAsSwarmError(deps, error))
   // No signal: a client that leaves now must not record the counter without its restart.
   if (isForced && isDeepStrictEqual(now.spec.task, was.spec.task)) await services.restart(was.id)
   const ofStop = now.stopped && !isForced ? [`${now.name} stays stopped; start it with skein service start ${now.name}`] : []
-  return [...warnings, ...(now.warnings ?? []), ...ofPromises, ...ofStop, ...(isForced ? [] : jobWarnings(was, now))]
+  return [...warnings, ...(now.warnings ?? []), ...mountAndRouteWarnings, ...ofStop, ...(isForced ? [] : jobWarnings(was, now))]
 }
 
 /** Swarm's nodes would read the tag for these tasks, so a fix under the same tag arrives with an unchanged deploy. */

@@ -78,14 +78,14 @@ function validateHistory(history: readonly Operation[]): readonly Operation[] {
     if (typeof input !== 'object' || input === null) throw rejection(`history[${at}]`, 'an operation', input)
     const { client = '', op, ok, from, value, returnUs } = input
     const isUnread = op === 'get' && value === undefined && (ok !== true || 'value' in input)
-    const spelled = {
+    const normalised = {
       ...input,
       client,
       from: op === 'cas' ? (from ?? ('from' in input ? null : undefined)) : undefined,
       value: isUnread ? null : value,
       returnUs: ok === null ? (returnUs ?? null) : returnUs,
     }
-    return { ...input, ...checkedOperation(spelled, (field, ...what) => rejection(`history[${at}].${field}`, ...what)) }
+    return { ...input, ...checkedOperation(normalised, (field, ...what) => rejection(`history[${at}].${field}`, ...what)) }
   })
 }
 

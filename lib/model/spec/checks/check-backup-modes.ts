@@ -47,8 +47,11 @@ function faultOfMount({ target, mode }: MountBackup, resolved: ResolvedServiceSp
   const location = storageLocationsOf(resolved, [target]).find((each) => each.target === posix.resolve(target))
   // Backups can hold a named volume or a host `directory` that skein creates. They can also hold a replica's own volume (an
   // image's VOLUME or an anonymous volume), except in a global service.
-  const isOfSlot = location?.kind === 'image' || location?.kind === 'anonymous' || location?.kind === 'compose-anonymous'
-  if (location === undefined || (isOfSlot ? resolved.mode.isGlobal : location.kind !== 'volume' && location.kind !== 'directory'))
+  const isReplicaVolume = location?.kind === 'image' || location?.kind === 'anonymous' || location?.kind === 'compose-anonymous'
+  if (
+    location === undefined ||
+    (isReplicaVolume ? resolved.mode.isGlobal : location.kind !== 'volume' && location.kind !== 'directory')
+  )
     return 'backups hold only data that is bound to a node; mount a named volume in a replicated service, or use the mode skip'
   return mode === 'command' && resolved.mode.job !== undefined
     ? 'a backup command needs a task that keeps running, and this service is a job; choose another mode'

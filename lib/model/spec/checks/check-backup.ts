@@ -8,10 +8,10 @@ import type { ResolvedServiceSpec, ServiceSpec } from '../service.js'
 export function checkBackup({ backup, backupModes = [] }: ServiceSpec, resolved: ResolvedServiceSpec): void {
   if (backup === undefined) return
   const { cron, timezone = defaultTimezone, before } = backup
-  const inCron = cronFault(cron)
-  if (inCron !== undefined) throw invalidSpecError('backup.cron', inCron, cron)
-  const inTimezone = timezoneFault(timezone)
-  if (inTimezone !== undefined) throw invalidSpecError('backup.timezone', inTimezone, timezone)
+  const cronError = cronFault(cron)
+  if (cronError !== undefined) throw invalidSpecError('backup.cron', cronError, cron)
+  const timezoneError = timezoneFault(timezone)
+  if (timezoneError !== undefined) throw invalidSpecError('backup.timezone', timezoneError, timezone)
   if (before !== undefined && !before[0]?.trim())
     throw invalidSpecError('backup.before', 'expected a program and its arguments, like ["redis-cli", "save"]', undefined)
   if (resolved.mode.job !== undefined || resolved.mode.isGlobal)

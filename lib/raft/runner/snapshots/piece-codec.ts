@@ -40,7 +40,7 @@ const responseKinds = ['want', 'again', 'done', 'refused'] as const
 export function encodeOffer(digest: SnapshotDigest, frame: Uint8Array): Buffer {
   const request = allocatePiece(frame.length)
   pieceOf(request).set(frame)
-  return seal(request, 0, digest, 0)
+  return writeHeader(request, 0, digest, 0)
 }
 
 /** Allocates a request buffer. Write the data into `pieceOf(buffer)`, then call `sealPiece`. */
@@ -54,7 +54,7 @@ export function pieceOf(request: Buffer): Buffer {
 
 /** Writes the header and checksum of a piece. The buffer may be reused later. */
 export function sealPiece(request: Buffer, digest: SnapshotDigest, offset: number): Buffer {
-  return seal(request, 1, digest, offset)
+  return writeHeader(request, 1, digest, offset)
 }
 
 /**
@@ -111,7 +111,7 @@ export function decodeResponse(response: Uint8Array): PieceResponse {
   }
 }
 
-function seal(bytes: Buffer, kind: number, { index, term, sizeBytes, crc }: SnapshotDigest, offset: number): Buffer {
+function writeHeader(bytes: Buffer, kind: number, { index, term, sizeBytes, crc }: SnapshotDigest, offset: number): Buffer {
   bytes[0] = version
   bytes[1] = kind
   bytes.writeDoubleLE(index, 2)

@@ -82,7 +82,7 @@ export class LogArchive {
   open(): void {
     void this.#serially(async () => {
       for (const segment of (await this.options.store.list()).sort((a, b) => a.number - b.number)) this.#addSegment(segment)
-      for (const share of this.#byService.values()) share.deletedMs = deletedEarlierMs(share)
+      for (const logs of this.#byService.values()) logs.deletedMs = deletedEarlierMs(logs)
       await this.#sweep()
     })
     this.#cancelSweep = this.options.clock.every(sweepMs, () => void this.#serially(() => this.#sweep()))
@@ -97,17 +97,17 @@ export class LogArchive {
   /** Adds whole records. Await a returned promise before adding more. Never rejects. */
   add(service: string, task: string, records: Uint8Array, namespaceId?: string): Promise<void> | undefined {
     if (this.#isClosed) return undefined
-    const share = this.#logsOf(service)
-    share.namespaceId ??= namespaceId
-    if (share.isPurged) return undefined
-    if (share.waitingBytes > waitingBytes.drop)
+    const logs = this.#logsOf(service)
+    logs.namespaceId ??= namespaceId
+    if (logs.isPurged) return undefined
+    if (logs.waitingBytes > waitingBytes.drop)
       return void this.#recordLoss(service, task, 'they come faster than they can be stored')
-    const waiting = share.waiting.get(task) ?? []
-    share.waiting.set(task, waiting)
-    if (share.lost.delete(task)) waiting.push(gapRecord(records))
+    const waiting = logs.waiting.get(task) ?? []
+    logs.waiting.set(task, waiting)
+    if (logs.lost.delete(task)) waiting.push(gapRecord(records))
     waiting.push(records)
-    share.waitingBytes += records.length
-    if (share.waitingBytes > waitingBytes.slow) return this.flush()
+    logs.waitingBytes += records.length
+    if (logs.waitingBytes > waitingBytes.slow) return this.flush()
     this.#cancelGather ??= this.options.clock.after(gatherMs, () => void this.flush())
     return undefined
   }
@@ -119,11 +119,11 @@ export class LogArchive {
     this.#nextFlush ??= this.#serially(async () => {
       await Promise.resolve() // the assignment above comes first
       this.#nextFlush = undefined
-      for (const [service, share] of this.#byService) {
-        const { waiting } = share
+      for (const [service, logs] of this.#byService) {
+        const { waiting } = logs
         if (waiting.size === 0) continue
-        share.waiting = new Map()
-        share.waitingBytes = 0
+        logs.waiting = new Map()
+        logs.waitingBytes = 0
         for (const [task, records] of waiting)
           await this.#write(service, task, Buffer.concat(records)).catch((error: unknown) =>
             this.#recordLoss(service, task, messageOf(error)),
@@ -141,13 +141,13 @@ export class LogArchive {
     // `isGone` knows nothing of a namespace that is created while this call waits for its turn.
     const known = new Set(this.#byService.values())
     return this.#serially(async () => {
-      for (const share of this.#byService.values()) {
-        if (share.namespaceId === undefined || (!known.has(share) && share.segments.size === 0)) continue
-        share.isPurged = isGone(share.namespaceId) ?? share.isPurged ?? false
-        if (!share.isPurged) continue
-        share.waiting = new Map()
-        share.waitingBytes = 0
-        for (const segment of [...share.segments.values()].flat()) await this.#drop(segment)
+      for (const logs of this.#byService.values()) {
+        if (logs.namespaceId === undefined || (!known.has(logs) && logs.segments.size === 0)) continue
+        logs.isPurged = isGone(logs.namespaceId) ?? logs.isPurged ?? false
+        if (!logs.isPurged) continue
+        logs.waiting = new Map()
+        logs.waitingBytes = 0
+        for (const segment of [...logs.segments.values()].flat()) await this.#drop(segment)
       }
     })
   }
@@ -181,7 +181,7 @@ export class LogArchive {
 
   async #write(service: string, task: string, all: Buffer): Promise<void> {
     const { store, bytesMax } = this.options
-    const share = this.#logsOf(service)
+    const logs = this.#logsOf(service)
     const fullBytes = Math.min(segmentBytesMax, bytesMax / segmentsMin)
     for (let rest = all; rest.length > 0; ) {
       const segment = await this.#segmentFor(service, task, rest, fullBytes)
@@ -195,15 +195,15 @@ export class LogArchive {
       segment.sizeBytes += records.length
       segment.lastMs = Math.max(segment.lastMs, last.atMs)
       this.#count(segment, 1)
-      while (share.usedBytes > bytesMax) await this.#dropOldest(share)
+      while (logs.usedBytes > bytesMax) await this.#dropOldest(logs)
     }
   }
 
   /** A long line or a stack trace stays in one segment, because a search matches each segment alone. */
   async #segmentFor(service: string, task: string, records: Buffer, fullBytes: number): Promise<ArchiveSegment> {
     const { atMs: firstMs, isIndented } = recordAt(records, 0)
-    const share = this.#logsOf(service)
-    const last = share.segments.get(task)?.at(-1)
+    const logs = this.#logsOf(service)
+    const last = logs.segments.get(task)?.at(-1)
     const growing = last && this.#growing.get(last)
     if (last !== undefined && growing !== undefined) {
       // Allow 25% more for a stack trace, which still bounds a segment whose every line is indented.
@@ -216,8 +216,8 @@ export class LogArchive {
     const segment = {
       service,
       task,
-      namespaceId: share.namespaceId,
-      number: share.lastNumber + 1,
+      namespaceId: logs.namespaceId,
+      number: logs.lastNumber + 1,
       firstMs,
       lastMs: firstMs,
       sizeBytes: 0,
@@ -241,10 +241,10 @@ export class LogArchive {
   async #sweep(): Promise<void> {
     const { clock, keepMs, bytesMax } = this.options
     const oldMs = clock.wallMs() - keepMs
-    for (const [service, share] of this.#byService) {
-      for (const segment of [...share.segments.values()].flat()) if (segment.lastMs < oldMs) await this.#drop(segment)
-      while (share.usedBytes > bytesMax) await this.#dropOldest(share)
-      if (share.segments.size === 0 && share.waiting.size === 0 && share.deletedMs < oldMs) this.#byService.delete(service)
+    for (const [service, logs] of this.#byService) {
+      for (const segment of [...logs.segments.values()].flat()) if (segment.lastMs < oldMs) await this.#drop(segment)
+      while (logs.usedBytes > bytesMax) await this.#dropOldest(logs)
+      if (logs.segments.size === 0 && logs.waiting.size === 0 && logs.deletedMs < oldMs) this.#byService.delete(service)
     }
     if (this.#usedBytes > 0) await this.#reclaimSpace(0)
   }
@@ -255,9 +255,9 @@ export class LogArchive {
   }
 
   async #drop(segment: ArchiveSegment): Promise<void> {
-    const share = this.#logsOf(segment.service)
-    const { segments } = share
-    if (segment.sizeBytes > 0) share.deletedMs = Math.max(share.deletedMs, segment.lastMs)
+    const logs = this.#logsOf(segment.service)
+    const { segments } = logs
+    if (segment.sizeBytes > 0) logs.deletedMs = Math.max(logs.deletedMs, segment.lastMs)
     const others = segments.get(segment.task)?.filter((each) => each !== segment) ?? []
     if (others.length === 0) segments.delete(segment.task)
     else segments.set(segment.task, others)
@@ -266,12 +266,12 @@ export class LogArchive {
   }
 
   #addSegment(segment: ArchiveSegment): void {
-    const share = this.#logsOf(segment.service)
-    const segments = share.segments.get(segment.task) ?? []
-    share.segments.set(segment.task, segments)
+    const logs = this.#logsOf(segment.service)
+    const segments = logs.segments.get(segment.task) ?? []
+    logs.segments.set(segment.task, segments)
     segments.push(segment)
-    share.namespaceId ??= segment.namespaceId
-    share.lastNumber = Math.max(share.lastNumber, segment.number)
+    logs.namespaceId ??= segment.namespaceId
+    logs.lastNumber = Math.max(logs.lastNumber, segment.number)
     this.#count(segment, 1)
   }
 
@@ -284,7 +284,7 @@ export class LogArchive {
   #logsOf(service: string): ServiceLogs {
     const known = this.#byService.get(service)
     if (known !== undefined) return known
-    const share = {
+    const logs = {
       segments: new Map(),
       usedBytes: 0,
       lastNumber: 0,
@@ -293,8 +293,8 @@ export class LogArchive {
       waitingBytes: 0,
       lost: new Set<string>(),
     }
-    this.#byService.set(service, share)
-    return share
+    this.#byService.set(service, logs)
+    return logs
   }
 
   #recordLoss(service: string, task: string, why: string): void {

@@ -420,8 +420,8 @@ export class DockerDriver {
    * Sets up the task's networks and DNS. The default bridge has no aliases, so it is used only if the node's DNS server works
    * there.
    */
-  async #join(task: Assigned, info: EngineInfo, mayShare: boolean): Promise<ContainerDnsConfig> {
-    const shared = mayShare && !hidesBridges(info) ? await this.#defaultBridge.attachmentOf(task) : undefined
+  async #join(task: Assigned, info: EngineInfo, mayUseDefaultBridge: boolean): Promise<ContainerDnsConfig> {
+    const shared = mayUseDefaultBridge && !hidesBridges(info) ? await this.#defaultBridge.attachmentOf(task) : undefined
     const naming = shared && (await this.#names.join(task, [shared], info))
     return naming?.dnsServers === undefined ? await this.#names.join(task, await this.#networks.join(task), info) : naming
   }

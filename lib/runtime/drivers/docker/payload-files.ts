@@ -36,9 +36,9 @@ export class PayloadFiles {
   /** Prevents a directory from being removed while it is handed to another task. */
   readonly #serially = limitConcurrency(1)
 
-  constructor(memory: string, node: string) {
-    this.#tmpfsDir = memory
-    this.#root = isTmpfs(memory) ? memory : diskRoot()
+  constructor(tmpfsDir: string, node: string) {
+    this.#tmpfsDir = tmpfsDir
+    this.#root = isTmpfs(tmpfsDir) ? tmpfsDir : diskRoot()
     this.#prefix = `skein-container-${digest(node)}-`
   }
 

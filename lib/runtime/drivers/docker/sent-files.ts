@@ -210,7 +210,7 @@ export class SentFiles {
     const { task, mount } = use
     const { source, digest, copy } = mount
     const volume = this.#volume(use)
-    const isHeld = (): boolean => when === 'always' || [...volume.uses].some(isStarted)
+    const isMounted = (): boolean => when === 'always' || [...volume.uses].some(isStarted)
     const merge = async (location: CopyLocation): Promise<void> => {
       const { stateOf, mergeInto } = await import('./files-copy.js')
       const state = await stateOf(location)
@@ -233,7 +233,7 @@ export class SentFiles {
     try {
       await volume.serially(async () => {
         // The cached digest is valid only while a container keeps the volume from being removed or replaced.
-        if (!(isHeld() && volume.digest === (digest ?? volume.digest))) await this.#withHelperContainer(use, merge, signal)
+        if (!(isMounted() && volume.digest === (digest ?? volume.digest))) await this.#withHelperContainer(use, merge, signal)
       })
     } catch (cause) {
       if (signal?.aborted) throw cause

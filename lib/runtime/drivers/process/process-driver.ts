@@ -235,18 +235,18 @@ class ProcessDriver implements RuntimeDriver {
     try {
       // An existing directory keeps its mode, because it may be shared or a volume. The task directories in it are private.
       await mkdir(dir, { recursive: true, mode: privateMode })
-      const units = (await readdir(dir)).filter((name) => name.startsWith(unitPrefix)).map((name) => join(dir, name))
+      const taskDirs = (await readdir(dir)).filter((name) => name.startsWith(unitPrefix)).map((name) => join(dir, name))
       const dirId = await dirIdOf(dir)
       const [mark = '', markedDirId, owner = ''] = (await readText(join(dir, markFile)))?.split('\n') ?? []
       // In a copy of a running peer's directory, the records refer to that peer's live tasks.
       const belongsToLivePeer = markedDirId !== dirId && mayRun(owner)
       if (mark !== '' && !belongsToLivePeer) {
-        for (const unit of units) await killRecorded(unit)
+        for (const unit of taskDirs) await killRecorded(unit)
         await killMarked(mark, () => true)
         await removeSharedFiles(mark)
       }
       await removeOwnFiles(mark, dir)
-      for (const unit of units) {
+      for (const unit of taskDirs) {
         await rm(join(unit, recordFile), { force: true })
         await rmdir(unit).catch(() => {}) // not empty: its task has printed something
       }
@@ -300,8 +300,8 @@ function ownerHere(): string {
 
 /** Whether the owner may still run. An owner in another pid namespace cannot be checked, so it counts as running. */
 function mayRun(owner: string): boolean {
-  const [pid = '', startedAt = '', processes = ''] = owner.split(' ')
-  if (processes !== ownPidNamespace()) return true
+  const [pid = '', startedAt = '', pidNamespace = ''] = owner.split(' ')
+  if (pidNamespace !== ownPidNamespace()) return true
   return startedAt !== '' && startTimeOf(Number(pid)) === startedAt && isRunning(Number(pid))
 }
 

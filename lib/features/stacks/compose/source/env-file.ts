@@ -86,11 +86,11 @@ export function readEnvText({ text: input, damaged }: DecodedText, env: Environm
   const variables = new Map<string, EnvVariable>()
   const unreadable: EnvNote[] = []
   const outside: LookUp = typeof env === 'function' ? env : (name) => valueIn(env, name)
-  let inherited: string | undefined
+  let inheritedCaveat: string | undefined
   const earlier: LookUp = (name) => {
     const found = variables.get(name)
     if (found?.isTooLong) throw new TooLongError()
-    inherited ??= found?.caveat && `it uses ${name}, where ${commentCaveat}`
+    inheritedCaveat ??= found?.caveat && `it uses ${name}, where ${commentCaveat}`
     return found?.value
   }
   const lookUp: LookUp = (name) => outside(name) ?? earlier(name) ?? earlierFiles?.(name)
@@ -102,9 +102,9 @@ export function readEnvText({ text: input, damaged }: DecodedText, env: Environm
     if (found !== undefined) {
       // `damaged` holds the numbers of the lines that contain invalid UTF-8.
       const isDamaged = Array.from({ length: next - line }, (_, index) => line + index).some((each) => damaged.has(each))
-      inherited = undefined
+      inheritedCaveat = undefined
       const variable = evaluateAssignment(found, isDamaged, { outside: (name) => outside(name) ?? earlierFiles?.(name), lookUp })
-      const caveat = found.caveat ?? inherited
+      const caveat = found.caveat ?? inheritedCaveat
       keep({ ...variable, ...(caveat !== undefined && { caveat }) }, variables)
     } else {
       const lineText = text.slice(at, end).trim()

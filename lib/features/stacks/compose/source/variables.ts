@@ -107,7 +107,7 @@ export class Variables {
   }
 
   #lookUp(name: string): string | undefined {
-    const input = this.#lookUpValue(name)
+    const input = this.#lookUpOverride(name)
     if (input !== undefined) return input
     this.#files ??= this.#read(name)
     const { path = '', found } = this.#find(name, this.#files) ?? {}
@@ -117,7 +117,7 @@ export class Variables {
     return found?.value
   }
 
-  #lookUpValue(name: string): string | undefined {
+  #lookUpOverride(name: string): string | undefined {
     if (name === 'COMPOSE_PROJECT_NAME' && this.#project !== undefined) return this.#project
     return this.#outer(name)
   }
@@ -138,7 +138,7 @@ export class Variables {
 
   /** The unset variables that the `.env` value of `name` refers to. */
   #unsetIn(name: string): readonly string[] {
-    if (this.#lookUpValue(name) === undefined) return this.#find(name, this.#files)?.found?.unset ?? []
+    if (this.#lookUpOverride(name) === undefined) return this.#find(name, this.#files)?.found?.unset ?? []
     return this.#outside instanceof Variables ? this.#outside.#unsetIn(name) : []
   }
 

@@ -68,7 +68,7 @@ export function addOffSiteCommands(program: Command, withSession: WithSession): 
 export async function backUpTo(session: CliSession, url: string, flags: { readonly pin?: true }): Promise<ExitCode> {
   const { output, signal } = session
   const target = { ...targetAt(session.deps, url), passphrase: await passphraseOf(session) }
-  let named: readonly string[] = []
+  let printedPlanLines: readonly string[] = []
   const run = await (await session.cluster()).backups.run(target, {
     signal,
     pin: flags.pin,
@@ -78,11 +78,11 @@ export async function backUpTo(session: CliSession, url: string, flags: { readon
         const pause = event.pausedMs ? `; its tasks were paused for ${pauseText(event.pausedMs)}` : ''
         return output.print(`saved ${event.volume ?? "the cluster's state"}: ${formatMemory(event.sizeBytes)}${pause}`)
       }
-      named = planLines(event)
-      output.print(named)
+      printedPlanLines = planLines(event)
+      output.print(printedPlanLines)
     },
   })
-  for (const line of omissionLines(run)) if (!named.includes(line)) output.print(line)
+  for (const line of omissionLines(run)) if (!printedPlanLines.includes(line)) output.print(line)
   await warnOfContainerFiles(session)
   output.value(run, `✔ ${runText(run)}. Store the passphrase separately: you cannot restore the backup without it`, run.name)
   if (!output.options.quiet) for (const line of retentionLines(run, session.deps.clock.wallMs())) output.print(line)

@@ -23,7 +23,7 @@ interface Flags extends RestoreFlags {
 }
 
 /** The retry delay after a failure of the cluster or the backup storage, such as an election or an outage. */
-const againMs = 10_000
+const retryDelayMs = 10_000
 
 /** Resolves with the work that follows the peer's start. That work never rejects, because the peer has to go on serving. */
 export async function prepareRebuild(
@@ -52,7 +52,7 @@ export async function prepareRebuild(
     if (passphraseIn(deps) !== undefined) print("SKEIN_PASSPHRASE also encrypts this peer's keys, so each later start needs it")
   }
   return async (peer, ended) => {
-    for (let lastPrinted = ''; !ended.aborted; await pause(deps.clock, againMs, ended)) {
+    for (let lastPrinted = ''; !ended.aborted; await pause(deps.clock, retryDelayMs, ended)) {
       try {
         // `waiting` counts the volumes and stacks that are not restored yet. If there are none, the passphrase is not needed.
         const source = (await peer.rebuild.status({ signal: ended }))?.waiting ? await sourceOf() : { ...target, passphrase: '' }
@@ -90,9 +90,16 @@ export async function bootstrapFromStdin(
     yield start.subarray(start.indexOf('\n') + 1)
     yield* input
   }
-  const founding = { dir: location.dir, name: location.name, url, facts, skipCompletedJobs, key: Buffer.from(key, 'base64') }
+  const bootstrapOptions = {
+    dir: location.dir,
+    name: location.name,
+    url,
+    facts,
+    skipCompletedJobs,
+    key: Buffer.from(key, 'base64'),
+  }
   if (await isAlreadyRestored(location.dir, { url, ...facts, skipCompletedJobs })) return exitCodes.done
-  for (const text of (await bootstrapFromOffsiteBackup(state(), founding)).warnings ?? [])
+  for (const text of (await bootstrapFromOffsiteBackup(state(), bootstrapOptions)).warnings ?? [])
     deps.stdout.write(`${escapeControls(text)}\n`)
   return exitCodes.done
 }

@@ -35,11 +35,11 @@ async function autoscale(session: CliSession, ref: string, options: OptionValues
     return exitCodes.done
   }
   const change = (spec: ServiceSpec): ServiceSpec => {
-    const { autoscale: _ended, ...fixed } = spec
-    const { mode: _replaced, ...unsized } = spec
-    if (options.off) return fixed
+    const { autoscale: _ended, ...withoutAutoscale } = spec
+    const { mode: _replaced, ...withoutMode } = spec
+    if (options.off) return withoutAutoscale
     // Autoscaling replaces a fixed replica count, so a `mode` that sets one is dropped.
-    return changeSpec(spec.mode?.replicas === undefined ? spec : unsized, changes)
+    return changeSpec(spec.mode?.replicas === undefined ? spec : withoutMode, changes)
   }
   const service = await services.update(ref, change, session.call)
   if (!session.output.options.quiet) session.output.print(settingsText(service))

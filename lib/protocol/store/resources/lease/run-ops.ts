@@ -95,9 +95,12 @@ export const runOps = {
     (draft, { name, ticket, fence, wallMs, namespace }) => {
       const duty = draft.tables.leases.duty(keyIn(namespace, name))
       if (duty?.kind !== 'schedule') return
-      const isMeant = (run: WorkRun): boolean =>
+      const isReportedRun = (run: WorkRun): boolean =>
         run.ticket === ticket && run.fence === fence && ['running', 'lost'].includes(run.outcome)
-      write(draft, { ...duty, runs: duty.runs.map((run) => (isMeant(run) ? { ...run, outcome: 'ok', endedMs: wallMs } : run)) })
+      write(draft, {
+        ...duty,
+        runs: duty.runs.map((run) => (isReportedRun(run) ? { ...run, outcome: 'ok', endedMs: wallMs } : run)),
+      })
     },
   ),
 }

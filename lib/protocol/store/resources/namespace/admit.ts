@@ -111,7 +111,7 @@ export function growthOf(
  */
 function rejectGrowth(view: StoreView, tenant: Namespace, write: ServiceWrite, more: QuotaDemand): void {
   const used = demandIn(view, tenant.name)
-  const overlap = overlapFor(view, tenant, write)
+  const overlap = quotaCreditFor(view, tenant, write)
   const freed = { ...noDemand }
   // `leaving` lists the services that the deploy will remove or shrink, each with the usage that it `keeps`.
   for (const { id, keeps } of overlap?.leaving ?? []) {
@@ -133,7 +133,7 @@ function rejectGrowth(view: StoreView, tenant: Namespace, write: ServiceWrite, m
  * The quota credit for what the running deploy will remove or shrink. It ends with the deploy's claim on the stack, so an
  * abandoned deploy gives no credit.
  */
-function overlapFor(view: StoreView, tenant: Namespace, { spec, atMs }: ServiceWrite): QuotaCredit | undefined {
+function quotaCreditFor(view: StoreView, tenant: Namespace, { spec, atMs }: ServiceWrite): QuotaCredit | undefined {
   const stack = spec.labels?.[stackLabel]
   if (stack === undefined || atMs === undefined) return undefined
   const newest = view.releasesOf({ stack, namespace: tenant.name }).at(-1)

@@ -50,11 +50,11 @@ function rejectWithdrawalInUse(view: StoreView, next: Namespace): void {
     const message = `namespace ${next.name}: ${user} still uses ${what}; change or remove that first, and let its rollout end`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace uses it', holder: user, reason: 'in-use' })
   }
-  const rejectClosed = (user: string, groups: readonly string[] = []): void => {
+  const rejectDisallowedGroups = (user: string, groups: readonly string[] = []): void => {
     for (const group of groups) if (!isAllowed(group, next.allow)) reject(user, `the group ${group}`)
   }
   const ranges = portRanges(next.ports)
-  for (const { name, engine } of view.networksIn(next.name)) rejectClosed(`network ${name}`, groupsOfNetwork(engine))
+  for (const { name, engine } of view.networksIn(next.name)) rejectDisallowedGroups(`network ${name}`, groupsOfNetwork(engine))
   // A service may still serve routes and ports that are no longer in its spec (`served.held`).
   for (const { spec, served } of view.servicesIn(next.name))
     for (const {
@@ -67,7 +67,7 @@ function rejectWithdrawalInUse(view: StoreView, next: Namespace): void {
   for (const service of view.servicesIn(next.name))
     for (const spec of versionsInUse(view, service)) {
       const user = `service ${spec.name}`
-      rejectClosed(user, spec.groups)
+      rejectDisallowedGroups(user, spec.groups)
       for (const { host } of spec.routes ?? []) if (!coversHost(next.hosts ?? [], host)) reject(user, `the host ${host}`)
       for (const port of portsOf(spec)) if (!coversPort(ranges, port)) reject(user, `the port ${port}`)
     }

@@ -39,8 +39,8 @@ export function unboundVolumesOf(
 ): readonly string[] {
   if (spec?.task.mounts === undefined || preDeployLabels.service in spec.labels) return []
   // At lower feature levels, only the data that will get a binding counts, and only for the current replicas.
-  const isRecounted = canReclaimHistory(view)
-  const slots = !isRecounted ? spec.mode.replicas : spec.mode.isGlobal ? 1 : Math.max(1, spec.mode.replicas, slotsMax)
+  const countsAllVolumes = canReclaimHistory(view)
+  const slots = !countsAllVolumes ? spec.mode.replicas : spec.mode.isGlobal ? 1 : Math.max(1, spec.mode.replicas, slotsMax)
   const names = new Set<string>()
   // A name may contain the slot (replica number). Stop at the first slot that adds no new name.
   for (let slot = 1, before = -1; slot <= Math.min(slots, slotsCountedMax) && names.size > before; slot++) {
@@ -48,7 +48,7 @@ export function unboundVolumesOf(
     // `dataOf` lists the volumes and directories on the node's disk, and `binds` marks those that get a binding. `volumesOf`
     // lists all named volumes, including shared ones.
     for (const { name, binds } of dataOf(spec, service, slot)) if (binds) names.add(name)
-    if (isRecounted) for (const name of volumesOf(spec, service, slot)) names.add(name)
+    if (countsAllVolumes) for (const name of volumesOf(spec, service, slot)) names.add(name)
   }
   return [...names].filter((name) => view.volume(name) === undefined && ownerOfData(name).namespace === spec.task.namespace)
 }

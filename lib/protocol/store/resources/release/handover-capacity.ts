@@ -33,7 +33,7 @@ export function handoverCapacityAfter(
   // Another write of the same deploy (`writer`) extends the reservation. A different deploy inherits it only until it expires.
   const was = room && (writer === write.place ? { ...room, untilMs } : room.untilMs > atMs ? room : undefined)
   if (handover === undefined) return was
-  const grown = ({ services = [], nodes = {} }: Partial<HandoverCapacity>): HandoverCapacity => {
+  const withHandoverAdded = ({ services = [], nodes = {} }: Partial<HandoverCapacity>): HandoverCapacity => {
     const added = [...new Set(handover)].filter((name) => !services.includes(name))
     const sums = new Map(Object.entries(nodes))
     // `holding` is the number of the service's unfinished tasks of one version on one node.
@@ -44,8 +44,8 @@ export function handoverCapacityAfter(
       }
     return { services: [...services, ...added], nodes: sorted(sums), untilMs }
   }
-  const all = grown(was ?? {})
-  return isWithinBounds(tables, namespace, all) ? all : grown({})
+  const all = withHandoverAdded(was ?? {})
+  return isWithinBounds(tables, namespace, all) ? all : withHandoverAdded({})
 }
 
 /** Adds the reservations of `count` tasks on the node. A negative count subtracts them, down to zero. */

@@ -66,14 +66,14 @@ export function planCache(
   for (const generation of [...generations].reverse()) {
     const layers = generation.records.filter((id) => !isContext(id))
     const successors = newer.filter(({ image }) => image === generation.image).length
-    const isOld = successors >= generationsRetained
+    const isSuperseded = successors >= generationsRetained
     // A step that is cached touches no record of `RUN --mount=type=cache`, so only the bounds remove such a record.
-    const retained = isOld ? layers.filter(isCache) : layers
+    const retained = isSuperseded ? layers.filter(isCache) : layers
     retainedBytes += sumBy(retained, (id) => byId.get(id)?.Size ?? 0)
-    const isOver = newer.length > 0 && (retainedBytes > cacheBytesMax || newer.length >= generationsMax)
-    plan.records.push(...generation.records.filter((id) => isOver || !retained.includes(id)))
+    const exceedsLimits = newer.length > 0 && (retainedBytes > cacheBytesMax || newer.length >= generationsMax)
+    plan.records.push(...generation.records.filter((id) => exceedsLimits || !retained.includes(id)))
     // The classic builder lists cached stages too, so the latest build names all that are of use.
-    if (isOver || successors > 0) plan.stages.push(...generation.stages)
+    if (exceedsLimits || successors > 0) plan.stages.push(...generation.stages)
     if (layers.length + generation.stages.length > 0) newer.push(generation)
   }
   return plan

@@ -66,8 +66,8 @@ export async function hasContainerdStore(engine: Engine, signal: AbortSignal): P
   return (DriverStatus ?? []).some(([, value]) => value === 'io.containerd.snapshotter.v1')
 }
 
-export async function tagImage(engine: Engine, id: string, mark: string, signal: AbortSignal): Promise<void> {
-  const [repo, tag] = mark.split(':')
+export async function tagImage(engine: Engine, id: string, reference: string, signal: AbortSignal): Promise<void> {
+  const [repo, tag] = reference.split(':')
   await engine.call('POST', `/images/${id}/tag`, { query: { repo, tag }, signal })
 }
 

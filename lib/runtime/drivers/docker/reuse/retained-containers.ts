@@ -201,8 +201,8 @@ export class RetainedContainers {
     const isIdle = (name: string): boolean => {
       const record = this.ledger.get(name)
       // A container that is set aside waits for the operator, who has been told that its files are kept.
-      const isRetained = record?.setAside !== undefined && !record.isDiscarded
-      return record !== undefined && !isRetained && !this.ledger.released(name)
+      const isSetAside = record?.setAside !== undefined && !record.isDiscarded
+      return record !== undefined && !isSetAside && !this.ledger.released(name)
     }
     // If any other container uses the volume, it cannot be deleted anyway.
     for (const name of names.every(isIdle) ? names : []) {
@@ -237,17 +237,17 @@ export class RetainedContainers {
     await copyLog(record.task)
     const earlier = (reason: string) =>
       ledger.all.find((each) => each.service === service && each.slot === slot && each.setAside?.reason === reason)
-    const start = decideReuse(record, {
+    const decision = decideReuse(record, {
       volumes: found?.Mounts.flatMap(({ Name }) => Name ?? []),
       wantedVolumes: mounts.flatMap(({ Type, Source }) => (Type === 'volume' && Source ? Source : [])),
       wantedIds: task.genericIds,
       failuresMax: ledger.retentionOf(service)?.failuresMax,
       hasSetAside: earlier('failing') !== undefined,
     })
-    if (start === 'missing') ledger.delete(earlier('missing')?.name ?? '')
-    if (start === 'discard') await this.#remove(name)
-    else if (start !== 'reuse') ledger.change(name, { setAside: { reason: start, atMs: Date.now() } })
-    if (start !== 'reuse' || found === undefined) return undefined
+    if (decision === 'missing') ledger.delete(earlier('missing')?.name ?? '')
+    if (decision === 'discard') await this.#remove(name)
+    else if (decision !== 'reuse') ledger.change(name, { setAside: { reason: decision, atMs: Date.now() } })
+    if (decision !== 'reuse' || found === undefined) return undefined
     const previous = { startedAt: found.State.StartedAt, logEndMs: await logEndOf(engine, found) }
     ledger.change(name, { task: task.id, taskAtMs: ledger.keyOf(task)?.taskAtMs ?? 0, previous })
     ledger.claim(name)

@@ -58,7 +58,7 @@ export class NetworkIsolation {
     this.#inherited &&= this.#inherited.filter(
       ({ device }) => !own.some((bridge) => bridge.device === device) && hasDevice(device),
     )
-    const isolated = [...own.map((bridge) => this.#confined(bridge)), ...(this.#inherited ?? [])]
+    const isolated = [...own.map((bridge) => this.#isolatedBridgeOf(bridge)), ...(this.#inherited ?? [])]
     if (isolated.length === 0 && !this.#isUp) return
     this.#last = isolated
     const plan = { ...this.#planFor(isolated, bridges), taskRange }
@@ -74,7 +74,7 @@ export class NetworkIsolation {
    * Describes a tenant's bridge for the rules: the range to which its service names resolve, which stays reachable, and whether
    * its namespace blocks the cloud's metadata service.
    */
-  #confined(bridge: NetworkBridge): IsolatedBridge {
+  #isolatedBridgeOf(bridge: NetworkBridge): IsolatedBridge {
     const { device, network } = bridge
     const was = this.#last?.find((each) => each.device === device)
     const isBlocking = blocksMetadata(network, this.#deps.services(), was)

@@ -39,7 +39,7 @@ export class TunnelPool {
   readonly #detours = new Map<string, Tunnel>()
   /** The other ends of the successor's detours. */
   readonly #offered = new Map<string, Tunnel>()
-  #retained: ReadonlyMap<string, string> = new Map()
+  #keptOpen: ReadonlyMap<string, string> = new Map()
   #isStopped = false
 
   constructor(deps: TunnelsDeps) {
@@ -111,7 +111,7 @@ export class TunnelPool {
     }
     for (const [node, detour] of this.#detours) if (detour.isIdle && this.#open.has(node)) detour.close()
     for (const [node, offered] of this.#offered) if (!this.reaches(node)) offered.close()
-    this.keep(this.#retained)
+    this.keep(this.#keptOpen)
   }
 
   /** Resolves when the other nodes have received everything sent so far, or their tunnels have closed. */
@@ -124,7 +124,7 @@ export class TunnelPool {
    * reachable this way.
    */
   keep(addresses: ReadonlyMap<string, string>): void {
-    this.#retained = addresses
+    this.#keptOpen = addresses
     // After a failure the next tick tries again.
     for (const [node, address] of addresses) if (!this.#open.has(node) && !this.#dials.has(node)) void this.#dial(node, address)
   }
