@@ -30,7 +30,7 @@ t.test('all guarantees hold through the fixed steps', { skip, timeout }, async (
   // covers them.
   const flags = ['--pushed', '--steps', join(projectDir, 'test', 'drill', 'ci.steps'), '--engine', dirname(dockerd ?? '')]
   const drill = spawn(process.execPath, [main, ...flags])
-  const [story, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])
-  t.equal(code, 0, 'the drill exits 0', { story: `${story.slice(-6_000)}${errors}` })
-  t.ok(/all promises held: 6 steps/.test(story))
+  const [transcript, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])
+  t.equal(code, 0, 'the drill exits 0', { story: `${transcript.slice(-6_000)}${errors}` })
+  t.ok(/all promises held: 6 steps/.test(transcript))
 })

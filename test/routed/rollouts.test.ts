@@ -14,7 +14,7 @@ import { RolloutSimulation } from '../control/orchestrator/rollout/simulation.js
 import { createRouted, engineNode, onNetwork, report } from './support.js'
 
 /** Four replicas of `v2` run on two nodes that can no longer reach each other. */
-function blocked(order: 'stop-first' | 'start-first') {
+function partitionedCluster(order: 'stop-first' | 'start-first') {
   const sim = new RolloutSimulation(
     { replicas: 4, task: { image: 'app' }, update: { order } },
     { ...engineNode, nodes: 2, level: 9 },
@@ -35,7 +35,7 @@ for (const order of ['stop-first', 'start-first'] as const) {
     ['hangs', 'rolled-back'],
   ] as const)
     t.test(`${order}: a version that ${command} is judged only once its nodes can meet`, async (t) => {
-      const { sim, deploy, unblock } = blocked(order)
+      const { sim, deploy, unblock } = partitionedCluster(order)
       t.match(deploy(command).rollout, { phase: 'updating', reason: /n1 and n2 cannot reach each other .* UDP port 7471/ })
       t.same(sim.rollout.failed, [])
       // `serving` lists the command of each task that serves traffic.
@@ -46,7 +46,7 @@ for (const order of ['stop-first', 'start-first'] as const) {
 }
 
 t.test('the monitor period begins again after a repair', async (t) => {
-  const { sim, other, unblock } = blocked('stop-first')
+  const { sim, other, unblock } = partitionedCluster('stop-first')
   unblock()
   sim
     .run()
@@ -61,7 +61,7 @@ t.test('the monitor period begins again after a repair', async (t) => {
 })
 
 t.test('the metrics list a pair of nodes until they can reach each other', async (t) => {
-  const { sim, unblock } = blocked('stop-first')
+  const { sim, unblock } = partitionedCluster('stop-first')
   const series = () => routedMetrics(sim.tables).skein_network_unreachable
   t.same(series(), [{ labels: { network: 'net', node: 'n1', other_node: 'n2' }, value: 1 }])
   unblock()
@@ -69,7 +69,7 @@ t.test('the metrics list a pair of nodes until they can reach each other', async
 })
 
 t.test('a node that is down does not count as a broken tunnel', async (t) => {
-  const { sim, other } = blocked('stop-first')
+  const { sim, other } = partitionedCluster('stop-first')
   const problem = () => presentService(sim.tables, sim.web).networkProblem
   t.match(problem(), 'routed network net')
   sim.nodeState(other, 'down')
@@ -83,7 +83,7 @@ for (const [restart, phase] of [
   [{ when: 'none' }, 'rolled-back'],
 ] as const)
   t.test(`a crash during an outage leaves the rollout ${phase} with the policy ${JSON.stringify(restart)}`, async (t) => {
-    const { sim, other, unblock } = blocked('stop-first')
+    const { sim, other, unblock } = partitionedCluster('stop-first')
     unblock()
     sim
       .run(1_000)

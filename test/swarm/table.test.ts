@@ -11,15 +11,15 @@ import { lifecycleCases } from './lifecycle-cases.js'
 import { networkCases } from './network-cases.js'
 import { tableText } from './table.js'
 
-const policy = 'parallelism delay order monitor max_failure_ratio failure_action'
-const use = 'source target uid gid mode'
+const updateConfigKeys = 'parallelism delay order monitor max_failure_ratio failure_action'
+const fileReferenceKeys = 'source target uid gid mode'
 
 /** What `docker stack deploy` honours of format 3.9, on Linux and without plugins. skein refuses `template_driver`. */
 const honoured = {
   services: `cap_add cap_drop command dns dns_search entrypoint env_file environment extra_hosts hostname image init labels networks
     read_only restart stdin_open stop_grace_period stop_signal sysctls tty ulimits user working_dir logging.driver logging.options`,
-  'services.configs': use,
-  'services.secrets': use,
+  'services.configs': fileReferenceKeys,
+  'services.secrets': fileReferenceKeys,
   'services.healthcheck': 'test interval timeout retries start_period disable',
   'services.ports': 'target published protocol mode',
   'services.volumes': 'type source target read_only bind.propagation volume.nocopy tmpfs.size',
@@ -28,8 +28,8 @@ const honoured = {
   'services.deploy.resources.limits': 'cpus memory pids',
   'services.deploy.resources.reservations': 'cpus memory generic_resources',
   'services.deploy.restart_policy': 'condition delay max_attempts window',
-  'services.deploy.update_config': policy,
-  'services.deploy.rollback_config': policy,
+  'services.deploy.update_config': updateConfigKeys,
+  'services.deploy.rollback_config': updateConfigKeys,
   networks: 'name external driver driver_opts ipam.config.subnet internal attachable labels',
   volumes: 'name external driver driver_opts labels',
   secrets: 'name external file labels',

@@ -39,7 +39,7 @@ function delayed(transport: Transport, oneWayMs: (to: string) => number): Transp
  * Starts the managers, and a client whose URL lists the given hosts in that order. `discover` lets it also use managers that the
  * URL lacks. `leaderTripMs` is the round trip between the client and the leader.
  */
-async function start(t: Test, input: readonly string[], { discover = false, leaderTripMs = tripMs } = {}) {
+async function start(t: Test, urlHosts: readonly string[], { discover = false, leaderTripMs = tripMs } = {}) {
   const board = new MemoryNetwork(clock)
   const at = (host: string) =>
     delayed(board.host(host), (to) => ([host, to].sort().join() === [leader, app].join() ? leaderTripMs : tripMs) / 2)
@@ -73,7 +73,7 @@ async function start(t: Test, input: readonly string[], { discover = false, lead
       return at(app).dial(address, ...rest)
     },
   }
-  const url = `${join?.replace(/@.*/, '')}@${input.map((host) => `${host}:${port}`).join(',')}`
+  const url = `${join?.replace(/@.*/, '')}@${urlHosts.map((host) => `${host}:${port}`).join(',')}`
   const cluster = await connectOver({ clock, transport }, url, { discover, logger: silentLogger })
   client = cluster
   /** Performs this many puts, and returns how many round trips the last one took. */

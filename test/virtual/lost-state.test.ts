@@ -70,12 +70,12 @@ t.test('a manager whose whole directory was restored from an older copy stops wi
 
 t.test('a manager whose directory was wiped whole comes back as a new node under a new raft id', async (t) => {
   const { m1, dir, invitation } = await startThreeManagers(t, leaveUnchanged)
-  const [raftId, node] = await eventually('its record', async () => {
+  const [raftRole, node] = await eventually('its record', async () => {
     const { items } = await m1.nodes.list()
     const found = items.find(({ name }) => name === 'm3')
     return found?.state === 'down' ? ([found.raft, found.id] as const) : undefined
   })
-  t.equal(raftId, 'voter')
+  t.equal(raftRole, 'voter')
   await rm(dir, { recursive: true })
   const again = { name: 'm3', dir, join: invitation }
   await t.rejects(createPeer(again), { code: 'ERR_SKEIN_ALREADY_EXISTS' }, 'its name is still taken')

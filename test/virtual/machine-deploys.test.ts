@@ -89,10 +89,10 @@ async function deployment(t: Teardown, codes: readonly (AppRelease | undefined)[
 }
 
 /**
- * A proposal of 100 adds 100 under `plain` and `v1`, and 99 under `v2`. New code must not replay commands that older code has
+ * A proposal of 100 adds 100 under `unversioned` and `v1`, and 99 under `v2`. New code must not replay commands that older code has
  * applied: it takes the state over from a checkpoint.
  */
-const [plain, v1, v2] = [{ fee: 0 }, { version: 1, fee: 0 }, { version: 2, fee: 1 }]
+const [unversioned, v1, v2] = [{ fee: 0 }, { version: 1, fee: 0 }, { version: 2, fee: 1 }]
 const stopped = { code: 'ERR_SKEIN_MACHINE_FAILED', detail: { machine: 'till', step: 'replay' } }
 
 t.test('acknowledged state survives a rolling deploy under the traffic of an old client', async (t) => {
@@ -165,7 +165,7 @@ t.test('after a crash, changed code refuses to replay the log until the old code
 })
 
 t.test('a first version takes over the state of code without one', async (t) => {
-  await using cluster = await deployment(t, [plain])
+  await using cluster = await deployment(t, [unversioned])
   await cluster.propose(0, 100)
   await cluster.deploy(0, v2)
   await t.rejects(cluster.read(0), { ...stopped, message: /replicas differ/ })
@@ -191,7 +191,7 @@ t.test('a version that is not a whole number from 1 is ignored, with one warning
 })
 
 t.test('replicas without a version report which manager differs, and keep running', async (t) => {
-  await using cluster = await deployment(t, [plain, plain, plain])
+  await using cluster = await deployment(t, [unversioned, unversioned, unversioned])
   await cluster.propose(0, 100)
   const leader = await cluster.leader()
   t.same(cluster.errors, [])
@@ -203,7 +203,7 @@ t.test('replicas without a version report which manager differs, and keep runnin
   await using client = await connect(cluster.join, { logger: silentLogger })
   const faults = async () => (await client.machines.list()).items[0]?.faults
   t.same(await faults(), [{ manager: `m${other}`, message: cluster.errors[0] }])
-  await cluster.deploy(other, plain)
+  await cluster.deploy(other, unversioned)
   await cluster.read(other)
   t.equal(await faults(), undefined)
 })
@@ -231,7 +231,7 @@ t.test('another manager takes the checkpoints of a leader whose snapshot throws'
 })
 
 t.test('a command that the leader cannot decode is written, unless most replicas reject it', async (t) => {
-  await using cluster = await deployment(t, [plain, plain, plain])
+  await using cluster = await deployment(t, [unversioned, unversioned, unversioned])
   const leader = await cluster.leader()
   const [second, third] = [(leader + 1) % 3, (leader + 2) % 3]
   await cluster.propose(third, 1)
@@ -246,7 +246,7 @@ t.test('a command that the leader cannot decode is written, unless most replicas
 })
 
 t.test('a leader whose restore hangs blocks nobody', async (t) => {
-  await using cluster = await deployment(t, [plain, plain, plain])
+  await using cluster = await deployment(t, [unversioned, unversioned, unversioned])
   const leader = await cluster.leader()
   const [hung, resumed] = [deferred(), deferred()]
   cluster.app(leader).till.restore = () => {
@@ -265,15 +265,15 @@ t.test('a leader without a working replica forwards calls to a manager that has 
   await using cluster = await deployment(t, [undefined, undefined, undefined])
   const leader = await cluster.leader()
   const [second, third] = [(leader + 1) % 3, (leader + 2) % 3]
-  await cluster.deploy(second, plain)
+  await cluster.deploy(second, unversioned)
   const till = await cluster.app(second).peer.replicate<number, number, null, number>('till', cluster.app(second).till)
   t.same(await Promise.all([1, 2, 3].map((amount) => till.propose(amount))), [1, 3, 6])
-  await cluster.deploy(third, plain)
+  await cluster.deploy(third, unversioned)
   await cluster.read(third)
   t.equal(await till.propose(4, { requestId: 'once' }), 10)
   await cluster.app(second).peer.stop()
   t.equal(await cluster.propose(third, 5), 15)
-  await cluster.deploy(second, plain)
+  await cluster.deploy(second, unversioned)
   await cluster.read(second)
   cluster.app(second).till.isBroken = true
   t.equal(await cluster.propose(third, 5), 20)

@@ -10,13 +10,13 @@ const counters = ['n/a', 'n/b']
 const numberOf = (value: Uint8Array | undefined): number => Number(Buffer.from(value ?? []).toString())
 
 /** The counters at one version of the store. */
-interface Reading {
+interface CounterSnapshot {
   readonly prefix: string
   readonly since: number
   readonly counts: Map<string, number>
 }
 
-async function readingsOf(kv: KV): Promise<Reading[]> {
+async function snapshotsOf(kv: KV): Promise<CounterSnapshot[]> {
   const list = kv.list('n/')
   const counts = new Map<string, number>()
   for await (const { key, value } of list) counts.set(key, numberOf(value))
@@ -28,7 +28,7 @@ async function readingsOf(kv: KV): Promise<Reading[]> {
 }
 
 /** Follows the counters until `n/a` is deleted. Resolves with every change that does not add exactly one. */
-async function gapsAfter(kv: KV, { prefix, since, counts }: Reading): Promise<string[]> {
+async function gapsAfter(kv: KV, { prefix, since, counts }: CounterSnapshot): Promise<string[]> {
   const [gaps, reached] = [[] as string[], new Map(counts)]
   for await (const change of kv.watch(prefix, { since })) {
     if (change.type === 'removed') return gaps
@@ -64,7 +64,7 @@ t.test('a watch from the version of a read or list has every later write once, a
   })
   const read = async () =>
     (
-      await Promise.all([follower, worker, client].map(async ({ kv }) => (await readingsOf(kv)).map((each) => ({ kv, each }))))
+      await Promise.all([follower, worker, client].map(async ({ kv }) => (await snapshotsOf(kv)).map((each) => ({ kv, each }))))
     ).flat()
   const watch = (readings: Awaited<ReturnType<typeof read>>) => readings.map(({ kv, each }) => gapsAfter(kv, each))
 

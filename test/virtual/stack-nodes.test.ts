@@ -269,13 +269,13 @@ t.test('a backup below level 8 names the project files, and its stack follows a 
 
 t.test('a project file that cannot be saved fails no backup, and its last backup stays until it is skipped', async (t) => {
   const { client, h1, dir, target } = await setUp(t, { web: services.web })
-  const { name: holder } = await client.backups.run(target)
+  const { name: lastFullBackup } = await client.backups.run(target)
   truncateSync(h1.at(`${dir}/html/index.html`), 101 * 2 ** 20)
   rmSync(h1.at(`${dir}/web.conf`))
   symlinkSync('html', h1.at(`${dir}/web.conf`))
   // `leftOut` lists what a backup lacks, and `cure` is the advice, which here names the last backup that has it.
   t.match((await client.backups.run(target)).leftOut, [
-    { mount: '/html', why: /more than 100 MiB/, cure: holder },
+    { mount: '/html', why: /more than 100 MiB/, cure: lastFullBackup },
     { mount: '/web.conf', why: /symbolic link/ },
   ])
   const problems = async () => (await client.problems()).items.filter(({ kind }) => kind === 'backup').map(({ title }) => title)
@@ -283,10 +283,10 @@ t.test('a project file that cannot be saved fails no backup, and its last backup
   await client.backups.schedule({ ...target, cron: '*/5 * * * * *', keep: { last: 1, daily: 0, weekly: 0 } })
   await pass(170_000)
   await eventually('retention has run', async () => (await runs()).length === 2)
-  t.strictSame([(await runs())[1], await problems()], [holder, ['Backups miss /html, /web.conf of shop_web']])
+  t.strictSame([(await runs())[1], await problems()], [lastFullBackup, ['Backups miss /html, /web.conf of shop_web']])
   const skipped = { volumes: { '/html': 'skip', '/web.conf': 'skip' } }
   await client.stacks.deploy(projectIn(dir, { web: { ...services.web, 'x-skein-backup': skipped } }))
-  await eventually('the last backup with those files is removed', async () => !(await runs()).includes(holder))
+  await eventually('the last backup with those files is removed', async () => !(await runs()).includes(lastFullBackup))
   t.strictSame(await problems(), [])
 })
 

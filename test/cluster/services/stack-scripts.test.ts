@@ -96,8 +96,8 @@ await t.test('a route moves in one write, so no request finds it missing', async
   }
   const versionsOf = (id: string, all: string[]) => all.filter((each) => each.startsWith(id)).map((each) => each.split(' ')[1])
   // The write that takes the route from `green` must have the same version as a write to `next`, so that both are one commit.
-  const [input] = versionsOf(green.id, written)
-  t.ok(input !== undefined && versionsOf(next.id, written).includes(input), written.join())
+  const [handOverVersion] = versionsOf(green.id, written)
+  t.ok(handOverVersion !== undefined && versionsOf(next.id, written).includes(handOverVersion), written.join())
 })
 
 await t.test('a pruned service whose port the successor needs is stopped, and returns if the successor fails', async (t) => {

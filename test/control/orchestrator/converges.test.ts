@@ -305,10 +305,10 @@ class Scenario {
     for (const service of cluster.tables.services()) {
       const { replicas, zone, cpus, maxPerNode } = this.#desiredOf(service.id)
       const { rollout } = service
-      const isHeld = rollout !== undefined && !hasEnded(rollout)
+      const isRolloutUnfinished = rollout !== undefined && !hasEnded(rollout)
       const hasNode = [...cluster.tables.nodes()].some(({ state }) => state === 'ready')
       assert.ok(!isUnderWay(rollout) || replicas === 0 || !hasNode, 'every rollout ends or pauses')
-      if (isHeld) continue
+      if (isRolloutUnfinished) continue
       const meantToRun = cluster.meantToRun(service.id)
       const waiting = meantToRun.filter(({ observed }) => observed !== 'running')
       for (const task of waiting) {

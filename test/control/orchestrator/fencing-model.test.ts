@@ -115,11 +115,11 @@ async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scena
   })
   const elected: Leader[] = []
   // Elects a new leader, whose clock runs at this rate.
-  const begin = (own: number, roundMs: number): void => {
-    const its = new DriftingClock(clock, own)
+  const begin = (clockRate: number, roundMs: number): void => {
+    const leaderClock = new DriftingClock(clock, clockRate)
     const nth = elected.length + 1
     const confirmation = new LeaderConfirmation({
-      clock: its,
+      clock: leaderClock,
       // A round succeeds if no newer leader existed when it began. Its replies may arrive late.
       confirm: () =>
         new Promise((resolve, reject) => {
@@ -127,7 +127,7 @@ async function simulate({ afterMs, graceMs, workerRate, leaders, phases }: Scena
           clock.after(roundMs, () => (isLast ? resolve() : reject(new Error('another leads'))))
         }),
     })
-    elected.push({ contacts: new NodeContacts(its), confirmation, sessions: new Set() })
+    elected.push({ contacts: new NodeContacts(leaderClock), confirmation, sessions: new Set() })
     confirmation.begin(1_000)
   }
   // Delivers the worker's request to a leader. The reply carries `ledAgoMs`, the age of that leader's last quorum confirmation.

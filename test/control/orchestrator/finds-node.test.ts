@@ -110,9 +110,9 @@ for (const [end, policy] of [
         (nodes, demands) => {
           const feasible = demands.filter(({ able }) => able.slice(0, nodes).includes(true))
           if (feasible.length === 0) return
-          const trial = new Scenario(nodes, feasible, end)
-          trial.run()
-          trial.check()
+          const scenario = new Scenario(nodes, feasible, end)
+          scenario.run()
+          scenario.check()
         },
       ),
       { numRuns: 150 },
@@ -128,13 +128,13 @@ t.test('a task that every node rejects is tried on each node, then as often as i
     [3, 2, 4],
     [3, 9, 9],
   ] as const) {
-    const trial = new Scenario(
+    const scenario = new Scenario(
       nodes,
       [{ replicas: 1, able: [], restart: { attemptsMax, delayMs: 100 }, spread: false, cpus: 0 }],
       'rejected',
     )
-    t.equal(trial.run(), attempts, `${attemptsMax} restarts, ${nodes} nodes`)
-    trial.cluster.nowMs += 24 * 3_600_000
-    t.same(trial.cluster.pass(), [], 'no further attempt follows')
+    t.equal(scenario.run(), attempts, `${attemptsMax} restarts, ${nodes} nodes`)
+    scenario.cluster.nowMs += 24 * 3_600_000
+    t.same(scenario.cluster.pass(), [], 'no further attempt follows')
   }
 })

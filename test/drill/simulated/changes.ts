@@ -158,9 +158,9 @@ async function drain(operator: Operator, { host: target, seconds }: Extract<Chan
   const hasWarned = sim.story
     .slice(length)
     .some((line) => new RegExp(`not waiting for \\S+: its node ${host.name} is down$`).test(line))
-  const isLeft = isDone && [...host.engine.containers].some(isRunning)
+  const hasContainersLeft = isDone && [...host.engine.containers].some(isRunning)
   // A container may remain only if the command warned that the node is down, and a fault of that host explains it.
-  if (isLeft && !(hasWarned && sim.checker.journal.excuse('wrong containers', { hosts: [host.name], startMs })))
+  if (hasContainersLeft && !(hasWarned && sim.checker.journal.excuse('wrong containers', { hosts: [host.name], startMs })))
     sim.checker.breaks('truth', `${host.name} was drained, but a container still runs there`)
   await operator.sleep(seconds * 1_000)
   await operator.insist(() => terminal.run(`node activate ${host.name}`))

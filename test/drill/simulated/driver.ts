@@ -110,10 +110,10 @@ export class SimulatedDriver implements RuntimeDriver {
     const paths = imagePathsOf(program.volumePath === undefined ? [] : [program.volumePath], task.spec.mounts)
     const isAnonymous = mount?.type === 'volume' && source === undefined && paths.length === 0
     // A task with data must first ask the leader, which names the paths that must exist already and the volumes to use.
-    const mayRequest =
+    const needsAdmission =
       (source ?? paths[0]) !== undefined || ((isAnonymous || task.hasSlotVolumes) && this.#host.release === 'present')
     const { existing = [], volumes = {} } =
-      mayRequest && !this.#isPreviousRelease ? await this.#awaitAdmission(task, paths, signal) : {}
+      needsAdmission && !this.#isPreviousRelease ? await this.#awaitAdmission(task, paths, signal) : {}
     await pauseOrThrow(this.#clock, this.#sim.takesMs(20, 300), signal)
     this.#rejectDuringFault()
     if (existing.some((path) => !engine.data.has(path))) throw new Error('bind source path does not exist')

@@ -42,7 +42,7 @@ async function schedule(missed: 'skip' | 'run-once', runMs = 2_000, timeoutMs?: 
 }
 
 for (const missed of ['skip', 'run-once'] as const) {
-  const only = (run: string): string[] => (missed === 'run-once' ? [run] : [])
+  const ifRunOnce = (run: string): string[] => (missed === 'run-once' ? [run] : [])
 
   t.test(`${missed}: a run whose peer died is listed as lost`, async (t) => {
     const { cluster, runs, start, a } = await schedule(missed)
@@ -50,11 +50,11 @@ for (const missed of ['skip', 'run-once'] as const) {
     await cluster.run(6_000)
     a.kill()
     await cluster.run(12_000)
-    t.same(runs, ['a5', ...only('b5'), 'b15'])
+    t.same(runs, ['a5', ...ifRunOnce('b5'), 'b15'])
     const [listed] = (await cluster.settle(b.app.duties.list())).items
     t.same(
       listed?.runs.map(({ outcome }) => outcome),
-      ['ok', ...only('ok'), 'lost'],
+      ['ok', ...ifRunOnce('ok'), 'lost'],
     )
   })
 

@@ -17,7 +17,7 @@ import { ReleasePlanner } from '../../../lib/model/stacks/release-planner.js'
 import type { IntendedService, ReleaseStep } from '../../../lib/model/stacks/release-run.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 
-type Files = Record<string, Partial<ServiceSpec>>
+type ServicesByName = Record<string, Partial<ServiceSpec>>
 
 const routesAt = (...paths: string[]) => ({ routes: paths.map((path) => ({ host: 'shop.test', path })) })
 const mounting = (labels = {}) =>
@@ -26,7 +26,7 @@ const data = mounting()
 const outline = (steps: readonly ReleaseStep[]): string =>
   steps.flatMap((step) => ('name' in step ? `${step.type} ${step.name}` : /note|end/.test(step.type) ? [] : step.type)).join(', ')
 
-function plannerOf(before: Files, after: Files, sharesAddresses: boolean): ReleasePlanner {
+function plannerOf(before: ServicesByName, after: ServicesByName, sharesAddresses: boolean): ReleasePlanner {
   const services = Object.keys({ ...after, ...before }).map((name): IntendedService => {
     const [was, spec] = [before[name], after[name]].map((each) => each && { name, task: { image: 'app' }, ...each })
     const ports = (was && resolveServiceSpec(was).resolved.ports) ?? []
@@ -47,7 +47,7 @@ function plannerOf(before: Files, after: Files, sharesAddresses: boolean): Relea
  * 7. a stays, and passes its volume to b.
  * 8. Both are pruned, the dependent service first.
  */
-const table: readonly (readonly [Files, Files, string, string?])[] = [
+const table: readonly (readonly [ServicesByName, ServicesByName, string, string?])[] = [
   [{ a: routesAt('/') }, { a: routesAt('/') }, 'write a'],
   [
     { a: routesAt('/') },
@@ -64,10 +64,10 @@ const table: readonly (readonly [Files, Files, string, string?])[] = [
 ]
 
 t.test('the leader and the client each get the expected steps', async (t) => {
-  for (const [before, after, leader, adapter = leader] of table)
+  for (const [before, after, leader, client = leader] of table)
     t.strictSame(
       [true, false].map((shares) => outline(plannerOf(before, after, shares).steps())),
-      [leader, adapter],
+      [leader, client],
     )
 })
 
@@ -85,8 +85,8 @@ t.test(
           outline(planner.restoringSteps({ steps, results }, failure)),
         ]
         // Recovery is needed only if a was stopped to free its volume, and b has not been proven to work.
-        const isOpen = /^(stop|remove) a/.test(done) && !outline(steps.slice(0, failed)).includes('prove')
-        const expected = isOpen ? `${done.includes('write b') ? 'remove b, wait, ' : ''}restart a` : ''
+        const isTakeoverUnfinished = /^(stop|remove) a/.test(done) && !outline(steps.slice(0, failed)).includes('prove')
+        const expected = isTakeoverUnfinished ? `${done.includes('write b') ? 'remove b, wait, ' : ''}restart a` : ''
         ok(restoring === expected, `${done}: ${restoring}`)
       }
     }

@@ -6,8 +6,8 @@ import { networkInterfaces } from 'node:os'
 import t, { type Test } from 'tap'
 import { type DatagramSocket, UdpSocket } from '../../../lib/overlay/datagram/index.js'
 
-const hasSix = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'))
-const skip = hasSix ? false : 'this machine has no IPv6'
+const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'))
+const skip = hasIpv6 ? false : 'this machine has no IPv6'
 
 async function bind(t: Test, address: string): Promise<DatagramSocket> {
   const socket = await UdpSocket.bind(address)

@@ -142,10 +142,10 @@ t.test('a member that was removed for good is refused, whatever it and others sa
     ]
     const rest = [...notified, ...unnotified]
     const responses = new Set<string>()
-    const ghosts = new Set<number>()
+    const readmittedBy = new Set<number>()
     const runWatched = (durationMs: number, refusing: readonly number[]): void => {
       sim.runUntil(() => {
-        for (const index of refusing) if (isKnownTo(index)) ghosts.add(index)
+        for (const index of refusing) if (isKnownTo(index)) readmittedBy.add(index)
         return false
       }, durationMs)
     }
@@ -173,7 +173,7 @@ t.test('a member that was removed for good is refused, whatever it and others sa
       }
       runWatched(60_000, rest)
     })
-    t.strictSame([...ghosts], [], `seed ${seed}: it was never back where it is refused`)
+    t.strictSame([...readmittedBy], [], `seed ${seed}: it was never back where it is refused`)
     t.strictSame(
       events.filter(({ type, observer, subject }) => observer !== 3 && subject !== 3 && (type === 'failed' || type === 'joined')),
       [],

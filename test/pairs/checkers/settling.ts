@@ -40,17 +40,17 @@ export async function checkSettling(sim: PairSimulation): Promise<Settled> {
     }
     if (rollout?.canary?.state === 'waiting' && spec.update?.canary?.promote === 'manual')
       return { service, waitsFor: 'promotion' }
-    const unrest = whyUnsettled(sim, service) ?? (await openTransfer(sim))
-    if (unrest === undefined) return { service }
-    if (time.nowMs >= endMs) checker.finds({ promise: 'settling', text: unrest })
+    const unsettledReason = whyUnsettled(sim, service) ?? (await openTransfer(sim))
+    if (unsettledReason === undefined) return { service }
+    if (time.nowMs >= endMs) checker.finds({ promise: 'settling', text: unsettledReason })
   }
 }
 
 async function reportHang(sim: PairSimulation): Promise<void> {
-  const unrest = whyUnsettled(sim, await sim.operator.read()) ?? 'the service is at rest'
+  const unsettledReason = whyUnsettled(sim, await sim.operator.read()) ?? 'the service is at rest'
   for (const { name, specVersion, desired, observed, why } of (await sim.cluster.tasks.list()).items)
     sim.record(`  ${name}, version ${specVersion}: ${observed}, desired ${desired}: ${why}`)
-  sim.checker.finds({ promise: 'settling', text: `a command never ends, and ${unrest}` })
+  sim.checker.finds({ promise: 'settling', text: `a command never ends, and ${unsettledReason}` })
 }
 
 function whyUnsettled(

@@ -101,8 +101,8 @@ export class SimulatedProxy implements SiteProxy {
     const pick = () => this.#balancer.pick({ service: service.id, after: [...tried][0] }, time.nowMs, tried)
     for (let task = pick(); task !== undefined; task = pick()) {
       const { id, node } = task
-      const far = proxyAt(hosts.find(({ peer, name }) => peer?.node === node && network.reaches(this.#host.name, name)))
-      const found = far === undefined ? 'not offered' : far.#connect(id)
+      const taskProxy = proxyAt(hosts.find(({ peer, name }) => peer?.node === node && network.reaches(this.#host.name, name)))
+      const found = taskProxy === undefined ? 'not offered' : taskProxy.#connect(id)
       if (typeof found !== 'string') return this.#serve(found)
       if (found === 'refused' && !request.hasFailed) this.#canaries.refused(id)
       request.hasFailed = true

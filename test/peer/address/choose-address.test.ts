@@ -22,12 +22,12 @@ t.test('the address is kept while the machine has it, even if others appear', as
 })
 
 t.test('the original address is used again when it returns', async (t) => {
-  const standIn = '203.0.113.9:7946'
-  t.same(findAddress(advertised, standIn, bound, [lo, v4('203.0.113.9'), v4('10.0.0.1')], others), {
+  const replacement = '203.0.113.9:7946'
+  t.same(findAddress(advertised, replacement, bound, [lo, v4('203.0.113.9'), v4('10.0.0.1')], others), {
     state: 'found',
     address: advertised,
   })
-  t.same(findAddress(advertised, standIn, bound, [lo, v4('203.0.113.9')], others), { state: 'found', address: standIn })
+  t.same(findAddress(advertised, replacement, bound, [lo, v4('203.0.113.9')], others), { state: 'found', address: replacement })
 })
 
 t.test('a lost address is replaced by the one that routes to the other managers', async (t) => {

@@ -14,9 +14,9 @@ async function setUp() {
   const clock = { nowMs: 0 }
   const lately = { nowMs: () => clock.nowMs, forMs: 5_000 }
   const followed = new NetworkAttachments(lately)
-  const news: boolean[] = []
+  const changeFlags: boolean[] = []
   followed.reset(store.view())
-  store.onChange((changes) => news.push(followed.follow(store.view(), changes)))
+  store.onChange((changes) => changeFlags.push(followed.follow(store.view(), changes)))
   await submit(found, ...node('n1'), ...node('n2'), { op: 'network.create', id, name: 'a', labels: {} })
   const spec = { name: 'web', task: { command: ['x'], networks: ['a', 'default'] } }
   await submit({ op: 'service.create', id: 'service00001', spec })
@@ -33,7 +33,7 @@ async function setUp() {
     return one as string
   }
   /** Whether a node joined or left a network since the last call. */
-  const hasChanged = (): boolean => news.splice(0).includes(true)
+  const hasChanged = (): boolean => changeFlags.splice(0).includes(true)
   return { submit, observe, nodes, hasChanged, followed, clock }
 }
 

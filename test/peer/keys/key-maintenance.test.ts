@@ -128,7 +128,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
   // Start the renewal loop.
   work.keepCertificate()
   /** Whether other peers would accept the presented certificate. */
-  const isTaken = (byMs: number): boolean => {
+  const isAcceptedAt = (byMs: number): boolean => {
     try {
       checkTime(readCertificate(own.credentials.state.own?.certificate ?? new Uint8Array()), byMs)
       return true
@@ -150,7 +150,7 @@ async function setUp(t: { teardown(action: () => unknown): void }, ageMs: number
     changed.resolve()
     changed = deferred()
   }
-  return { clock, own, certificate, state, dialled, isTaken, until, pass, lead }
+  return { clock, own, certificate, state, dialled, isTaken: isAcceptedAt, until, pass, lead }
 }
 
 t.test('a manager whose certificate is not yet valid presents a self-issued one and requests a renewal', async (t) => {

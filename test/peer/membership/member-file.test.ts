@@ -49,7 +49,7 @@ function setUp(number = 3) {
     },
   })
   /** Makes periodic changes. Each write takes the given time, or hangs. */
-  const live = async (ms: number, { everyMs, writeMs }: { everyMs: number; writeMs: number }): Promise<void> => {
+  const keepChanging = async (ms: number, { everyMs, writeMs }: { everyMs: number; writeMs: number }): Promise<void> => {
     for (let passed = 0; passed < ms; passed += everyMs) {
       group.epoch++
       file.changed()
@@ -59,7 +59,7 @@ function setUp(number = 3) {
       if (writes.length > begun && Number.isFinite(writeMs)) clock.after(writeMs, () => writes.at(-1)?.end.resolve())
     }
   }
-  return { clock, group, file, writes, warnings, live }
+  return { clock, group, file, writes, warnings, live: keepChanging }
 }
 
 t.test('no writes queue behind a hung disk, and the next write has the latest state', async (t) => {

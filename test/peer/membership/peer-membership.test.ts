@@ -263,19 +263,19 @@ t.test('a restarted peer finds the others from its member file, and remembers fa
   const file = join(dir, 'members')
   const sim = new MembershipSim(t)
   await sim.form(5)
-  const sleeper = await sim.add({ file })
+  const restarting = await sim.add({ file })
   await sim.until(() => sim.isOne(), 10_000)
   const [dead] = sim.residents.slice(3, 4) as [SimulatedMember]
   await sim.crash(dead)
-  await sim.until(() => sleeper.membership.member(dead.node)?.state === 'failed', 5_000)
+  await sim.until(() => restarting.membership.member(dead.node)?.state === 'failed', 5_000)
   await sim.pass(1_500)
   // Disk writes take real time, not virtual time.
   await eventually('the members are kept', async () => existsSync(file))
-  await sim.crash(sleeper) // no clean stop, so only earlier writes count
-  await sim.until(() => sim.residents.every(({ membership }) => membership.member(sleeper.node)?.state === 'failed'), 5_000)
+  await sim.crash(restarting) // no clean stop, so only earlier writes count
+  await sim.until(() => sim.residents.every(({ membership }) => membership.member(restarting.node)?.state === 'failed'), 5_000)
   // The manager through which the peer joined is gone, so only the file can help.
   await sim.crash(sim.residents[0] as SimulatedMember)
-  const back = await sim.add({ file, node: sleeper.node, epoch: 2, name: 'again' })
+  const back = await sim.add({ file, node: restarting.node, epoch: 2, name: 'again' })
   t.equal(back.membership.member(dead.node)?.state, 'failed')
   await sim.until(() => sim.isOne(), 10_000)
   t.ok(sim.residents.length === 4 && sim.residents.every(({ membership }) => membership.member(dead.node)?.state === 'failed'))

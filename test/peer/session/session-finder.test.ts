@@ -462,9 +462,10 @@ t.test('a standby link to a demoted manager is replaced', async (t) => {
 t.test('refusing a manager is not fatal, but being refused by one is', async (t) => {
   const { open, observers } = worker('worker1')
   // Simulates a connection attempt that fails because `node` has been removed from the cluster.
-  const removed = (node: string, met: string): void => {
+  const removed = (node: string, dialledManager: string): void => {
     const error = new SkeinError('ERR_SKEIN_REMOVED', `${node} was removed`, { node })
-    for (const observer of [...observers]) observer({ type: 'missed', node: met, address: '', evidence: 'local', error })
+    for (const observer of [...observers])
+      observer({ type: 'missed', node: dialledManager, address: '', evidence: 'local', error })
   }
   removed('ma', (await open()).manager)
   removed('mb', (await open()).manager)

@@ -45,8 +45,8 @@ t.test('packed entries read back unchanged after appends, truncation and compact
       for (const action of list) {
         const next = firstIndex + model.length
         if (action.type === 'append') {
-          const few = action.sizeBytes > 1000 ? Math.ceil(action.count / 100) : action.count
-          const added = Array.from({ length: few }, (_, i): Entry => {
+          const entryCount = action.sizeBytes > 1000 ? Math.ceil(action.count / 100) : action.count
+          const added = Array.from({ length: entryCount }, (_, i): Entry => {
             const data = new Uint8Array(action.sizeBytes).fill(next + i)
             return { type: i % 400 === 399 ? 'EntryNormal' : action.kind, term: action.term, index: next + i, data }
           })

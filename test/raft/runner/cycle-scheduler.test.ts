@@ -6,21 +6,21 @@ import { CycleScheduler } from '../../../lib/raft/runner/cycle-scheduler.js'
 const tickEnd = () => new Promise((resolve) => process.nextTick(resolve))
 
 t.test('several requests share one cycle, which runs after the event loop’s poll phase', async (t) => {
-  let taken = 0
-  const cycles = new CycleScheduler(() => taken++)
+  let cycleCount = 0
+  const cycles = new CycleScheduler(() => cycleCount++)
   cycles.afterPoll()
   cycles.afterPoll()
   await tickEnd()
-  t.equal(taken, 0)
+  t.equal(cycleCount, 0)
   await setImmediate()
-  t.equal(taken, 1)
+  t.equal(cycleCount, 1)
 })
 
 t.test('a cancelled cycle does not run', async (t) => {
-  let taken = 0
-  const cycles = new CycleScheduler(() => taken++)
+  let cycleCount = 0
+  const cycles = new CycleScheduler(() => cycleCount++)
   cycles.afterPoll()
   cycles.cancel()
   await setImmediate()
-  t.equal(taken, 0)
+  t.equal(cycleCount, 0)
 })

@@ -32,16 +32,16 @@ t.test(
   async (t) => {
     const dir = t.testdir()
     const [logs, counters] = [new AccessLogs(dir), new IngressCounters()]
-    let isAway = true
+    let isPeerDown = true
     const trace = new RequestTrace({ catalog: new Catalog(), counters, warn: () => undefined }, async (records) => {
-      if (isAway) throw new Error('away')
+      if (isPeerDown) throw new Error('away')
       await logs.append(records)
     })
     const odd = '/"\n\x1b[2J\xff'
     trace.record(fakeRequest('quiet', odd))
     await trace.flush()
     for (let index = 0; index < 10_000; index++) trace.record(fakeRequest('busy', `/${index}`))
-    isAway = false
+    isPeerDown = false
     await trace.flush()
     await logs.close()
 

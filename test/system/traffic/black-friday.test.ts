@@ -53,8 +53,9 @@ t.test(
 
     const leader = fleet.peer((await cluster.clusterStatus()).leaderName ?? '')
     const proxyAddresses = fleet.peers.filter((peer) => peer !== leader).map(({ name }) => addressOf(name))
-    const visit = (door: string) => get(door, `http://shop.test:${port}/`).then(({ status }) => status, String)
-    for (const door of proxyAddresses) await eventually(`${door} serves`, async () => (await visit(door)) === 200)
+    const visit = (proxyAddress: string) => get(proxyAddress, `http://shop.test:${port}/`).then(({ status }) => status, String)
+    for (const proxyAddress of proxyAddresses)
+      await eventually(`${proxyAddress} serves`, async () => (await visit(proxyAddress)) === 200)
     const visits: Promise<{ beganMs: number; endedMs: number; status: unknown }>[] = []
     // The target is 2 requests a second for each replica, so 21 suit about 10 replicas, and five times as many need all 50.
     let [perSecond, owed, lastMs] = [21, 0, performance.now()]

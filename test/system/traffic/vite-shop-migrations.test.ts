@@ -36,8 +36,8 @@ t.test(
     peers.push(leader)
     const join = leader.ready.invite?.manager ?? ''
     for (const name of ['m2', 'm3'] as const) peers.push(await start(name, '--join', join))
-    await eventually('three voters', async () => (await survivingLeader()).voters === 3)
-    async function survivingLeader() {
+    await eventually('three voters', async () => (await raftStatus()).voters === 3)
+    async function raftStatus() {
       const reader = await connect(join)
       const { items } = await reader.nodes.list().finally(() => reader.stop())
       return {
@@ -95,7 +95,7 @@ t.test(
 
     const orphaned = deploy(await build(4, { 4: 'select pg_sleep(15)' }), lastRelease)
     await migrates(4)
-    t.equal((await survivingLeader()).name, 'm1')
+    t.equal((await raftStatus()).name, 'm1')
     await leader.end('SIGKILL')
     t.match(await orphaned, { code: 0 }, 'the next leader completes the release')
     await expectSchema(4, 'the migration ran once')

@@ -201,10 +201,10 @@ t.test(
 )
 
 t.test('inconclusive errors delay a promotion until more requests decide it or the deadline passes', async (t) => {
-  const doubted = () => planWithTraffic(simWith({ promote: 10_000 }).deploy('v2').run(20_000), 2, 2)
-  t.match(doubted().rollout.reason, 'failed 2 of 2 requests (100%), and needs more requests')
-  t.equal(stateOf(planWithTraffic(doubted(), 40, 2)), 'promoted')
-  const sim = doubted()
+  const inconclusive = () => planWithTraffic(simWith({ promote: 10_000 }).deploy('v2').run(20_000), 2, 2)
+  t.match(inconclusive().rollout.reason, 'failed 2 of 2 requests (100%), and needs more requests')
+  t.equal(stateOf(planWithTraffic(inconclusive(), 40, 2)), 'promoted')
+  const sim = inconclusive()
   sim.nowMs += 60_000
   t.match(planWithTraffic(sim, 2, 2).run().rollout, { phase: 'rolled-back', rollback: { failure: /failed 2 of 2/ } })
 })
