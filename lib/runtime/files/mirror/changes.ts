@@ -71,7 +71,7 @@ export type MirrorChange =
 
 /** An error that a retry would not fix. */
 export class PermanentMirrorError extends Error {
-  override readonly name = 'Refusal'
+  override readonly name = 'PermanentMirrorError'
 }
 
 export const concurrentImportMessage = 'another import into this volume has begun meanwhile; run one at a time'
