@@ -216,6 +216,36 @@ const simulations = [
   'lab/sim/',
 ]
 
+/** Pure files that take two seconds or more, and whose feature has other tests in `npm test`. They run in `test:process`. */
+const slowPure = [
+  'control/dispatcher/served-routes',
+  'control/manager/api/longest-node-list',
+  'control/orchestrator/job-history',
+  'control/orchestrator/returning',
+  'control/orchestrator/rollout/port-probe',
+  'control/orchestrator/rollout/restored-spec',
+  'control/orchestrator/unobserved-stops',
+  'features/backup/client',
+  'features/kv/put-runs',
+  'features/problems/endings',
+  'features/queues/tables',
+  'features/rebuild/placement',
+  'lab/raft-lab/lab-timeline',
+  'overlay/gossip/convergence',
+  'overlay/swim/swim-codec',
+  'pairs/table',
+  'protocol/store/node-bounds',
+  'raft/core/entry-pages',
+  'raft/runner/elections/idle-pace',
+  'raft/runner/snapshots/piece-protocol',
+  'routed/rollouts',
+  'scheduler/fair-queue',
+  'scheduler/spread',
+  'scheduler/volumes',
+  'task-data/again',
+  'task-data/stopped',
+]
+
 /** The tests of whole clusters that `npm test` runs: real peers that lose their leader or serve routes, and a sample in virtual time. */
 const smoke = [
   'cluster/leader-change',
@@ -313,7 +343,7 @@ export function isInSuite(suite, name) {
   if (suite === 'system' && isAmong(named.release, name)) return false
   if (suite in named) return isAmong(named[suite], name)
   if (isAmong(Object.values(named).flat(), name)) return false
-  const isSlow = isAmong([...impure, ...simulations, 'virtual/'], name)
+  const isSlow = slowPure.includes(name) || isAmong([...impure, ...simulations, 'virtual/'], name)
   if (suite === 'quick') return !isSlow
   return suite === (isSlow && !smoke.includes(name) ? 'process' : 'main')
 }
@@ -322,6 +352,7 @@ export function isInSuite(suite, name) {
 export function batchOf(name) {
   if (onSharedEngines.includes(name)) return 'system/shared-engines'
   if (name.startsWith('system/kubernetes-')) return 'system/one-kubernetes'
+  if (slowPure.includes(name)) return 'pure, slow'
   if (isInSuite('quick', name)) return `pure ${pureBatches.find((range) => name[0] <= range.at(-1))}`
   const folder = batched.find((start) => name.startsWith(start))
   return folder === undefined ? name : `${folder}*`
