@@ -110,8 +110,9 @@ type Stopped =
 
 export class TaskRunner {
   readonly #options: TaskRunnerOptions
-  readonly #stopWanted = new AbortController()
-  /** These two mirror `#stopWanted` for hot paths. On Node 20, reading a signal and listening to it are slow. */
+  /** Cancels the driver's `prepare` and `start`, and the checks. It aborts when a stop is requested, or the start has failed. */
+  readonly #cancel = new AbortController()
+  /** This is no second signal, because on Node 20 signals are slow to create, to read and to collect. */
   readonly #stopRequested = deferred()
   #isStopping = false
   /** Fires when the agent no longer waits for the driver to stop the unit. */
@@ -311,7 +312,7 @@ export class TaskRunner {
 
   /** Resolves with undefined if a stop came first. A unit that the driver still delivers afterwards is removed. */
   async #prepare(): Promise<TaskStepResult | undefined> {
-    const { signal } = this.#stopWanted
+    const { signal } = this.#cancel
     let work: Promise<Unit> | undefined
     try {
       const { task, node } = this.#options
@@ -340,7 +341,7 @@ export class TaskRunner {
   }
 
   async #start(): Promise<TaskStepResult | undefined> {
-    const { signal } = this.#stopWanted
+    const { signal } = this.#cancel
     const lifecycle = this.#lifecycle
     if (lifecycle === undefined) return refused('its unit was lost')
     try {
@@ -348,10 +349,10 @@ export class TaskRunner {
       if (this.#options.unit === undefined) {
         for (const ended of this.#options.predecessors()) await abortable(ended, signal, 'start')
         if (this.#awaitsCaller) await this.#awaitCaller(signal)
-        await this.#startUnit(lifecycle, signal)
+        await this.#startUnit(lifecycle)
       }
     } catch (error) {
-      return signal.aborted ? undefined : refused(error)
+      return this.#isStopping ? undefined : refused(error)
     }
     try {
       const first = await this.#checks.watchHealth(lifecycle.unit, 'starting', signal)
@@ -387,13 +388,13 @@ export class TaskRunner {
     }
   }
 
-  async #startUnit(lifecycle: UnitLifecycle, signal: AbortSignal): Promise<void> {
+  async #startUnit(lifecycle: UnitLifecycle): Promise<void> {
     let isStarting = true
     const onDelay = (reason: string): void => {
       if (isStarting) this.reportReason({ code: 'start-delayed', detail: messageOf(reason) })
     }
     try {
-      await lifecycle.start(signal, onDelay)
+      await lifecycle.start(this.#cancel, onDelay)
     } finally {
       isStarting = false
     }
@@ -402,7 +403,7 @@ export class TaskRunner {
 
   async #wait(): Promise<TaskStepResult | undefined> {
     const over = new AbortController()
-    const { signal } = this.#stopWanted
+    const { signal } = this.#cancel
     try {
       if (this.#lifecycle === undefined) return refused('its unit was lost')
       const { unit } = this.#lifecycle
@@ -434,7 +435,7 @@ export class TaskRunner {
     const { clock, ending } = this.#options
     if (!ending.aborted && sharedSignalCodes.has(code))
       // An abort only cuts the wait short.
-      await pauseOrThrow(clock, sharedSignalMs, anySignal([ending, this.#stopWanted.signal])).catch(() => {})
+      await pauseOrThrow(clock, sharedSignalMs, anySignal([ending, this.#cancel.signal])).catch(() => {})
     if (!ending.aborted) return this.#isStopping
     this.#halted ??= ending.reason as HaltReason
     return true
@@ -526,7 +527,7 @@ export class TaskRunner {
   #requestStop(): void {
     this.#isStopping = true
     this.#stopRequested.resolve()
-    this.#stopWanted.abort()
+    this.#cancel.abort()
   }
 
   #leaveUnit(): void {

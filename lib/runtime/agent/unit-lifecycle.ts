@@ -3,7 +3,7 @@
  * calls get timeouts and warnings, and whatever was started is stopped. A unit with `isSelfSupervised`, such as a Docker
  * container's, gets no timeout for `start` and `remove`.
  */
-import { abortable, whenAborted } from '../../base/async/abort.js'
+import { abortable } from '../../base/async/abort.js'
 import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
@@ -50,18 +50,23 @@ export class UnitLifecycle {
     this.#overdue = overdue
   }
 
-  /** Rejects as soon as the signal aborts, and the caller then stops the unit. After any other failure, it is stopped already. */
-  async start(signal: AbortSignal, onDelay: (reason: string) => void): Promise<void> {
+  /**
+   * Rejects as soon as the caller aborts `cancel`, and the caller then stops the unit. Any other failure aborts `cancel` too, and
+   * stops the unit before it is thrown.
+   */
+  async start(cancel: AbortController, onDelay: (reason: string) => void): Promise<void> {
+    const { signal } = cancel
     if (this.unit.isSelfSupervised) return await abortable(this.unit.start(signal, onDelay), signal, 'start')
-    const [{ clock }, own] = [this.#options, new AbortController()]
-    whenAborted(signal, () => own.abort(signal.reason))
-    const cancelLimit = clock.after(driverCallMs, () =>
-      own.abort(new Error(`unit.start did not finish within ${driverCallMs / 1_000} s`)),
-    )
+    const { clock } = this.#options
+    let hasTimedOut = false
+    const cancelLimit = clock.after(driverCallMs, () => {
+      hasTimedOut = !signal.aborted
+      cancel.abort(new Error(`unit.start did not finish within ${driverCallMs / 1_000} s`))
+    })
     // A driver that explains its delay through `onDelay` lifts the time limit, and causes no warning.
     let isExplained = false
     const started = invokeCallback('unit.start', () =>
-      this.unit.start(own.signal, (reason) => {
+      this.unit.start(signal, (reason) => {
         isExplained = true
         cancelLimit()
         onDelay(reason)
@@ -73,19 +78,19 @@ export class UnitLifecycle {
     this.#starting = started.then(settled, settled)
     this.#isStartUnfinished = true
     try {
-      await warnIfSlow('unit.start', abortable(started, own.signal, 'start'), clock, (message) => {
+      await warnIfSlow('unit.start', abortable(started, signal, 'start'), clock, (message) => {
         if (isExplained) return
         this.#warn(message)
         onDelay(message)
       })
       this.#isStartUnfinished = false
     } catch (error) {
-      if (signal.aborted) throw error
-      own.abort(error)
-      this.#warn('unit.start failed', own.signal.reason)
-      const cause = `unit.start failed, and unit.stop has not finished: ${messageOf(own.signal.reason)}`
+      if (signal.aborted && !hasTimedOut) throw error
+      cancel.abort(error)
+      this.#warn('unit.start failed', signal.reason)
+      const cause = `unit.start failed, and unit.stop has not finished: ${messageOf(signal.reason)}`
       await this.#cleanUp().finally(clock.after(reportCauseMs, () => onDelay(cause)))
-      throw own.signal.reason
+      throw signal.reason
     } finally {
       cancelLimit()
     }
