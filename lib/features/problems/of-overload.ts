@@ -1,6 +1,6 @@
 /**
  * Reports overloaded nodes and frequent elections as problems in `skein status`. Both use the kind `host`, because clients of
- * earlier releases recognise it. Pure.
+ * earlier releases recognise it. A node is overloaded if its event loop lags, so that its timers fire late. Pure.
  */
 
 import { type FoundProblem, joinNonEmpty, type ProblemContext } from '../../control/manager/problem-context.js'
@@ -24,6 +24,7 @@ export function* findLag({ view, load: loadOf, isSilent }: ProblemContext): Gene
   for (const node of view.nodes()) {
     const load = loadOf(node.id)
     if (!isLagging(load) || node.state === 'down' || isSilent(node)) continue
+    // The lag is critical once it makes disk syncs (`syncMs`) so slow that a manager can lose an election.
     const severity = (load?.syncMs ?? 0) >= hostThresholds.syncMs.stop ? 'critical' : 'warning'
     yield {
       id: `lag/${node.id}`,
@@ -34,7 +35,7 @@ export function* findLag({ view, load: loadOf, isSilent }: ProblemContext): Gene
       detail: joinNonEmpty(describeLag({ name: node.name, load }), severity === 'critical' && 'elections may fail'),
       remedy: lagRemedy(load),
       graceMs: graceMs[severity],
-      isLive: true,
+      isLive: true, // the manager observes it directly, so it holds without a quorum too
     }
   }
 }

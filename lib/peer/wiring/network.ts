@@ -1,6 +1,9 @@
 /**
  * Start-up steps that connect a peer to the others. They open its links (authenticated connections to other peers), choose its
  * advertised address, and start gossip, membership (the failure detector) and the ingress (the node's proxy).
+ *
+ * In the peer's state, `bulk` transfers large data, `chores` is a clock whose periodic timers are shared, and `ownKeys()` holds its
+ * certificate and keys. `usableManager` is set once this peer is a manager that knows a leader.
  */
 
 import { join, resolve } from 'node:path'
@@ -53,6 +56,7 @@ export async function startLinks(peer: PeerState, gate: ApiGate): Promise<void> 
     dial: (request) => handleDial(peer, request),
     engine: (request, signal) => callEngine(peer.options.drivers, request, signal),
     ingress: () => requireStarted(peer.ingress, 'ingress'),
+    // The initial managers of a new cluster call this to find each other.
     meet: (question) => peer.clusterJoin.handleRequest(question, peer.ownKeys()),
     localLogs: (task, request, signal) => localLogs(peer, task, request, signal),
   })
@@ -82,6 +86,7 @@ async function founderAddress({ options, plan, seeds }: PeerState): Promise<stri
 async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
   const { transport } = peer.network
   const { credentials } = peer.ownKeys()
+  // A starting or stopping manager cannot look up access keys (`keyDesk`), so it drops unknown callers instead of rejecting them.
   credentials.lacksRecords = () =>
     peer.known().role === 'manager' && (peer.usableManager === undefined || credentials.keyDesk === undefined)
   const host = {

@@ -4,7 +4,10 @@
  *
  * A `Peer` is one core, by default one of three voters with an election timeout of 10 ticks. `step(type, from, term)` delivers a
  * message to it, and `take()` writes, applies and returns what it sends. `group(n)` connects n peers, and
- * `conf(voters, learners)` builds a configuration.
+ * `conf(voters, learners)` builds a configuration. `settle()` processes everything that is pending.
+ *
+ * A change of several voters passes through a joint configuration, in which both the old and the new voters need a majority. The
+ * leader leaves it by itself (`auto`), or when the app proposes that (`explicit`).
  */
 import t from 'tap'
 import type { ConfChange, ConfChangeSingle, Entry } from '../../../lib/raft/core/index.js'
