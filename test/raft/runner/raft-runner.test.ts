@@ -312,7 +312,7 @@ t.test('an exception in the state machine stops the peer', async (t) => {
   t.match(await leader.runner.ended, { message: 'cannot' })
 })
 
-t.test('limits on the size, number and total bytes of proposals are enforced', async (t) => {
+t.test('limits on the size and number of proposals and reads are enforced', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1], { maxEntryBytes: 100, maxPendingProposals: 5, maxPendingReads: 1 })
   await t.rejects(leader.runner.propose(Buffer.alloc(101)), { code: 'ERR_SKEIN_TOO_LARGE', detail: { size: 101, limit: 100 } })
