@@ -27,7 +27,7 @@ export interface BatchOptions {
 }
 
 /**
- * An ordered key-value store. Keys sort bytewise. Batches are atomic, and take effect in the order in which they were called.
+ * An ordered key-value store. Keys sort by their bytes. Batches are atomic, and take effect in the order in which they were called.
  * Every call after `close` rejects with ERR_SKEIN_STOPPED. Arrays that are passed in must not be changed until the call settles.
  * Returned arrays belong to the caller.
  */
