@@ -3,10 +3,11 @@
  * real engine. `withPidFile` is a service that prints its number of starts, and cannot start after a crash. `running` waits for a
  * service's container, and returns its id.
  */
+import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import { eventually } from '../../support/engine.js'
 import { LabHost } from './lab-host.js'
-import { engine, projectOf, timeout, withPidFile } from './one-host.js'
+import { engine, lab, projectOf, timeout, withPidFile } from './one-host.js'
 
 const host = await LabHost.start(engine)
 t.teardown(() => host.peer.end('SIGTERM'))
@@ -72,5 +73,40 @@ t.test('a start-first restart says that it replaces the container', { timeout },
   const id = await running('app')
   t.notMatch((await run('skein compose stop; skein compose restart')).text, /new container/)
   t.equal(await running('app'), id)
+  await run('skein compose down')
+})
+
+t.test("containers keep their files and find each other when the node's DNS comes or goes", { timeout }, async (t) => {
+  const [{ PATH }, broken] = [process.env, lab.dir()]
+  writeFileSync(`${broken}/iptables-restore`, '#!/bin/sh\nexit 1\n', { mode: 0o755 })
+  const service = { ...withPidFile, command: 'httpd -f -h /etc', stop_signal: 'SIGKILL' }
+  const { run, running, inside } = projectOf('names', { web: service, db: service })
+  const restartWith = async (path: string | undefined): Promise<void> => {
+    await run('skein down')
+    process.env.PATH = path
+    await host.restartPeer()
+    process.env.PATH = PATH
+  }
+  const connected = async (): Promise<string[]> => {
+    for (const [from, to] of Object.entries({ web: 'db', db: 'web' }))
+      await eventually(`${from} reaches ${to}`, async () => (await inside(from, `wget -qO- http://${to}/group`)).code === 0)
+    return [await running('web'), await running('db')]
+  }
+  const inspect = async (key: string) => await engine.docker.getContainer(await running(key)).inspect()
+
+  await restartWith(`${broken}:${PATH}`)
+  await run('skein compose up -d')
+  const first = await connected()
+  t.notOk((await inspect('web')).HostConfig.Dns?.length)
+  await restartWith(PATH)
+  t.strictSame(await connected(), first, 'they were created without the DNS server')
+  await run('skein compose up -d --force-recreate db')
+  t.equal((await connected())[0], first[0], 'an old container finds a new one')
+
+  await run('skein compose up -d --force-recreate web; skein compose restart')
+  const second = await connected()
+  t.notMatch(JSON.stringify((await inspect('db')).NetworkSettings), 'tasks.db', 'aliases go once nobody needs them')
+  await restartWith(`${broken}:${PATH}`)
+  t.strictSame(await connected(), second, 'they were created with the DNS server')
   await run('skein compose down')
 })

@@ -6,6 +6,7 @@ export const logPhrases: readonly string[] = [
   'UDP traffic between this node and others is blocked: probes use TCP until UDP works again',
   'a Raft snapshot failed, so the log keeps growing',
   'a blob was not copied',
+  'a container finds only the services of this node until it is recreated',
   'a controller failed',
   'a controller failed; trying again',
   'a controller keeps failing',

@@ -15,6 +15,8 @@ export interface NetworkAttachment {
   readonly id: string
   readonly name: string
   readonly aliases: readonly string[]
+  /** The container cannot use the node's DNS server, so it finds only neighbours that have aliases. */
+  readonly needsAliases?: boolean
   /** The container's address on a routed network, which spans nodes through WireGuard. Elsewhere the engine chooses one. */
   readonly address?: string
   /** Such as `eth0`. Engines before Docker 28 ignore it. */

@@ -126,7 +126,7 @@ export class DockerDriver {
       this.retained.ledger.networks(),
     )
     this.#defaultBridge = new DefaultBridge(this.#engine, host.node)
-    this.#names = new ContainerDns(host)
+    this.#names = new ContainerDns(host, (network) => this.retained.ledger.needsAliases(network))
     this.#files = new PayloadFiles(settings.secretsDir, host.node)
     this.#guard = new ContainerGuard(settings.socket, host.dir)
     this.#pauses = new PausedContainers(this.#guard)
@@ -400,8 +400,8 @@ export class DockerDriver {
     Object.assign(made, this.retained.sourceOf(task), { id: found.Id })
     if (unused !== undefined) await this.#remove(unused, task.id)
     made.files &&= await this.#files.moveInto(task.id, made.files, found)
-    await this.#names.keepServers(task, found.HostConfig.Dns ?? [], plan.dnsServers)
-    await reconnectNetworks(this.#engine, found, plan.networks)
+    made.plan = { ...plan, ...(await this.#joinExisting(task, found)) }
+    await reconnectNetworks(this.#engine, found, made.plan.networks)
     await createFolders(this.#engine, found, plan, task.id, signal)
   }
 
@@ -420,19 +420,22 @@ export class DockerDriver {
    * Sets up the task's networks and DNS. The default bridge has no aliases, so it is used only if the node's DNS server works
    * there.
    */
-  async #join(task: Assigned, info: EngineInfo, mayUseDefaultBridge: boolean): Promise<ContainerDnsConfig> {
+  async #join(task: Assigned, info: EngineInfo, mayUseDefaultBridge: boolean, dns?: string[]): Promise<ContainerDnsConfig> {
     const shared = mayUseDefaultBridge && !hidesBridges(info) ? await this.#defaultBridge.attachmentOf(task) : undefined
-    const naming = shared && (await this.#names.join(task, [shared], info))
-    return naming?.dnsServers === undefined ? await this.#names.join(task, await this.#networks.join(task), info) : naming
+    const naming = shared && (await this.#names.join(task, [shared], info, dns))
+    return naming?.dnsServers === undefined ? await this.#names.join(task, await this.#networks.join(task), info, dns) : naming
+  }
+
+  async #joinExisting(task: Assigned, { HostConfig }: Dockerode.ContainerInspectInfo): Promise<ContainerDnsConfig> {
+    const info = this.#watch.info ?? (await this.#ready())
+    return await this.#join(task, info, HostConfig.NetworkMode === defaultBridgeName, HostConfig.Dns ?? [])
   }
 
   /** A container that has outlived the peer is adopted even if its names cannot be served. */
-  async #rejoin(task: Assigned, { HostConfig }: Dockerode.ContainerInspectInfo): Promise<readonly NetworkAttachment[]> {
+  async #rejoin(task: Assigned, found: Dockerode.ContainerInspectInfo): Promise<readonly NetworkAttachment[]> {
     try {
-      const info = this.#watch.info ?? (await this.#ready())
-      const { networks, dnsServers } = await this.#join(task, info, HostConfig.NetworkMode === defaultBridgeName)
+      const { networks, dnsServers } = await this.#joinExisting(task, found)
       if (dnsServers !== undefined) this.#hostCheck.watchLater()
-      if (this.retained.sourceOf(task)?.afterMs) await this.#names.keepServers(task, HostConfig.Dns ?? [], dnsServers)
       return networks
     } catch (error) {
       this.#host.logger.warn({ task: task.id, why: messageOf(error) }, 'a running container may not find services by name')

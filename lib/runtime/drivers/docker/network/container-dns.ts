@@ -1,7 +1,8 @@
 /**
  * Points containers at the node's DNS server, which resolves service names across the cluster, and registers each container with
  * that server (`names`, in the node's proxy). If the node cannot provide DNS, containers fall back on Docker's network aliases,
- * which only work within the node.
+ * which only work within the node. So does a reused container that lacks the node's server, because the engine cannot change a
+ * container's DNS servers.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../../../base/errors.js'
@@ -23,13 +24,24 @@ export class ContainerDns {
   blocker: string | undefined
   readonly #host: DriverHost
   readonly #joined = new Map<string, { readonly container: NamedContainer; readonly networks: readonly NetworkAttachment[] }>()
+  readonly #needsAliases: (network: string) => boolean
 
-  constructor(host: DriverHost) {
+  /** @param needsAliases Whether a retained container on that cluster network finds its neighbours only by their aliases. */
+  constructor(host: DriverHost, needsAliases: (network: string) => boolean) {
     this.#host = host
+    this.#needsAliases = needsAliases
   }
 
-  /** Registers a task's container, and returns the settings to create it with. Call `leave` afterwards, even after a failure. */
-  async join(task: NetworkUser, networks: readonly NetworkAttachment[], info: EngineInfo): Promise<ContainerDnsConfig> {
+  /**
+   * Registers a task's container, and returns the settings to create it with. Call `leave` afterwards, even after a failure.
+   * @param present The container's DNS servers, if it exists already.
+   */
+  async join(
+    task: NetworkUser,
+    networks: readonly NetworkAttachment[],
+    info: EngineInfo,
+    present?: readonly string[],
+  ): Promise<ContainerDnsConfig> {
     const { names } = this.#host
     const bridges = networks.flatMap(({ bridge }) => bridge ?? [])
     if (names === undefined || bridges[0] === undefined) return { networks }
@@ -42,7 +54,11 @@ export class ContainerDns {
     const { next, forwardTo } = bridges[0].isShared
       ? { next: [], forwardTo: host.servers }
       : planServers(servers, isInternal, host)
-    const container = { service: task.service, bridges, forwardTo }
+    const dnsServers = [dnsAddressOf(bridges[0]), ...next]
+    // If the host's resolvers have changed since the container was created, the node forwards queries to the new ones.
+    const isOutdated = present !== undefined && !isInternal && !isDeepStrictEqual(present, dnsServers)
+    const container = { service: task.service, bridges, forwardTo: isOutdated ? host.servers : forwardTo }
+    const byAliases = networks.map((network) => ({ ...network, needsAliases: true }))
     try {
       // The peer cannot reach the bridges of Podman, Docker Desktop or a rootless engine.
       const hidden = hiddenBridgesReason(info)
@@ -56,27 +72,23 @@ export class ContainerDns {
       if (this.#joined.size > 0 || networks.some(({ address }) => address !== undefined))
         throw new Error(`service names cannot be set up: ${messageOf(cause)}`, { cause })
       this.#report(messageOf(cause))
-      return { networks }
+      return { networks: byAliases }
     }
     this.#joined.set(task.id, { container, networks })
     this.#report(undefined)
+    if (present !== undefined && present[0] !== dnsServers[0]) {
+      this.#host.logger.warn({ task: task.id }, 'a container finds only the services of this node until it is recreated')
+      return { networks: byAliases, dnsServers: present }
+    }
     return {
       // The engine would answer an alias itself, with this node's containers only, whether they are healthy or not.
-      networks: networks.map((network) => (network.bridge === undefined ? network : { ...network, aliases: [] })),
-      dnsServers: [dnsAddressOf(bridges[0]), ...next],
+      networks: networks.map((network) =>
+        network.bridge === undefined || this.#needsAliases(network.bridge.network) ? network : { ...network, aliases: [] },
+      ),
+      dnsServers,
       // A service's name must win over the host's search domains. The engine's resolver sets the same option.
       dnsOptions: bridges[0].isShared ? ['ndots:0'] : planOptions(options, host),
     }
-  }
-
-  /** An existing container keeps its DNS servers. If the host has other resolvers by now, the node forwards queries to those. */
-  async keepServers(task: NetworkUser, present: readonly string[], wanted: readonly string[] = []): Promise<void> {
-    const joined = this.#joined.get(task.id)
-    if (joined === undefined || isDeepStrictEqual(present, wanted)) return
-    if (present[0] !== wanted[0])
-      throw new Error(`its network's DNS server has moved to ${wanted[0]}, so it would find no service`)
-    if (task.spec.networks.every(({ engine }) => engine?.internal === true)) return
-    this.#joined.set(task.id, { ...joined, container: { ...joined.container, forwardTo: (await hostDns()).servers } })
   }
 
   /** Tells the DNS server that a container has entered a new phase, with its pid and addresses once it runs. */

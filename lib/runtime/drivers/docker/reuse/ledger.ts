@@ -131,6 +131,11 @@ export class ContainerLedger {
     return new Map(wanted.flatMap(({ networks = {} }) => Object.entries(networks)))
   }
 
+  /** Whether a container on this cluster network finds its neighbours only by their network aliases. */
+  needsAliases(network: string): boolean {
+    return this.all.some(({ networks, isDiscarded, setAside }) => networks?.[network]?.needsAliases && !isDiscarded && !setAside)
+  }
+
   /** The newest containers that are set aside: they are never reused, but not removed either. */
   setAside(): readonly SetAsideContainer[] {
     return this.all

@@ -41,6 +41,8 @@ export interface ContainerRecord {
 export interface RetainedNetwork {
   readonly name: string
   readonly subnet: string
+  /** At its last start, the container could not use the node's DNS server. */
+  readonly needsAliases?: boolean
 }
 
 export interface RunHistory {
@@ -61,7 +63,7 @@ const storedRecords = array(
     task: string,
     taskAtMs: optional(number),
     previous: optional(object({ startedAt: string, logEndMs: number })),
-    networks: optional(record(object({ name: string, subnet: string }))),
+    networks: optional(record(object({ name: string, subnet: string, needsAliases: optional(boolean) }))),
     genericIds: optional(record(array(string))),
     history: optional(object({ failures: natural, hasWorked: boolean, hasCrashed: boolean })),
     isDiscarded: optional(boolean),

@@ -324,8 +324,10 @@ function newRecord(task: Assigned): ContainerRecord {
 
 function networksOf(attachments: readonly NetworkAttachment[]): NonNullable<ContainerRecord['networks']> {
   return Object.fromEntries(
-    attachments.flatMap(({ name, bridge }) =>
-      bridge && !bridge.isShared ? [[bridge.network, { name, subnet: formatSubnet(bridge.subnet) }]] : [],
+    attachments.flatMap(({ name, bridge, needsAliases }) =>
+      bridge && !bridge.isShared
+        ? [[bridge.network, { name, subnet: formatSubnet(bridge.subnet), ...(needsAliases && { needsAliases }) }]]
+        : [],
     ),
   )
 }

@@ -48,7 +48,7 @@ export async function logEndOf(engine: Engine, { Id, State, Config }: InspectedC
 
 /**
  * Reconnects the container to networks that were recreated, and so have a new id. A prune removes the networks of stopped
- * containers.
+ * containers. Reconnecting is also the only way to add or remove its aliases.
  */
 export async function reconnectNetworks(
   engine: Engine,
@@ -57,7 +57,10 @@ export async function reconnectNetworks(
 ): Promise<void> {
   for (const network of networks) {
     const joined = NetworkSettings.Networks[network.name]
-    if (network.name === defaultBridgeName || joined?.NetworkID === network.id) continue
+    // The engine adds aliases of its own. Those of skein always include a `tasks.` name.
+    const hasAliases = (joined?.Aliases ?? []).some((alias: string) => alias.startsWith('tasks.'))
+    const wantsAliases = network.aliases.length > 0
+    if (network.name === defaultBridgeName || (joined?.NetworkID === network.id && hasAliases === wantsAliases)) continue
     if (joined !== undefined)
       await engine.call('POST', `/networks/${network.name}/disconnect`, { body: { Container: Id, Force: true } })
     await engine.call('POST', `/networks/${network.name}/connect`, {
