@@ -4,6 +4,7 @@
  * tasks that each node's proxy needs. A term cannot be restarted.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
@@ -12,7 +13,7 @@ import { isNodeRejected } from '../../model/cluster.js'
 import type { TaskObservation } from '../../model/command.js'
 import { legacyNodeText } from '../../model/legacy-text/nodes.js'
 import { levelOf } from '../../model/level.js'
-import { checkNodeDescription } from '../../model/nodes/check-node.js'
+import { checkNodeDescription, descriptionAtLevel } from '../../model/nodes/check-node.js'
 import type { NodeDescription } from '../../model/nodes/node.js'
 import { changesHealth, isDelayed } from '../../model/spec/health.js'
 import { canAdvance, isOtherTask, type TaskState, taskId } from '../../model/tasks/task.js'
@@ -261,17 +262,10 @@ export class DispatcherTerm {
    */
   #recordable(node: string, session: string, description: NodeDescription): NodeDescription {
     const level = levelOf(this.#deps.store.view().cluster)
-    const { driverStatus, driverAbilities, generic, ...older } = description
-    const isKnown = (driverStatus === undefined || level >= 3) && ((driverAbilities ?? generic) === undefined || level >= 5)
-    const statuses = Object.entries(driverStatus ?? {})
-    if (isKnown && (level >= 6 || statuses.every(([, { warning }]) => warning === undefined))) {
-      this.#deferredDescriptions.delete(node)
-      return description
-    }
-    this.#deferredDescriptions.set(node, { session, description, level })
-    if (driverStatus === undefined || level < 3) return older
-    const known = Object.fromEntries(statuses.map(([name, { warning: _warning, ...status }]) => [name, status]))
-    return { ...(level >= 5 ? description : older), driverStatus: known }
+    const known = descriptionAtLevel(description, level)
+    if (isDeepStrictEqual(known, description)) this.#deferredDescriptions.delete(node)
+    else this.#deferredDescriptions.set(node, { session, description, level })
+    return known
   }
 
   #recordDeferredDescriptions(): void {

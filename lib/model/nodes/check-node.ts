@@ -3,6 +3,7 @@
  * its host, its skein release and its drivers, which run tasks as containers, processes or functions.
  */
 
+import type { GenericSchema } from 'valibot'
 import { labelsSchema, nameSchema } from '../spec/spec-values.js'
 import { checkSchema, flag, integerInRange, listOf, mapOf, oneOf, openObject, optional, plainData, text } from '../validate.js'
 import { genericCountsSchema } from './generic.js'
@@ -15,6 +16,15 @@ const expectedNodeName = '1 to 63 letters, digits, - _ and ., first and last a l
 const line = text(/^[^\0]{0,255}$/, 'text of at most 255 characters')
 const setAside = openObject({ name: line, service: line, reason: oneOf(setAsideReasons) })
 
+export const driverStatusSchema = openObject({
+  runtime: optional(line),
+  trouble: optional(line),
+  warning: optional(line),
+  namesObstacle: optional(line),
+  allowsPrivileged: optional(flag()),
+  setAside: optional(listOf(setAside, setAsideReportedMax, 'containers')),
+} satisfies Record<keyof DriverStatus, unknown>) as GenericSchema<unknown, DriverStatus>
+
 const descriptionSchema = openObject({
   hostname: line,
   os: line,
@@ -26,19 +36,7 @@ const descriptionSchema = openObject({
   }),
   generic: optional(genericCountsSchema),
   drivers: listOf(nameSchema, 64, 'driver names'),
-  driverStatus: optional(
-    mapOf(
-      nameSchema,
-      openObject({
-        runtime: optional(line),
-        trouble: optional(line),
-        warning: optional(line),
-        namesObstacle: optional(line),
-        allowsPrivileged: optional(flag()),
-        setAside: optional(listOf(setAside, setAsideReportedMax, 'containers')),
-      }),
-    ),
-  ),
+  driverStatus: optional(mapOf(nameSchema, driverStatusSchema)),
   driverAbilities: optional(mapOf(nameSchema, listOf(nameSchema, 64, 'abilities'))),
   software: optional(
     openObject({
@@ -68,7 +66,7 @@ export function checkNodeDescription(value: unknown, path = 'description'): Node
     ...rest
   } = checkSchema(descriptionSchema, plainData(value, path), path)
   // Keeping only offered drivers bounds the size.
-  const statuses = Object.entries(driverStatus).filter(([name]) => rest.drivers.includes(name)) as [string, DriverStatus][]
+  const statuses = Object.entries(driverStatus).filter(([name]) => rest.drivers.includes(name))
   const declared = Object.entries(driverAbilities).filter(([name]) => rest.drivers.includes(name))
   // Always set the `software` property, because a record restored from a snapshot has it too.
   return {
@@ -78,4 +76,20 @@ export function checkNodeDescription(value: unknown, path = 'description'): Node
     ...(statuses.length > 0 && { driverStatus: Object.fromEntries(statuses) }),
     ...(declared.length > 0 && { driverAbilities: Object.fromEntries(declared) }),
   }
+}
+
+/** The description without the fields that were added after this feature level. */
+export function descriptionAtLevel(description: NodeDescription, level: number): NodeDescription {
+  const { driverStatus, driverAbilities: _abilities, generic: _generic, ...oldest } = description
+  const known = level >= 5 ? description : oldest
+  if (driverStatus === undefined || level < 3) return known
+  const statuses = Object.entries(driverStatus).map(([name, status]) => [name, statusAtLevel(status, level)] as const)
+  return { ...known, driverStatus: Object.fromEntries(statuses) }
+}
+
+function statusAtLevel(status: DriverStatus, level: number): DriverStatus {
+  if (level >= 9) return status
+  const { setAside: _setAside, ...older } = status
+  const { warning: _warning, ...oldest } = older
+  return level >= 6 ? older : oldest
 }

@@ -46,8 +46,7 @@ export interface DriverStatus {
   /** Why this node's containers find only each other by name. Known from the first container on. */
   readonly namesObstacle?: string
   /**
-   * Containers that were kept for reuse, but that their replicas no longer use. Only a cluster that reuses containers has any, so
-   * all its managers know the field.
+   * Containers that were kept for reuse, but that their replicas no longer use.
    * @internal
    */
   readonly setAside?: readonly SetAsideContainer[]

@@ -9,6 +9,7 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
 import type { Manager } from '../../control/manager/index.js'
+import { driverStatusSchema } from '../../model/nodes/check-node.js'
 import { genericCountsSchema } from '../../model/nodes/generic.js'
 import { readTaskReason } from '../../model/reasons/read-task.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
@@ -57,21 +58,7 @@ const helloSchema = v.object({
     resources,
     generic: v.exactOptional(genericCountsSchema),
     drivers: v.pipe(v.array(short), v.maxLength(64)),
-    driverStatus: v.exactOptional(
-      v.pipe(
-        v.record(
-          short,
-          v.object({
-            runtime: v.exactOptional(short),
-            trouble: v.exactOptional(short),
-            warning: v.exactOptional(short),
-            namesObstacle: v.exactOptional(short),
-            allowsPrivileged: v.exactOptional(v.boolean()),
-          }),
-        ),
-        v.maxEntries(64),
-      ),
-    ),
+    driverStatus: v.exactOptional(v.pipe(v.record(short, driverStatusSchema), v.maxEntries(64))),
     driverAbilities: v.exactOptional(v.pipe(v.record(short, v.pipe(v.array(short), v.maxLength(64))), v.maxEntries(64))),
     software: v.optional(v.object({ version: short, level: v.number() })),
   }),

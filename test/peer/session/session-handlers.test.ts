@@ -6,6 +6,8 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { type ErrorCode, SkeinError } from '../../../lib/base/errors.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+import { descriptionAtLevel } from '../../../lib/model/nodes/check-node.js'
+import type { DriverStatus, NodeDescription } from '../../../lib/model/nodes/node.js'
 import type { CallOptions, RpcContext, RpcHandler } from '../../../lib/overlay/transport/index.js'
 import { installSessionHandlers } from '../../../lib/peer/session/session-handlers.js'
 import type { Assignments, SessionApi } from '../../../lib/protocol/contract/peers/session.js'
@@ -23,6 +25,7 @@ function managers() {
   const requests: string[] = []
   // Calls sent on the priority channel.
   const ahead: string[] = []
+  const descriptions: NodeDescription[] = []
   const agesMs: (number | undefined)[] = []
   const clock = new ManualClock()
   const ended = deferred<unknown>()
@@ -33,7 +36,8 @@ function managers() {
     fails: undefined as ErrorCode | undefined,
   }
   const api: SessionApi = {
-    open: async (node, { address }) => {
+    open: async (node, { address, description }) => {
+      descriptions.push(description)
       requests.push(`open ${node} ${address}`)
       return { session: 's1', heartbeatMs: 1_000, managers: [] }
     },
@@ -101,6 +105,7 @@ function managers() {
   return {
     deps,
     requests,
+    descriptions,
     /** Calls sent on the priority channel. */
     ahead,
     send,
@@ -214,4 +219,29 @@ t.test('when the link pool stops, a batched heartbeat is rejected and leaves no 
   end()
   await t.rejects(beat, { code: 'ERR_SKEIN_NOT_LEADER' })
   t.equal(clock.pending, 0)
+})
+
+t.test('every field of a description reaches the leader, and is recorded from its feature level on', async (t) => {
+  const atLevel3 = { runtime: 'Docker', trouble: 'down', namesObstacle: 'no iptables', allowsPrivileged: true }
+  const atLevel6 = { ...atLevel3, warning: 'slow' }
+  const docker: Required<DriverStatus> = { ...atLevel6, setAside: [{ name: 'db.1', service: 'db', reason: 'missing' }] }
+  const description: Required<NodeDescription> = {
+    ...hello.description,
+    drivers: ['docker'],
+    driverStatus: { docker },
+    driverAbilities: { docker: ['exec'] },
+    generic: { gpu: 1 },
+    software: { version: '0.9.0', level: 9 },
+  }
+  const { descriptions, tell } = managers()
+  for (const manager of ['ma', 'mb']) await tell(manager, 'session.open', { ...hello, description })
+  t.strictSame(descriptions, [description, description])
+  t.strictSame(
+    [2, 3, 5, 6, 8, 9].map((level) => descriptionAtLevel(description, level).driverStatus?.docker),
+    [undefined, atLevel3, atLevel3, atLevel6, atLevel6, docker],
+  )
+  t.strictSame(
+    [4, 5].map((level) => descriptionAtLevel(description, level).generic),
+    [undefined, { gpu: 1 }],
+  )
 })
