@@ -373,7 +373,14 @@ export class TaskRunner {
   /** The task may still run after its `wait` has failed, so it is stopped before it can be replaced. */
   async #lostTrack(error: unknown): Promise<TaskStepResult | undefined> {
     if (this.isStopping) return undefined
-    return (await this.#stop()).type === 'gone' ? refused(error) : undefined
+    // A rollout must not count the time of the stop as running healthy.
+    this.#checks.recordProbe({ code: 'health-check-failing', detail: messageOf(error) })
+    // A self-fencing task must never run twice, and a self-supervised unit's `stop` fails only while it may still run.
+    if (this.unit?.isSelfSupervised || this.#task.spec.selfFenceAfterMs !== undefined)
+      return (await this.#stop()).type === 'gone' ? refused(error) : undefined
+    if (this.#beginDrain()) await this.#drained
+    if (!this.#isLeaving) await this.#lifecycle?.cleanUp()
+    return refused(error)
   }
 
   async #awaitCaller(signal: AbortSignal): Promise<void> {

@@ -89,7 +89,7 @@ export class UnitLifecycle {
       cancel.abort(error)
       this.#warn('unit.start failed', signal.reason)
       const cause = `unit.start failed, and unit.stop has not finished: ${messageOf(signal.reason)}`
-      await this.#cleanUp().finally(clock.after(reportCauseMs, () => onDelay(cause)))
+      await this.cleanUp().finally(clock.after(reportCauseMs, () => onDelay(cause)))
       throw signal.reason
     } finally {
       cancelLimit()
@@ -106,7 +106,7 @@ export class UnitLifecycle {
 
   /** Checks a result of `wait`. Without an exit code the program may still run, so the unit is stopped. */
   async ended(result: UnitEnd): Promise<TaskEnd> {
-    if (exitCodeOf(result) === undefined) await this.#cleanUp()
+    if (exitCodeOf(result) === undefined) await this.cleanUp()
     return endOf(result)
   }
 
@@ -133,7 +133,7 @@ export class UnitLifecycle {
   }
 
   async remove(): Promise<void> {
-    if (this.#hasCleanUpFailed) await this.#cleanUp()
+    if (this.#hasCleanUpFailed) await this.cleanUp()
     this.#isRemoved = true
     const removed = invokeCallback('unit.remove', () => this.unit.remove())
     await (this.unit.isSelfSupervised ? removed : this.#bounded('unit.remove', removed))
@@ -148,12 +148,12 @@ export class UnitLifecycle {
   async #stopAgainAfter(starting: Promise<void>): Promise<void> {
     this.#warn('unit.start ignores its signal; the unit is stopped now, and again when its start has finished')
     await starting
-    await this.#cleanUp()
+    await this.cleanUp()
     if (this.#isRemoved) await this.remove().catch((error: unknown) => this.#warn('unit.remove failed', error))
   }
 
   /** Stops a unit that may have no program. Its `stop` may then fail every time, which must not block the task. Never rejects. */
-  async #cleanUp(): Promise<void> {
+  async cleanUp(): Promise<void> {
     try {
       await this.#bounded('unit.stop', this.#callStop())
       this.#hasCleanUpFailed = false

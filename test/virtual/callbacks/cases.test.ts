@@ -77,6 +77,23 @@ for (const [name, change, why] of failures)
     t.match([await firstTask(peer), running.size], [{ why }, 0])
   })
 
+const notFound = () => Promise.reject(new Error('no such VM'))
+
+for (const [name, stop] of Object.entries({ rejects: notFound, hangs: never }))
+  t.test(`if wait rejects and stop ${name}, the task fails`, async (t) => {
+    const peer = await startPeer(t, { drivers: [toyDriver(() => ({ wait: notFound, stop })).driver] })
+    await peer.services.create(toySpec)
+    await pass(10_000)
+    t.match(await firstTask(peer), { observed: 'failed', why: /no such VM/ })
+  })
+
+t.test('if wait and stop reject, a self-fencing task shows the error, but does not end', async (t) => {
+  const peer = await startPeer(t, { drivers: [toyDriver(() => ({ wait: notFound, stop: notFound })).driver] })
+  await peer.services.create({ ...toySpec, task: { ...toySpec.task, selfFenceAfterMs: 60_000 } })
+  await pass(10_000)
+  t.match(await firstTask(peer), { observed: 'running', why: /no such VM/ })
+})
+
 t.test('a wait that resolves with 0 completes its task', async (t) => {
   const peer = await startPeer(t, { drivers: [toyDriver(() => ({ wait: async () => 0 })).driver] })
   await peer.services.create(toySpec)
