@@ -115,7 +115,7 @@ export interface Assigned {
   /** The task is prepared early, and starts only after its predecessor has stopped. */
   readonly isHeld?: boolean
   /** An earlier image may have had a VOLUME that the task's image lacks. @internal */
-  readonly hasSlotVolumes?: boolean
+  readonly hasSlotVolumes?: boolean | undefined
   /** The ids of the generic resources that the task has reserved, by kind. `spec.env` has them too. */
   readonly genericIds?: Readonly<Record<string, readonly string[]>>
   /** What to run, with the defaults filled in. */

@@ -17,6 +17,7 @@ t.test('a row is read back as it was written, including undefined fields', async
   const full: StoredTask = {
     task: {
       ...aTask('b.1.1'),
+      hasSlotVolumes: true,
       spec: {
         ...aTask('b.1.1').spec,
         workingDir: '/srv',

@@ -116,7 +116,7 @@ export interface AssignedTask {
   readonly ended?: TaskState
   readonly spec: ResolvedServiceSpec['task']
   /** The slot has volumes of its own on some node, so the worker must call `volumes.admit` even if the task mounts nothing. */
-  readonly hasSlotVolumes?: boolean
+  readonly hasSlotVolumes?: boolean | undefined
   /** See `labelledParts`. Absent if there are none. */
   readonly labelled?: readonly string[]
   /** The numbers on which the task listens, one for each of `spec.ports`. The worker adds them when it prepares the task. */

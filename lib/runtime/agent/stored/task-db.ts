@@ -228,6 +228,7 @@ const assignedTask: Reader<AssignedTask> = object({
   createdAtMs: optional(number),
   desired: oneOf('ready', 'running', 'shutdown', 'remove'),
   spec: taskSpec,
+  hasSlotVolumes: optional(boolean),
   ownPorts: optional(array(natural)),
   genericIds: optional(record(array(string))),
   serviceVariables: optional(
