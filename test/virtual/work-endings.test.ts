@@ -92,3 +92,22 @@ t.test('a cron run that a stop has cut short is a problem until a run succeeds',
   await pass(300_000)
   t.strictSame([runs, await titles()], [2, []])
 })
+
+for (const namespace of ['default', 'shop'])
+  t.test(`during a stop, cron runs get the results and events of a queue in the namespace ${namespace}`, async (t) => {
+    const { managers, client } = await startCluster(t, { managers: 1 })
+    const { peer } = managers[0] as TestNode
+    await peer.namespaces.create({ name: 'shop', allow: ['all'] })
+    const [queue, seen] = [createQueue(client.namespace(namespace), 'q'), [] as string[]]
+    createQueue(peer.namespace(namespace), 'q').work(() => pass(10_000))
+    client.cron('endless', '0 0 29 2 *', async () => {
+      for await (const { type } of queue.events()) seen.push(type)
+    })
+    client.cron('report', '0 0 29 2 *', async () => await (await queue.add(1)).result())
+    await Promise.all([client.duties.run('endless'), client.duties.run('report')])
+    await pass(2_000)
+    await client.stop({ timeoutMs: 20_000 })
+    const outcomes = (await peer.duties.list()).items.map(({ name, runs }) => [name, runs[0]?.outcome])
+    t.strictSame(Object.fromEntries(outcomes), { endless: 'lost', report: 'ok' })
+    t.equal(seen.at(-1), 'completed')
+  })

@@ -4,7 +4,7 @@
  * renewing. No timer is set and nothing is sent until the app uses one of them.
  */
 
-import { setMaxListeners } from 'node:events'
+import { getEventListeners, setMaxListeners } from 'node:events'
 import { abortable, whenAborted } from '../../base/async/abort.js'
 import { anySignal } from '../../base/async/any-signal.js'
 import { awaitStop, HandlerGroup } from '../../base/async/handler-group.js'
@@ -40,6 +40,11 @@ import { holdForSchedule } from './schedule.js'
 const stopResponseTimeoutMs = 1_000
 const mayHaveKeys = (lease: HeldLease): boolean => lease.mayHaveKeys
 
+interface FinishingWork {
+  readonly jobs: readonly Promise<void>[]
+  readonly runs: readonly Promise<void>[]
+}
+
 export class Coordinator {
   readonly #deps: HolderDeps
   readonly #pool: LeasePool
@@ -53,10 +58,11 @@ export class Coordinator {
   /** The queue workers: the function that finishes each one, mapped to its running handlers. */
   readonly #workers = new Map<(withinMs: number) => Promise<void>, HandlerGroup>()
   readonly #lockBodies = new HandlerGroup()
-  readonly #jobsFinished = new AbortController()
+  readonly #workFinished = new AbortController()
   #takesJobs = true
   #runStopMs: number | undefined
   #leadingTerm: number | undefined
+  #finishing: FinishingWork | undefined
   #stopped: Promise<void> | undefined
 
   constructor(deps: HolderDeps) {
@@ -65,12 +71,12 @@ export class Coordinator {
     this.#rejectionQueue = new RejectionQueue(deps)
     this.#locks = new OwnLocks(deps)
     this.#warnings = new OptionWarnings(deps.logger)
-    setMaxListeners(0, this.#jobsFinished.signal)
+    setMaxListeners(0, this.#workFinished.signal)
     // Attached to the public object under a symbol, so that `skein/queue` and `skein/cache` can use these leases.
     const holder: LeaseProvider = {
       deps,
       locks: this.#locks.losses,
-      stopped: this.#jobsFinished.signal,
+      stopped: this.#workFinished.signal,
       lease: (terms, pin) => this.#pool.get(terms, pin),
       enlist: (label, finish, handlers) => {
         if (!this.#takesJobs) throw stoppedError(label)
@@ -192,10 +198,7 @@ export class Coordinator {
    * Starts no more jobs or cron runs, and aborts those that still run after `withinMs`. See `GracefulStop`. Never rejects.
    * @param runsMs A further limit for cron runs. Only that of the first call counts.
    */
-  finishWork(
-    withinMs: number,
-    runsMs = runStopMs,
-  ): { readonly jobs: readonly Promise<void>[]; readonly runs: readonly Promise<void>[] } {
+  finishWork(withinMs: number, runsMs = runStopMs): FinishingWork {
     this.#takesJobs = false
     this.#runStopMs ??= runsMs
     const runsWithinMs = Math.min(withinMs, this.#runStopMs)
@@ -210,7 +213,7 @@ export class Coordinator {
    * Lets queue jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be
    * released, and ends the leases. Never rejects. Idempotent.
    * @param quorumGone Aborts when too few managers remain to respond.
-   * @param together The coordinators of the process's namespaces, which stop now too. Their work may hold this one's locks.
+   * @param together The coordinators of the process's namespaces, which stop now too. Their work is awaited as well.
    */
   stop(quorumGone?: AbortSignal, together: readonly Coordinator[] = []): Promise<void> {
     this.#stopped ??= this.#stop(quorumGone, together)
@@ -218,26 +221,26 @@ export class Coordinator {
   }
 
   async #stop(quorumGone: AbortSignal | undefined, together: readonly Coordinator[]): Promise<void> {
-    const { jobs, runs } = this.finishWork(Number.POSITIVE_INFINITY)
+    const { jobs, runs } = this.#finishOnce()
     if (jobs.length + runs.length > 0) {
       // Without a quorum, no completion could commit.
       const unlisten = whenAborted(quorumGone, () => this.finishWork(0))
       void Promise.all([...jobs, ...runs]).then(unlisten)
     }
     if (jobs.length > 0) await Promise.all(jobs)
-    this.#jobsFinished.abort(stoppedError('queue'))
-    if (this.#runners.size === 0 && this.#pool.isEmpty) return await this.#pool.close(stoppedError('lease'))
-    const runners = [...this.#runners]
     const stop = (runner: DutyRunner) => runner.stop('this process is stopping')
-    for (const runner of runners) if (runner.offer.wanted.kind !== 'schedule') void stop(runner)
-    // Cron runs finish before locks are aborted, because a run may need a lock, and may watch only the lock's signal.
-    if (runs.length > 0) await Promise.all(runs)
+    for (const runner of this.#runners) if (runner.offer.wanted.kind !== 'schedule') void stop(runner)
+    // A job or cron run of any namespace may need this one's locks, job results and queue events.
+    const all = [...new Set([this, ...together])]
+    const work = all.flatMap((each) => Object.values(each.#finishOnce()).flat())
+    if (work.length > 0) await Promise.all(work)
+    const runners = [...this.#runners]
     const released = Promise.all(runners.map(stop))
-    const others = this.#locks.holdsAny ? together.filter((each) => each !== this) : []
-    const theirs = others.flatMap((each) => Object.values(each.finishWork(Number.POSITIVE_INFINITY)).flat())
-    if (theirs.length > 0) await Promise.all(theirs)
-    if (this.#locks.holdsAny)
-      for (const runner of [...runners, ...others.flatMap((each) => [...each.#runners])]) runner.assumeAbortSeen()
+    // An aborted run may return early because its lock or its queue's stream ends, without checking its own signal.
+    if (this.#locks.holdsAny || getEventListeners(this.#workFinished.signal, 'abort').length > 0)
+      for (const runner of all.flatMap((each) => [...each.#runners])) runner.assumeAbortSeen()
+    this.#workFinished.abort(stoppedError('queue'))
+    if (runners.length === 0 && this.#pool.isEmpty) return await this.#pool.close(stoppedError('lease'))
     void this.#locks.abortHeld(stoppedError('lock'))
     await Promise.all(runners.map((runner) => runner.settled))
     // Aborted work may have needed a lock to finish. From here on, no lock is granted.
@@ -245,6 +248,11 @@ export class Coordinator {
     await this.#locks.abortHeld(stoppedError('lock'))
     await this.#waitBriefly(released, quorumGone)
     await this.#waitBriefly(this.#pool.close(stoppedError('lease')), quorumGone)
+  }
+
+  #finishOnce(): FinishingWork {
+    this.#finishing ??= this.finishWork(Number.POSITIVE_INFINITY)
+    return this.#finishing
   }
 
   async #waitBriefly(response: Promise<unknown>, quorumGone: AbortSignal | undefined): Promise<void> {

@@ -12,7 +12,7 @@ import type { LockLosses } from './lock-losses.js'
 export interface LeaseProvider {
   readonly deps: HolderDeps
   readonly locks: LockLosses
-  /** Aborts when the peer or client has finished its jobs, and stops. */
+  /** Aborts when the peer or client has finished its jobs and cron runs, and stops. */
   readonly stopped: AbortSignal
   /** @param pin While this returns true, the lease stays open. */
   readonly lease: (terms: LeaseTerms, pin: (lease: HeldLease) => boolean) => Promise<HeldLease>
