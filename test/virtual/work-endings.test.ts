@@ -111,3 +111,23 @@ for (const namespace of ['default', 'shop'])
     t.strictSame(Object.fromEntries(outcomes), { endless: 'lost', report: 'ok' })
     t.equal(seen.at(-1), 'completed')
   })
+
+t.test('onLeader work goes on while the stopping leader finishes a cron run', async (t) => {
+  const { managers } = await startCluster(t)
+  const { peer } = managers.find((each) => each.peer.leading) as TestNode
+  let working = 0
+  for (const each of managers)
+    each.peer.onLeader(async ({ signal }) => {
+      working++
+      await once(signal, 'abort')
+      working--
+    })
+  peer.cron('report', '0 0 29 2 *', () => pass(20_000))
+  await peer.duties.run('report')
+  await pass(2_000)
+  const stopped = peer.stop({ timeoutMs: 60_000 })
+  await pass(10_000)
+  t.equal(working, 1)
+  await stopped
+  await eventually('the next leader has taken over', async () => working === 1)
+})

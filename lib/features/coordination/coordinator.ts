@@ -153,7 +153,7 @@ export class Coordinator {
 
   /** @param term The Raft term in which this peer leads, or undefined if it does not lead. */
   leadsIn(term: number | undefined): void {
-    if (this.#stopped !== undefined) return
+    if (this.#workFinished.signal.aborted) return
     this.#prepareToLead()
     if (term === this.#leadingTerm) return
     this.#leadingTerm = term
@@ -229,7 +229,8 @@ export class Coordinator {
     }
     if (jobs.length > 0) await Promise.all(jobs)
     const stop = (runner: DutyRunner) => runner.stop('this process is stopping')
-    for (const runner of this.#runners) if (runner.offer.wanted.kind !== 'schedule') void stop(runner)
+    // Leader work goes on for now, because no other peer can take it over while this one leads.
+    for (const runner of this.#runners) if (runner.offer.wanted.kind === 'singleton') void stop(runner)
     // A job or cron run of any namespace may need this one's locks, job results and queue events.
     const all = [...new Set([this, ...together])]
     const work = all.flatMap((each) => Object.values(each.#finishOnce()).flat())
