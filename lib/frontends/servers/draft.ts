@@ -33,6 +33,8 @@ export interface ServerPlanInput extends NodeOptions {
   readonly wallMs: number
   /** For `server install`, which also moves a member to this version. */
   readonly switchesVersion?: boolean
+  /** For `server install`: the caller has given a join string that the cluster accepts. */
+  readonly hasJoinString?: boolean
 }
 
 interface NodeIdentity {
@@ -62,7 +64,7 @@ export interface ServerDraft extends NodeIdentity {
   readonly asideAs: string | undefined
   /**
    * How to start the peer: bootstrap a cluster (`found`), join one, start a stopped peer (`resume`), restart it, or leave it
-   * alone. An existing worker joins again if its certificate has expired, and stays the same node.
+   * alone. A member joins again, as the same node, if its certificate has expired or if it is stopped and gets a join string.
    */
   readonly start: 'found' | 'join' | 'resume' | 'restart' | undefined
 }
@@ -120,7 +122,7 @@ function draft(
   const startOf = (): ServerDraft['start'] => {
     if (isNew) return cluster === undefined && info === planInput.servers[0] ? 'found' : 'join'
     if (hasExpired(info, planInput)) return 'join'
-    if (!unit?.isActive) return 'resume'
+    if (!unit?.isActive) return planInput.hasJoinString ? 'join' : 'resume'
     return isChanged || info.isRestartDue || folder !== present ? 'restart' : undefined
   }
   return {

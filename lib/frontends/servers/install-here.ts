@@ -58,6 +58,7 @@ async function installOnThisHost(o: InstallServerOptions): Promise<ServerChange>
     cluster,
     firewall: false,
     switchesVersion: true,
+    hasJoinString: id !== undefined,
   })
   throwIfAny(problems)
   const work = works[0] as ServerWork

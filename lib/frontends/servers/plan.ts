@@ -116,7 +116,7 @@ function* stepsOf(work: ServerWork): Generator<string> {
   for (const source of work.staleSources) yield `delete the ufw rule for ${source}, which no server has any more`
   if (work.isNew)
     yield `${start === 'found' ? 'bootstrap the cluster' : 'join'} as ${name} at ${address && formatHostPort(address)}`
-  if (start === 'join' && !work.isNew) yield `restart the peer ${name} with a join string, to renew its expired certificate`
+  if (start === 'join' && !work.isNew) yield `restart the peer ${name} with a join string, to renew its certificate if needed`
   if (start === 'resume') yield `start the peer ${name}`
   if (start === 'restart')
     yield `restart the peer with its ${work.flags.includes('--keep-tasks') ? 'processes; containers stay' : 'tasks'}`

@@ -313,6 +313,15 @@ t.test('a worker whose certificate has expired is restarted with a join string, 
     return plan(servers, { cluster: { id: 'c1', nodes } })
   }
   t.match(endingIn(-1).works, [{ start: undefined }, { start: 'join', isNew: false, asideAs: undefined }])
-  t.match(endingIn(-1).servers, [{ steps: [/renew its expired certificate/] }])
+  t.match(endingIn(-1).servers, [{ steps: [/renew its certificate/] }])
   t.strictSame(endingIn(1).servers, [])
+})
+
+t.test('a stopped member starts with the given join string, and a running one is left alone', async (t) => {
+  const running = installed(freshServers(2))
+  const stopped = running.map((info) => ({ ...info, unit: info.unit && { ...info.unit, isActive: false } }))
+  const rejoins = { start: 'join', isNew: false, asideAs: undefined }
+  t.match(plan(stopped, { hasJoinString: true }).works, [rejoins, rejoins])
+  t.match(plan(stopped).works, [{ start: 'resume' }, { start: 'resume' }])
+  t.strictSame(plan(running, { hasJoinString: true }).servers, [])
 })

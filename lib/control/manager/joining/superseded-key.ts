@@ -21,7 +21,7 @@ export function checkSupersededKey(cluster: ClusterRecord, node: Node, request: 
 }
 
 export function supersededAdvice(node: Node | undefined): string {
-  return `after restoring a VM snapshot, run \`skein token rotate ${roleOf(node)}\` and restart this peer with the new join string within an hour; otherwise join again with an empty directory`
+  return `after restoring a VM snapshot, run \`skein token rotate ${roleOf(node)}\` and restart this peer with the new join string within an hour (on an installed server: \`systemctl stop skein\`, then \`skein server install --join-stdin\`); otherwise join again with an empty directory`
 }
 
 function roleOf(node: Node | undefined): NodeRole {
