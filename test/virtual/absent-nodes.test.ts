@@ -48,7 +48,9 @@ t.test('a worker with an expired certificate is reported, cannot connect with it
   await manager.peer.nodes.label('w1', { tier: 'web' })
   await worker.stop()
   await skip(120)
-  t.match(await problemsOf(manager.peer), [{ title: /w1 is locked out: its certificate has expired/, remedy: /join string/ }])
+  t.match(await problemsOf(manager.peer), [
+    { title: /w1 is locked out: its certificate has expired/, remedy: /same release.*join string/ },
+  ])
   const finding = (await manager.peer.doctor()).findings.find(({ check }) => check === 'certificates')
   t.match(finding, { text: /expired on w1/, remedy: /skein server add/ })
 

@@ -10,7 +10,7 @@ import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { ServerInfo } from './inspect.js'
 import { setupOf } from './install.js'
-import { folderOf, type NodeOptions, type NodeSource, nodeSource } from './node-source.js'
+import { compareVersions, folderOf, type NodeOptions, type NodeSource, nodeSource } from './node-source.js'
 import { changeFlags, checkFlags, flagValue, inheritedSettings, type ServerSettings, usesAcme, webPorts } from './settings.js'
 import { changeEnv, expandUnitArgs, readEnv, serverPaths, systemdLiteral, unitFiles } from './unit.js'
 
@@ -70,6 +70,8 @@ export interface ServerDraft extends NodeIdentity {
 }
 
 const defaultPort = 7470
+/** Older workers cannot renew an expired certificate with a join string. */
+const firstRenewingVersion = '0.8.0'
 
 export function isMember({ identity }: ServerInfo, cluster: ServerPlanInput['cluster']): boolean {
   return Boolean(identity?.cluster) && (cluster?.nodes?.some(({ id }) => id === identity?.node) ?? true)
@@ -115,7 +117,8 @@ function draft(
   )
   const adoptAs = isInstalled && current === undefined ? `${unit.manual?.version}-adopted` : undefined
   const present = adoptAs ?? current ?? ''
-  const folder = isInstalled && !planInput.switchesVersion ? present : folderOf(build.skein, info, planInput)
+  const isTooOld = hasExpired(info, planInput) && compareVersions(present, firstRenewingVersion) < 0
+  const folder = isInstalled && !planInput.switchesVersion && !isTooOld ? present : folderOf(build.skein, info, planInput)
   const wanted = { [serverPaths.env]: envText, ...unitFiles({ ...setupOf(info, folder), flags }) }
   // An adopted installation that orders certificates has brought its own acme-client.
   const lacksAcme = info.acme === undefined && !(folder.endsWith('-adopted') && usesAcme(unit?.expanded.flags ?? []))

@@ -163,7 +163,7 @@ export function returnsUntilMs({ role, state, isEphemeral, certificate }: Node):
 }
 
 export const lockedOutRemedy =
-  'start the peer on its directory with a join string from skein invite worker, or run skein server add'
+  'start the peer on its directory with the same release as the managers and a join string from skein invite worker, or run skein server add'
 
 /** True for a node that is gone for good once it is down. Managers are excluded because they count towards the quorum. */
 export function isEphemeralWorker({ isEphemeral, role, becoming }: Pick<Node, 'isEphemeral' | 'role' | 'becoming'>): boolean {
