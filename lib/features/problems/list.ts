@@ -24,23 +24,25 @@ export interface ProblemVisibility {
 }
 
 /** Among problems of one severity, causes come before what they may cause. */
-const kindsInOrder: readonly Problem['kind'][] = [
-  'quorum',
-  'node',
-  'tasks',
-  'volume',
-  'route',
-  'rollout',
-  'certificate',
-  'autoscale',
-  'job',
-  'duty',
-  'queue',
-  'copies',
-  'host',
-  'webhook',
-  'releases',
-]
+const kindRanks: Readonly<Record<Problem['kind'], number>> = {
+  unreachable: 0,
+  quorum: 1,
+  node: 2,
+  tasks: 3,
+  volume: 4,
+  route: 5,
+  rollout: 6,
+  certificate: 7,
+  autoscale: 8,
+  job: 9,
+  duty: 10,
+  queue: 11,
+  copies: 12,
+  backup: 13,
+  host: 14,
+  webhook: 15,
+  releases: 16,
+}
 const effectsNamed = 5
 const affectsMax = 100
 /** Keeps the longest list within one message. */
@@ -109,7 +111,7 @@ function byWeight(a: DatedProblem, b: DatedProblem): number {
   return (
     Number(!b.unknown) - Number(!a.unknown) ||
     Number(b.severity === 'critical') - Number(a.severity === 'critical') ||
-    kindsInOrder.indexOf(a.kind) - kindsInOrder.indexOf(b.kind) ||
+    kindRanks[a.kind] - kindRanks[b.kind] ||
     a.sinceMs - b.sinceMs ||
     (a.id < b.id ? -1 : 1)
   )

@@ -322,3 +322,9 @@ t.test('the remedy for a task whose volume is on an unresponsive node says that 
   const problem = listOf(cluster, {}, { seesCluster: false }).find(({ service }) => service !== undefined)
   t.match(problem?.remedy, /the data is there, so its task waits for it/)
 })
+
+t.test('a backup problem is listed after a node problem, which may be its cause', async (t) => {
+  const common = { severity: 'warning', title: '', detail: '', remedy: '', sinceMs: 0 } as const
+  const found = (['backup', 'node'] as const).map((kind) => ({ ...common, kind, id: kind as never }))
+  t.match(listFor(found, { seesCluster: true }), [{ kind: 'node' }, { kind: 'backup' }])
+})
