@@ -227,9 +227,10 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
       latest === undefined ? (presentMode(view, service).why ?? 'it has no tasks; scale it up') : await explain(latest)
     return [pathStep('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${reason}`)]
   }
-  const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.call(node, { type: 'probe', task, port }))
+  const probed = healthy.slice(0, probedTasksMax)
+  const probes = probed.map(({ task, node }) => proxies.call(node, { type: 'probe', task, port }))
   const responses = await Promise.all(probes)
-  const accepting = healthy.filter((_, at) => responses[at]?.problem === undefined)
+  const accepting = probed.filter((_, at) => responses[at]?.problem === undefined)
   // If a node has timed out, the tunnel checks are skipped, because a third round of requests would miss the call's deadline.
   const targets = responses.some(({ isUnknown }) => isUnknown) ? [] : entries
   const errors = accepting.length === 0 ? undefined : deps.errorsOf(service.id)

@@ -1,11 +1,13 @@
 /**
- * Tests two steps of diagnosing why a URL does not work: whether its host name resolves to the nodes, and whether the caller can
- * connect to those addresses.
+ * Tests steps of diagnosing why a URL does not work: whether its host name resolves to the nodes, whether the caller can
+ * connect to those addresses, and whether the tasks listen.
  */
 import t from 'tap'
 import { evaluateName, isAt } from '../../../lib/features/routes/name-step.js'
+import { type WalkDeps, walkUrl } from '../../../lib/features/routes/walk-url.js'
 import { type ConnectAttempt, withConnection } from '../../../lib/features/routes/why.js'
 import type { PathStep } from '../../../lib/protocol/contract/routes.js'
+import { RolloutSimulation } from '../../control/orchestrator/rollout/simulation.js'
 
 /**
  * Returns the name of the broken step, or else the state of the step `listening node`, which includes the connection test.
@@ -52,4 +54,17 @@ t.test('every address of a name must lead to a node, perhaps through NAT', async
   const steps: PathStep[] = [stale, { step: 'listening node', state: 'ok', text: '' }]
   const { broken } = await withConnection({ url: '', steps }, addresses, 80, async (address) => ({ address, outcome: 'silent' }))
   t.equal(broken?.step, 'listening node', 'a closed port is still reported after a DNS warning')
+})
+
+t.test('tasks beyond the limit on probes do not count as listening, so no tunnel is blamed', async (t) => {
+  const deps = {
+    view: new RolloutSimulation({ replicas: 40 }, { level: 9 }).tables,
+    visibility: { namespace: 'default' },
+    proxies: { call: async (node: unknown) => ({ node, problem: 'nobody listens' }) },
+    isUndiallable: () => false,
+    load: () => undefined,
+    errorsOf: () => undefined,
+  } as unknown as WalkDeps
+  const steps = await walkUrl(deps, { scheme: 'http', host: 'web', port: 80, path: '/' }, [])
+  t.match(steps.at(-1), { step: 'port', state: 'broken' })
 })
