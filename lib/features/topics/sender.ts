@@ -73,7 +73,8 @@ export class TopicSender {
       await this.#caller.call('topics.send', { sender: this.#id, messages }, { requestId: nanoid(), deadlineMs })
       for (const { sent } of batch) sent.resolve()
     } catch (error) {
-      for (const { sent } of batch) sent.reject(batch.some(isLarge) ? asUpgradeError(error) : error)
+      const failure = batch.some(isLarge) ? asUpgradeError(error) : error
+      for (const { sent, topic } of batch) sent.reject(withoutRetryAdvice(topic, failure))
     }
   }
 }
@@ -97,4 +98,11 @@ function asUpgradeError(cause: unknown): unknown {
   if (!isSkeinError(cause, 'ERR_SKEIN_INVALID_OPTION') || !cause.detail.option.startsWith('messages.')) return cause
   const message = `${largeMessages.what}: this needs feature level ${largeMessages.level}, and a peer runs an earlier release; upgrade it`
   return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
+}
+
+/** The general error calls a retry with its `requestId` safe, but every broadcast is a new message. */
+function withoutRetryAdvice(topic: string, error: unknown): unknown {
+  if (!isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) return error
+  const message = `broadcast to ${topic}: no response came; the message may have been delivered, so a retry may deliver it twice`
+  return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, error.detail, { cause: error.cause })
 }

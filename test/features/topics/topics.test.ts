@@ -5,7 +5,7 @@ import { topicsClient } from '../../../lib/features/topics/client.js'
 import { TopicRelays, topicHandlers } from '../../../lib/features/topics/handlers.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { backlogMax, messageBytesMax } from '../../../lib/model/apps/topic.js'
-import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
+import { type ControlCaller, unknownOutcome } from '../../../lib/protocol/contract/control.js'
 import { readParams } from '../../../lib/protocol/contract/read-params.js'
 
 const inDefault = (head: object) => ({ ...head, namespace: 'default' }) as never
@@ -101,4 +101,10 @@ t.test('a message may have 1 MiB, and a subscriber of an earlier release gets a 
     [1, 'large', 2],
     [1, 'gap', 2],
   ])
+})
+
+t.test('a broadcast with an unknown outcome does not call a retry safe', async (t) => {
+  const call = () => Promise.reject(unknownOutcome('topics.send', 'id', undefined))
+  const { broadcast } = topicsClient({ caller: { call } as unknown as ControlCaller, clock: new ManualClock() })
+  await t.rejects(broadcast('news', 1), { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', message: /^broadcast to news: .*deliver it twice$/ })
 })
