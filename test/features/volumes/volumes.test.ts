@@ -125,8 +125,10 @@ t.test('a deploy takes one of several copies only if a constraint chooses it, or
     }))
   t.throws(
     () => chooseCopies(cluster.tables, [planned('db', ['data'])], responses()),
-    /data exists on n0, n1; .*volume bind data NODE/,
+    /data exists on n0, n1; choose .*volume bind data NODE/,
   )
+  const { resolved } = resolveServiceSpec({ name: 'db', task: mounting(1, ['data']).task, mode: { replicas: 2 } })
+  t.throws(() => chooseCopies(cluster.tables, [{ service: '', spec: resolved }], responses()), /n1; if each replica.*Task\.Slot/)
   t.match(chooseCopies(cluster.tables, [planned('db', ['data'], [`node.id == ${nodes[1]}`])], responses()), [{ node: nodes[1] }])
   t.match(chooseCopies(cluster.tables, [planned('db', ['data'])], responses('one engine')), [{ node: nodes[0] }])
   t.same(chooseCopies(cluster.tables, [planned('db', ['other'])], responses()), [])

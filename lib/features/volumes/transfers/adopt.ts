@@ -85,7 +85,10 @@ export function chooseCopies(
     if (users.every(({ spec, slot }) => slot > Math.max(1, spec.mode.replicas))) return []
     const names = candidates.map(({ node }) => ({ nodeName: node.name }))
     const other = hasMarks(view) ? 'or with' : 'which needs every manager upgraded, or with'
-    const message = `${severalCopies(name, names)}, ${other} a placement constraint`
+    const isShared = planned.some(
+      ({ service, spec }) => spec.mode.replicas > 1 && [1, 2].every((slot) => boundVolumesOf(spec, service, slot).includes(name)),
+    )
+    const message = `${severalCopies(name, names, isShared)}, ${other} a placement constraint`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is on several nodes', reason: 'transfer-refused' })
   })
 }

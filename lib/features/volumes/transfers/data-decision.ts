@@ -99,10 +99,14 @@ function evaluateFirstUse({ binding: { name }, here, others, mayMove }: DataQuer
   return wait(`the ${describeData(name)} is on ${only.nodeName}, but the task's other data is on ${here.nodeName}; ${hint}`)
 }
 
-export function severalCopies(name: string, copies: readonly Pick<InspectedCopy, 'nodeName'>[]): string {
+/** @param isShared Several replicas mount the volume, so each copy may belong to one member of a clustered store. */
+export function severalCopies(name: string, copies: readonly Pick<InspectedCopy, 'nodeName'>[], isShared = false): string {
   const nodes = copies.map(({ nodeName }) => nodeName).sort()
   const more = nodes.length > 5 ? ` and ${nodes.length - 5} more` : ''
-  return `the ${describeData(name)} exists on ${nodes.slice(0, 5).join(', ')}${more}; choose the copy that has the data with \`${bindCommand(name)}\``
+  const perReplica = isShared
+    ? 'if each replica needs its own data, add -{{.Task.Slot}} to the name, and copy the data to those volumes; only if all should share one copy, '
+    : ''
+  return `the ${describeData(name)} exists on ${nodes.slice(0, 5).join(', ')}${more}; ${perReplica}choose the copy that has the data with \`${bindCommand(name)}\``
 }
 
 function wait(why: string): DataDecision {
