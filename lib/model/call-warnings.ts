@@ -1,7 +1,7 @@
 /** Delivers warnings to the `onWarning` callback in the options of an API call. */
 import { copyInput } from '../base/copy.js'
 import { notifyListener, notifySafely } from '../base/user-code.js'
-import { checkWarningListener } from './options.js'
+import { checkWarningListener, listenerOf } from './options.js'
 import type { WarningCode, WarningListener, WarningOptions } from './warning.js'
 
 /** A warning about a line of a stack file. If `about` is set, it concerns the cluster instead, and `about` is its code. */
@@ -20,7 +20,7 @@ interface WarnedResult {
 
 /** Returns a function that passes a warning to the listener. The listener can cancel the call by throwing. */
 export function warnerOf(o: WarningOptions | undefined, code: WarningCode): (text: string) => void {
-  return (text) => notifyListener('onWarning', o?.onWarning, text, { code })
+  return (text) => notifyListener('onWarning', listenerOf(o).onWarning, text, { code })
 }
 
 /** Passes on the warnings in a result. Never throws, because the call has succeeded. */
@@ -28,7 +28,7 @@ export function passWarnings(o: WarningOptions | undefined, code: WarningCode, r
   const { warning, warnings = [] }: WarnedResult = result ?? {}
   for (const each of warning === undefined ? warnings : [warning, ...warnings]) {
     const [text, ownCode] = typeof each === 'string' ? [each, code] : describe(each)
-    notifySafely('onWarning', o?.onWarning, text, { code: ownCode })
+    notifySafely('onWarning', listenerOf(o).onWarning, text, { code: ownCode })
   }
 }
 

@@ -76,6 +76,6 @@ export class OptionWarnings {
 /** Passes the warning to the call's `onWarning`. Returns false if there is none, so that the caller logs the warning instead. */
 function tryDeliver(o: WarningOptions | undefined, code: WarningCode, message: string): boolean {
   if (typeof o?.onWarning !== 'function') return false
-  notifySafely('onWarning', o.onWarning, message, { code })
+  notifySafely('onWarning', o.onWarning.bind(o), message, { code })
   return true
 }

@@ -1,6 +1,7 @@
 /** Rejects unknown options of public functions. */
 import { SkeinError } from '../base/errors.js'
 import { nearest } from './validate.js'
+import type { WarningOptions } from './warning.js'
 
 /**
  * Rejects unknown options. A key whose value is undefined counts as absent.
@@ -42,4 +43,10 @@ export function checkWarningListener(listener: unknown): void {
 
 export function invalidOption(option: string, message: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option, ...(got !== undefined && { got }) })
+}
+
+/** The `onWarning` option, bound to its object. It may be a method of a class, which a spread of the options would drop. */
+export function listenerOf(o: WarningOptions | undefined): WarningOptions {
+  if (o?.onWarning === undefined) return {}
+  return { onWarning: typeof o.onWarning === 'function' ? o.onWarning.bind(o) : o.onWarning }
 }

@@ -192,3 +192,24 @@ t.test('a listener added with once is called once, unless it was removed', async
   await eventually('both peers are reported', async () => calls.on >= 2)
   t.has(calls, { once: 1, removed: 0 })
 })
+
+t.test('onWarning may be a method of a class', async (t) => {
+  class Options {
+    readonly #codes: string[]
+    constructor(codes: string[]) {
+      this.#codes = codes
+    }
+    onWarning(_text: string, { code }: { readonly code: string }): void {
+      this.#codes.push(code)
+    }
+  }
+  const [{ peer }, codes] = [await start(t), [] as string[]]
+  const optionsWith = <T extends object>(more: T) => Object.assign(new Options(codes), more)
+  const queue = createQueue(peer, 'mail')
+  await peer.access.create({ name: 'ci', role: 'deployer' }, new Options(codes))
+  await peer.kv.putJson('key', new Set([1]), new Options(codes))
+  await queue.cancel((await queue.add(1, { id: 'one' })).id)
+  await queue.add(1, optionsWith({ id: 'one' }))
+  await t.rejects(peer.services.create(specOf('typo'), optionsWith({ wait: true, deadlineMs: 2_000 })))
+  t.strictSame(codes, ['access', 'option', 'queue', 'task-start'])
+})

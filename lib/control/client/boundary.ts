@@ -76,7 +76,8 @@ function wrapMethod(method: Method, code: WarningCode | undefined): Method {
     const o = args.findLast((each) => each !== undefined) as WarningOptions | null | undefined
     if (typeof o?.onWarning !== 'function') return method(...args)
     // Change the options only if they were copied, never the app's own object.
-    if (!callArgs.includes(o)) Object.assign(o, { onWarning: withoutRepeats(o.onWarning) })
+    const original = callArgs[args.lastIndexOf(o)]
+    if (o !== original) Object.assign(o, { onWarning: withoutRepeats(o.onWarning.bind(original)) })
     const result = method(...args)
     // The promise of a job's run is also iterable, which a derived promise would not be.
     if (code === undefined || !(result instanceof Promise) || Symbol.asyncIterator in result) return result

@@ -8,16 +8,10 @@ import type { Logger } from '../../base/logger.js'
 import { withoutUndefined } from '../../base/required-defined.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
+import { listenerOf } from '../../model/options.js'
 import type { WarningCode, WarningOptions } from '../../model/warning.js'
 import type { Call, WaitingCall } from '../../protocol/contract/call.js'
-import {
-  headOf,
-  invalidOption,
-  listenerOf,
-  rejectUnknownOptions,
-  sharedOptions,
-  signalOf,
-} from '../../protocol/contract/call-options.js'
+import { headOf, invalidOption, rejectUnknownOptions, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller, MethodParams, MethodResult, UnaryMethod } from '../../protocol/contract/control.js'
 import { fromAnyRelease, type LogRequest } from '../../protocol/contract/insight/logs.js'
@@ -63,7 +57,13 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
   /** Like `follow`, and warns at once of a task that does not start. */
   async function* followAndWarn(goals: readonly Goal[], o: FollowOptions | undefined): AsyncGenerator<Followed> {
     const reported = new Map<Goal, readonly string[]>()
-    const options = { ...o, ...signalOf(o), monitorMs: o?.monitorMs, timeoutMs: o?.timeoutMs ?? followDeadlineOf(o) }
+    const options = {
+      ...o,
+      ...signalOf(o),
+      ...listenerOf(o),
+      monitorMs: o?.monitorMs,
+      timeoutMs: o?.timeoutMs ?? followDeadlineOf(o),
+    }
     for await (const followed of followGoals(caller, clock, goals, options)) {
       const [text, before] = [followed.progress?.startFailure, reported.get(followed.goal) ?? []]
       if (followed.state === 'under way' && text !== undefined && !before.includes(text) && before.length < startWarningsMax) {
@@ -153,7 +153,10 @@ export function checkLongDeadline(call: string, deadlineMs: number | undefined):
 export function splitFilter<T extends Call>(input: T, o: Call | undefined) {
   const { signal, deadlineMs, requestId, onWarning, ...filter } = { ...input }
   const options = withoutUndefined({ signal, deadlineMs, requestId, onWarning })
-  return [withoutUndefined(filter), Object.keys(options).length === 0 ? o : { ...options, ...o, ...signalOf(o) }] as const
+  return [
+    withoutUndefined(filter),
+    Object.keys(options).length === 0 ? o : { ...options, ...o, ...signalOf(o), ...listenerOf(o) },
+  ] as const
 }
 
 /** The parameters and options of a list by name and labels. */

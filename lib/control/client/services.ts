@@ -6,6 +6,7 @@
 import { isSkeinError } from '../../base/errors.js'
 import { passWarnings } from '../../model/call-warnings.js'
 import { unsentPathOf } from '../../model/data/files.js'
+import { listenerOf } from '../../model/options.js'
 import { nameOfRef, refOf } from '../../model/service-ref.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { ServicePlan } from '../../model/tasks/service-plan.js'
@@ -92,7 +93,7 @@ export function servicesOver(calls: ClientCalls, loadFiles: () => Promise<SpecFi
     // A `pending` rollout has not run any task yet. If the service has been scaled up meanwhile, wait again, because its first
     // task may fail.
     const { desired } = await services.get(written.id, signalOf(o))
-    if (desired > 0) await done({ ...o, ...left() }, async () => written, goalOf)
+    if (desired > 0) await done({ ...o, ...listenerOf(o), ...left() }, async () => written, goalOf)
     return service
   }
   const services: PlainServices = {

@@ -24,7 +24,7 @@ export function taskAccess(
       for await (const response of channelTo(calls, { name, ref, request, input, signal })) {
         if (response.type === 'exit') return response.code
         if (response.type === 'output') await o.onOutput?.(response.stream, response.data)
-        if (response.type === 'started') notifyListener('tasks.exec: onStart', o.onStart)
+        if (response.type === 'started') notifyListener('tasks.exec: onStart', o.onStart?.bind(o))
       }
       throw missingResponseError(name, signal)
     },

@@ -80,7 +80,7 @@ export async function sendBlobs(
       offsets.set(source, offset)
       notifyListener(
         'onProgress of an upload',
-        o.onProgress,
+        o.onProgress?.bind(o),
         sum(offsets.values()),
         sum([...offsets.keys()].map((each) => each.sizeBytes)),
       )

@@ -112,10 +112,10 @@ async function buildImage(calls: ClientCalls, spec: BuildSpec, o: BuildOptions =
       if (dropped > 0)
         notifyListener(
           'images.build: onOutput',
-          o.onOutput,
+          o.onOutput?.bind(o),
           `[${dropped} lines omitted: the build printed faster than its output was read]`,
         )
-      for (const line of lines) notifyListener('images.build: onOutput', o.onOutput, line)
+      for (const line of lines) notifyListener('images.build: onOutput', o.onOutput?.bind(o), line)
       from = next
       if (end === undefined) continue
       const { digest, failure, saved } = end

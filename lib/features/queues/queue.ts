@@ -13,6 +13,7 @@ import { checkLongDeadline } from '../../control/client/calls.js'
 import { transactionBytesMax } from '../../model/apps/kv.js'
 import { jobsMax, jobsPerCommand, type NewJob } from '../../model/apps/queue.js'
 import { passWarnings } from '../../model/call-warnings.js'
+import { listenerOf } from '../../model/options.js'
 import type { QueueSchedulePage } from '../../protocol/contract/apps/job-schedules.js'
 import type { QueueEvent, QueueJob } from '../../protocol/contract/apps/queues.js'
 import type { Subscription } from '../../protocol/contract/apps/topics.js'
@@ -114,7 +115,7 @@ export function createQueue<Data = unknown, Result = unknown>(
     if (jobs.length > jobsPerCommand) throw tooLarge(label, 'jobs', jobs.length, jobsPerCommand, hint)
     if (bytes > transactionBytesMax) throw tooLarge(label, 'bytes', bytes, transactionBytesMax, hint)
     const isAlone = keys !== undefined || o?.requestId !== undefined
-    const onWarning = o?.onWarning
+    const { onWarning } = listenerOf(o)
     // For each job, `news` has true if it was added, or else the state of the job that already has its id (false if unknown).
     const { news, version } = await adder.add({ jobs, replaces, keys, head, isAlone, items: jobs.length + weight.items, bytes })
     return jobs.map(([id], at): AddedJob<Result> => {
@@ -158,7 +159,7 @@ export function createQueue<Data = unknown, Result = unknown>(
         const part = jobs.slice(added.length, added.length + countFitting(weights, added.length))
         const partReplaces = replaces.slice(added.length, added.length + part.length)
         try {
-          added.push(...(await send(part, partReplaces, undefined, head, { onWarning: o?.onWarning })))
+          added.push(...(await send(part, partReplaces, undefined, head, listenerOf(o))))
         } catch (error) {
           throw batchError(manyLabel, added.length, jobs.length, error)
         }
@@ -203,7 +204,7 @@ export function createQueue<Data = unknown, Result = unknown>(
     async schedule(id, data, o) {
       const head = headOf(`${label}: schedule`, o, scheduleOptions)
       const request = scheduleOf(`${label}: schedule`, id, data, o ?? {}, defaults)
-      const { onWarning } = o
+      const { onWarning } = listenerOf(o)
       const stored = await caller.call('queues.schedule', { queue: name, ...request }, head)
       if (stored.nextAt === undefined) warnOfFinished(id, onWarning)
       return { id, ...stored }

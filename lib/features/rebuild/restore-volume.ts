@@ -8,6 +8,7 @@ import type { ClientDeps } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { matchesSourceName, namedSourceOf, sourceOf, unscopedData } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
+import { listenerOf } from '../../model/options.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/transfers.js'
@@ -47,7 +48,7 @@ export async function restoreVolume(
     openNewestWith(target, opener, wanted),
   )
   const files = filesIn(run.manifest).find(({ path }) => path === name)
-  if (files !== undefined) return await restorePath(deps, run, files, { ...o, signal })
+  if (files !== undefined) return await restorePath(deps, run, files, { ...o, ...listenerOf(o), signal })
   const { volumes, misplaced = [] } = run.manifest
   // A misplaced archive would put a database in the wrong directory, so it is used only if the user has named the backup.
   const offered = source.run === undefined ? volumes : [...volumes, ...misplaced]
@@ -56,10 +57,10 @@ export async function restoreVolume(
   const lacking = run.manifest.missing.filter(({ binding }) => binding !== volume.binding).map(labelOf)
   if (lacking.length > 0) warn(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
   for (const each of filesIn(run.manifest).filter(({ services }) => services.some((own) => volume.services.includes(own))))
-    await restoreAwaited(deps, run, each, { ...o, signal })
+    await restoreAwaited(deps, run, each, { ...o, ...listenerOf(o), signal })
   const archive = archiveOf(run, holder, signal, warn)
   // Symlinks that point outside the volume are allowed, because the tasks created them.
-  return await cluster.volumes.import(importedAs(volume), archive, { ...o, signal, outsideLinks: true })
+  return await cluster.volumes.import(importedAs(volume), archive, { ...o, ...listenerOf(o), signal, outsideLinks: true })
 }
 
 /** Restores project files that the volume's stack is waiting for. A failure never prevents the restore of the volume. */

@@ -10,7 +10,7 @@ import { type ClientDeps, checkLongDeadline } from '../../control/client/calls.j
 import { rejectNonBooleans, Workflow } from '../../control/client/workflow.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { listOf } from '../../model/nodes/host-measures.js'
-import { invalidOption } from '../../model/options.js'
+import { invalidOption, listenerOf } from '../../model/options.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type {
   RebuildEvent,
@@ -42,12 +42,16 @@ interface Step {
 }
 
 export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]> {
-  const { wait = false, nodes = 1, onProgress, onWarning, deadlineMs, ...source } = o
+  const { wait = false, nodes = 1, onProgress, onWarning: _, deadlineMs, ...source } = o
   const { signal } = source
   rejectNonBooleans('rebuild.restoreVolumes', { wait })
   checkLongDeadline('rebuild.restoreVolumes', deadlineMs)
   if (!Number.isInteger(nodes) || nodes < 1) throw invalidOption('nodes', 'expected a whole number from 1', nodes)
-  const flow = new Workflow<RebuildEvent>(deps, 'rebuild.restoreVolumes', { signal, onWarning, onProgress: onProgress as never })
+  const flow = new Workflow<RebuildEvent>(deps, 'rebuild.restoreVolumes', {
+    signal,
+    ...listenerOf(o),
+    onProgress: onProgress as never,
+  })
   const endMs = flow.clock.now() + (deadlineMs ?? Number.POSITIVE_INFINITY)
   const sleepWithinDeadline = async (ms: number): Promise<void> => {
     const leftMs = Math.max(0, endMs - flow.clock.now())

@@ -8,6 +8,7 @@ import { pause } from '../../base/pause.js'
 import type { ClientDeps } from '../../control/client/calls.js'
 import { rejectNonBooleans } from '../../control/client/workflow.js'
 import { warnerOf } from '../../model/call-warnings.js'
+import { listenerOf } from '../../model/options.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import { headOf, signalOf } from '../../protocol/contract/call-options.js'
 import type { BegunStackMove, StackMove, StackMoveOptions } from '../../protocol/contract/data/stack-moves.js'
@@ -39,7 +40,7 @@ export async function moveStack(deps: ClientDeps, stack: string, node: string, o
     await pause(clock, pollMs, o.signal)
   }
   const goals = services.map(({ id, name }) => ({ name, goal: { type: 'converged', service: id, acceptsPause: true } as const }))
-  await cluster.waitFor(goals, { ...rest(), onWarning: o.onWarning })
+  await cluster.waitFor(goals, { ...rest(), ...listenerOf(o) })
   return { ...move, ...(transfer && { transfer }) }
 }
 

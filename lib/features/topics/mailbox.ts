@@ -84,7 +84,7 @@ export class Mailbox implements Subscription {
         const hasOverflowed = this.#unread.gone > read
         const item = this.#unread.shift()
         read = this.#unread.gone
-        if (hasOverflowed || item === gap) notifyListener('onGap', this.#options.onGap)
+        if (hasOverflowed || item === gap) notifyListener('onGap', this.#options.onGap?.bind(this.#options))
         if (item === undefined) {
           this.#arrival = deferred()
           await this.#arrival.promise

@@ -108,7 +108,7 @@ export async function awaitTransfer(calls: ClientCalls, first: VolumeTransfer, o
     const ended = (message: string) =>
       new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'transfer-failed' })
     if (JSON.stringify(transfer) !== lastProgress)
-      notifyListener('onProgress of a transfer', o.onProgress, structuredClone(transfer))
+      notifyListener('onProgress of a transfer', o.onProgress?.bind(o), structuredClone(transfer))
     lastProgress = JSON.stringify(transfer)
     if (phase === 'done') return transfer
     if (phase === 'failed') throw ended(`${what} has failed: ${reason}`)

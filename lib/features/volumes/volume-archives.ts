@@ -54,7 +54,7 @@ export function archivesOver(
       for await (const change of changesIn(
         caller.stream('volumes.export', { name, live, have, ...(copy && { copy }) }, signal),
       )) {
-        if (change.type === 'progress') notifyListener('onBytes', o.onBytes, change.doneBytes, change.totalBytes)
+        if (change.type === 'progress') notifyListener('onBytes', o.onBytes?.bind(o), change.doneBytes, change.totalBytes)
         else if (change.type === 'warning') warn(change.text)
         else yield change
       }
@@ -108,7 +108,7 @@ export function archivesOver(
       const destination = { name, force: o.force ?? false, ...(o.to && { to: o.to }) }
       const id = await call('volumes.upload', destination, step)
       const remote = await RemoteIndex.of(changesIn(caller.stream('volumes.inventory', { id }, o.signal)))
-      const changes = changesOfTar(await unzipped(archive, o.onBytes), remote, {
+      const changes = changesOfTar(await unzipped(archive, o.onBytes?.bind(o)), remote, {
         allowsOutsideLinks: o.outsideLinks ?? false,
         destination: remote.destination ?? { isSent: isCopyPath(name) },
         onWarning: warnerOf(o, 'volume'),

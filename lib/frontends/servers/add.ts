@@ -253,7 +253,7 @@ async function applyPlan(
   founding: BootstrapBackup | undefined,
 ) {
   const starting = (...starts: ServerWork['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
-  const report = ({ info }: Job, text: string) => notifyListener('onProgress', o.onProgress, `${info.target}: ${text}`)
+  const report = ({ info }: Job, text: string) => notifyListener('onProgress', o.onProgress?.bind(o), `${info.target}: ${text}`)
   await onEach(jobs, (job) => addRules(job.shell, job.work.rules))
   await onEach(jobs, (job) => deleteRules(job.shell, job.info.ufw ?? [], job.work.staleSources))
   const [blocked] = await checkConnectivity(jobs, ({ rules }) => rules.length > 0)

@@ -90,7 +90,7 @@ export async function installSoftware(
 ): Promise<void> {
   const { target } = server.info
   if (work.needsDocker) {
-    notifyListener('onProgress', o.onProgress, `${target}: installing Docker`)
+    notifyListener('onProgress', o.onProgress?.bind(o), `${target}: installing Docker`)
     await installDocker(server)
   }
   await installPackages(server, work.routing.packages)
@@ -98,7 +98,8 @@ export async function installSoftware(
   if (work.adoptAs !== undefined) await adoptNpmInstall(server, work.adoptAs)
   if (skeinIn(work.folder) === build.skein.name) await uploadRelease(server, build, work)
   if (work.needsAcme && build.acme !== undefined) await uploadAcme(server, build.acme)
-  if (work.folder !== server.info.current) notifyListener('onProgress', o.onProgress, `${target}: has skein ${work.folder}`)
+  if (work.folder !== server.info.current)
+    notifyListener('onProgress', o.onProgress?.bind(o), `${target}: has skein ${work.folder}`)
 }
 
 /**

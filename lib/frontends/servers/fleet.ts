@@ -155,7 +155,7 @@ export async function retryUntil<T>(
     if (value) return value
     const text = `${target}: waiting until ${what}${reason}`
     if (text === lastReported || systemClock.now() < endMs - waitMaxMs + quietMs) continue
-    notifyListener('onProgress', o.onProgress, text)
+    notifyListener('onProgress', o.onProgress?.bind(o), text)
     lastReported = text
   }
   throw serverError(

@@ -109,7 +109,7 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
     await cleanUp(leaver, serverOf(leaver.target), stayers, purge)
     notifyListener(
       'onProgress',
-      o.onProgress,
+      o.onProgress?.bind(o),
       `${leaver.target}: ${leaver.info === undefined ? 'is forgotten' : 'skein is uninstalled'}`,
     )
   }
@@ -193,7 +193,7 @@ async function moveTasks(client: Client, leaver: LeavingServer, removal: ServerR
   // A database in an image's own VOLUME must move with its task.
   const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal, ...(hasDatabase && { moveVolumes: true }) })
   for (const task of drain?.stopped ?? [])
-    notifyListener('onProgress', o.onProgress, `${target}: ${task} was stopped before a replacement ran`)
+    notifyListener('onProgress', o.onProgress?.bind(o), `${target}: ${task} was stopped before a replacement ran`)
   for (const name of removal.force ? [] : services) {
     const own = before.filter((each) => qualifiedName(each, each.name) === name)
     await retryUntil(
@@ -229,7 +229,7 @@ async function leave(
     if ((await client.nodes.list()).items.some(({ id }) => id === node.id)) await client.nodes.remove(node.id, { force: true })
     return true
   })
-  notifyListener('onProgress', o.onProgress, `${target}: has left the cluster`)
+  notifyListener('onProgress', o.onProgress?.bind(o), `${target}: has left the cluster`)
 }
 
 async function cleanUp(

@@ -163,11 +163,11 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
         await uploadAcme(job, build.acme)
     })
     throwIfAny((await Promise.allSettled(uploads)).flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : [])))
-    notifyListener('onProgress', o.onProgress, `every server has skein ${skein}`)
+    notifyListener('onProgress', o.onProgress?.bind(o), `every server has skein ${skein}`)
     // Set a hold on each manager that has none. Its value marks it as the upgrade's, so that `finish` leaves the user's alone.
     for (const node of nodes.filter((each) => each.role === 'manager' && holderOf(each) === undefined))
       await client.nodes.label(node.id, { [holdLabel]: ownHold(level) })
-    notifyListener('onProgress', o.onProgress, `feature level ${level} is held`)
+    notifyListener('onProgress', o.onProgress?.bind(o), `feature level ${level} is held`)
     await switchAll(client, due, jobs, o)
   }
   // The plan could not know the version in the user's own archive.
@@ -242,13 +242,14 @@ function inUpgradeOrder(jobs: readonly Job[], nodes: readonly Node[]): Job[] {
   return jobs.toSorted((a, b) => rank(a) - rank(b))
 }
 
-async function backUp(client: Client, { backup, passphrase: input, signal, onProgress }: UpgradeOptions): Promise<void> {
+async function backUp(client: Client, o: UpgradeOptions): Promise<void> {
+  const { backup, passphrase: input, signal } = o
   const passphrase = input ?? randomBytes(24).toString('base64url')
   await mkdir(dirname(backup), { recursive: true, mode: 0o700 })
   // An upgrade changes only the cluster's state, so the file need not hold volumes or images.
   await writeBackup(backup, client.backup({ passphrase, signal, onWarning: () => undefined }))
   if (input === undefined) await writeFileAtomic(`${backup}.passphrase`, `${passphrase}\n`)
-  notifyListener('onProgress', onProgress, `the backup is in ${backup}`)
+  notifyListener('onProgress', o.onProgress?.bind(o), `the backup is in ${backup}`)
 }
 
 async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job[], o: UpgradeOptions) {
@@ -260,7 +261,7 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
     if (needsRestart(job) && running.pid !== undefined)
       await waitFor(job, 'gate', 'it cannot be stopped safely', upgradeGateMs, o, () => checkUpgradeGate(client, job, jobs))
     const before = await services()
-    notifyListener('onProgress', o.onProgress, `${info.target}: switching`)
+    notifyListener('onProgress', o.onProgress?.bind(o), `${info.target}: switching`)
     try {
       if (needsRestart(job)) await beginSwitch(job, running.folder ?? info.current ?? '', folder)
       await awaitReturn(client, job, o)
@@ -271,7 +272,7 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
       throw serverError(info.target, 'switched-back', message)
     }
     await endSwitch(job)
-    notifyListener('onProgress', o.onProgress, `${info.target}: runs skein ${folder}`)
+    notifyListener('onProgress', o.onProgress?.bind(o), `${info.target}: runs skein ${folder}`)
     await waitFor(job, 'tasks', 'its tasks have not returned', upgradeGateMs, o, async () =>
       degradedServices(before, await services()),
     )
@@ -334,7 +335,7 @@ async function waitFor(
     if (explanation === '') return
     if (systemClock.now() > sinceMs + limitMs)
       throw serverError(target, reason, `${message}: ${explanation}. Fix that, and run skein server upgrade again`)
-    if (explanation !== lastReported) notifyListener('onProgress', o.onProgress, `${target}: waiting: ${explanation}`)
+    if (explanation !== lastReported) notifyListener('onProgress', o.onProgress?.bind(o), `${target}: waiting: ${explanation}`)
     lastReported = explanation
   }
 }
@@ -349,7 +350,7 @@ async function finish(client: Client, jobs: readonly Job[], o: UpgradeOptions): 
   for (const { id } of own) await client.nodes.label(id, { [holdLabel]: null })
   if (items.some((node) => holderOf(node) === 'user'))
     return ['your own hold on the feature level remains, and so do the earlier versions; skein level release removes it']
-  if (own.length > 0) notifyListener('onProgress', o.onProgress, 'the feature level is released')
+  if (own.length > 0) notifyListener('onProgress', o.onProgress?.bind(o), 'the feature level is released')
   const leftovers = jobs.map(async (job) =>
     (await removeOldVersions(job)).map(
       (old) => `${job.info.target}: ${old} is still in use; the next skein server upgrade removes it`,

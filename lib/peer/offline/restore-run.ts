@@ -23,12 +23,12 @@ interface RestoreMarker extends RunRequest {
 }
 
 export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCluster | undefined> {
-  const { dir, name, rehearse: isRehearsal = false, skipCompletedJobs, onWarning, ...source } = options
+  const { dir, name, rehearse: isRehearsal = false, skipCompletedJobs, onWarning: _, ...source } = options
   rejectNonBooleans('restoreRun', { rehearse: isRehearsal, skipCompletedJobs })
   const founder = checkedFounder(dir, name)
   if (await isAlreadyRestored(dir, { ...source, isRehearsal, skipCompletedJobs })) return undefined
   const run = await openSource('restoreRun', source, systemClock)
-  const warn = warnerOf({ onWarning }, 'backup')
+  const warn = warnerOf(options, 'backup')
   for (const text of warningsOf(run)) warn(text)
   const restored = await bootstrapFromOffsiteBackup(run.state(source.signal), {
     ...founder,

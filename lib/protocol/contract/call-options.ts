@@ -5,7 +5,7 @@
  */
 import { nanoid } from 'nanoid'
 import type { Clock } from '../../base/clock.js'
-import { invalidOption, rejectUnknownOptions } from '../../model/options.js'
+import { invalidOption, listenerOf, rejectUnknownOptions } from '../../model/options.js'
 import type { Call, CallHead } from './call.js'
 import { deadlineMsMax, requestIdCharsMax } from './call.js'
 
@@ -52,10 +52,6 @@ export function withFence(o: Call, fence: CallHead['deploy']): FencedCall {
 
 export function signalOf(o: Call | undefined): Pick<CallHead, 'signal'> {
   return o?.signal === undefined ? {} : { signal: o.signal }
-}
-
-export function listenerOf(o: Call | undefined): Pick<Call, 'onWarning'> {
-  return o?.onWarning === undefined ? {} : { onWarning: o.onWarning }
 }
 
 /** The options for a step that has its own deadline. */

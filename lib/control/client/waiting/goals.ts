@@ -4,7 +4,8 @@
  */
 
 import { type ErrorCode, isOneOf } from '../../../base/errors.js'
-import { invalidOption, listenerOf, signalOf } from '../../../protocol/contract/call-options.js'
+import { listenerOf } from '../../../model/options.js'
+import { invalidOption, signalOf } from '../../../protocol/contract/call-options.js'
 import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from '../../../protocol/contract/waiting.js'
 import type { Goal, Progress } from '../../../protocol/contract/watch.js'
 import type { ClientDeps } from '../calls.js'
