@@ -2,7 +2,7 @@
  * Tests writing the cluster state to an encrypted backup file, and restoring that file into a data directory, which bootstraps a
  * new cluster.
  */
-import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { copyFile, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { connect, type Peer, restoreBackup, writeBackup } from '../../lib/index.js'
@@ -59,6 +59,8 @@ t.test(
     writes.abort()
     await writing
 
+    const duringWrites = join(freshDir(t), 'follower.backup')
+    await copyFile(file, duringWrites)
     const operator = await connect(manager)
     t.teardown(() => operator.stop())
     const size = await writeBackup(file, operator.backup({ passphrase }))
@@ -71,7 +73,7 @@ t.test(
     t.same(await readdir(join(file, '..')), ['cluster.backup'], 'no temporary file is left')
 
     const dir = join(freshDir(t), 'new')
-    const restored = await restoreBackup(file, { dir, passphrase, name: 'm1' })
+    const restored = await restoreBackup(duringWrites, { dir, passphrase, name: 'm1' })
     t.match(restored, {
       services: 1,
       keys: 1,

@@ -8,6 +8,7 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
@@ -15,6 +16,7 @@ import t from 'tap'
 import { lacksRelease } from '../support/earlier-releases.js'
 import { drillBlocker } from './real.js'
 import { previousRelease, projectDir } from './site/software.js'
+import { parseSteps } from './steps.js'
 
 const dockerd = process.env.SKEIN_TEST_DOCKERD
 const skip =
@@ -26,11 +28,12 @@ t.setTimeout(timeout)
 
 t.test('all guarantees hold through the fixed steps', { skip, timeout }, async (t) => {
   const main = fileURLToPath(new URL('main.js', import.meta.url))
+  const stepsFile = join(projectDir, 'test', 'drill', 'ci.steps')
   // `--pushed` takes the app's images from a registry. Builds would add to an already long test, and test/system/engine/travel
   // covers them.
-  const flags = ['--pushed', '--steps', join(projectDir, 'test', 'drill', 'ci.steps'), '--engine', dirname(dockerd ?? '')]
+  const flags = ['--pushed', '--steps', stepsFile, '--engine', dirname(dockerd ?? '')]
   const drill = spawn(process.execPath, [main, ...flags])
   const [transcript, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])
   t.equal(code, 0, 'the drill exits 0', { story: `${transcript.slice(-6_000)}${errors}` })
-  t.ok(/all promises held: 6 steps/.test(transcript))
+  t.ok(transcript.includes(`all promises held: ${parseSteps(readFileSync(stepsFile, 'utf8')).length} steps`))
 })

@@ -74,7 +74,7 @@ t.test('a leader dies while it removes a member: the change counts everywhere or
   await next.raft.apply({ add: 1 })
   const { voters } = next.raft.status().conf
   t.ok(voters.length === 5 || (voters.length === 4 && !voters.includes(gone)))
-  if (Array.isArray(await outcome)) t.notOk(voters.includes(gone), 'what was acknowledged stands')
+  if (typeof (await outcome) === 'object') t.notOk(voters.includes(gone), 'what was acknowledged stands')
   const rest = voters.filter((id) => id !== raft.id)
   await Promise.all(rest.map((id) => peers.member(id).raft.barrier()))
   for (const id of rest) t.same(peers.member(id).raft.status().conf.voters, voters, `as peer ${id} has it`)

@@ -2,7 +2,7 @@
  * Tests nodes whose data directory was wiped, rolled back or cloned. Such a node must fail with a clear error instead of
  * rejoining with state that contradicts the cluster's. The peers are real, and run in virtual time.
  */
-import { cp, rm } from 'node:fs/promises'
+import { cp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
@@ -76,6 +76,8 @@ t.test('a manager whose directory was wiped whole comes back as a new node under
     return found?.state === 'down' ? ([found.raft, found.id] as const) : undefined
   })
   t.equal(raftRole, 'voter')
+  const readRaftId = async (): Promise<unknown> => JSON.parse(await readFile(join(dir, 'identity.json'), 'utf8')).raftId
+  const oldRaftId = await readRaftId()
   await rm(dir, { recursive: true })
   const again = { name: 'm3', dir, join: invitation }
   await t.rejects(createPeer(again), { code: 'ERR_SKEIN_ALREADY_EXISTS' }, 'its name is still taken')
@@ -87,6 +89,9 @@ t.test('a manager whose directory was wiped whole comes back as a new node under
     const { items } = await m1.nodes.list()
     return items.filter(({ raft }) => raft === 'voter' || raft === 'leader').length === 3
   })
+  const raftId = await readRaftId()
+  t.type(raftId, 'number')
+  t.not(raftId, oldRaftId)
 })
 
 for (const role of ['worker', 'manager'] as const) {

@@ -343,7 +343,7 @@ t.test('the number of remembered senders is bounded, and the least recently acti
 })
 
 t.test(
-  'rotation during a partition: no packet is lost to one missed rotation, and after two the ring is asked for',
+  'rotation during a partition: no packet is lost to one missed rotation, and after two all are until the keys arrive',
   async (t) => {
     const { net, a, b } = pair()
     const exchange = (): [number, number] => {

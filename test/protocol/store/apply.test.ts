@@ -265,8 +265,8 @@ t.test(
       detail: { expected: created },
     })
 
-    fixture.apply(makeTasks(1, 1))
     const scaled = service()?.version
+    fixture.apply(makeTasks(1, 1))
     t.equal(service()?.version, scaled, 'tasks do not raise it')
     fixture.apply({ op: 'service.update', id: 'service00001', spec: { ...web, task: { command: ['other'] } } })
     t.equal(service()?.specVersion, 2)
