@@ -115,7 +115,8 @@ function* inOrderOfKeeping(
   // state.
   const worthOf = (task: Task): number => {
     const isOut = ranking.of(task) === taskTier.out
-    const isKnown = isConfirmed(ranking, task)
+    // A task without traffic must not rank below one that is known to be pending or dead.
+    const isKnown = isOut || isConfirmed(ranking, task)
     return hasData ? 2 * Number(!isOut) + Number(isKnown) : ranking.worthIf(task, { isKnown })
   }
   const byWorth = new Map<number, SlotState[]>()
@@ -145,18 +146,20 @@ function* inOrderOfKeeping(
   return { ranked: tiers.flat(), placedCount }
 }
 
-/** Only running tasks are waited for, so only their nodes can be late. */
 function isConfirmed(ranking: TaskRanking, task: Task): boolean {
-  if (ranking.uncertaintyOf(task) !== undefined) return false
-  return !isServing(task) || !isLate(ranking, task.node)
+  return ranking.uncertaintyOf(task) === undefined && !isLate(ranking, task.node)
 }
 
-/** The worth of the slot's best task. Among equals, a slot that has failed lately is worth least, and then one without a node. */
-function worthOfSlot(worthOf: (task: Task) => number, slotState: SlotState, { view, nowMs }: RolloutContext): number {
+/**
+ * The worth of the slot's best task. Among equals, a slot that has failed lately is worth least, then one without a node, and
+ * then one whose task cannot be observed.
+ */
+function worthOfSlot(worthOf: (task: Task) => number, slotState: SlotState, { view, ranking, nowMs }: RolloutContext): number {
   const { slot, occupancy } = slotState
   const tasks = occupancy.state === 'filled' ? viableTasks(view, slot.tasks) : slot.tasks
   const best = tasks.reduce((most, task) => Math.max(most, worthOf(task)), 0)
-  return 3 * best + (isFailing(slotState, nowMs) ? 0 : onNode(slotState) === undefined ? 1 : 2)
+  const isObserved = tasks.some((task) => ranking.uncertaintyOf(task) === undefined)
+  return 4 * best + (isFailing(slotState, nowMs) ? 0 : onNode(slotState) === undefined ? 1 : 2 + Number(isObserved))
 }
 
 /** True if a stop-first update has replaced this slot's task, and the new task has not yet proved to work. */

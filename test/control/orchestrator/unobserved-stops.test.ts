@@ -132,3 +132,21 @@ t.test('a new leader trusts a task after two heartbeats from a worker that sends
   for (const afterMs of [1_000, 2_000]) marks.beat(task.node ?? '', sim.nowMs + afterMs, 1_000)
   t.equal(works(), 'yes')
 })
+
+for (const doubt of ['late', 'unobserved'])
+  t.test(`a scale-down keeps an unready task that is ${doubt}, rather than a slot without a node`, async (t) => {
+    const shape = { replicas: 2, update, placement: { maxPerNode: 1 } }
+    const sim = new RolloutSimulation(shape, { level: 9, nodes: 1, first: 'wavers' })
+    const [{ handle }, reportedAtMs] = [taskIn(sim, 1), sim.nowMs]
+    t.equal(sim.running(sim.id).length, 1)
+    if (doubt === 'unobserved') loseSightOf(sim, 1)
+    else sim.silence = Object.assign(() => 0, { reports: { ...instantReports, reportedUntilMs: () => reportedAtMs } })
+    sim.run(100).deploy('wavers', { replicas: 1 }).run(10_000)
+    t.match(sim.running(sim.id), [{ handle }])
+  })
+
+t.test('of two unready tasks, a scale-down keeps the one that is observed', async (t) => {
+  const sim = new RolloutSimulation({ replicas: 2, update }, { level: 9, first: 'wavers' })
+  loseSightOf(sim, 1)
+  t.match(sim.deploy('wavers', { replicas: 1 }).run(10_000).running(sim.id), [{ slot: 2 }])
+})
