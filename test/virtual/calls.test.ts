@@ -121,6 +121,19 @@ t.test('a wait by name reports a rollback', async (t) => {
   await t.rejects(services.wait(['web']), { code: 'ERR_SKEIN_ROLLED_BACK' })
 })
 
+t.test('a wait by name reports the rollback of a restart', async (t) => {
+  let starts = 0
+  const driver = inlineDriver({
+    functions: { web: async ({ signal }) => (++starts === 2 ? 1 : void (await once(signal, 'abort'))) },
+  })
+  const { services } = await startPeer(t, { drivers: [driver] })
+  await services.create(specOf('web'), { wait: true })
+  await t.rejects(services.restart('web', { wait: true }), { code: 'ERR_SKEIN_ROLLED_BACK' })
+  await t.rejects(services.wait('web', { after: 'restart' }), { code: 'ERR_SKEIN_ROLLED_BACK' })
+  await services.restart('web')
+  t.match(await services.wait('web', { after: 'restart' }), [{ state: 'converged' }])
+})
+
 t.test('every wait takes deadlineMs', async (t) => {
   const { peer, warned, onWarning } = await start(t)
   const o = { deadlineMs: 1_500 }

@@ -3,6 +3,7 @@
  * After a deploy it also waits for their routes, and warns of likely mistakes.
  */
 
+import { isScheduled } from '../../../model/spec/migration.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { ServiceOutcome, ServiceWaitEvent, ServiceWaitOptions } from '../../../protocol/contract/waiting.js'
@@ -34,8 +35,9 @@ export async function waitForServices(
   if (after === 'stop') return await awaitStops(flow, changed)
   // The current version of a named service may be the result of a rollback, which must not count as a success.
   const named = new Set(changed.filter((service) => !listed.includes(service)).map(({ id }) => id))
+  const startsRollout = ({ spec }: Service): boolean => (after === 'restart' ? !isScheduled(spec) : after !== 'scale')
   const goalOf = (service: Service) =>
-    after === 'nothing' || (named.has(service.id) && (after ?? 'deploy') === 'deploy')
+    after === 'nothing' || (named.has(service.id) && startsRollout(service))
       ? goalOfRollout(service)
       : goalUnlessStopped(after ?? kindOfWrite(service), service)
   const outcomes = new ServiceOutcomes(flow)
