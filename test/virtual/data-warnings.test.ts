@@ -7,6 +7,7 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
+import { pause } from '../../lib/base/pause.js'
 import { createQueue } from '../../lib/features/queues/index.js'
 import {
   type Cluster,
@@ -302,3 +303,42 @@ t.test('a restored cluster remembers expect, so that a replaced manager loses it
   await pass(20_000)
   t.match((await first.clusterStatus()).quorum, { voters: 3, reachable: 3 })
 })
+
+for (const end of ['cancelled', 'timed out', 'failed', 'completed'])
+  t.test(`after a restore, a service waits only for a migration that had succeeded: ${end}`, async (t) => {
+    const runs: string[] = []
+    const drivers = () => [
+      inlineDriver({
+        functions: {
+          async work({ args: [name = '', ms], signal }) {
+            if (end === 'failed' && ms === '60000') throw new Error('broken')
+            await pause(clock, Number(ms), signal)
+            runs.push(name)
+          },
+        },
+      }),
+    ]
+    const [old, file] = [await startPeer(t, { drivers: drivers() }), join(freshDir(t), 'a.backup')]
+    const job = (name: string, ms: number) => ({
+      name,
+      task: { driver: 'inline', command: ['work', name, String(ms)] },
+      mode: { job: {}, deadlineMs: 5_000 },
+      restart: { when: 'none' } as const,
+    })
+    const dependsOn = [{ service: 'migrate', condition: 'service_completed_successfully' } as const]
+    await old.services.create(job('migrate', 1), { wait: true })
+    await old.services.create({ ...job('app', 1), dependsOn }, { wait: true })
+    await old.services.ensure(job('migrate', end === 'completed' ? 2_000 : 60_000))
+    await pass(1_000)
+    if (end === 'cancelled') {
+      await old.services.stop('migrate', { wait: true })
+      await old.services.start('migrate')
+    }
+    await pass(10_000)
+    await writeBackup(file, old.backup({ passphrase }))
+    runs.length = 0
+    const { dir } = await restoreBackup(file, { dir: freshDir(t), passphrase })
+    await startPeer(t, { dir, drivers: drivers() })
+    await eventually('the app runs', async () => runs.includes('app'))
+    t.strictSame(runs, end === 'completed' ? ['migrate', 'app'] : ['app'])
+  })

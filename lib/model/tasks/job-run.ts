@@ -41,3 +41,13 @@ export const cancelledRunLevel = 9
 export function cancellationOf(service: { readonly specVersion: number; readonly cancelled?: RunRecord }): RunRecord | undefined {
   return service.cancelled?.specVersion === service.specVersion ? service.cancelled : undefined
 }
+
+/** The record of the run that this version follows, if that run has reached its deadline or was cancelled. */
+export function overdueOf(service: {
+  readonly specVersion: number
+  readonly cancelled?: RunRecord
+  readonly runs?: readonly RunRecord[]
+}): RunRecord | undefined {
+  const last = service.runs?.at(-1)
+  return last?.state === 'timed-out' && last.specVersion === service.specVersion ? last : cancellationOf(service)
+}

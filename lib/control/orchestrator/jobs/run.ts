@@ -4,7 +4,7 @@
  */
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
-import { cancellationOf, type RunRecord } from '../../../model/tasks/job-run.js'
+import { overdueOf, type RunRecord } from '../../../model/tasks/job-run.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { TaskCounts } from '../../../protocol/store/resources/task/task-counts.js'
@@ -49,12 +49,6 @@ export function runVersionOf(view: StoreView, service: Service): RunVersion | un
   const specVersion = service.spec.mode?.schedule === undefined ? service.specVersion : (service.restartedVersion ?? 0)
   const spec = view.spec(service.id, specVersion)
   return spec && { service: specVersion === service.specVersion ? service : { ...service, specVersion }, spec }
-}
-
-/** The record of the run that this version follows, if that run has reached its deadline or was cancelled. */
-export function overdueOf(service: Service): RunRecord | undefined {
-  const last = service.runs?.at(-1)
-  return last?.state === 'timed-out' && last.specVersion === service.specVersion ? last : cancellationOf(service)
 }
 
 /** True if a stack rollback has restored the job's spec without a run. */

@@ -58,7 +58,7 @@ export const services = defineResource({
  * because a backup has no tasks.
  */
 function saveService(
-  { rebalance: _rebalance, shortage: _shortage, arrived: _arrived, hasPassed: _hasPassed, ...service }: Service,
+  { rebalance: _rebalance, shortage: _shortage, arrived: _arrived, ...service }: Service,
   { needed }: BackupRuleContext,
 ): Service | undefined {
   const { id, spec, runs, kept = [] } = service
