@@ -120,3 +120,26 @@ t.test('a rollback restarts a server that exited with 0 because it was stopped',
   await eventually('it runs', async () => (await peer.services.get('app_a')).running === 1)
   t.same(runs, ['serve', 'fail', 'serve'])
 })
+
+const skipped = /app_a does not run again.*skein service restart app_a/
+
+for (const wait of [true, false])
+  for (const of of ['service', 'stack'])
+    t.test(`a ${of} rollback warns that the newer version's output stays, with wait: ${wait}`, async (t) => {
+      const { peer, runs, deploy } = await setUp(t, never)
+      for (const command of ['work', 'other']) await deploy(command)
+      const warnings: string[] = []
+      const o = { wait, onWarning: (text: string) => void warnings.push(text) }
+      await (of === 'stack' ? peer.stacks.rollback('app', o) : peer.services.rollback('app_a', o))
+      t.equal(warnings.filter((text) => skipped.test(text)).length, 1)
+      await pass(10_000)
+      t.match((await peer.services.get('app_a')).rollout?.reason, skipped)
+      const { rollout } = await peer.services.restart('app_a', { wait: true })
+      t.strictSame([runs, rollout?.isRunSkipped], [['work', 'other', 'work'], undefined])
+    })
+
+t.test("an automatic rollback says that the failed version's output stays", async (t) => {
+  const { deploy } = await setUp(t, never)
+  await deploy('work')
+  await t.rejects(deploy('fail'), { code: 'ERR_SKEIN_ROLLED_BACK', message: skipped })
+})

@@ -23,6 +23,11 @@ export function runsOnce(spec: ServiceSpec): boolean {
   return spec.restart?.when === 'none' && spec.mode?.job === undefined && !isServer(spec)
 }
 
+/** Only the user can tell a migration, which must not run again, from a service that copies files, which must. */
+export function skippedRunText(name: string): string {
+  return `${name} does not run again, so the files and data that its newer version wrote are still in use; unless it is a migration, run skein service restart ${name}`
+}
+
 /**
  * Among the tasks of one replica (`slot`), the newest that ended by itself, if it exited with 0. Tasks that were stopped or lost
  * do not count.

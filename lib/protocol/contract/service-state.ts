@@ -110,6 +110,11 @@ export interface Rollout {
   readonly rollback?: { readonly from: number; readonly to: number; readonly isAutomatic: boolean }
   /** A line for each access rule of a route that the rollback removed or changed. Absent if none, and after the next write. */
   readonly warnings?: readonly string[]
+  /**
+   * A rollback has restored a version that had already finished, and does not run it again. The newer version's output stays.
+   * @since 0.9.0
+   */
+  readonly isRunSkipped?: boolean
   /** Set if the rollout began with a canary. The phase stays `updating` until the rollout has ended. */
   readonly canary?: Canary
   /** The service was deployed or scaled after its rollback, so `converge` no longer reports the rollback. */

@@ -8,8 +8,10 @@ import { SkeinError } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import { skippedRunText } from '../../../model/tasks/short-runs.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { rolloutMethods } from '../../../protocol/contract/rollouts.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode, findService } from '../../../protocol/store/index.js'
 import { namespaceView } from '../../../protocol/store/namespace-view.js'
@@ -51,7 +53,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWrit
     'rollouts.rollback': async ({ ref, to }, context) => {
       const was = find(ref, context)
       await once(context, () => submit([requestedRollback(view(), findStarted(ref, context), to)], context))
-      return withWarnings(present(ref, context), containerWarnings(view(), was))
+      return withRollbackWarnings(present(ref, context), containerWarnings(view(), was))
     },
     // Pauses or resumes a rollout.
     'rollouts.steer': async ({ ref, action }, context) => {
@@ -67,7 +69,7 @@ export function rolloutHandlers(deps: ControlDeps, { submit, once }: CommandWrit
         const ops = action === 'abort' ? [requestedAbort(view(), service)] : promotionOps(service)
         if (ops.length > 0) await submit(ops, context)
       })
-      return present(ref, context)
+      return withRollbackWarnings(present(ref, context))
     },
     'rollouts.versions': async ({ ref, changes }, context) => {
       const service = find(ref, context)
@@ -140,4 +142,8 @@ async function inSlices<T>(work: Generator<void, T>, clock: Clock, { deadlineMs,
         timeoutMs: deadlineMs,
       })
   }
+}
+
+function withRollbackWarnings(service: Service, others: readonly string[] = []): Service {
+  return withWarnings(service, service.rollout?.isRunSkipped ? [...others, skippedRunText(service.name)] : others)
 }

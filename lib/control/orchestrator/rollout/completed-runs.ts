@@ -32,6 +32,21 @@ export function restoresSingleRun(service: Service): boolean {
 /** The task that has already done the work of the restored version. An old migration must not run on a newer schema. */
 export function finishedBeforeRollback(view: StoreView, service: Service, tasks: readonly Task[]): Task | undefined {
   if (!restoresSingleRun(service) || tasks.some((task) => isMigrating(view, task))) return undefined
+  return restoredRunOf(view, service, tasks)
+}
+
+/** True if a rollback does not run the restored version again, although a later version may have overwritten its work. */
+export function skipsRestoredRun(view: StoreView, service: Service): boolean {
+  if (!restoresSingleRun(service)) return false
+  return [...view.taskCounts(service.id).eventful].some((slot) => {
+    const tasks = [...view.tasksOfSlot(service.id, slot)]
+    const finished = restoredRunOf(view, service, tasks)
+    if (finished === undefined || finished.specVersion >= (service.rollout ?? service).specVersion) return false
+    return tasks.some(({ generation, node }) => generation > finished.generation && node !== undefined)
+  })
+}
+
+function restoredRunOf(view: StoreView, service: Service, tasks: readonly Task[]): Task | undefined {
   const finished = finishedRunOf(view, tasks, service.rollout?.rollback?.to ?? (service.rollout ?? service).specVersion)
   if (finished === undefined || modeOfService(service.spec) !== 'compose') return finished
   // In Compose mode servers have this restart policy by default, and most exit with 0 on `docker stop`.

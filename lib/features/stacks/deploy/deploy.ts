@@ -22,6 +22,7 @@ import { Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { imageText } from '../../../model/stacks/retained-service.js'
+import { skippedRunText } from '../../../model/tasks/short-runs.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { RollbackTarget } from '../../../protocol/contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../../protocol/contract/stacks.js'
@@ -275,6 +276,8 @@ async function executeRelease(
   } finally {
     // These remarks may explain a failure, and must not replace its error.
     warnOfRetainedImages(flow, record.result())
+    for (const { name, rollout } of record.outcomes.services)
+      if (o.isRollback && rollout?.isRunSkipped) flow.warn('rollout', skippedRunText(name))
     warnOfZeroReplicas(flow, prepared.stack.services, record.outcomes.services)
     await warnOfLocalSnapshots(flow, record.outcomes.services).catch(() => undefined)
     await reportUnreachableNames(flow, record.outcomes.services).catch(() => undefined)

@@ -4,13 +4,14 @@ import { serviceReasonOf } from '../../../../model/legacy-text/service.js'
 import { describeServiceReason } from '../../../../model/reasons/service.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../../../model/spec/service.js'
 import { openCanaryOf, periodOf, promotionAtMs } from '../../../../model/tasks/canary.js'
-import { isUnderWay, type Rollout as RolloutRecord } from '../../../../model/tasks/rollout.js'
+import { hasEnded, isUnderWay, type Rollout as RolloutRecord } from '../../../../model/tasks/rollout.js'
+import { skippedRunText } from '../../../../model/tasks/short-runs.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
 import { guardWarnings } from '../../../../model/traffic/route-guards.js'
 import type { ServiceVersion } from '../../../../protocol/contract/rollouts.js'
 import type { Rollout, Service } from '../../../../protocol/contract/service-state.js'
 import type { StoreView } from '../../../../protocol/store/view.js'
-import { type CanaryTraffic, isIdle } from '../../../orchestrator/index.js'
+import { type CanaryTraffic, isIdle, skipsRestoredRun } from '../../../orchestrator/index.js'
 
 export function presentRollout(
   view: StoreView,
@@ -29,7 +30,10 @@ export function presentRollout(
   const phase = isPending || isFrozen ? 'pending' : record.phase
   const latest = isFrozen ? 'waits until the service is started' : isUntried ? describeServiceReason(cause) : record.reason
   const promotionReason = record.canary?.stage === 'promoted' ? record.canary.reason : undefined
-  const reason = [rollback?.failure ?? promotionReason ?? '', latest].filter((text) => text !== '').join('; then ')
+  const history = [rollback?.failure ?? promotionReason ?? '', latest].filter((text) => text !== '').join('; then ')
+  const isRunSkipped = skipsRestoredRun(view, service)
+  const advice = isRunSkipped && hasEnded(record) ? skippedRunText(service.spec.name) : ''
+  const reason = [history, advice].filter((text) => text !== '').join('; ')
   // Warn of route access rules that the rollback removed or changed, until the service is written again.
   const warnings = rollback && record.startedAtMs >= service.updatedAtMs ? guardWarnings(service.previous, service.spec) : []
   const rollout: Rollout = {
@@ -45,6 +49,7 @@ export function presentRollout(
     ...(failedTask !== undefined && { failedTask }),
     ...(rollback && { rollback: { from: rollback.from, to: rollback.to, isAutomatic: rollback.failure !== undefined } }),
     ...(warnings.length > 0 && { warnings }),
+    ...(isRunSkipped && { isRunSkipped }),
     ...presentCanary(service, record),
     ...(isDismissed && { isDismissed }),
   }
