@@ -220,8 +220,11 @@ function meets(view: StoreView, run: ServiceRun, condition: Required<Dependency>
     // A task with a health check stays `starting` until it is healthy, and with a ready check until it is ready.
     return task.observed === 'running' || (task.observed === 'starting' && (reportedDeadlineMs(task) > 0 || isUnready(task)))
   }
+  // A server with a long restart delay may have exited with 0 once. That says nothing about its health now.
+  const needsCheck = condition === 'service_healthy' && run.service.spec.task.health?.command !== undefined
   const isMet = ({ slot, occupancy }: ServiceRun['active'][number]): boolean =>
-    (occupancy.state === 'filled' && isUp(occupancy.task)) || hasRunPeriodically(view, run.service, run.spec, slot.tasks)
+    (occupancy.state === 'filled' && isUp(occupancy.task)) ||
+    (!needsCheck && hasRunPeriodically(view, run.service, run.spec, slot.tasks))
   return run.waiting.length === 0 && run.active.every(isMet)
 }
 

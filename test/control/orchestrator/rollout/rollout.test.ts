@@ -399,3 +399,16 @@ t.test('a version that kills the engine during every preparation fails', async (
   }
   t.equal(sim.run().rollout.phase, 'rolled-back')
 })
+
+t.test('an exit with 0 before a long restart delay does not replace a health check', async (t) => {
+  const shape = { replicas: 1, restart: { delayMs: 60_000 }, task: { command: ['exits'], health: { command: ['true'] } } }
+  const sim = new RolloutSimulation(shape, { level: 9, first: 'exits' })
+  const dependents = (['service_started', 'service_healthy'] as const).map((condition, at) =>
+    sim.service(`app${at}`, { replicas: 1, dependsOn: [{ service: 'web', condition }] }),
+  )
+  sim.run(5_000)
+  t.strictSame(
+    dependents.map((id) => sim.running(id).length),
+    [1, 0],
+  )
+})
