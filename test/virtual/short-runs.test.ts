@@ -71,7 +71,7 @@ t.test('a deploy does not converge if the task fails, or exits with only a short
 t.test('a server whose update exits with 0 is rolled back, unless the update sets the period', async (t) => {
   const { deploy } = await setUp(t, { restart_policy: { delay: '2m' } })
   await deploy('serve')
-  await t.rejects(deploy('other'), { code: 'ERR_SKEIN_ROLLED_BACK' })
+  await t.rejects(deploy('other'), { code: 'ERR_SKEIN_ROLLED_BACK', message: /with a different restart delay/ })
   await t.rejects(deploy('other'), { code: 'ERR_SKEIN_ROLLED_BACK' })
   t.match(await deploy('work', monthly), { converged: true })
 })

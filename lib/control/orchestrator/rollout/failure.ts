@@ -54,7 +54,9 @@ function faultOf(context: RolloutContext, rollout: Rollout, slot: Slot, task: Ta
   // An exit with code 0 is a failure if the version has yet to accept a connection (`port`), or if the service is meant to keep
   // running.
   const mustRunOn = port !== undefined || (spec.restart.when === 'any' && !isRepeating(context, rollout, slot))
-  if (task.observed === 'complete') return mustRunOn ? `ended instead of running on: ${taskText(task)}` : undefined
+  // A periodic task whose first run was interrupted cannot be told from a server.
+  const advice = isPeriodic(service.spec) ? '; if it is meant to exit, deploy it with a different restart delay' : ''
+  if (task.observed === 'complete') return mustRunOn ? `ended instead of running on: ${taskText(task)}${advice}` : undefined
   return nextNode(view, service, spec, task) === 'now'
     ? undefined
     : `was rejected, and no other node can run it: ${taskText(task)}`
