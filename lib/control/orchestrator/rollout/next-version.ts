@@ -4,6 +4,7 @@
 
 import { hasEnded, isUnderWay, lastGood } from '../../../model/tasks/rollout.js'
 import { endedByOwnFault, isTerminal, type Task, taskStateRank } from '../../../model/tasks/task.js'
+import { sharesOf } from '../../../protocol/store/resources/task/task-counts.js'
 import { volumeOwnersOfTask } from '../../../protocol/store/resources/volume/queries.js'
 import { hasCapacityFor, nodeIsLost } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
@@ -45,7 +46,7 @@ function hasNewData({ service: { rollout, parked }, policy }: RolloutContext, nu
 
 /**
  * Returns the last good version for a slot that has clients waiting while the new version is unproven. That applies if the slot
- * wakes from sleep, is started, is added by the autoscaler, loses its node, or returns with its peer or from a backup. The task
+ * wakes from sleep, is started, is added by a scale-up, loses its node, or returns with its peer or from a backup. The task
  * is then replaced as usual. The good version may be broken by now, so it gets one attempt. Undefined for all other slots.
  */
 function versionForClients(context: RolloutContext, tasks: readonly Task[]): number | undefined {
@@ -67,7 +68,8 @@ function versionForClients(context: RolloutContext, tasks: readonly Task[]): num
     (second !== undefined || first.specVersion !== good || taskStateRank(first.observed) >= taskStateRank('running'))
   )
     return undefined
-  if ((cutOffAt === -1 && !fillsByItself(context, good)) || isSameProgram(view, service, spec, good)) return undefined
+  if (cutOffAt === -1 && !fillsByItself(context, good) && !isScaledBesideGoodTasks(context)) return undefined
+  if (isSameProgram(view, service, spec, good)) return undefined
   if (first !== undefined) return nowMs < attemptEndMs(context, first) ? good : undefined
   // With stop-first, the first slot must try the new version. `trial.isActive` means that one already does.
   return policy.order === 'start-first' || context.trial?.isActive ? good : undefined
@@ -112,6 +114,15 @@ function fillsByItself({ view, service }: RolloutContext, good: number): boolean
   const { id, previous, autoscaled, updatedAtMs } = service
   const isRestored = updatedAtMs < (view.cluster?.createdAtMs ?? 0)
   return isRestored || ((autoscaled ?? previous?.autoscale) !== undefined && view.spec(id, good)?.source?.autoscale !== undefined)
+}
+
+/** True if the service was scaled up after its rollout began, and a good version still serves. */
+function isScaledBesideGoodTasks({ view, service, spec, ranking }: RolloutContext): boolean {
+  const { id, rollout, previous, updatedAtMs } = service
+  if (updatedAtMs <= (rollout?.startedAtMs ?? 0) || spec.mode.replicas <= (previous?.mode?.replicas ?? 1)) return false
+  for (const { specVersion, steady } of sharesOf(view.taskCounts(id)))
+    if (steady.size > 0 && ranking.isGood(specVersion)) return true
+  return false
 }
 
 /** Until when a rollout waits for a task of the good version to start. */

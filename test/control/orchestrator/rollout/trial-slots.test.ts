@@ -40,3 +40,18 @@ t.test('a version runs a good program if its command and environment match those
     [true, false, true, false],
   )
 })
+
+for (const order of ['stop-first', 'start-first'] as const)
+  t.test(`replicas that are added during a ${order} trial start on the good version`, async (t) => {
+    for (const command of ['hangs', 'v2']) {
+      const sim = new RolloutSimulation({ replicas: 2, update: { order } }, { level: 9 }).deploy(command).run(600)
+      sim.deploy(command, { replicas: 4 }).run(1_000)
+      t.strictSame(sim.serving.slice(-3), ['v1', 'v1', 'v1'], command)
+      t.strictSame(sim.run().serving, new Array(4).fill(command === 'v2' ? 'v2' : 'v1'), command)
+    }
+  })
+
+t.test('replicas that an update itself adds start on its version', async (t) => {
+  const sim = new RolloutSimulation(shape, { level: 9 }).deploy('v2', { replicas: 4 }).run(1_000)
+  t.strictSame(sim.serving.slice(-2), ['v2', 'v2'])
+})
