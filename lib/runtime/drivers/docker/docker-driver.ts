@@ -35,15 +35,13 @@ import type { DockerData } from './data/docker-data.js'
 import { HolderContainers } from './data/holders.js'
 import { EngineDisk } from './disk/engine-disk.js'
 import { Engine, ignoreStatuses } from './engine.js'
-import { type EngineInfo, EngineWatch, engineTimeoutMs, hidesBridges } from './engine-watch.js'
+import { EngineWatch, engineTimeoutMs, hidesBridges } from './engine-watch.js'
 import { HostChecker } from './host/host-check.js'
 import { isProbe } from './host/probe.js'
 import type { DockerStore } from './images/image-store.js'
 import { dockerLabels } from './labels.js'
 import { LogBounds, leavesSizeOpen } from './log-bounds.js'
-import { ContainerDns, type ContainerDnsConfig } from './network/container-dns.js'
-import { DefaultBridge, defaultBridgeName } from './network/default-bridge.js'
-import { BridgeNetworks } from './network/networks.js'
+import { TaskNetworks } from './network/task-networks.js'
 import type { DockerSettings } from './options.js'
 import { PausedContainers } from './pauses.js'
 import { PayloadFiles, type WrittenFiles } from './payload-files.js'
@@ -88,9 +86,7 @@ export class DockerDriver {
   readonly #engine: Engine
   readonly #store: DockerStore
   readonly #watch: EngineWatch
-  readonly #networks: BridgeNetworks
-  readonly #defaultBridge: DefaultBridge
-  readonly #names: ContainerDns
+  readonly #networks: TaskNetworks
   /** The files of the tasks' secrets and configs. */
   readonly #files: PayloadFiles
   /** A watchdog process that removes the containers registered with it if the peer dies. */
@@ -122,11 +118,7 @@ export class DockerDriver {
     this.#engine = new Engine(settings.socket)
     this.#watch = new EngineWatch(this.#engine, (hasChanged) => this.#onEngineChecked(hasChanged))
     this.retained = new RetainedContainers({ ...host, engine: this.#engine, copyLog: (task) => this.#copyLog(task) })
-    this.#networks = new BridgeNetworks(this.#engine, host.node, settings.pools, host.routes, () =>
-      this.retained.ledger.networks(),
-    )
-    this.#defaultBridge = new DefaultBridge(this.#engine, host.node)
-    this.#names = new ContainerDns(host, (network) => this.retained.ledger.needsAliases(network))
+    this.#networks = new TaskNetworks(this.#engine, host, settings, this.retained)
     this.#files = new PayloadFiles(settings.secretsDir, host.node)
     this.#guard = new ContainerGuard(settings.socket, host.dir)
     this.#pauses = new PausedContainers(this.#guard)
@@ -135,8 +127,8 @@ export class DockerDriver {
       engine: this.#engine,
       statusChanged: () => host.statusChanged(),
       prepare: (task, signal) => this.prepare(task, signal),
-      ready: () => this.#ready(),
-      namesBlocker: () => this.#names.blocker,
+      ready: () => this.#watch.ready(),
+      namesBlocker: () => this.#networks.dns.blocker,
     })
     this.#logBounds = new LogBounds(this.#engine)
     this.data = new TaskData({
@@ -197,7 +189,7 @@ export class DockerDriver {
   }
 
   async surveyNetworks(signal: AbortSignal) {
-    return await this.#networks.survey(this.#watch.info ?? (await this.#ready()), signal)
+    return await this.#networks.bridges.survey(await this.#watch.lastInfo(), signal)
   }
 
   /** The builds of a namespace share a network. Its name has a dot, so it cannot clash with a user's network. */
@@ -205,7 +197,7 @@ export class DockerDriver {
     const networks = [{ id: `${owner.namespaceId}.builds`, name: 'skein.builds' }]
     const user = { id: build, service: 'build', spec: { ...owner, networks } }
     try {
-      const joined = await this.#names.join(user, await this.#networks.join(user), await this.#ready())
+      const joined = await this.#networks.dns.join(user, await this.#networks.bridges.join(user), await this.#watch.ready())
       await work((joined.networks[0] as NetworkAttachment).name)
     } finally {
       await this.#tracked(this.#leave(user))
@@ -214,7 +206,7 @@ export class DockerDriver {
 
   status(): DriverStatus {
     // Why containers cannot find the services of other nodes by name, if they cannot.
-    const blocker = this.#names.blocker ?? this.#hostCheck.blocker
+    const blocker = this.#networks.dns.blocker ?? this.#hostCheck.blocker
     // Retained containers that cannot be reused. They are kept for the operator, and never started.
     const setAside = this.retained.ledger.setAside()
     return {
@@ -237,7 +229,7 @@ export class DockerDriver {
   }
 
   async describe(): Promise<DriverDescription> {
-    const { NCPU, MemTotal, MemoryLimit, CpuCfsQuota } = await this.#ready()
+    const { NCPU, MemTotal, MemoryLimit, CpuCfsQuota } = await this.#watch.ready()
     return { cpus: NCPU, memoryBytes: MemTotal, limits: MemoryLimit && CpuCfsQuota ? 'enforced' : 'ignored' }
   }
 
@@ -312,7 +304,7 @@ export class DockerDriver {
     clearTimeout(timer)
     this.#engine.close()
     this.#watch.stop()
-    this.#defaultBridge.close()
+    this.#networks.defaultBridge.close()
     this.#files.close()
     await this.#guard.close()
   }
@@ -348,13 +340,13 @@ export class DockerDriver {
   /** Creates all that the container needs, and the container unless the slot has one. Resolves with the image's health check. */
   async #assemble(task: Assigned, made: TaskResources, signal: AbortSignal): Promise<HealthCheck | undefined> {
     await this.disk.awaitFreeSpace(task, signal)
-    const info = await this.#ready()
+    const info = await this.#watch.ready()
     assertCanRunTask(task, info, this.#settings)
     const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
     const { Mounts, Binds, Tmpfs } = await this.data.mountsOf(task, imageInfo.Config?.Volumes, signal)
     const sent = await this.#uploadedFiles.mountsOf(task, image, signal)
-    await this.#networks.prepareRoutes(task, signal)
-    const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.blocker === undefined)
+    await this.#networks.bridges.prepareRoutes(task, signal)
+    const { networks, dnsServers, dnsOptions } = await this.#networks.joinNew(task, info)
     // Check that the host's firewall lets containers reach the node's DNS server. Skip that for the check's own test containers.
     if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
     made.files ??= await this.#files.write(task)
@@ -400,7 +392,7 @@ export class DockerDriver {
     Object.assign(made, this.retained.sourceOf(task), { id: found.Id })
     if (unused !== undefined) await this.#remove(unused, task.id)
     made.files &&= await this.#files.moveInto(task.id, made.files, found)
-    made.plan = { ...plan, ...(await this.#joinExisting(task, found)) }
+    made.plan = { ...plan, ...(await this.#networks.joinExisting(task, await this.#watch.lastInfo(), found)) }
     await reconnectNetworks(this.#engine, found, made.plan.networks)
     await createFolders(this.#engine, found, plan, task.id, signal)
   }
@@ -413,45 +405,19 @@ export class DockerDriver {
     await this.#discard(task, made.id, 'cancelled')
     made.id = undefined
     await this.#leave(task)
-    this.#networks.forget()
-  }
-
-  /**
-   * Sets up the task's networks and DNS. The default bridge has no aliases, so it is used only if the node's DNS server works
-   * there.
-   */
-  async #join(task: Assigned, info: EngineInfo, mayUseDefaultBridge: boolean, dns?: string[]): Promise<ContainerDnsConfig> {
-    const shared = mayUseDefaultBridge && !hidesBridges(info) ? await this.#defaultBridge.attachmentOf(task) : undefined
-    const naming = shared && (await this.#names.join(task, [shared], info, dns))
-    return naming?.dnsServers === undefined ? await this.#names.join(task, await this.#networks.join(task), info, dns) : naming
-  }
-
-  async #joinExisting(task: Assigned, { HostConfig }: Dockerode.ContainerInspectInfo): Promise<ContainerDnsConfig> {
-    const info = this.#watch.info ?? (await this.#ready())
-    return await this.#join(task, info, HostConfig.NetworkMode === defaultBridgeName, HostConfig.Dns ?? [])
+    this.#networks.bridges.forget()
   }
 
   /** A container that has outlived the peer is adopted even if its names cannot be served. */
   async #rejoin(task: Assigned, found: Dockerode.ContainerInspectInfo): Promise<readonly NetworkAttachment[]> {
     try {
-      const { networks, dnsServers } = await this.#joinExisting(task, found)
+      const { networks, dnsServers } = await this.#networks.joinExisting(task, await this.#watch.lastInfo(), found)
       if (dnsServers !== undefined) this.#hostCheck.watchLater()
       return networks
     } catch (error) {
       this.#host.logger.warn({ task: task.id, why: messageOf(error) }, 'a running container may not find services by name')
       return []
     }
-  }
-
-  /** @throws {SkeinError} ERR_SKEIN_PRECONDITION with the engine's trouble */
-  async #ready(): Promise<EngineInfo> {
-    if (this.#watch.info === undefined || this.#watch.status.trouble !== undefined) await this.#watch.check()
-    const { info, status } = this.#watch
-    if (info !== undefined && status.trouble === undefined) return info
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', status.trouble ?? 'the docker driver is closed', {
-      what: 'engine',
-      reason: 'engine-failed',
-    })
   }
 
   async #imageHealth(image: string): Promise<HealthCheck | undefined> {
@@ -495,7 +461,7 @@ export class DockerDriver {
         this.#wasLost = true
         this.#failed()
       },
-      entered: (phase) => this.#names.entered(task.id, phase),
+      entered: (phase) => this.#networks.dns.entered(task.id, phase),
       adviceOn: (run) => this.retained.adviceOn(task.id, run),
       beforeStart: async (signal) => {
         await this.disk.awaitFreeSpace(task, signal)
@@ -504,7 +470,7 @@ export class DockerDriver {
         watched = undefined
         await this.data.awaitPredecessors(task, signal)
         await this.#uploadedFiles.beforeStart(task, id(), signal)
-        await this.#networks.beforeStart(task, signal)
+        await this.#networks.bridges.beforeStart(task, signal)
         await this.retained.beforeStart(task, made.plan?.networks ?? [])
       },
       recreate: async (signal) => {
@@ -542,8 +508,9 @@ export class DockerDriver {
   }
 
   async #leave(user: NetworkUser): Promise<void> {
-    await this.#names.leave(user.id)
-    if (this.#networks.leave(user)) await this.#networks.prune().catch((error: unknown) => this.#sweepLater(error))
+    await this.#networks.dns.leave(user.id)
+    if (this.#networks.bridges.leave(user))
+      await this.#networks.bridges.prune().catch((error: unknown) => this.#sweepLater(error))
   }
 
   async #dispose(container: string, task: string): Promise<void> {
@@ -560,16 +527,16 @@ export class DockerDriver {
   /** After a failed request the engine's state is unknown: it may have created what was asked for, or lost a network. */
   #failed(): void {
     this.#hasLeftovers = true
-    this.#networks.forget()
+    this.#networks.bridges.forget()
     this.#logBounds.forget()
-    this.#defaultBridge.forget()
+    this.#networks.defaultBridge.forget()
     void this.#watch.check()
   }
 
   #onEngineChecked(hasChanged: boolean): void {
     const { trouble } = this.#watch.status
     if (hasChanged && trouble !== undefined) this.#host.logger.warn({}, `this node cannot run containers: ${trouble}`)
-    if (hasChanged) this.#defaultBridge.forget()
+    if (hasChanged) this.#networks.defaultBridge.forget()
     if (hasChanged) this.#logBounds.forget()
     if (hasChanged) this.#host.statusChanged()
     // The operator may have removed a container that was set aside.
@@ -589,7 +556,7 @@ export class DockerDriver {
         this.retained.sweep().catch(later),
         ...left.map((container) => this.#removeLeftover(container).catch(later)),
       ])
-      await this.#networks.prune()
+      await this.#networks.bridges.prune()
       await this.#uploadedFiles.sweep()
     } catch (error) {
       later(error)

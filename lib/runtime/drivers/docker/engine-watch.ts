@@ -1,6 +1,6 @@
 /** Finds out whether the engine can take containers: it responds in time, is recent enough, and has disk space. */
 import { statfs } from 'node:fs/promises'
-import { messageOf } from '../../../base/errors.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
 import { driverPhrases } from '../../../model/legacy-text/tasks.js'
 import type { DriverStatus } from '../../../model/nodes/node.js'
 import { type StoreInfo, separateLayersDir } from './containerd-dir.js'
@@ -89,6 +89,22 @@ export class EngineWatch {
       this.#checked(hasChanged)
     })
     return this.#checking
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_PRECONDITION with the engine's trouble */
+  async ready(): Promise<EngineInfo> {
+    if (this.info === undefined || this.status.trouble !== undefined) await this.check()
+    const { info, status } = this
+    if (info !== undefined && status.trouble === undefined) return info
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', status.trouble ?? 'the docker driver is closed', {
+      what: 'engine',
+      reason: 'engine-failed',
+    })
+  }
+
+  /** Unlike `ready`, this accepts known information about an engine that has trouble now. */
+  async lastInfo(): Promise<EngineInfo> {
+    return this.info ?? (await this.ready())
   }
 
   stop(): void {
