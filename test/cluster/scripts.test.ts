@@ -4,7 +4,7 @@
  * the given Compose services.
  *
  * The exit codes: 2 for bad usage, 3 for a rollback, 4 for a rollout or job that failed or cannot proceed, 6 for a plan (a dry
- * run) that has changes, and 124 for a timeout.
+ * run) with `--exit-code` that has changes, and 124 for a timeout.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

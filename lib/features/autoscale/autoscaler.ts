@@ -120,7 +120,7 @@ export class Autoscaler {
 
   /**
    * Returns the services that every node's ingress proxy reports as idle for `downAfterMs`. The gossiped load is seconds old, and
-   * a connection that has opened since must not be cut.
+   * a connection that has opened since must not be cut. Nodes that are down do not count.
    * @param holdMs How long the proxies hold new connections to these services. 0 releases them.
    */
   async #idleOf(services: readonly Service[], holdMs: number): Promise<readonly Service[]> {

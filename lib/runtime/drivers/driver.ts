@@ -132,7 +132,8 @@ export interface Assigned {
  */
 export interface Unit {
   /**
-   * The unit applies its own timeout to `start`, cleans up after failures and reports them. Its `stop` ends a pending start.
+   * The agent applies no timeout to `start` and `remove`. The unit cleans up after failures and reports them. Its `stop` ends a
+   * pending start.
    * @internal
    */
   readonly isSelfSupervised?: true

@@ -1,7 +1,8 @@
 /**
  * Tests the backoff for a task whose nodes keep dying within a minute of its start, and which may be the cause. The first death
  * causes no delay. If the task has killed half of the nodes, or more than its restart limit, it is quarantined: it is retried
- * only every ten minutes. That takes three deaths, or two within 5 s of the start. `deathsText` is the explanation shown to the
+ * only every ten minutes. That takes three deaths, or two within 5 s of the start, and a restart limit of 1 counts as 2. There is
+ * no quarantine while an older replica of the same version still runs. `deathsText` is the explanation shown to the
  * user.
  *
  * In the simulated `BenchCluster`, `observe` reports a task's state, `settle` plans and moves tasks to their desired states, and

@@ -64,7 +64,7 @@ export class ListMachine implements StateMachine {
   }
 }
 
-/** Wraps a disk to simulate a killed process: after `kill`, new file operations neither run nor resolve. */
+/** Wraps a disk to simulate a killed process: after `kill`, new file operations except `close` neither run nor resolve. */
 export class KillableFiles implements WalFiles {
   readonly #disk: WalFiles
   #dead = false

@@ -138,7 +138,7 @@ t.test('a row is written when its values change, and an idle node writes almost 
   const write = writer()
   // A row is published at once if it is new, its task count changes, or a value changes by over 5%. Smaller changes are published
   // every 30 s. The meter row confirms that the rows are current: every 2 s with requests, every 30 s without, and only once if
-  // there are no rows.
+  // there are no rows. For a small value, the 5% are taken of a floor, such as 0.15 CPUs.
   for (const [nowMs, rows, expected, title] of [
     [0, {}, ['meter undefined'], 'a node says once that it measures'],
     [600_000, {}, [], 'and then nothing'],
