@@ -25,7 +25,7 @@ const slowChecks = [
   ['lint with types (oxlint)', ...tool('oxlint'), '--type-aware'],
   ['package is well formed (publint)', ...tool('publint'), '--strict'],
   ['types resolve for consumers (attw)', ...tool('attw'), '--pack', '.', '--no-emoji'],
-  ['docs/reference says what the types print', process.execPath, 'scripts/reference.mjs', '--check'],
+  ['docs/reference matches the types', process.execPath, 'scripts/reference.mjs', '--check'],
   ['no unused files, exports or dependencies (knip)', ...tool('knip')],
 ]
 const spelling = ['spelling (cspell)', ...tool('cspell'), '--no-progress']
