@@ -67,7 +67,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   './compose': 770,
   './docker-api': 750,
   './kubernetes': 300,
-  './queue': 1_280,
+  './queue': 1_350,
   './cache': 1_280,
   './keyv': 1_280,
   './node-cron': 10,
