@@ -38,13 +38,17 @@ t.test('the heap stops growing once the histories are full', { timeout }, async 
     connect: () => connect(invitation),
     deploy: (name) => cluster.stacks.deploy({ name, files: { token: name }, text: stackFile }),
   })
-  let [heapMb, growthMb] = [(await retainedBytes()) / 1e6, 0]
+  let heapMb = (await retainedBytes()) / 1e6
+  const growthsMb: number[] = []
   for (let part = 1; part <= parts; part++) {
     await churn(part)
     await pass(restMs)
-    growthMb = (await retainedBytes()) / 1e6 - heapMb
+    const growthMb = (await retainedBytes()) / 1e6 - heapMb
     heapMb += growthMb
+    growthsMb.push(growthMb)
     t.comment(`part ${part}: the heap has grown by ${growthMb.toFixed(2)} MB to ${heapMb.toFixed(1)} MB`)
   }
-  t.ok(growthMb < 1, 'the last part adds less than 1 MB')
+  // A single part can grow or shrink by 2 MB, but a leak adds to every part.
+  const meanMb = growthsMb.slice(-3).reduce((sum, each) => sum + each) / 3
+  t.ok(meanMb < 1, 'the last three parts add less than 1 MB each, on average')
 })
