@@ -43,8 +43,8 @@ const mutants: Readonly<Record<string, Mutant>> = {
   ],
   'a scale-down keeps an unobserved task': [
     `${planners}/shrink`,
-    'isConfirmed',
-    'true',
+    'worthOfSlot',
+    '0',
     'spread',
     'away,scale',
     2,
