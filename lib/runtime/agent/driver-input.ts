@@ -31,13 +31,3 @@ export function assignedOf(
     ...(task.hasSlotVolumes && { hasSlotVolumes: true }),
   }
 }
-
-/** Tasks share their spec, so a driver gets a copy that it may change. For plain data this is much faster than `structuredClone`. */
-export function deepCopy<T>(value: T): T {
-  if (typeof value !== 'object' || value === null) return value
-  if (Array.isArray(value)) return value.map(deepCopy) as T
-  if (Object.getPrototypeOf(value) !== Object.prototype) return structuredClone(value)
-  const copy = { ...value }
-  for (const key in copy) copy[key] = deepCopy(copy[key])
-  return copy
-}

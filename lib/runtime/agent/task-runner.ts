@@ -11,6 +11,7 @@ import { abortable } from '../../base/async/abort.js'
 import { anySignal } from '../../base/async/any-signal.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
+import { copyInput } from '../../base/copy.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
@@ -24,7 +25,7 @@ import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import { taskStatus, withStatus } from '../../model/tasks/task-status.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
 import type { KeptLog, RuntimeDriver, Unit, UnitEnd, UnitStreams } from '../drivers/driver.js'
-import { assignedOf, deepCopy, type TaskPayloads } from './driver-input.js'
+import { assignedOf, type TaskPayloads } from './driver-input.js'
 import type { GenericPool } from './generic-pool.js'
 import { earlyExitReason } from './health-rules.js'
 import type { LogCollector } from './retained-logs/collector.js'
@@ -112,7 +113,7 @@ export class TaskRunner {
   readonly #options: TaskRunnerOptions
   /** Cancels the driver's `prepare` and `start`, and the checks. It aborts when a stop is requested, or the start has failed. */
   readonly #cancel = new AbortController()
-  /** This is no second signal, because on Node 20 signals are slow to create, to read and to collect. */
+  /** A promise instead of a second signal, because on Node 20 signals are slow to create, to read and to collect. */
   readonly #stopRequested = deferred()
   #isStopping = false
   /** Fires when the agent no longer waits for the driver to stop the unit. */
@@ -328,7 +329,8 @@ export class TaskRunner {
       const serviceVariables = traffic?.names && (await traffic.names.variablesOf(task, signal))
       if (serviceVariables !== undefined) this.#task = { ...this.#task, serviceVariables }
       const assigned = assignedOf(this.task, node, await this.#options.payloads(task, signal))
-      work = invokeCallback('prepare', () => driver.prepare({ ...assigned, spec: deepCopy(assigned.spec) }, signal))
+      // Tasks share their spec, so the driver gets a copy that it may change.
+      work = invokeCallback('prepare', () => driver.prepare({ ...assigned, spec: copyInput(assigned.spec) }, signal))
       this.#setUnit(checkUnit(await abortable(work, signal, 'prepare'), task))
       if (task.spec.attach && !this.unit?.attach)
         return refused(`the ${driver.name} driver passes no input or terminal to a task`)

@@ -4,8 +4,9 @@
  */
 import { hostname } from 'node:os'
 import t from 'tap'
+import { copyInput } from '../../../lib/base/copy.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
-import { assignedOf, deepCopy } from '../../../lib/runtime/agent/driver-input.js'
+import { assignedOf } from '../../../lib/runtime/agent/driver-input.js'
 
 t.test('a driver gets the variables of a task with their templates filled in', (t) => {
   const env = {
@@ -24,7 +25,7 @@ t.test('a driver gets the variables of a task with their templates filled in', (
 
 t.test("a driver's copy of a spec equals the original, and shares no object with it", async (t) => {
   const spec = { env: JSON.parse('{ "__proto__": "text" }'), mounts: [{ target: '/data' }], bytes: new Uint8Array(1), user: null }
-  const copy = deepCopy(spec)
+  const copy = copyInput(spec)
   t.strictSame(copy, structuredClone(spec))
   t.strictSame(Object.keys(copy.env), ['__proto__'])
   t.not(copy.env, spec.env)
