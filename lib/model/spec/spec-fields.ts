@@ -8,6 +8,7 @@
  * - `fields`: the rows of a nested object. A `schema` function wraps that object's schema.
  * `service` documents the fields, `task-fields` has the rows of `spec.task`, and `resolve-service` the cross-field rules.
  */
+import { dayMs } from '../../base/clock.js'
 import { defaultTimezone } from '../apps/cron.js'
 import { backupModes, defaultCommandTimeoutMs, type MountBackup } from '../data/backup-mode.js'
 import { payloadNameSchema } from '../data/payload.js'
@@ -32,7 +33,6 @@ import {
   bytesFrom,
   commandArgs,
   constraints,
-  dayMs,
   filePath,
   listeningPort,
   milliseconds,

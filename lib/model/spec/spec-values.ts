@@ -24,7 +24,6 @@ export const proxyLabelsSchema = textMap(
   expectedLabelValue,
 )
 
-export { dayMs }
 export const milliseconds = integerInRange(0, dayMs, 'milliseconds')
 export const someMilliseconds = integerInRange(1, dayMs, 'milliseconds')
 export const bytesFrom = (least: number) => integerInRange(least, Number.MAX_SAFE_INTEGER, 'bytes')
