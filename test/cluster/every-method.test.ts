@@ -26,7 +26,7 @@ import { startPeer } from './support.js'
 const [viewer, coordinator, deployer, admin] = keyRoles
 
 /**
- * Who may call each method, as in docs/guides/access.md. Written independently of the methods' declarations. The first match
+ * Each method's allowed callers, as in docs/guides/access.md. Written independently of the methods' declarations. The first match
  * applies.
  */
 const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s admin' | 'no key'])[] = [

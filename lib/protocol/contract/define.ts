@@ -22,7 +22,7 @@ interface Signature<Schema, Result> {
 
 interface Common<Params> {
   /**
-   * Who may call the method without an access key. Some choices need a parameter, and do not compile without it.
+   * The callers that are allowed without an access key. Some choices need a parameter, and do not compile without it.
    * - `operators`: managers, and clients with a manager's credentials.
    * - `ownNode`: operators, and a worker for its own node, which `ref` names. `agents`: the same, but no clients.
    * - `restricted`: everybody, but the method does less for a caller with a worker's credentials.

@@ -155,7 +155,7 @@ export class VoterController {
         missedPromotion: silentMs > electionMs && (status.progress.get(raftId)?.match ?? 0) < dueIndex,
         hasStopped,
         hasDied,
-        // Whatever its record says, a manager does not count as gone until this leader has waited an election timeout for it.
+        // A manager counts as gone only after this leader has waited an election timeout for it, even if it is recorded as down.
         isOverdue: silentMs > electionMs,
         absentMs: Math.max(silentMs, downMs),
         joinedAgoMs: storeMs - createdAtMs,

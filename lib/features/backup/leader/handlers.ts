@@ -1,6 +1,6 @@
 /**
  * The manager's RPC handlers for off-site backups. A run is one backup, and the target is the directory or bucket that stores it.
- * Whoever writes a backup asks for its plan, then streams each volume through `backups.data`.
+ * The process that writes a backup requests its plan, then streams each volume through `backups.data`.
  */
 
 import { anySignal } from '../../../base/async/any-signal.js'
