@@ -15,10 +15,11 @@ import { mutants } from './table.js'
 const main = fileURLToPath(new URL('../main.js', import.meta.url))
 t.setTimeout(890_000)
 
-for (const [name, { pair, promise, ...mutation }] of Object.entries(mutants))
+for (const [name, { pair, promise, secondGuard, ...mutation }] of Object.entries(mutants))
   t.test(`the pairs fail if ${name}`, { timeout: 300_000 }, async (t) => {
     const env = { ...process.env, TMPDIR: t.testdir() }
-    const pairs = spawn(process.execPath, [...mutantArguments(mutation), main, '--case', pair], { env })
+    const flags = (secondGuard ? [mutation, secondGuard] : [mutation]).flatMap(mutantArguments)
+    const pairs = spawn(process.execPath, [...flags, main, '--case', pair], { env })
     const [output, errors] = await Promise.all([text(pairs.stdout), text(pairs.stderr), once(pairs, 'close')])
     t.match(output + errors, new RegExp(`^FAILED .* # (${promise}):`, 'm'))
   })

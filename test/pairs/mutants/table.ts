@@ -9,6 +9,8 @@
 import type { Mutation } from '../../support/mutant.js'
 
 export interface Mutant extends Mutation {
+  /** Another function that prevents the same failure, and is therefore disabled too. */
+  readonly secondGuard?: Mutation
   /**
    * The case that must fail. `start-first: a + b; c @5` runs operation b during a, and then c, on a start-first service with seed
    * 5.
@@ -101,6 +103,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   'the autoscaler ignores which tasks may stop': {
     file: 'control/orchestrator/autoscale/scalable',
     returns: ['needed', '0'],
+    secondGuard: { file: 'control/orchestrator/shrink', returns: ['holdsTrial', 'false'] },
     pair: 'stop-first: deploy-never-healthy + shrink',
     promise: 'serving',
   },
