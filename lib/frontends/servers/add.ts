@@ -8,7 +8,6 @@ import { hostname } from 'node:os'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { systemRandom } from '../../base/system.js'
-import { notifyListener } from '../../base/user-code.js'
 import { runWithOptions } from '../../model/call-warnings.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
@@ -21,6 +20,7 @@ import {
   claimServers,
   connectTo,
   openServers,
+  reportProgress,
   retryUntil,
   type ServerChange,
   type ServerContext,
@@ -253,7 +253,7 @@ async function applyPlan(
   founding: BootstrapBackup | undefined,
 ) {
   const starting = (...starts: ServerWork['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
-  const report = ({ info }: Job, text: string) => notifyListener('onProgress', o.onProgress?.bind(o), `${info.target}: ${text}`)
+  const report = ({ info }: Job, text: string) => reportProgress(o, `${info.target}: ${text}`)
   await onEach(jobs, (job) => addRules(job.shell, job.work.rules))
   await onEach(jobs, (job) => deleteRules(job.shell, job.info.ufw ?? [], job.work.staleSources))
   const [blocked] = await checkConnectivity(jobs, ({ rules }) => rules.length > 0)

@@ -8,11 +8,10 @@ import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { messageOf } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
-import { notifyListener } from '../../base/user-code.js'
 import { rejectOnWindows } from '../../base/windows.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { ServerPlanInput } from './draft.js'
-import type { ChangeOptions } from './fleet.js'
+import { type ChangeOptions, reportProgress } from './fleet.js'
 import type { InspectedServer } from './inspect.js'
 import {
   adoptNpmInstall,
@@ -90,7 +89,7 @@ export async function installSoftware(
 ): Promise<void> {
   const { target } = server.info
   if (work.needsDocker) {
-    notifyListener('onProgress', o.onProgress?.bind(o), `${target}: installing Docker`)
+    reportProgress(o, `${target}: installing Docker`)
     await installDocker(server)
   }
   await installPackages(server, work.routing.packages)
@@ -98,8 +97,7 @@ export async function installSoftware(
   if (work.adoptAs !== undefined) await adoptNpmInstall(server, work.adoptAs)
   if (skeinIn(work.folder) === build.skein.name) await uploadRelease(server, build, work)
   if (work.needsAcme && build.acme !== undefined) await uploadAcme(server, build.acme)
-  if (work.folder !== server.info.current)
-    notifyListener('onProgress', o.onProgress?.bind(o), `${target}: has skein ${work.folder}`)
+  if (work.folder !== server.info.current) reportProgress(o, `${target}: has skein ${work.folder}`)
 }
 
 /**

@@ -155,7 +155,7 @@ export async function retryUntil<T>(
     if (value) return value
     const text = `${target}: waiting until ${what}${reason}`
     if (text === lastReported || systemClock.now() < endMs - waitMaxMs + quietMs) continue
-    notifyListener('onProgress', o.onProgress?.bind(o), text)
+    reportProgress(o, text)
     lastReported = text
   }
   throw serverError(
@@ -178,4 +178,8 @@ export async function changeRole(
     const { becoming, raft } = await nodes.get(node)
     return becoming === undefined && (method === 'promote' ? raft === 'voter' || raft === 'leader' : raft === undefined)
   })
+}
+
+export function reportProgress(o: Pick<ChangeOptions, 'onProgress'>, text: string): void {
+  notifyListener('onProgress', o.onProgress?.bind(o), text)
 }

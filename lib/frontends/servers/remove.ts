@@ -6,7 +6,6 @@
  * with the facts found on the server (`info`), which are undefined if it does not respond.
  */
 import { parseHostPort } from '../../base/host-port.js'
-import { notifyListener } from '../../base/user-code.js'
 import { runWithOptions } from '../../model/call-warnings.js'
 import { allNamespaces, qualifiedName } from '../../model/tenants/namespace.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
@@ -20,6 +19,7 @@ import {
   claimServers,
   connectTo,
   openServers,
+  reportProgress,
   retryUntil,
   type ServerChange,
   type ServerContext,
@@ -107,11 +107,7 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const connect = client && context && staying.length > 0 ? withManagers(context.connect, (await client.nodes.list()).items) : ''
   for (const leaver of leavers) {
     await cleanUp(leaver, serverOf(leaver.target), stayers, purge)
-    notifyListener(
-      'onProgress',
-      o.onProgress?.bind(o),
-      `${leaver.target}: ${leaver.info === undefined ? 'is forgotten' : 'skein is uninstalled'}`,
-    )
+    reportProgress(o, `${leaver.target}: ${leaver.info === undefined ? 'is forgotten' : 'skein is uninstalled'}`)
   }
   if (context !== undefined) await o.onContext?.(withTargets({ ...context, connect }, rest, servers))
   const unmatched = recordsFor(rest, nodes).filter(({ info, node }) => info === undefined && node === undefined)
@@ -192,8 +188,7 @@ async function moveTasks(client: Client, leaver: LeavingServer, removal: ServerR
   const before = await list()
   // A database in an image's own VOLUME must move with its task.
   const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal, ...(hasDatabase && { moveVolumes: true }) })
-  for (const task of drain?.stopped ?? [])
-    notifyListener('onProgress', o.onProgress?.bind(o), `${target}: ${task} was stopped before a replacement ran`)
+  for (const task of drain?.stopped ?? []) reportProgress(o, `${target}: ${task} was stopped before a replacement ran`)
   for (const name of removal.force ? [] : services) {
     const own = before.filter((each) => qualifiedName(each, each.name) === name)
     await retryUntil(
@@ -229,7 +224,7 @@ async function leave(
     if ((await client.nodes.list()).items.some(({ id }) => id === node.id)) await client.nodes.remove(node.id, { force: true })
     return true
   })
-  notifyListener('onProgress', o.onProgress?.bind(o), `${target}: has left the cluster`)
+  reportProgress(o, `${target}: has left the cluster`)
 }
 
 async function cleanUp(

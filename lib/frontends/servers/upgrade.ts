@@ -13,7 +13,6 @@ import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { writeFileAtomic } from '../../base/storage/atomic-file.js'
 import { systemClock } from '../../base/system.js'
-import { notifyListener } from '../../base/user-code.js'
 import { releaseLevel, releaseVersion } from '../../base/version.js'
 import { writeBackup } from '../../features/backup/backup-file.js'
 import { runWithOptions } from '../../model/call-warnings.js'
@@ -31,6 +30,7 @@ import {
   claimServers,
   connectTo,
   openServers,
+  reportProgress,
   type ServerChange,
   type ServerContext,
   throwIfAny,
@@ -163,11 +163,11 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
         await uploadAcme(job, build.acme)
     })
     throwIfAny((await Promise.allSettled(uploads)).flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : [])))
-    notifyListener('onProgress', o.onProgress?.bind(o), `every server has skein ${skein}`)
+    reportProgress(o, `every server has skein ${skein}`)
     // Set a hold on each manager that has none. Its value marks it as the upgrade's, so that `finish` leaves the user's alone.
     for (const node of nodes.filter((each) => each.role === 'manager' && holderOf(each) === undefined))
       await client.nodes.label(node.id, { [holdLabel]: ownHold(level) })
-    notifyListener('onProgress', o.onProgress?.bind(o), `feature level ${level} is held`)
+    reportProgress(o, `feature level ${level} is held`)
     await switchAll(client, due, jobs, o)
   }
   // The plan could not know the version in the user's own archive.
@@ -249,7 +249,7 @@ async function backUp(client: Client, o: UpgradeOptions): Promise<void> {
   // An upgrade changes only the cluster's state, so the file need not hold volumes or images.
   await writeBackup(backup, client.backup({ passphrase, signal, onWarning: () => undefined }))
   if (input === undefined) await writeFileAtomic(`${backup}.passphrase`, `${passphrase}\n`)
-  notifyListener('onProgress', o.onProgress?.bind(o), `the backup is in ${backup}`)
+  reportProgress(o, `the backup is in ${backup}`)
 }
 
 async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job[], o: UpgradeOptions) {
@@ -261,7 +261,7 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
     if (needsRestart(job) && running.pid !== undefined)
       await waitFor(job, 'gate', 'it cannot be stopped safely', upgradeGateMs, o, () => checkUpgradeGate(client, job, jobs))
     const before = await services()
-    notifyListener('onProgress', o.onProgress?.bind(o), `${info.target}: switching`)
+    reportProgress(o, `${info.target}: switching`)
     try {
       if (needsRestart(job)) await beginSwitch(job, running.folder ?? info.current ?? '', folder)
       await awaitReturn(client, job, o)
@@ -272,7 +272,7 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
       throw serverError(info.target, 'switched-back', message)
     }
     await endSwitch(job)
-    notifyListener('onProgress', o.onProgress?.bind(o), `${info.target}: runs skein ${folder}`)
+    reportProgress(o, `${info.target}: runs skein ${folder}`)
     await waitFor(job, 'tasks', 'its tasks have not returned', upgradeGateMs, o, async () =>
       degradedServices(before, await services()),
     )
@@ -335,7 +335,7 @@ async function waitFor(
     if (explanation === '') return
     if (systemClock.now() > sinceMs + limitMs)
       throw serverError(target, reason, `${message}: ${explanation}. Fix that, and run skein server upgrade again`)
-    if (explanation !== lastReported) notifyListener('onProgress', o.onProgress?.bind(o), `${target}: waiting: ${explanation}`)
+    if (explanation !== lastReported) reportProgress(o, `${target}: waiting: ${explanation}`)
     lastReported = explanation
   }
 }
@@ -350,7 +350,7 @@ async function finish(client: Client, jobs: readonly Job[], o: UpgradeOptions): 
   for (const { id } of own) await client.nodes.label(id, { [holdLabel]: null })
   if (items.some((node) => holderOf(node) === 'user'))
     return ['your own hold on the feature level remains, and so do the earlier versions; skein level release removes it']
-  if (own.length > 0) notifyListener('onProgress', o.onProgress?.bind(o), 'the feature level is released')
+  if (own.length > 0) reportProgress(o, 'the feature level is released')
   const leftovers = jobs.map(async (job) =>
     (await removeOldVersions(job)).map(
       (old) => `${job.info.target}: ${old} is still in use; the next skein server upgrade removes it`,
