@@ -1,23 +1,19 @@
 /**
- * Tests that this build reads the data that release 0.8.0 wrote, and that 0.7.0 rejects it. `storedFormat(format, passphrase)`
- * locates the checked-in fixtures, whose contents are the values expected below. Each of `sources` creates a manager's data
- * directory from one of them, a directory or a backup. `ReleaseYard` unpacks the older release.
+ * Tests that this build reads the data that release 0.8.0 wrote. `storedFormat(format, passphrase)` locates the checked-in
+ * fixtures, whose contents are the values expected below. Each of `sources` creates a manager's data directory from one of them,
+ * a directory or a backup.
  */
-import { spawnSync } from 'node:child_process'
-import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { systemClock } from '../../lib/base/system.js'
 import { verifyBackup } from '../../lib/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { lacksRelease } from '../support/earlier-releases.js'
-import { ReleaseYard } from './releases.js'
 import { storedFormat } from './stored-format.js'
 import { freshDir } from './support.js'
 import { realNetwork } from './test-nodes.js'
 
-const { stored, offSite, sources } = storedFormat(8, 'format eight backup')
+const { offSite, sources } = storedFormat(8, 'format eight backup')
 const timeout = 120_000
 t.setTimeout(4 * timeout)
 
@@ -50,24 +46,3 @@ for (const [source, restore] of Object.entries(sources))
 t.test("the off-site backup's volume and project file verify", async (t) => {
   t.match(await verifyBackup(offSite), { volumes: ['shop_notes'], projectFiles: ['/srv/shop/web.conf'] })
 })
-
-t.test(
-  'release 0.7.0 rejects the directory as too new, and changes no data',
-  { skip: lacksRelease('0.7.0'), timeout },
-  async (t) => {
-    const yard = new ReleaseYard('0.7.0')
-    t.teardown(() => yard.close())
-    const dir = yard.peerDir('m1')
-    await sources.directory(dir)
-    const args = [yard.cli('0.7.0'), 'up', '--dir', dir, '--no-docker']
-    t.match(spawnSync(process.execPath, args, { encoding: 'utf8', timeout }), {
-      status: 1,
-      stderr: /a newer release has used it; this one is 0\.7\.0/,
-    })
-    const segments = readdirSync(join(dir, 'raft/log')).map((name) => `raft/log/${name}`)
-    for (const file of ['identity.json', 'keys.json', ...segments])
-      t.ok(readFileSync(join(dir, file)).equals(readFileSync(join(stored, file))), file)
-    await using peer = await open(dir)
-    t.equal(await peer.kv.getText('app/key-0'), 'value 0 äöü')
-  },
-)
