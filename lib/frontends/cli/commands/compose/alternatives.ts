@@ -12,7 +12,7 @@ export const composeAlternatives: Readonly<Record<string, string>> = {
   'create, up --no-start': 'use `skein compose up -d SERVICE` to start only some services',
   'watch, up -w, up --watch': 'run `skein compose up -d --build` after a change',
   'publish, push, build --push': 'use `skein image push IMAGE`',
-  'scale, up --scale': 'use `skein service scale SERVICE=N`',
+  'scale, up --scale': 'use `skein service scale PROJECT_SERVICE=N`',
   events: 'use `skein events`',
   top: 'use `skein compose exec SERVICE ps`',
   volumes: 'use `skein volume ls`',
@@ -39,7 +39,7 @@ export const composeAlternatives: Readonly<Record<string, string>> = {
   'run --quiet-pull, run --quiet-build, up --quiet-build, cp -a, cp --archive, ps --no-trunc, stats --no-trunc, stats -a, stats --all':
     'leave it out',
   'cp --all': 'copy for each replica, with `--index`',
-  'logs --until, logs --index': 'use `skein service logs SERVICE` or `skein task logs TASK`',
+  'logs --until, logs --index': 'use `skein service logs PROJECT_SERVICE` or `skein task logs TASK`',
   'config -o, config --output': 'redirect the output in the shell',
   'config --volumes, config --profiles, config --networks': 'use `skein compose config --format json`',
   'config --hash': 'use `skein stack plan` to see which services have changed',
