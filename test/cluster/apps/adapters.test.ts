@@ -84,6 +84,20 @@ await t.test('socket.io requests that outlast an outage include the servers that
     t.match(String(response), /^failed$|b$/, 'a request from before the timeout fails or includes every server')
 })
 
+await t.test('a new socket.io server sends its server-side events unchanged and in order before it closes', slow, async (t) => {
+  const options = { prefix: 'early/' }
+  const { io, names } = await socketServer(t, manager, 'a', options)
+  await names()
+  const received: unknown[] = []
+  io.on('count', ({ n }: { n: number }) => received.push(n))
+  const emitter = new Server((await serve(t)).server, { adapter: createAdapter(manager, options) })
+  const event = { n: 0 }
+  for (; event.n < 3; event.n++) emitter.serverSideEmit('count', event, ...(event.n === 1 ? [() => {}] : []))
+  await emitter.close()
+  await eventually('all events', async () => received.length === 3)
+  t.strictSame(received, [0, 1, 2])
+})
+
 await t.test('without a quorum', slow, async (t) => {
   const [, peer] = members
   const deadlineMs = 200

@@ -21,7 +21,7 @@ import { pause, settlesWithin } from '../../../base/pause.js'
 import { systemClock } from '../../../base/system.js'
 import { realTimers } from '../../../base/timers.js'
 import type { ChannelListener, TopicChannel } from './channel.js'
-import { encodeMessage } from './codec.js'
+import { decodeMessage, encodeMessage } from './codec.js'
 
 type Acknowledge = (error: unknown, responses: readonly unknown[]) => void
 
@@ -48,6 +48,8 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
   readonly #channel: TopicChannel
   /** Set while the other servers are still being counted. */
   #greeting: Promise<void> | undefined
+  /** Set while server-side events wait for a greeting. Resolves when the last of them has been sent. */
+  #delayedEvents: Promise<void> | undefined
   /** After this time without the leader, the base class may have forgotten servers that still run. */
   readonly #cutOffMs: number
   /** When the leader last accepted a message from this adapter. */
@@ -75,6 +77,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
   /** socket.io awaits this, so the goodbye leaves before the app stops its peer. */
   // oxlint-disable-next-line typescript/no-misused-promises -- `Adapter.close` may return a promise; only the class between says void
   override async close(): Promise<void> {
+    if (this.#delayedEvents !== undefined) await settlesWithin(this.#delayedEvents, systemClock, closingMs)
     if (this.#isClosed) return
     super.close()
     this.#isClosed = true
@@ -153,13 +156,22 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
 
   override async serverSideEmit(packet: unknown[]): Promise<void> {
     const ack = packet.at(-1) as Acknowledge
-    if (typeof ack !== 'function') return await this.#emitAfterGreeting(packet)
-    const event = packet.slice(0, -1)
+    const hasAck = typeof ack === 'function'
+    // Without an acknowledgement, no servers need to be counted. Such an event waits only to keep its order.
+    if (!hasAck && this.#delayedEvents === undefined) return await super.serverSideEmit(packet)
+    let event: unknown[]
     try {
-      encodeMessage(event, messageBytesMax, `a server-side event of ${this.nsp.name}`)
+      // A copy, because the app may change the arguments while the event waits.
+      const bytes = encodeMessage(
+        hasAck ? packet.slice(0, -1) : packet,
+        messageBytesMax,
+        `a server-side event of ${this.nsp.name}`,
+      )
+      event = decodeMessage(bytes) as unknown[]
     } catch (error) {
-      return ack(error, [])
+      return hasAck ? ack(error, []) : this.#channel.report(error)
     }
+    if (!hasAck) return await this.#emitAfterGreeting(event)
     this.#greetIfCutOff()
     const responded = deferred()
     const failure = this.#confirm(responded.promise).catch((error: unknown) => error)
@@ -180,8 +192,13 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Channel
   }
 
   async #emitAfterGreeting(packet: unknown[]): Promise<void> {
-    if (this.#greeting !== undefined) await this.#greeting
-    await super.serverSideEmit(packet)
+    if (this.#greeting === undefined && this.#delayedEvents === undefined) return await super.serverSideEmit(packet)
+    const sent: Promise<void> = Promise.all([this.#greeting, this.#delayedEvents]).then(() => {
+      if (this.#delayedEvents === sent) this.#delayedEvents = undefined
+      return super.serverSideEmit(packet)
+    })
+    this.#delayedEvents = sent
+    await sent
   }
 
   /**
