@@ -420,7 +420,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     unfollow?.()
     // An older cluster would at once restart a stopped task elsewhere, without the data of its image's VOLUME.
     if (outcome === 'done') this.#keepsContainers = false
-    await this.#stop(false, lastConnectionsMs, undefined)
+    await this.#stop(false, lastConnectionsMs, undefined, lastConnectionsMs)
   }
 
   leave(options: LeaveOptions = {}): Promise<void> {
@@ -488,7 +488,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     this.#state.options.logger.error({ error: messageOf(error) }, 'the peer failed and stops')
     this.#settleContainersAfter(error)
     this.failure ??= error
-    this.#stopped ??= this.#stop(false, 0, error)
+    this.#stopped ??= this.#stop(false, 0, error, 0)
     await this.#stopped
   }
 
@@ -504,12 +504,13 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     this.#isUnableToWrite = true
   }
 
-  async #stop(drain: boolean, timeoutMs: number, failure: unknown, cronRunsMs?: number): Promise<void> {
+  /** @param workMs The time for jobs and cron runs. Undefined leaves each its own. */
+  async #stop(drain: boolean, timeoutMs: number, failure: unknown, workMs: number | undefined): Promise<void> {
     const untilMs = this.#state.clock.now() + timeoutMs
     this.#stopTimes = { beganMs: this.#state.clock.now(), untilMs }
     // The platform may kill this process before its jobs finish, so a manager resigns as a voter first.
     const sessionAtResignation = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
-    this.#holders.finishWork(timeoutMs, cronRunsMs)
+    this.#holders.finishWork(workMs)
     await this.#reactivator?.stop()
     const { signal: quorumGone } = this.#quorumGone
     const unfollow = this.#watchQuorumLoss()

@@ -7,9 +7,11 @@
  * three managers restart in turn, once. `pass(ms)` advances virtual time.
  */
 import t from 'tap'
+import { pause } from '../../lib/base/pause.js'
+import { createQueue } from '../../lib/features/queues/index.js'
 import { split } from '../cluster/test-nodes.js'
 import { listen, rollUnderTraffic, startTraffic } from './rolling-deploys.js'
-import { connect, eventually, pass, startCluster, startPeer } from './support.js'
+import { clock, connect, eventually, pass, startCluster, startPeer } from './support.js'
 
 t.test('a rolling deploy loses no broadcast or queue event', (t) => rollUnderTraffic(t, 1))
 
@@ -59,6 +61,37 @@ t.test('a longer timeoutMs lets a running cron job finish during a stop', async 
       await eventually('it runs', async () => steps.length > 0)
       await app.stop({ timeoutMs })
       t.strictSame(steps, ['started', timeoutMs === 20_000 ? 'finished' : 'aborted'], name)
+    }
+  }
+})
+
+t.test('either stopMs or timeoutMs gives a running job more than the default time during a stop', async (t) => {
+  const manager = await startPeer(t, {})
+  const join = await manager.invite('worker')
+  const cases = [
+    [undefined, undefined, 'aborted'],
+    [60_000, undefined, 'finished'],
+    [undefined, 60_000, 'finished'],
+    [60_000, 35_000, 'aborted'],
+    [35_000, 60_000, 'aborted'],
+  ] as const
+  for (const kind of ['peer', 'client']) {
+    for (const [stopMs, timeoutMs, outcome] of cases) {
+      const app = kind === 'peer' ? await startPeer(t, { join }) : await connect(join)
+      const [queue, steps] = [createQueue(app, `${kind}-${stopMs}-${timeoutMs}`), [] as string[]]
+      queue.work(
+        async ({ signal }) => {
+          steps.push('started')
+          await pause(clock, 45_000, signal)
+          steps.push(signal.aborted ? 'aborted' : 'finished')
+        },
+        { stopMs },
+      )
+      await queue.add(1)
+      await eventually('it runs', async () => steps.length > 0)
+      await app.stop({ timeoutMs })
+      t.strictSame(steps, ['started', outcome], queue.name)
+      t.equal((await manager.queues.get(queue.name)).counts.completed, outcome === 'finished' ? 1 : 0)
     }
   }
 })

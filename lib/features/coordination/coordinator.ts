@@ -56,11 +56,11 @@ export class Coordinator {
   readonly #named = new Map<string, DutyRunner>()
   readonly #leaderWork = new Set<DutyRunner>()
   /** The queue workers: the function that finishes each one, mapped to its running handlers. */
-  readonly #workers = new Map<(withinMs: number) => Promise<void>, HandlerGroup>()
+  readonly #workers = new Map<(timeoutMs: number | undefined) => Promise<void>, HandlerGroup>()
   readonly #lockBodies = new HandlerGroup()
   readonly #workFinished = new AbortController()
   #takesJobs = true
-  #runStopMs: number | undefined
+  #stopTimeoutMs: number | undefined
   #leadingTerm: number | undefined
   #finishing: FinishingWork | undefined
   #stopped: Promise<void> | undefined
@@ -195,17 +195,16 @@ export class Coordinator {
   }
 
   /**
-   * Starts no more jobs or cron runs, and aborts those that still run after `withinMs`. See `GracefulStop`. Never rejects.
-   * @param runsMs A further limit for cron runs. Only that of the first call counts.
+   * Starts no more jobs or cron runs, and aborts those that still run after their time. See `GracefulStop`. Never rejects.
+   * @param timeoutMs Replaces the default times. A later call can only shorten the wait.
    */
-  finishWork(withinMs: number, runsMs = runStopMs): FinishingWork {
+  finishWork(timeoutMs = this.#stopTimeoutMs): FinishingWork {
     this.#takesJobs = false
-    this.#runStopMs ??= runsMs
-    const runsWithinMs = Math.min(withinMs, this.#runStopMs)
+    this.#stopTimeoutMs = timeoutMs
     const schedules = [...this.#runners].filter(({ offer }) => offer.wanted.kind === 'schedule')
     return {
-      jobs: [...this.#workers.keys()].map((finish) => finish(withinMs)),
-      runs: schedules.map((each) => each.finish(runsWithinMs)),
+      jobs: [...this.#workers.keys()].map((finish) => finish(timeoutMs)),
+      runs: schedules.map((each) => each.finish(timeoutMs ?? runStopMs)),
     }
   }
 
@@ -252,7 +251,7 @@ export class Coordinator {
   }
 
   #finishOnce(): FinishingWork {
-    this.#finishing ??= this.finishWork(Number.POSITIVE_INFINITY)
+    this.#finishing ??= this.finishWork()
     return this.#finishing
   }
 

@@ -21,7 +21,7 @@ export interface LeaseProvider {
    * function that unregisters it.
    * @throws {SkeinError} ERR_SKEIN_STOPPED
    */
-  enlist(label: string, finish: (withinMs: number) => Promise<void>, handlers: HandlerGroup): () => void
+  enlist(label: string, finish: (timeoutMs: number | undefined) => Promise<void>, handlers: HandlerGroup): () => void
 }
 
 /** A registered symbol, because a bundler may load the two entries as two copies. */

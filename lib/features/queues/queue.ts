@@ -42,7 +42,7 @@ import { JobResults } from './results.js'
 import { scheduleOf, scheduleOptions } from './schedules/request.js'
 import { addChannel, traced } from './tracing.js'
 import type { AddedJob, JobDefaults, JobKeys, Queue, QueueCall, QueueWorker, ResultOptions, WorkOptions } from './types.js'
-import { JobWorker, type JobWorkerSettings } from './worker.js'
+import { defaultStopMs, JobWorker, type JobWorkerSettings } from './worker.js'
 
 /**
  * Job ids have 82 random bits. A collision with any of a million retained jobs would drop the new job, so the 62 bits of skein's
@@ -245,13 +245,14 @@ function startWorker(
   if (onFailed !== undefined && typeof onFailed !== 'function')
     throw unexpectedOptionError(label, 'onFailed', 'expected a function', onFailed)
   rejectGenerator(`${label}: handler`, handler)
-  const [concurrency, stopMs] = [numberOf(label, 'concurrency', o?.concurrency, 1), numberOf(label, 'stopMs', o?.stopMs, 30_000)]
+  const concurrency = numberOf(label, 'concurrency', o?.concurrency, 1)
+  const stopMs = o?.stopMs === undefined ? undefined : numberOf(label, 'stopMs', o.stopMs, defaultStopMs)
   const lease = termsOf(label, o?.leaseMs === undefined ? {} : { leaseMs: o.leaseMs })
   const worker = new JobWorker(holder, { queue, handler, onFailed, concurrency, lease, stopMs })
   worker.start()
   const stop: QueueWorker['stop'] = async (o) => {
     rejectUnknownOptions(`queue ${queue}: stop`, o, ['timeoutMs'])
-    const withinMs = o?.timeoutMs === 0 ? 0 : numberOf(`queue ${queue}: stop`, 'timeoutMs', o?.timeoutMs, stopMs)
+    const withinMs = o?.timeoutMs === 0 ? 0 : numberOf(`queue ${queue}: stop`, 'timeoutMs', o?.timeoutMs, stopMs ?? defaultStopMs)
     await awaitStop(worker.stop(withinMs), [worker.handlers])
   }
   return { stop, [Symbol.asyncDispose]: () => stop() }

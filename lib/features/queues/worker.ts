@@ -29,8 +29,10 @@ import { type EndedAttempt, WorkerSession, type WorkerSessionDeps } from './work
 export interface JobWorkerSettings extends Pick<AttemptDeps, 'queue' | 'handler'>, Pick<FailureDeps, 'onFailed'> {
   readonly concurrency: number
   readonly lease: LeaseTerms
-  readonly stopMs: number
+  readonly stopMs: number | undefined
 }
+
+export const defaultStopMs = 30_000
 
 /** How long a stop waits for the response to its last report. Without a response, the jobs are freed when the lease ends. */
 const lastReportTimeoutMs = 1_000
@@ -83,9 +85,11 @@ export class JobWorker {
 
   /** @throws {SkeinError} ERR_SKEIN_STOPPED */
   start(): void {
+    const { queue, stopMs } = this.#settings
     const leave = this.#holder.enlist(
-      `queue ${this.#settings.queue}`,
-      (withinMs) => this.stop(Math.min(withinMs, this.#settings.stopMs)),
+      `queue ${queue}`,
+      // The default must not shorten a time that the app has set.
+      (timeoutMs = stopMs ?? defaultStopMs) => this.stop(Math.min(timeoutMs, stopMs ?? timeoutMs)),
       this.handlers,
     )
     this.#work = this.#run()

@@ -29,10 +29,10 @@ export interface LeaseHolders {
   /** The app's functions that a stop waits for. Absent if they run in another thread. */
   readonly handlers?: readonly HandlerGroup[]
   /**
-   * Starts no more queue jobs or cron runs, and aborts those that still run after `withinMs`.
-   * @param runsMs A further limit for cron runs.
+   * Starts no more queue jobs or cron runs, and aborts those that still run after their time.
+   * @param timeoutMs Replaces the default times.
    */
-  finishWork(withinMs: number, runsMs?: number): void
+  finishWork(timeoutMs: number | undefined): void
   /**
    * Lets jobs and cron runs finish, aborts the remaining work, and ends the leases.
    * @param quorumGone Aborts when too few managers remain to respond, which cuts the wait short.
@@ -82,8 +82,8 @@ export class AppSide implements LeaseHolders {
     return [this.#coordinator, ...this.#namespaces.coordinators()].flatMap(({ handlers }) => handlers)
   }
 
-  finishWork(withinMs: number, runsMs?: number): void {
-    for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) each.finishWork(withinMs, runsMs)
+  finishWork(timeoutMs: number | undefined): void {
+    for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) each.finishWork(timeoutMs)
   }
 
   /**
@@ -104,7 +104,7 @@ export class AppSide implements LeaseHolders {
   asClient(close: () => Promise<void>): Client {
     // `stop` may be used as a listener. It then receives a signal name or an event, neither of which has `timeoutMs`.
     const stop = (o?: { readonly timeoutMs?: number | undefined }): Promise<void> => {
-      if (typeof o?.timeoutMs === 'number' && o.timeoutMs >= 0) this.finishWork(o.timeoutMs, o.timeoutMs)
+      if (typeof o?.timeoutMs === 'number' && o.timeoutMs >= 0) this.finishWork(o.timeoutMs)
       return awaitHostStop(close(), this.handlers)
     }
     return { ...this.api, stop, [Symbol.asyncDispose]: stop }

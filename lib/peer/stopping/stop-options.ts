@@ -8,7 +8,7 @@ export interface StopOptions {
   readonly drain?: boolean | undefined
   /**
    * Milliseconds allowed for the drain, and for running jobs and open connections to finish. Default 30,000, or the longest
-   * `drainMs` of a service. A cron run gets this time if you set it, and 3 s otherwise.
+   * `drainMs` of a service. If you omit it, a job gets its worker's `stopMs`, and a cron run 3 s.
    */
   readonly timeoutMs?: number | undefined
   /** `keep` leaves containers running for the next start, for which the cluster waits 60 s. Other tasks always stop. Default 'stop'. */

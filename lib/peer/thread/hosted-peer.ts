@@ -71,8 +71,8 @@ export class HostedPeer implements RemoteApp, LeaseHolders {
     if (this.#term !== undefined) for (const lease of this.#host.leases.values()) void lease.connectionBroke?.()
   }
 
-  finishWork(withinMs: number, runsMs?: number): void {
-    void this.#host.channel.notify('finishWork', { withinMs, runsMs })
+  finishWork(timeoutMs: number | undefined): void {
+    void this.#host.channel.notify('finishWork', timeoutMs)
   }
 
   /** Waits for the app's work, unless the app hangs. */

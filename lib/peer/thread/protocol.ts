@@ -123,7 +123,7 @@ export interface AppCalls {
   /** Resolves when the reader has taken the item. */
   item(item: readonly [stream: number, value: unknown]): Promise<void> | undefined
   run(name: AppFunction): Promise<string | undefined>
-  finishWork(limits: { readonly withinMs: number; readonly runsMs: number | undefined }): void
+  finishWork(timeoutMs: number | undefined): void
   /** Ends the app's locks, singletons, cron jobs and queue workers. Resolves with whether the app has an `onLeader` callback. */
   stopHolders(nothing: undefined, quorumGone?: AbortSignal): Promise<boolean>
 }

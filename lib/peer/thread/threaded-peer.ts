@@ -97,7 +97,7 @@ class ThreadedPeer extends ClusterAccessors implements Peer {
       if (notice.type === 'event') this.#emit(notice.event, notice.value)
     }
     thread.channel.serve({
-      finishWork: ({ withinMs, runsMs }) => this.#app.finishWork(withinMs, runsMs),
+      finishWork: (timeoutMs) => this.#app.finishWork(timeoutMs),
       stopHolders: (_, quorumGone) => this.#app.stop(quorumGone).then(() => this.#app.hasLeaderWork),
     })
     this.#ended = this.#awaitEnd()
@@ -219,8 +219,8 @@ class ThreadedPeer extends ClusterAccessors implements Peer {
     checkStop(options, this.#options.dir)
     const { drain, timeoutMs, tasks } = options
     this.#isStopping = true
-    // No job or cron run may start from now on. The thread knows the time limit, and sends it.
-    this.#app.finishWork(Number.POSITIVE_INFINITY, timeoutMs)
+    // No job or cron run may start from now on.
+    this.#app.finishWork(timeoutMs)
     const stopRequest = this.#thread.channel.notify('stop', { drain, timeoutMs, tasks })
     await awaitHostStop(
       stopRequest.then(() => this.#ended),
