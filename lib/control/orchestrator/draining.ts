@@ -7,7 +7,7 @@ import type { Task } from '../../model/tasks/task.js'
 import { holdsVolumeOrHostPort } from '../../model/tasks/update-order.js'
 import { isReachable } from '../../model/traffic/port.js'
 import { demandIn, demandOf } from '../../protocol/store/resources/namespace/demand.js'
-import { inUnit, quotaOf, surgeFactor } from '../../protocol/store/resources/namespace/quotas.js'
+import { fitsSurge } from '../../protocol/store/resources/namespace/quotas.js'
 import { sharesOf } from '../../protocol/store/resources/task/task-counts.js'
 import type { StoreView } from '../../protocol/store/view.js'
 import { policyOf } from './rollout/policy.js'
@@ -53,7 +53,5 @@ function isWithinSurge(view: StoreView, namespace: string): boolean {
       for (const name of taskQuotas) used[name] += stopping[name]
     }
   }
-  return taskQuotas.every(
-    (name) => inUnit(name, used[name]) <= surgeFactor * (quotaOf(view, namespace, name) ?? Number.POSITIVE_INFINITY),
-  )
+  return taskQuotas.every((name) => fitsSurge(view, namespace, name, used[name]))
 }

@@ -96,3 +96,6 @@ export interface QuotaUse {
 
 /** From this feature level on, history is deleted to stay within a quota, and volumes are counted from the specs. */
 export const reclaimLevel = 6
+
+/** From this feature level on, a one-off command may exceed a quota, as a rollout may. */
+export const commandSurgeLevel = 9

@@ -7,6 +7,7 @@
  */
 import t from 'tap'
 import { requestedRollback } from '../../../lib/control/orchestrator/index.js'
+import { oneOffLabel } from '../../../lib/model/spec/one-off.js'
 import type { Service } from '../../../lib/model/spec/service.js'
 import { usageOf } from '../../../lib/protocol/store/resources/namespace/quotas.js'
 import { resolveServiceOps } from '../../../lib/protocol/store/resources/service/decide.js'
@@ -191,4 +192,31 @@ t.test('specs, networks and configs have quotas', async (t) => {
   t.throws(() => cluster.apply({ op: 'config.update', id: 'a', labels: { key: 'value' } }), /quota configBytes/)
   config('b', 1)
   t.throws(() => config('c', 1), /quota configs /)
+})
+
+t.test('one-off commands may use up to twice the quota', async (t) => {
+  const command = { mode: { job: { completions: 1 } }, labels: { [oneOffLabel]: 'true' } }
+  const fullCluster = (level: number) => {
+    const cluster = new TenantCluster({ shop: { quota: { cpus: 0.2, tasks: 2 } } }, level)
+    cluster.write('shop/web', reserving(2, 0.1))
+    return cluster
+  }
+  t.throws(() => fullCluster(8).write('shop/a', command), /OVER_QUOTA/, 'older log entries replay as before')
+  const cluster = fullCluster(9)
+  const notCommands = [
+    { labels: {} },
+    { mode: { replicas: 1 } },
+    { mode: { job: 'global' } },
+    { mode: { job: { completions: 2, parallel: 2 } } },
+    { mode: { job: {}, schedule: { cron: '@daily' } } },
+    { task: reserving(1, 0.1).task },
+  ] as const
+  for (const more of notCommands) t.throws(() => cluster.write('shop/a', { ...command, ...more }), /OVER_QUOTA/)
+  const id = cluster.write('shop/a', command)
+  t.throws(() => cluster.write('shop/a', { ...command, ...notCommands[3] }), /OVER_QUOTA/, 'a command cannot grow')
+  cluster.write('shop/b', command)
+  t.throws(() => cluster.write('shop/c', command), /over the quota tasks .* uses 4 of 2/)
+  cluster.apply({ op: 'service.remove', id })
+  t.throws(() => cluster.write('shop/web', reserving(3, 0.1)), /OVER_QUOTA/, 'a service cannot take its place')
+  t.doesNotThrow(() => cluster.write('shop/c', command))
 })

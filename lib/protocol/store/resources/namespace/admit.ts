@@ -5,6 +5,8 @@
  */
 
 import { SkeinError } from '../../../../base/errors.js'
+import { levelOf } from '../../../../model/level.js'
+import { isOneOff } from '../../../../model/spec/one-off.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../../model/spec/service.js'
 import { isClaimed, type QuotaCredit } from '../../../../model/stacks/release.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
@@ -16,13 +18,14 @@ import {
   specViolations,
 } from '../../../../model/tenants/isolation.js'
 import type { Namespace } from '../../../../model/tenants/namespace.js'
+import { commandSurgeLevel } from '../../../../model/tenants/quota.js'
 import { resourcesIn } from '../../../../model/tenants/task-defaults.js'
 import type { StoreView } from '../../view.js'
 import { demandIn, demandNames, demandOf, demandOfService, noDemand, type QuotaDemand } from './demand.js'
 import { rejectOthersGrants } from './grants.js'
 import { canReclaimHistory } from './history.js'
 import { findNamespace } from './queries.js'
-import { amountText, inUnit, quotaOf, rejectOverQuota, surgeFactor } from './quotas.js'
+import { amountText, fitsSurge, inUnit, quotaOf, rejectOverQuota } from './quotas.js'
 import { unboundVolumesIn, unboundVolumesOf } from './volume-count.js'
 
 /**
@@ -65,9 +68,22 @@ export function admitService(view: StoreView, write: ServiceWrite): void {
   if (!isRescue && canReclaimHistory(view)) rejectTooManyVolumes(view, namespace, [write])
   const more = growthOf(view, tenant, id, spec, resolved)
   if (demandNames.every((name) => more[name] <= 0)) return
+  if (mayBorrow(view, namespace, write, more)) return
   if (!isRescue) rejectGrowth(view, tenant, write, more)
   /** 'unfinished' counts a service in a rollout with its largest version in use, and 'desired' with its current one. */
   rejectSurge(view, namespace, subject, demandIn(view, namespace, isRescue ? 'desired' : 'unfinished'), more)
+}
+
+/**
+ * Whether the write creates a one-off command that fits into the surge: a single task without reservations of its own. A tenant
+ * can label any job as one-off, so commands and rollouts share one bound.
+ */
+function mayBorrow(view: StoreView, namespace: string, { id, spec }: ServiceWrite, more: QuotaDemand): boolean {
+  if (levelOf(view.cluster) < commandSurgeLevel || !isOneOff(spec) || view.service(id) !== undefined) return false
+  const isOneRun = more.tasks === 1 && spec.mode?.job !== 'global' && spec.mode?.schedule === undefined
+  if (!isOneRun || spec.task.resources?.reserve !== undefined) return false
+  const used = demandIn(view, namespace, 'unfinished')
+  return demandNames.every((name) => more[name] <= 0 || fitsSurge(view, namespace, name, used[name] + more[name]))
 }
 
 /**
@@ -153,7 +169,7 @@ export function rejectSurge(
 ): void {
   for (const quota of demandNames) {
     const [limit, used, more] = [quotaOf(view, namespace, quota), inUnit(quota, current[quota]), inUnit(quota, growth[quota])]
-    if (limit === undefined || more <= 0 || inUnit(quota, current[quota] + growth[quota]) <= surgeFactor * limit) continue
+    if (limit === undefined || more <= 0 || fitsSurge(view, namespace, quota, current[quota] + growth[quota])) continue
     const [has, adds, most] = [used, more, limit].map((amount) => amountText(quota, amount))
     const message = `${subject}: with its unfinished rollouts, namespace ${namespace} uses ${has} and would need ${adds} more, over twice its quota ${quota} of ${most}; finish them, remove the services that a deploy has left behind, or ask the cluster's admin`
     throw new SkeinError('ERR_SKEIN_OVER_QUOTA', message, { namespace, quota, limit, used, more, subject })

@@ -28,7 +28,7 @@ interface QuotaDefinition {
   readonly reclaims?: string
 }
 
-/** Rollouts, the leader's rollbacks and deploys that are under way may take a namespace this far over its quota. */
+/** Rollouts, one-off commands, the leader's rollbacks and deploys that are under way may take a namespace this far over its quota. */
 export const surgeFactor = 2
 
 const mebibyte = 1024 * 1024
@@ -147,6 +147,11 @@ export function fitsQuota(view: StoreView, namespace: string | undefined, name: 
   return (
     namespace === undefined || limit === undefined || more <= 0 || (quotas[name].used?.(view, namespace) ?? 0) + more <= limit
   )
+}
+
+/** True if this total demand is within `surgeFactor` times the quota. */
+export function fitsSurge(view: StoreView, namespace: string, name: keyof QuotaDemand, demand: number): boolean {
+  return inUnit(name, demand) <= surgeFactor * (quotaOf(view, namespace, name) ?? Number.POSITIVE_INFINITY)
 }
 
 export function usageOf(view: StoreView, namespace: string): Readonly<Record<QuotaName, QuotaUse>> {
