@@ -1,6 +1,7 @@
 /** The lifecycle of a peer: an ordered list of parts that start first to last and stop last to first. */
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
+import type { StalledSteps } from './stopping/stalled-steps.js'
 
 export interface PeerPart {
   /** Identifies the part in the log. */
@@ -36,16 +37,20 @@ export class PeerLifecycle {
   }
 
   /** Never rejects: a part that fails to stop is logged, and the remaining parts still stop. */
-  async stop(): Promise<void> {
+  async stop(steps?: StalledSteps): Promise<void> {
     for (const part of [...this.#parts].reverse()) {
       if (this.#stopped.has(part)) continue
       this.#stopped.add(part)
+      const report = (error: unknown) => this.#logger.error({ what: part.name, error: messageOf(error) }, 'did not close cleanly')
       try {
+        // The first part locks the directory, so it must outlast every write.
+        const isFirst = part === this.#parts[0]
+        if (isFirst) await steps?.settled()
         const stopped = part.stop?.()
         if (stopped === undefined) this.#stopped.delete(part)
-        else await stopped
+        else await (steps === undefined || isFirst ? stopped : steps.wait(Promise.resolve(stopped).catch(report)))
       } catch (error) {
-        this.#logger.error({ what: part.name, error: messageOf(error) }, 'did not close cleanly')
+        report(error)
       }
     }
   }

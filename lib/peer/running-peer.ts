@@ -49,6 +49,7 @@ import { drainForShutdown, lastConnectionsMs } from './stopping/host-shutdown.js
 import { keepQuorum } from './stopping/keep-quorum.js'
 import { checkLeave, notRemoved, removeOwnNode } from './stopping/leave.js'
 import { stopLeftoverTasks } from './stopping/leftover-tasks.js'
+import { StalledSteps } from './stopping/stalled-steps.js'
 import { checkLeaveOptions, checkStop, type HostStopOptions, type LeaveOptions } from './stopping/stop-options.js'
 import { NodeReactivator } from './stopping/undo-drain.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
@@ -173,7 +174,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
       isInContact: () => this.#isInContact(),
       duplicates: this.#state.duplicates,
       hangReason: () => remote?.hangReason(),
-      isDiskStalled: () => this.#state.directory?.disk.isStalled === true,
+      isDiskStalled: () => this.#state.isDiskStalled,
     })
     this.#parts = new PeerLifecycle(this.#listParts(), options.logger)
   }
@@ -511,12 +512,13 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     // The platform may kill this process before its jobs finish, so a manager resigns as a voter first.
     const sessionAtResignation = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
     this.#holders.finishWork(workMs)
-    await this.#reactivator?.stop()
+    const steps = new StalledSteps(this.#state.clock, this.#state.options.logger, () => this.#state.isDiskStalled)
+    await steps.wait(this.#reactivator?.stop())
     const { signal: quorumGone } = this.#quorumGone
     const unfollow = this.#watchQuorumLoss()
     if (drain) {
       const [node, nodes] = [this.id, this.#nodesAsSelf]
-      const draining = (): Promise<void> => this.#state.identity.keep({ ...this.#state.known(), draining: true })
+      const draining = (): Promise<void> => steps.wait(this.#state.identity.keep({ ...this.#state.known(), draining: true }))
       await drainNode({
         node,
         nodes,
@@ -539,7 +541,7 @@ export class RunningPeer extends ClusterAccessors implements Peer {
     if (this.#isUnableToWrite) await this.#state.gossip?.reportDiskError(messageOf(failure))
     this.#state.stopping.abort()
     if (this.#onAbort !== undefined) this.#state.options.signal?.removeEventListener('abort', this.#onAbort)
-    await this.#parts.stop()
+    await this.#parts.stop(steps)
     unfollow?.()
     this.#hasEnded = true
     this.#ended.resolve(failure)

@@ -25,7 +25,7 @@ function gateWrites(target: object, method: string, pathOf: (self: { location: s
 }
 
 gateWrites(ClassicLevel.prototype, 'batch', ({ location }) => location)
-gateWrites(fs, 'open', (_, [path]) => path)
+for (const method of ['open', 'rm']) gateWrites(fs, method, (_, [path]) => path)
 syncBuiltinESMExports()
 for (const method of ['create', 'open'] as const) {
   const real = nodeFiles[method]
@@ -70,6 +70,29 @@ for (const role of ['leader', 'follower', 'worker'])
     await pass(45_000)
     t.same(await titlesOf(client), [])
     t.match(await client.doctor({ node: other.name }), { safe: true })
+  })
+
+for (const [role, drain] of [
+  ['leader', false],
+  ['worker', false],
+  ['worker', true],
+] as const)
+  await t.test(`a ${role} that stops on a hung disk hands over its tasks (drain: ${drain})`, async (t) => {
+    const { client, managers, workers } = await startCluster(t, { workers: 1 })
+    const node = (role === 'worker' ? workers[0] : managers.find(({ peer }) => peer.leading)) as TestNode
+    await client.services.create({ name: 'web', task, mode: { replicas: 4 } }, { wait: true })
+    t.equal(node.executing.size, 1)
+    const repair = hang(t, node)
+    const stopped = node.peer.stop({ drain })
+    await pass(60_000)
+    t.equal(node.executing.size, 0)
+    t.equal([...managers, ...workers].flatMap(({ executing }) => [...executing]).length, 4)
+    t.ok(node.peer.live(), 'the stop is unfinished while writes are pending')
+    repair()
+    await stopped
+    await node.start()
+    await pass(15_000)
+    t.match(await client.nodes.get(node.name), { state: 'ready', availability: 'active' })
   })
 
 await t.test("a client's watch leaves a follower whose disk hangs", async (t) => {

@@ -121,9 +121,8 @@ export class KeyMaintenance {
     this.#cancelDemotedLinkClose?.()
     this.#cancelPeriodicCheck?.()
     this.#cancelClientCheck?.()
-    await this.#control?.stop()
-    await this.#certificates.stop()
-    await this.#trust.stop()
+    // Removing the control file may wait for a hung disk, and no role change may begin meanwhile.
+    await Promise.all([this.#control?.stop(), this.#certificates.stop().then(() => this.#trust.stop())])
     await this.#deps.own.stop()
   }
 

@@ -138,6 +138,10 @@ export class PeerState {
     return this.roles?.part?.isUsable === true ? this.manager : undefined
   }
 
+  get isDiskStalled(): boolean {
+    return this.directory?.disk.isStalled === true
+  }
+
   /** This peer's current identity: its node id, name, role, address and cluster. */
   known(): StoredIdentity {
     return this.identity.now

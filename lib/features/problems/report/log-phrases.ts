@@ -70,6 +70,7 @@ export const logPhrases: readonly string[] = [
   'the backup target is failing',
   'the cache stores nothing until all managers are upgraded',
   'the certificate could not be renewed; trying again',
+  'the disk takes no writes: the stop continues, but can finish only when the disk recovers',
   'the first records could not be written',
   'the identity could not be saved',
   'the keys could not be saved',
