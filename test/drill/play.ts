@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DrillChecker } from './checkers/checker.js'
 import { findLeftovers } from './checkers/leftovers.js'
-import { findFalseAlarm, type Moment } from './checkers/problems.js'
+import { findFalseAlarm, type Moment, servicesToRebalance } from './checkers/problems.js'
 import { findDifference } from './checkers/truth.js'
 import { saveCluster, saveDatabase } from './operator/backups.js'
 import { deployGood, type FollowUp, playChange, type Scene } from './operator/changes.js'
@@ -139,9 +139,10 @@ export class Year {
   async #awaitNoProblems(operator: Operator, when: Moment): Promise<void> {
     await operator.waitUntil('the list of problems is empty', async () => {
       const alerts = await this.checker.alerts.read(operator.desk)
-      return alerts === 'no response'
-        ? 'status fails'
-        : findFalseAlarm(alerts === 'no list' ? [] : alerts, when, this.checker.journal)
+      if (alerts === 'no response') return 'status fails'
+      if (alerts === 'no list') return undefined
+      for (const service of servicesToRebalance(alerts)) await operator.skein(['service', 'rebalance', service])
+      return findFalseAlarm(alerts, when, this.checker.journal)
     })
   }
 

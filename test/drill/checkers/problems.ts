@@ -46,6 +46,11 @@ export function explains(alert: Alert, { needs }: Pick<Outage, 'needs'>, disturb
   return needs.includes(role) && (severity === 'critical' || kind === 'route' || isStarting)
 }
 
+/** The services whose replicas a failover has left on one host. skein does not move them back unless the operator asks. */
+export function servicesToRebalance(alerts: readonly Alert[]): readonly string[] {
+  return alerts.flatMap(({ id, text }) => (id.startsWith('spread/') ? (/replicas of (\S+)/.exec(text)?.[1] ?? []) : []))
+}
+
 /** Describes the first alert that none of the drill's exception rules tolerates. Call it when the shop is healthy. */
 export function findFalseAlarm(alerts: readonly Alert[], when: Moment, journal: Journal): string | undefined {
   // Some alerts are tolerated after a step, but not at the end of the whole run (a "year").

@@ -7,7 +7,7 @@ import { messageOf } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import type { PlannedFounder } from '../../../lib/peer/offline/founder-dir.js'
 import type { Journal } from '../checkers/journal.js'
-import { findFalseAlarm, type Moment } from '../checkers/problems.js'
+import { findFalseAlarm, type Moment, servicesToRebalance } from '../checkers/problems.js'
 import {
   type Action,
   formatAction,
@@ -117,6 +117,7 @@ export class Operator {
       await this.until(async () => {
         const alerts = await readAlerts(this.sim, this.terminal.cluster)
         listed = alerts.length
+        for (const service of servicesToRebalance(alerts)) await this.terminal.run(`service rebalance ${service}`)
         return findFalseAlarm(alerts, when, this.sim.checker.journal)
       })
       if (listed === 0 || when === 'after a step') return
