@@ -1,17 +1,14 @@
 /**
- * Calls the runtime driver methods that a peer's startup waits for, with a timeout and logging, so that a driver that hangs
- * cannot block the peer for ever.
+ * Calls the runtime driver methods that a peer's startup waits for. A call that hangs is logged, and does not block the
+ * peer's stop. There is no time limit, because a working driver may need many minutes.
  */
-import { whenAborted } from '../../base/async/abort.js'
+import { abortable, whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { invokeCallback, kindOf, warnIfSlow } from '../../base/user-code.js'
 import type { RuntimeDriver } from '../drivers/driver.js'
-import { responseWithin } from './waits.js'
 
-/** A driver's call that takes longer counts as hung. This leaves time to boot a virtual machine. */
-export const driverCallMs = 300_000
 const stopWaitMs = 5_000
 
 export interface DriverCaller {
@@ -21,7 +18,7 @@ export interface DriverCaller {
   readonly signal: AbortSignal
 }
 
-/** Logs a call that fails or takes long. @throws {SkeinError} ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED, or what the call throws */
+/** Logs a call that fails or takes long. @throws {SkeinError} ERR_SKEIN_ABORTED, or what the call throws */
 export async function callDriver<T>(
   driver: RuntimeDriver,
   method: keyof RuntimeDriver,
@@ -40,7 +37,7 @@ export async function callDriver<T>(
     ),
   )
   try {
-    const result = responseWithin(clock, driverCallMs, invokeCallback(name, call), abandoned.signal, name)
+    const result = abortable(invokeCallback(name, call), abandoned.signal, name)
     return await warnIfSlow(name, result, clock, (message) => logger.warn({ driver: driver.name }, message))
   } catch (error) {
     if (!signal.aborted) logger.warn({ driver: driver.name, why: messageOf(error) }, `${name} failed`)

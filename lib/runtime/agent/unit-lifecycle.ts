@@ -14,7 +14,6 @@ import { parseTaskText } from '../../model/legacy-text/tasks.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 import type { Unit, UnitEnd } from '../drivers/driver.js'
-import { driverCallMs } from './driver-calls.js'
 import type { TaskEnd } from './task-states.js'
 import { responseWithin } from './waits.js'
 
@@ -58,17 +57,11 @@ export class UnitLifecycle {
     const { signal } = cancel
     if (this.unit.isSelfSupervised) return await abortable(this.unit.start(signal, onDelay), signal, 'start')
     const { clock } = this.#options
-    let hasTimedOut = false
-    const cancelLimit = clock.after(driverCallMs, () => {
-      hasTimedOut = !signal.aborted
-      cancel.abort(new Error(`unit.start did not finish within ${driverCallMs / 1_000} s`))
-    })
-    // A driver that explains its delay through `onDelay` lifts the time limit, and causes no warning.
+    // A driver that explains its delay through `onDelay` causes no warning.
     let isExplained = false
     const started = invokeCallback('unit.start', () =>
       this.unit.start(signal, (reason) => {
         isExplained = true
-        cancelLimit()
         onDelay(reason)
       }),
     )
@@ -85,14 +78,12 @@ export class UnitLifecycle {
       })
       this.#isStartUnfinished = false
     } catch (error) {
-      if (signal.aborted && !hasTimedOut) throw error
+      if (signal.aborted) throw error
       cancel.abort(error)
       this.#warn('unit.start failed', signal.reason)
       const cause = `unit.start failed, and unit.stop has not finished: ${messageOf(signal.reason)}`
       await this.cleanUp().finally(clock.after(reportCauseMs, () => onDelay(cause)))
       throw signal.reason
-    } finally {
-      cancelLimit()
     }
   }
 

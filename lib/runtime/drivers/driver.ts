@@ -138,7 +138,7 @@ export interface Unit {
    */
   readonly isSelfSupervised?: true
   /**
-   * Resolves when the task runs. An error makes the task `failed`, and so do five minutes without a call of `onDelay`.
+   * Resolves when the task runs. An error makes the task `failed`.
    * @param signal Aborts when the task is no longer wanted. Check it after each `await`, and reject instead of launching the task.
    * @param onDelay Takes the reason why the task does not run yet, for `skein task why`. Each new reason is written to the cluster.
    */

@@ -59,7 +59,6 @@ const failures: [string, Parameters<typeof toyDriver>[0], RegExp][] = [
     ({ start }) => ({ start: () => start?.() ?? Promise.reject(new Error('no port')), wait: never }),
     /no port/,
   ],
-  ['start launches and then hangs', ({ start }) => ({ start: () => start?.() ?? never() }), /unit\.start did not finish/],
   [
     'start and stop both throw',
     () => ({ start: () => Promise.reject(new Error('no port')), stop: () => Promise.reject(new Error('no child')) }),
@@ -72,7 +71,6 @@ for (const [name, change, why] of failures)
     const { driver, running } = toyDriver(change)
     const peer = await startPeer(t, { drivers: [driver] })
     await peer.services.create(toySpec)
-    if (name.endsWith('hangs')) await pass(300_000)
     await eventually('it fails', async () => (await firstTask(peer))?.observed === 'failed')
     t.match([await firstTask(peer), running.size], [{ why }, 0])
   })
@@ -101,8 +99,22 @@ t.test('a wait that resolves with 0 completes its task', async (t) => {
   t.match(await firstTask(peer), { observed: 'complete', exitCode: 0 })
 })
 
-t.test('a recover that hangs fails createPeer', async (t) => {
-  await t.rejects(createPeer({ drivers: [toyDriver(undefined, () => ({ recover: never })).driver] }), /driver toy: recover/)
+t.test('a driver may take six minutes to recover, and as long to start a task', async (t) => {
+  const { driver } = toyDriver(
+    ({ start }) => ({ start: () => pass(360_000).then(() => start?.()) }),
+    () => ({ recover: () => pass(360_000).then(() => new Map()) }),
+  )
+  const peer = await startPeer(t, { drivers: [driver] })
+  await peer.services.create(toySpec)
+  await pass(370_000)
+  t.match(await firstTask(peer), { observed: 'running' })
+})
+
+t.test('the signal of createPeer ends the wait for a recover that hangs', async (t) => {
+  const giveUp = new AbortController()
+  const { driver } = toyDriver(undefined, () => ({ recover: never }))
+  void pass(20_000).then(() => giveUp.abort())
+  await t.rejects(createPeer({ drivers: [driver], signal: giveUp.signal }), { code: 'ERR_SKEIN_ABORTED' })
 })
 
 t.test('a stop inside a handler waits for the other jobs, and a stop outside waits for all', async (t) => {
