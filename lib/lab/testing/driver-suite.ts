@@ -166,7 +166,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
     await unit.stop(shortMs)
     const end = await unit.wait()
     t.equal(end.code, forcedCode, 'the code of a forced stop')
-    t.ok(end.why, '`why` gives a reason, in any words')
+    t.ok(end.why, 'after a forced stop, wait() resolves with { code, why }, where `why` is any text')
   })
 
   await check('may be stopped and removed any number of times, in any order', async (t, make) => {

@@ -333,7 +333,9 @@ export class TaskRunner {
       work = invokeCallback('prepare', () => driver.prepare({ ...assigned, spec: copyInput(assigned.spec) }, signal))
       this.#setUnit(checkUnit(await abortable(work, signal, 'prepare'), task))
       if (task.spec.attach && !this.unit?.attach)
-        return refused(`the ${driver.name} driver passes no input or terminal to a task`)
+        return refused(
+          `the ${driver.name} driver passes no input or terminal to a task; omit input, terminal and onOutput (-i, -t), and read its log`,
+        )
       return { type: 'prepared' }
     } catch (error) {
       if (!signal.aborted) return refused(error)
