@@ -98,3 +98,36 @@ t.test('a one-off command warns if it runs in a canary version that has not been
     'the command runs in version 2 of shop_web, which has not been promoted; see skein rollout status shop_web',
   ])
 })
+
+t.test('a failed release succeeds after a retry, although its finished migration has no running task', async (t) => {
+  const { client, log } = await startRecordingCluster(t)
+  const { stacks } = client
+  const migrate = { command: 'work m1 3000', deploy: { restart_policy: { condition: 'none' } } }
+  const shop = (version: number) => stackOf({ migrate, web: { command: `serve v${version}`, depends_on } })
+  const ended = resultCodeOf(stacks.deploy(shop(1)))
+  await eventually('the migration runs', async () => log.includes('+m1'))
+  await stacks.stop('shop')
+  await ended
+  await t.rejects(stacks.start('shop'), /cancelled by a stop/)
+  await stacks.deploy(shop(1))
+  await pass(10_000)
+  t.equal((await stacks.history('shop')).items[0]?.outcome, 'succeeded')
+  await stacks.deploy(shop(2))
+  await stacks.rollback('shop')
+  t.equal(log.at(-1), '+v1')
+})
+
+t.test('a migration runs again when its release is deployed after a rollback', async (t) => {
+  const { client, takeEvents } = await startRecordingCluster(t)
+  const deploy = { restart_policy: { condition: 'none' } }
+  const shop = (version: number) =>
+    stackOf({ migrate: { command: `work m${version} 3000`, deploy }, web: { command: `serve v${version}`, depends_on } })
+  await client.stacks.deploy(shop(1))
+  takeEvents()
+  for (const round of ['first', 'second']) {
+    await client.stacks.deploy(shop(2))
+    t.strictSame(takeEvents(), ['+m2', 'm2 done', '-v1', '+v2'], `${round} deploy`)
+    await client.stacks.rollback('shop')
+    t.strictSame(takeEvents(), ['-v2', '+v1'], `${round} rollback`)
+  }
+})

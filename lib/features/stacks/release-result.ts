@@ -9,8 +9,10 @@
 
 import type { ErrorCode } from '../../base/errors.js'
 import { presentService } from '../../control/manager/api/present/present.js'
+import { slotAt } from '../../control/orchestrator/slots.js'
 import { truncateEventText } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
+import type { Service } from '../../model/spec/service.js'
 import {
   isClaimed,
   type Release,
@@ -59,7 +61,7 @@ export function haveSucceeded(view: StoreView, services: readonly VersionRef[], 
 
 /**
  * When the evaluation happens. `closing` is when the next release begins: a healthy service then counts as good before it is
- * proven, as in the rollback of a service. `after-failure` is the strictest, and also requires all replicas to run.
+ * proven, as in the rollback of a service. `after-failure` is the strictest, and also requires all replicas to run or be finished.
  */
 type Moment = 'open' | 'closing' | 'after-failure'
 type VersionRef = Pick<ReleasedService, 'id' | 'specVersion'>
@@ -138,6 +140,16 @@ function stateOf(view: StoreView, { id, specVersion }: VersionRef, nowMs: number
   // The verdict that the current version would get if it were replaced now.
   const verdict = verdictOnReplaced(view, service, nowMs)
   if (verdict === 'failed' || rollout?.phase === 'paused') return 'failed'
-  const isGood = moment === 'closing' ? verdict === 'good' : isProven(service) && (moment === 'open' || running >= desired)
+  const isGood =
+    moment === 'closing'
+      ? verdict === 'good'
+      : isProven(service) && (moment === 'open' || running + finishedCount(view, service) >= desired)
   return isGood && networkProblem === undefined ? 'succeeded' : 'under-way'
+}
+
+/** The number of replicas that have exited with 0 and are not restarted, as in a migration that is not a job. */
+function finishedCount(view: StoreView, { id, specVersion }: Service): number {
+  if (view.spec(id, specVersion)?.restart.when === 'any') return 0
+  const lastTasks = [...view.taskCounts(id).eventful].map((slot) => slotAt(view, id, slot).tasks.at(-1))
+  return lastTasks.filter((task) => task?.observed === 'complete' && task.desired !== 'remove').length
 }

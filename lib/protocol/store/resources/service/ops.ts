@@ -32,6 +32,7 @@ import { newestFieldOf } from '../../../../model/spec/spec-level.js'
 import { containerReuseLevel } from '../../../../model/stacks/container-reuse.js'
 import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import type { RollbackCause } from '../../../../model/tasks/rollout.js'
+import { runsOnce } from '../../../../model/tasks/short-runs.js'
 import { taskStateRank } from '../../../../model/tasks/task.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { secretsOfRoutes } from '../../../../model/traffic/http-route.js'
@@ -269,6 +270,7 @@ function replaceSpec(
   const record: Service = {
     ...resetDependencyCheckIfChanged(draft.tables, was, spec, resolved),
     ...same,
+    ...(rollback === undefined && returnsToFinishedRun(draft.tables, was, spec, resolved) && { restartedVersion: specVersion }),
     spec,
     previous: was.spec,
     specVersion,
@@ -279,6 +281,24 @@ function replaceSpec(
   draft.write({ kind: 'service', key: id, record: withCount(withRollout(draft, was, record, rollback, resolved), count) })
   draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
   forgetSpecsOf(draft, was)
+}
+
+/**
+ * True if a service that runs once changes back to the template of a slot's last, completed task, as in a deploy after a rollback.
+ * It must run again, because its work may have been undone, for example by restoring the database.
+ */
+function returnsToFinishedRun(view: StoreView, was: Service, spec: ServiceSpec, resolved: ResolvedServiceSpec): boolean {
+  const hasTemplate = (specVersion: number): boolean => {
+    const own = view.spec(was.id, specVersion)
+    return own !== undefined && haveSameProgram(own, resolved)
+  }
+  if (levelOf(view.cluster) < 9 || !runsOnce(spec) || hasTemplate(was.specVersion)) return false
+  return [...view.tasksOfService(was.id)].some(
+    ({ observed, specVersion, slot, generation }) =>
+      observed === 'complete' &&
+      hasTemplate(specVersion) &&
+      [...view.tasksOfSlot(was.id, slot)].every((task) => task.generation <= generation),
+  )
 }
 
 /** Clears `hasPassed` if the task template or `dependsOn` has changed, so that the service waits for its dependencies again. */
