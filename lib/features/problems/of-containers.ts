@@ -14,6 +14,7 @@ const causes: Readonly<Record<SetAsideContainer['reason'], string>> = {
   failing: 'kept failing, and is kept with its files',
   changed: 'has other volumes or GPUs than the service has now, and is kept with its files',
   unknown: 'is stopped, and kept with its files; a manager was restored, or the node has missed a removal',
+  started: 'was started outside skein, for example by docker start, and may have changed its data',
 }
 
 export function* findSetAsideContainers({ view }: ProblemContext): Generator<FoundProblem> {
@@ -21,7 +22,7 @@ export function* findSetAsideContainers({ view }: ProblemContext): Generator<Fou
     const statuses = node.state === 'down' ? [] : Object.values(node.description?.driverStatus ?? {})
     for (const { name, service: id, reason } of statuses.flatMap(({ setAside = [] }) => setAside)) {
       const service = view.service(id)
-      if (service === undefined && reason === 'missing') continue
+      if (service === undefined && (reason === 'missing' || reason === 'started')) continue
       yield {
         id: `container/${node.id}/${name}`,
         kind: 'volume',
@@ -35,6 +36,7 @@ export function* findSetAsideContainers({ view }: ProblemContext): Generator<Fou
           reason === 'missing'
             ? 'restore any data that it held, and mount a volume for that data; this problem closes after a day'
             : `on ${node.name}, save what you need with docker export -o files.tar ${name}, then run docker rm ${name}`,
+        ...(service && reason === 'started' && startedTexts(qualifiedName(service, service.spec.name))),
         node: node.id,
         ...(service && { scope: namespaceOf(service), service: id }),
       }
@@ -42,5 +44,12 @@ export function* findSetAsideContainers({ view }: ProblemContext): Generator<Fou
   }
 }
 
+function startedTexts(service: string): Pick<FoundProblem, 'title' | 'remedy'> {
+  return {
+    title: `a container of ${service} ran without a task, so skein stopped it`,
+    remedy: 'to run the service, use skein compose start; otherwise this problem closes after a day',
+  }
+}
+
 export const endOfSetAsideContainer: ResolutionCheck = (context, id) =>
-  nodeOutcome(context, id.split('/')[0] ?? '', () => closedBecause('the container is gone'))
+  nodeOutcome(context, id.split('/')[0] ?? '', () => closedBecause('its node no longer reports the container'))

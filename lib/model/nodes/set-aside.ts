@@ -9,8 +9,9 @@
  * - `failing`: it has failed too often (`Retention.failuresMax`).
  * - `changed`: the slot has other volumes or devices now.
  * - `unknown`: the leader neither lists it among the containers to keep, nor knows of its removal.
+ * - `started`: it was started outside skein, and stopped again. Unlike the others, the slot's next task reuses it.
  */
-export const setAsideReasons = ['missing', 'failing', 'changed', 'unknown'] as const
+export const setAsideReasons = ['missing', 'failing', 'changed', 'unknown', 'started'] as const
 
 /** @internal */
 export interface SetAsideContainer {

@@ -5,6 +5,8 @@
  */
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
+import { watchStoppedWriters } from '../../../lib/runtime/drivers/docker/data/locations.js'
+import { Engine } from '../../../lib/runtime/drivers/docker/engine.js'
 import { eventually } from '../../support/engine.js'
 import { LabHost } from './lab-host.js'
 import { engine, lab, projectOf, timeout, withPidFile } from './one-host.js'
@@ -61,7 +63,30 @@ t.test('a container that cannot start again is kept, and a missing one is report
   t.not(await running('app'), second, 'the advice works while the rollback is paused')
   await run('skein compose stop; docker container prune -f; skein compose start')
   await eventually('the loss is listed', async () => /stuck_app has a new container/.test((await attempt('skein status')).text))
+  await host.restartPeer()
+  await run('skein compose up -d')
+  t.equal((await inside('app', 'cat /starts')).stdout, '\n', 'a peer with a reported container adopts the running ones')
   await run('skein compose down')
+})
+
+t.test('a container that `docker start` has started is stopped and reported', { timeout }, async (t) => {
+  const services = { app: { ...withPidFile, command: 'sleep 999', stop_signal: 'SIGKILL', volumes: ['data:/data'] } }
+  const { run, attempt, running } = projectOf('hand', services, { volumes: { data: {} } })
+  await run('skein compose up -d')
+  const id = await running('app')
+  const isRunning = async () => (await engine.docker.getContainer(id).inspect()).State.Running
+  const client = new Engine(engine.socket)
+  t.teardown(() => client.close())
+  await run('skein compose stop')
+  const findStarted = await watchStoppedWriters(client, [{ source: 'hand_data' }])
+  t.equal(await findStarted(), undefined)
+  await run(`docker start ${id}`)
+  await eventually('it is stopped', async () => !(await isRunning()))
+  await eventually('it is listed', async () => /hand_app ran without a task/.test((await attempt('skein status')).text))
+  t.match(await findStarted(), /^hand_app/, 'a transfer notices a writer that has stopped again')
+  await run(`docker start ${id}; skein volume export hand_data data.tar`)
+  t.notOk(await isRunning())
+  await run('skein compose down -v')
 })
 
 t.test('a start-first restart says that it replaces the container', { timeout }, async (t) => {

@@ -106,6 +106,8 @@ export class DockerDriver {
   /** Preparations and sweeps under way. `close` waits for them, because they may still have something to remove. */
   readonly #pending = new Set<Promise<unknown>>()
   #hasLeftovers = false
+  /** Until `recover` has adopted the running containers, they look like leftovers. */
+  #isRecovering = false
   /** A container has lost its connection to the engine since the last ping. */
   #wasLost = false
   readonly #pauses: PausedContainers
@@ -245,6 +247,7 @@ export class DockerDriver {
   /** Never rejects: a node whose engine is down still runs processes. Containers that cannot be adopted are removed later. */
   async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
     const units = new Map<string, Unit>()
+    this.#isRecovering = true
     await Promise.all([this.#watch.check(), this.disk.retired.open(), this.retained.open(tasks)])
     try {
       for (const task of this.#watch.info === undefined ? [] : tasks) {
@@ -277,6 +280,7 @@ export class DockerDriver {
       this.#uncopied.set(task.id, log)
       this.#unadopted.set(task.id, { logs: (options) => log.read(options), remove: () => log.remove() })
     }
+    this.#isRecovering = false
     void this.#tracked(this.#sweep())
     return units
   }
@@ -468,6 +472,7 @@ export class DockerDriver {
         await this.#claim(task, made, signal)
         if (watched !== id()) await this.disk.watch(task, id(), 'new', unit)
         watched = undefined
+        await abortable(this.retained.stopUnclaimed(task.service), signal, 'start')
         await this.data.awaitPredecessors(task, signal)
         await this.#uploadedFiles.beforeStart(task, id(), signal)
         await this.#networks.bridges.beforeStart(task, signal)
@@ -541,7 +546,9 @@ export class DockerDriver {
     if (hasChanged) this.#host.statusChanged()
     // The operator may have removed a container that was set aside.
     this.#hasLeftovers ||= this.retained.ledger.setAside().length > 0
-    if (this.#hasLeftovers && this.#watch.info !== undefined) void this.#tracked(this.#sweep())
+    if (this.#isRecovering || this.#watch.info === undefined) return
+    if (this.#hasLeftovers) void this.#tracked(this.#sweep())
+    else void this.#tracked(this.retained.stopUnclaimed().catch((error: unknown) => this.#sweepLater(error)))
   }
 
   /** Removes this node's containers, files and networks that no task needs. Never rejects. */

@@ -8,7 +8,7 @@ import { messageOf } from '../../../../base/errors.js'
 import { withFailedNode } from '../../../../model/legacy-text/errors.js'
 import { changesIn, PermanentMirrorError } from '../../../files/mirror/changes.js'
 import type { DataCalls, DataPlace, PassReport } from '../../engine-data.js'
-import { containersAt, createVolumes, nameOf } from './locations.js'
+import { containersAt, createVolumes, nameOf, watchStoppedWriters } from './locations.js'
 import { type DataSessionDeps, TransferSession } from './session.js'
 
 type Order = DataCalls['startPass'][0]
@@ -57,6 +57,8 @@ export class IncomingTransfer extends TransferSession {
     const { host, engine } = this.deps
     // Ask the current leader, because the order may have come from a former one.
     if (!(await host.confirm(id, pass, this.ended))) return { failure: { why: 'the pass is no longer wanted', isFinal: false } }
+    await this.deps.retained?.stopUnclaimed()
+    const findStarted = await watchStoppedWriters(engine, this.places)
     const [user] = (await containersAt(engine, this.places, 'any')).filter((each) => !nameOf(each).startsWith('skein-mover-'))
     if (user !== undefined)
       throw new PermanentMirrorError(
@@ -80,6 +82,9 @@ export class IncomingTransfer extends TransferSession {
       this.#current = { doneBytes: change.totalBytes, totalBytes: change.totalBytes }
       outcome.changedBytes = change.changedBytes
     }
+    const started = await findStarted()
+    // The leader repeats the pass, which undoes the container's writes.
+    if (started !== undefined) throw new Error(`the container ${started} was started while its data was written`)
     // The sender has resumed its tasks by now.
     if (seals) for await (const _ of changesIn(this.run({ type: 'seal' })));
     return outcome

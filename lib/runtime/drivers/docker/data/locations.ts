@@ -8,7 +8,7 @@ import { isWithin } from '../../../../model/data/transfer.js'
 import { describeData, isPath } from '../../../../model/data/volume.js'
 import { PermanentMirrorError } from '../../../files/mirror/changes.js'
 import type { DataPlace } from '../../engine-data.js'
-import type { Engine } from '../engine.js'
+import { type Engine, ignoreStatuses } from '../engine.js'
 import { volumeLabel } from '../labels.js'
 import { findVolume, type ListedVolume } from '../volume-mounts.js'
 
@@ -42,12 +42,33 @@ export async function createVolumes(engine: Engine, cluster: string, id: string,
   }
 }
 
-/** The running and paused containers that mount one of the locations, or something in it. */
-export async function containersAt(engine: Engine, locations: readonly DataPlace[], access: 'any' | 'write') {
+/** The running and paused containers that mount one of the locations, or something in it. `query` selects others. */
+export async function containersAt(engine: Engine, locations: readonly DataPlace[], access: 'any' | 'write', query = {}) {
   const isThere = ({ Name, Source, RW }: Dockerode.ContainerInfo['Mounts'][number]): boolean =>
     (RW || access === 'any') &&
     locations.some(({ source }) => (volumeAt(source) ? Name === volumeAt(source) : isWithin(posix.resolve('/', Source), source)))
-  return (await engine.read<Dockerode.ContainerInfo[]>('/containers/json')).filter(({ Mounts }) => Mounts?.some(isThere))
+  return (await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })).filter(({ Mounts }) =>
+    Mounts?.some(isThere),
+  )
+}
+
+/**
+ * Notes the stopped containers that could write the locations. The returned function names one that has been started since, even
+ * if it has stopped again.
+ */
+export async function watchStoppedWriters(
+  engine: Engine,
+  locations: readonly DataPlace[],
+): Promise<() => Promise<string | undefined>> {
+  const query = { all: true, filters: JSON.stringify({ status: ['exited'] }) }
+  const names = (await containersAt(engine, locations, 'write', query)).map(nameOf)
+  const startOf = async (name: string) =>
+    (await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${name}/json`).catch(ignoreStatuses(404)))?.State.StartedAt
+  const before = await Promise.all(names.map(startOf))
+  return async () => {
+    const after = await Promise.all(names.map(startOf))
+    return names.find((_, index) => after[index] !== undefined && after[index] !== before[index])
+  }
 }
 
 export function nameOf({ Names, Id }: Dockerode.ContainerInfo): string {

@@ -9,7 +9,7 @@ import { tarOf } from '../../../files/mirror-to-tar.js'
 import type { DataPlace, Stillness } from '../../engine-data.js'
 import { ignoreStatuses } from '../engine.js'
 import { dockerLabels } from '../labels.js'
-import { containersAt, nameOf, requireVolumes } from './locations.js'
+import { containersAt, nameOf, requireVolumes, watchStoppedWriters } from './locations.js'
 import { type DataSessionDeps, TransferSession } from './session.js'
 
 /** The longest that tasks stay paused. After that they are resumed, and the pass fails. */
@@ -73,6 +73,7 @@ export class OutgoingTransfer extends TransferSession {
     this.ended.addEventListener('abort', resume)
     try {
       await this.mover()
+      const finalCheck = await this.#watchWriters(stillness)
       timer = setTimeout(() => {
         isOverdue = paused.length > 0
         void resume()
@@ -98,10 +99,10 @@ export class OutgoingTransfer extends TransferSession {
         },
         signal,
       )
-      yield* isExport ? framesOf(tarOf(this.#withFinalWriterCheck(frames, stillness), have)) : frames
+      yield* isExport ? framesOf(tarOf(this.#withFinalWriterCheck(frames, finalCheck), have)) : frames
       if (isOverdue)
         throw new PermanentMirrorError(`the last pass took longer than the ${pausedMaxMs / 1000} s for which a task is paused`)
-      if (!isExport) await this.#rejectActiveWriters(stillness)
+      if (!isExport) await finalCheck()
     } catch (error) {
       if (!(error instanceof PermanentMirrorError)) throw this.broken(error)
       yield frameOf({ type: 'refusal', why: `${this.deps.nodeName()}: ${messageOf(error)}` })
@@ -113,9 +114,22 @@ export class OutgoingTransfer extends TransferSession {
   }
 
   /** An export fails before its checksum is written, because a pipe's reader may keep the archive despite the failure. */
-  async *#withFinalWriterCheck(frames: AsyncIterable<Uint8Array>, stillness: Stillness): AsyncGenerator<MirrorChange> {
+  async *#withFinalWriterCheck(frames: AsyncIterable<Uint8Array>, check: () => Promise<void>): AsyncGenerator<MirrorChange> {
     yield* changesIn(frames)
-    await this.#rejectActiveWriters(stillness)
+    await check()
+  }
+
+  /** Stops the containers that run without a task. Returns the check that no container has written during the pass. */
+  async #watchWriters(stillness: Stillness): Promise<() => Promise<void>> {
+    await this.deps.retained?.stopUnclaimed()
+    const findStarted = stillness === 'running' ? undefined : await watchStoppedWriters(this.deps.engine, this.places)
+    return async () => {
+      await this.#rejectActiveWriters(stillness)
+      const started = await findStarted?.()
+      if (started === undefined) return
+      const message = `the container ${started} was started while its data was read`
+      throw stillness === 'paused' ? new Error(message) : new PermanentMirrorError(message)
+    }
   }
 
   async #ownWriters() {

@@ -10,7 +10,7 @@ import type { DataHost, DataOffer, DataPlace } from '../../engine-data.js'
 import { DataMover, type MoverDeps } from './mover.js'
 
 export interface DataSessionDeps extends MoverDeps {
-  readonly retained?: { freeVolume(name: string): Promise<void> }
+  readonly retained?: { freeVolume(name: string): Promise<void>; stopUnclaimed(): Promise<void> }
   readonly host: DataHost
   /** The peer's own directory, which must never be moved. */
   readonly dir: string | undefined

@@ -13,6 +13,9 @@ import { canReuseContainer, decideRemoval, keyedTaskOf } from './rules.js'
 
 type TaskRef = Pick<Assigned, 'id' | 'service' | 'isHeld'>
 
+/** How long a container is reported after it has vanished, or was started outside skein. */
+export const reportedMs = 86_400_000
+
 export class ContainerLedger {
   readonly #node: string
   /** By name, oldest first. */
@@ -49,6 +52,15 @@ export class ContainerLedger {
 
   claim(name: string): void {
     this.#claims.set(name, deferred())
+    this.change(name, { idle: undefined })
+  }
+
+  /** Records the last start of an unclaimed container that has stopped. */
+  markIdle(name: string, startedAt: string, nowMs: number): void {
+    const { idle = { startedAt } } = this.get(name) ?? {}
+    const noticedAtMs = idle.startedAt === startedAt ? idle.noticedAtMs : nowMs
+    const isReported = noticedAtMs !== undefined && nowMs - noticedAtMs <= reportedMs
+    this.change(name, { idle: { startedAt, ...(isReported && { noticedAtMs }) } })
   }
 
   release(name: string): void {
@@ -136,12 +148,13 @@ export class ContainerLedger {
     return this.all.some(({ networks, isDiscarded, setAside }) => networks?.[network]?.needsAliases && !isDiscarded && !setAside)
   }
 
-  /** The newest containers that are set aside: they are never reused, but not removed either. */
+  /** The newest containers to report: those that are never reused but not removed either, and those started outside skein. */
   setAside(): readonly SetAsideContainer[] {
     return this.all
-      .flatMap(({ name, service, setAside, isDiscarded }) =>
-        setAside && !isDiscarded ? { name, service, reason: setAside.reason } : [],
-      )
+      .flatMap(({ name, service, setAside, idle, isDiscarded }) => {
+        const reason = setAside?.reason ?? (idle?.noticedAtMs === undefined ? undefined : 'started')
+        return reason && !isDiscarded ? { name, service, reason } : []
+      })
       .slice(-setAsideReportedMax)
   }
 }

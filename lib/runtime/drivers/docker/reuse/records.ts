@@ -32,6 +32,11 @@ export interface ContainerRecord {
   /** The ids of the generic resources, such as GPUs, with which the container was created. */
   readonly genericIds?: GenericIds
   readonly history?: RunHistory
+  /**
+   * Set once the container has stopped, until a task claims it. Another `StartedAt` then means that it was started outside skein,
+   * and `noticedAtMs` says when that was found.
+   */
+  readonly idle?: { readonly startedAt: string; readonly noticedAtMs?: number } | undefined
   /** The container is removed as soon as no task has it. */
   readonly isDiscarded?: boolean
   /** Set if the container is never to be reused, but is not removed either. */
@@ -66,6 +71,7 @@ const storedRecords = array(
     networks: optional(record(object({ name: string, subnet: string, needsAliases: optional(boolean) }))),
     genericIds: optional(record(array(string))),
     history: optional(object({ failures: natural, hasWorked: boolean, hasCrashed: boolean })),
+    idle: optional(object({ startedAt: string, noticedAtMs: optional(number) })),
     isDiscarded: optional(boolean),
     setAside: optional(object({ reason: oneOf(...setAsideReasons), atMs: number })),
   }),

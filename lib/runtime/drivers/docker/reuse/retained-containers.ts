@@ -16,9 +16,9 @@ import type { Assigned, DriverHost } from '../../driver.js'
 import { type ContainerSetup, containerName, type NetworkAttachment } from '../create-body.js'
 import { ownContainer, ownContainers } from '../create-container.js'
 import { type Engine, ignoreStatuses } from '../engine.js'
-import { dockerLabels, volumeLabel } from '../labels.js'
+import { dockerLabels, ofNode, volumeLabel } from '../labels.js'
 import { readVolumes, removeContainer } from '../volume-mounts.js'
-import { ContainerLedger } from './ledger.js'
+import { ContainerLedger, reportedMs } from './ledger.js'
 import { type ContainerRecord, RecordFile } from './records.js'
 import {
   type ContainerEndReason,
@@ -37,9 +37,6 @@ interface RetainedParts extends Pick<DriverHost, 'node' | 'dir' | 'statusChanged
   /** Copies a task's log, unless that was done at its end. Never rejects. */
   copyLog(task: string): Promise<void>
 }
-
-/** How long a container that has vanished is reported. */
-const missingReportedMs = 86_400_000
 
 export class RetainedContainers {
   /**
@@ -163,7 +160,7 @@ export class RetainedContainers {
     if (ending === undefined)
       return ledger.change(name, { history: historyAfter(history, { ending: 'stopped', exitCode: 255, lastedMs: 0 }) })
     await this.#exclusively(name, async () => {
-      const found = await ensureStopped(this.#parts.engine, name)
+      const found = await this.#stop(name)
       // A new container that never ran is not kept. `cancelled` means that the start was not attempted, and `refused` that it
       // failed.
       const isUnused =
@@ -220,10 +217,22 @@ export class RetainedContainers {
   }
 
   /** Stops the unclaimed containers, and removes the unwanted ones. */
-  async sweep(): Promise<void> {
-    const outcomes = await Promise.allSettled(this.ledger.all.map(({ name }) => this.#tidy(name)))
+  async sweep(records = this.ledger.all): Promise<void> {
+    const outcomes = await Promise.allSettled(records.map(({ name }) => this.#tidy(name)))
     await this.#save()
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+  }
+
+  /** Stops the containers that run without a task, as after `docker start`. If there are none, it makes at most one request. */
+  async stopUnclaimed(service?: string): Promise<void> {
+    const unclaimed = this.ledger.all.filter(
+      (each) => each.service === (service ?? each.service) && !this.ledger.released(each.name),
+    )
+    if (unclaimed.length === 0) return
+    const query = { filters: ofNode(this.#parts.node) }
+    const listed = await this.#parts.engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
+    const running = unclaimed.filter(({ name }) => listed.some(({ Names }) => Names.includes(`/${name}`)))
+    if (running.length > 0) await this.sweep(running)
   }
 
   /**
@@ -259,12 +268,19 @@ export class RetainedContainers {
     const record = this.ledger.get(name)
     if (record === undefined || this.ledger.released(name)) return
     await this.#exclusively(name, async () => {
-      const found = await ensureStopped(this.#parts.engine, name)
+      const found = await this.#stop(name)
       if (found !== undefined) await this.#parts.copyLog(record.task)
       const { setAside } = record
-      const isOver = setAside?.reason === 'missing' ? Date.now() - setAside.atMs > missingReportedMs : setAside && !found
+      const isOver = setAside?.reason === 'missing' ? Date.now() - setAside.atMs > reportedMs : setAside && !found
       if (isOver || this.ledger.isUnwanted(this.ledger.get(name) ?? record)) await this.#remove(name)
     })
+  }
+
+  async #stop(name: string): Promise<InspectedContainer | undefined> {
+    const found = await ensureStopped(this.#parts.engine, name)
+    if (found === undefined) this.ledger.change(name, { idle: undefined })
+    else this.ledger.markIdle(name, found.State.StartedAt, Date.now())
+    return found
   }
 
   /** Rebuilds the records from the containers' labels, if the file was missing or damaged. */

@@ -146,6 +146,34 @@ for (const [ends, stays] of [
     t.strictSame(host.runs(), [[stays, 3]])
   })
 
+t.test('a container that is started by hand is stopped, and reported until a task reuses it or a day has passed', async (t) => {
+  const host = createFakeHost(t)
+  const startByHand = () => {
+    for (const each of host.containers.values()) Object.assign(each, { Running: true, runs: [...each.runs, 0] })
+  }
+  const first = await host.startPeer()
+  await first.run(1)
+  await first.exit(1)
+  startByHand()
+  const { retained, run, exit } = await host.startPeer()
+  const stateAfterCheck = async (only?: string) => {
+    await retained.stopUnclaimed(only)
+    return [host.containers.get(nameOf(1))?.Running, ...retained.ledger.setAside().map(({ reason }) => reason)]
+  }
+  t.strictSame(await stateAfterCheck('other'), [true])
+  t.strictSame(await stateAfterCheck(service), [false, 'started'])
+  await run(2)
+  t.strictSame(await stateAfterCheck(), [true])
+  await retained.release(taskOf(2).id, undefined)
+  t.strictSame(await stateAfterCheck(), [false], 'a run that outlasts an outage of the engine is not reported')
+  await run(3)
+  await exit(3)
+  startByHand()
+  t.strictSame(await stateAfterCheck(), [false, 'started'])
+  retained.ledger.markIdle(nameOf(1), retained.ledger.get(nameOf(1))?.idle?.startedAt ?? '', Date.now() + 25 * 3_600_000)
+  t.strictSame(await stateAfterCheck(), [false])
+})
+
 t.test('damaged records are rebuilt from container labels', async (t) => {
   const host = createFakeHost(t)
   const { run, exit } = await host.startPeer()
