@@ -422,3 +422,19 @@ t.test("a deleted app's directory leaves backups complete, and its last copy sta
   await schedule()
   await eventually('its last copy goes', async () => !(await names()).includes(last.name))
 })
+
+t.test('the move command warns about files outside volumes before it asks for the move', async (t) => {
+  const { client } = await startCluster(t, { managers: 1 })
+  const deps = fakeDeps({ env: { SKEIN_CONNECT: await client.invite('manager') }, clock, connect })
+  await runCommand(deps, 'stack move shop --to h2')
+  t.match(deps.err(), /outside volumes.*deleted.*ERR_SKEIN_NOT_FOUND/s)
+})
+
+t.test('a partial deploy warns only about the ports of its own services', async (t) => {
+  const { client, dir } = await setUp(t, { db: base })
+  const project = projectIn(dir, { db: base, web: { ...base, ports: ['8080:80'] } })
+  const warningsOf = async (service: string) =>
+    JSON.stringify((await client.stacks.plan(project, { services: [service] })).warnings)
+  t.match(await warningsOf('web'), /bypasses ufw/)
+  t.notMatch(await warningsOf('db'), /bypasses ufw/)
+})

@@ -250,7 +250,10 @@ function startWorker(
   const lease = termsOf(label, o?.leaseMs === undefined ? {} : { leaseMs: o.leaseMs })
   const worker = new JobWorker(holder, { queue, handler, onFailed, concurrency, lease, stopMs })
   worker.start()
-  const stop: QueueWorker['stop'] = async (o) => {
+  const stop: QueueWorker['stop'] = async (input) => {
+    // As a listener, `stop` receives the name of a signal or an event, which are not options.
+    const isListener = input instanceof Event || (typeof input === 'string' && /^SIG[A-Z\d]+$/.test(input))
+    const o = isListener ? undefined : input
     rejectUnknownOptions(`queue ${queue}: stop`, o, ['timeoutMs'])
     const withinMs = o?.timeoutMs === 0 ? 0 : numberOf(`queue ${queue}: stop`, 'timeoutMs', o?.timeoutMs, stopMs ?? defaultStopMs)
     await awaitStop(worker.stop(withinMs), [worker.handlers])

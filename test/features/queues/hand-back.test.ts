@@ -330,3 +330,15 @@ t.test('the outcome of a job that is not kept can be read for a minute, also fro
   await cluster.run(60_000)
   await t.rejects(cluster.settle(queue.result('good')), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
+
+t.test('stop works as a listener, and rejects other text', async (t) => {
+  const { cluster, queue, ofA, jobOf } = await open(8)
+  for (const event of ['SIGTERM', new Event('abort')]) {
+    const { stop } = ofA.work(() => undefined)
+    await t.rejects(stop('5s' as never), { code: 'ERR_SKEIN_INVALID_OPTION' })
+    await cluster.settle(stop(event as never))
+  }
+  await cluster.settle(queue.add(1, { id: 'one' }))
+  await cluster.run(1_000)
+  t.equal((await jobOf('one')).state, 'waiting')
+})

@@ -112,7 +112,6 @@ export async function applyMode(
     ...notesOn(retained, (to) => `is not sent: the stack mounts ${to} on its node; edit it there, or set \`x-skein-send: true\``),
     ...notesOn(sent, (to) => `is uploaded, because the stack's new node lacks ${to}`),
     ...notesOn(moved, (to) => `is kept in ${to} on its node, because a reboot may empty a temporary directory`),
-    ...services.flatMap(firewallWarnings),
   ]
   return { mode, files: { ...files, services }, differences: [...differences, ...fromSwarm], remarks }
 }
@@ -198,7 +197,7 @@ function notesOn(redirects: readonly PathRedirect[], describe: (to: string) => s
   }))
 }
 
-function firewallWarnings(spec: ServiceSpec): readonly Remark[] {
+export function firewallWarnings(spec: ServiceSpec): readonly Remark[] {
   const open = portsOf(spec)
     .filter(({ mode, address = '' }) => isContainer(spec.task) && mode === 'host' && !isLoopback(address))
     .map(({ published: port, target, protocol = 'tcp', address }) =>

@@ -38,7 +38,7 @@ import { withEffectiveEndpointMode } from '../routing/choose.js'
 import { type RoutingHint, routingHints } from '../routing/hints.js'
 import { rejectNewTemplates } from '../swarm/templates.js'
 import { admitDeploy, namespaceOfDeploy } from './admit.js'
-import { type AppliedMode, applyMode, type ModeOptions } from './apply-mode.js'
+import { type AppliedMode, applyMode, firewallWarnings, type ModeOptions } from './apply-mode.js'
 import { downtimeNotes } from './downtime.js'
 import { withExternalVolumes } from './external-volumes.js'
 import { intentOf } from './intent.js'
@@ -173,6 +173,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     remarks: [
       ...ofNetworks,
       ...applied.remarks,
+      ...mounted.flatMap(firewallWarnings),
       ...stack.services.flatMap(downtimeNotes),
       ...newContainerNotes(services.update, o),
       ...routedContainerWarnings(written.services, routed),

@@ -26,8 +26,8 @@ export async function moveStack(
     const { onProgress, onWarning } = progress
     return await stacks.move(name, to, { ...session.call, force, wait: !detach, onProgress, onWarning })
   }
+  session.output.warn('files outside volumes and mounted folders do not move, and are deleted with the old containers')
   const move = await run()
-  if (move.from !== move.to) session.output.print(`${name} gets new containers on ${move.to}; files outside volumes do not move`)
   const moved = [...(move.transfer?.volumes ?? []), ...move.files]
   const way = `from ${move.from} to ${move.to}${moved.length > 0 ? `, with ${moved.join(', ')}` : ''}`
   const text =

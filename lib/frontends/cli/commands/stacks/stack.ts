@@ -80,7 +80,7 @@ export function addStackCommands(program: Command, withSession: WithSession): vo
     .option('-d, --detach', 'exit immediately instead of waiting for the services to run')
     .option(...yes)
     .action(withSession(rollBackStack))
-  add('move <stack>', 'move a stack in Compose mode to another node, with its volumes and project files')
+  add('move <stack>', "move a stack in Compose mode with its volumes and project files; erases its containers' other files")
     .requiredOption('--to <node>', 'destination node')
     .option('-f, --force', 'move the stack even if a host path or a project file stays behind or differs')
     .option('-d, --detach', 'exit once the move has begun instead of waiting for the services to run')
