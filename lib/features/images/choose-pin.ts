@@ -108,12 +108,13 @@ export function choosePin(
 }
 
 /**
- * Filters the images found on nodes that cannot run the service, keeping only the nodes in its current pin. Images on other nodes
- * must not replace the local image of a node that is down.
+ * Filters the images found on nodes that cannot run the service, keeping only the nodes and the ids in its current pin. Another
+ * image must not replace the local image of a node that is down.
  */
 export function withoutStandIns(image: string, nodeImages: ImagesByNode, { localImage }: PinnedImageFields = {}): ImagesByNode {
   if (localImage?.name !== image) return nodeImages
-  return new Map([...nodeImages].filter(([node]) => Object.hasOwn(localImage.ids, node)))
+  const pinnedIds = new Set<string | undefined>(Object.values(localImage.ids))
+  return new Map([...nodeImages].filter(([node, { id }]) => Object.hasOwn(localImage.ids, node) || pinnedIds.has(id)))
 }
 
 /** Nodes that joined or left since the last deploy do not count as a change. After a move to other nodes, their ids decide. */

@@ -65,8 +65,9 @@ t.test('a pin comes from the registry, else from the engines, and changes only w
 t.test("while a service's node is down, another node's image of that name does not replace its local image", async (t) => {
   const was = { image: 'x', localImage: { name: 'x', ids: { a: 'i' } } }
   const [other, own] = [new Map([['b', { id: 'j' }]]), new Map([['a', { id: 'j' }]])]
-  // If the service is pinned to a local image of this name, `withoutStandIns` keeps only the images of the nodes in that pin.
+  // If the service is pinned to a local image of this name, `withoutStandIns` keeps only the nodes and the ids in that pin.
   t.equal(choosePin('x', undefined, withoutStandIns('x', other, was), was), undefined)
+  t.same(choosePin('x', undefined, withoutStandIns('x', new Map([['b', { id: 'i' }]]), was), was), was, 'the same image will do')
   t.strictSame(withoutStandIns('x', own, was), own)
   t.strictSame(withoutStandIns('y', other, was), other)
 })
