@@ -149,6 +149,16 @@ t.test('a stack without volumes leaves a drained node, or a removed one when it 
   t.strictSame(await nodesOf(client), ['h2', 'h2'])
 })
 
+t.test("a move and a drain warn about the containers' own files before they change anything", async (t) => {
+  const { client } = await setUp(t)
+  const onWarning = (text: string): void => {
+    throw new Error(text)
+  }
+  await t.rejects(client.stacks.move('shop', 'h2', { onWarning }), /files outside volumes/)
+  await t.rejects(client.nodes.drain('h1', { moveVolumes: true, onWarning }), /files outside volumes/)
+  t.strictSame(await nodesOf(client), ['h1', 'h1', 'h1'])
+})
+
 t.test('a drain with moveVolumes moves the stack, except a service that has its own placement constraint', async (t) => {
   const agent = { ...base, deploy: { ...base.deploy, placement: { constraints: ['node.name == h1'] } } }
   const { client, h2, dir, data, contentsOf } = await setUp(t)

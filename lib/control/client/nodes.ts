@@ -1,5 +1,6 @@
 /** The client's `cluster.nodes` API, which inspects, labels, drains, promotes and removes nodes through RPCs to a manager. */
 
+import { listenerOf } from '../../model/options.js'
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { DrainCall, Node, Nodes } from '../../protocol/contract/nodes.js'
 import type { ClientCalls } from './calls.js'
@@ -7,7 +8,11 @@ import { requestDrain } from './drain.js'
 import { completeNode } from './with-reasons.js'
 
 /** Moves all volume data off a node, and waits until that is done. */
-export type Evacuate = (calls: ClientCalls, node: string, o: Pick<DrainCall, 'signal' | 'onProgress'>) => Promise<void>
+export type Evacuate = (
+  calls: ClientCalls,
+  node: string,
+  o: Pick<DrainCall, 'signal' | 'onProgress' | 'onWarning'>,
+) => Promise<void>
 
 export function nodesOver(calls: ClientCalls, evacuate: Evacuate): Nodes {
   const { caller, warnings, checkWait, call, done } = calls
@@ -20,7 +25,7 @@ export function nodesOver(calls: ClientCalls, evacuate: Evacuate): Nodes {
       warnings.bareNumber('nodes.drain', o, 'timeoutMs', extra)
       checkWait('nodes.drain', o)
       if (o?.moveVolumes === true)
-        await evacuate(calls, ref, { ...signalOf(o), ...(o.onProgress && { onProgress: o.onProgress }) })
+        await evacuate(calls, ref, { ...signalOf(o), ...listenerOf(o), ...(o.onProgress && { onProgress: o.onProgress }) })
       const drain = (): Promise<Node> => requestDrain(caller, ref, o).then(completeNode)
       // With `wait`, `done` also waits until all tasks on the node have exited.
       const node = await done(o, drain, ({ id }) => ({ type: 'drained', node: id }))

@@ -12,7 +12,7 @@ import { listenerOf } from '../../model/options.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import { headOf, signalOf } from '../../protocol/contract/call-options.js'
 import type { BegunStackMove, StackMove, StackMoveOptions } from '../../protocol/contract/data/stack-moves.js'
-import { awaitTransfer } from '../volumes/transfers.js'
+import { awaitTransfer, containerFilesWarning } from '../volumes/transfers.js'
 
 /** Long, because the first call copies the project files before it returns. */
 const beginWithinMs = 600_000
@@ -28,9 +28,11 @@ export async function moveStack(deps: ClientDeps, stack: string, node: string, o
     ...signalOf(o),
     ...(deadlineMs !== undefined && { deadlineMs: Math.max(1, Math.ceil(endMs - clock.now())) }),
   })
+  const warn = warnerOf(o, 'volume')
+  warn(containerFilesWarning)
   const begun = await call('stacks.move', { stack, node, force }, { requestId, deadlineMs: beginWithinMs, ...rest() })
   const { services, transfer: id, ...move } = begun
-  move.warnings.forEach(warnerOf(o, 'volume'))
+  move.warnings.forEach(warn)
   const first = id === undefined ? undefined : await call('volumes.transfer', { id }, signalOf(o))
   if (!wait) return { ...move, ...(first && { transfer: first }) }
   const transfer = first && (await awaitTransfer(deps, first, { ...rest(), onProgress: o.onProgress }))

@@ -2,12 +2,13 @@
  * The client methods of `cluster.volumes` that move, snapshot (`copy`), restore, export and import data. Moves, snapshots and
  * restores run on the leader as "transfers", which the client can poll until they finish.
  */
+
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { notifyListener } from '../../base/user-code.js'
 import type { ClientCalls } from '../../control/client/calls.js'
-import { passWarnings } from '../../model/call-warnings.js'
+import { passWarnings, warnerOf } from '../../model/call-warnings.js'
 import { undoHint } from '../../model/data/restore.js'
 import { shellName } from '../../model/data/volume.js'
 import { transferReasonOf } from '../../model/legacy-text/transfer.js'
@@ -84,11 +85,20 @@ function withEagerFirstChunk(source: AsyncIterable<Uint8Array>): AsyncIterable<U
   })()
 }
 
+/** Given before a stack or a whole node moves, because a container of Compose mode otherwise keeps those files. */
+export const containerFilesWarning =
+  'files outside volumes and mounted folders do not move, and are deleted with the old containers'
+
 /**
  * Moves all volumes that are tied to a node off it, and waits for that. Repeats until none is left, since more may arrive
  * meanwhile.
  */
-export async function evacuate(calls: ClientCalls, node: string, o: Pick<TransferCall, 'signal' | 'onProgress'>): Promise<void> {
+export async function evacuate(
+  calls: ClientCalls,
+  node: string,
+  o: Pick<TransferCall, 'signal' | 'onProgress' | 'onWarning'>,
+): Promise<void> {
+  warnerOf(o, 'volume')(containerFilesWarning)
   for (;;) {
     const moves = await calls.call('volumes.evacuate', { node }, { deadlineMs: 5 * beginWithinMs, ...signalOf(o) })
     if (moves.length === 0) return

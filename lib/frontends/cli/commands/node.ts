@@ -134,7 +134,7 @@ async function drain(
   }
   const begin = async (): Promise<Node> => {
     using progress = new TransferProgress(session)
-    const moves = moveVolumes && { moveVolumes, onProgress: progress.onProgress }
+    const moves = moveVolumes && { moveVolumes, onProgress: progress.onProgress, onWarning: progress.onWarning }
     return await nodes.drain(ref, { ...session.call, ...(hold !== undefined && { timeoutMs: hold }), ...moves })
   }
   const { volumes } = (await session.cluster()).namespace(session.namespace ?? allNamespaces)

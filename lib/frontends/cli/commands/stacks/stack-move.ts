@@ -26,7 +26,6 @@ export async function moveStack(
     const { onProgress, onWarning } = progress
     return await stacks.move(name, to, { ...session.call, force, wait: !detach, onProgress, onWarning })
   }
-  session.output.warn('files outside volumes and mounted folders do not move, and are deleted with the old containers')
   const move = await run()
   const moved = [...(move.transfer?.volumes ?? []), ...move.files]
   const way = `from ${move.from} to ${move.to}${moved.length > 0 ? `, with ${moved.join(', ')}` : ''}`
