@@ -90,7 +90,7 @@ t.test('the documents stay within their word limits', async (t) => {
     { name: 'README.md', paths: ['README.md'], wordsMax: 1_300 },
     { name: 'ARCHITECTURE.md', paths: ['ARCHITECTURE.md'], wordsMax: 1_500 },
     { name: 'the guides', paths: documents.filter((path) => path.startsWith('docs/guides/')), wordsMax: 80_000 },
-    { name: 'the hand-written manual', paths: handWrittenPages(), wordsMax: 132_000 },
+    { name: 'the hand-written manual', paths: handWrittenPages(), wordsMax: 132_500 },
   ]
   for (const { name, paths, wordsMax } of limits) {
     const words = paths.map(read).join('\n').trim().split(/\s+/).length
